@@ -4,7 +4,7 @@ has_clusters = cargo.found()
 if has_clusters
   consensus_lib = custom_target(
     'consensus',
-    input: ['Cargo.toml', 'Cargo.lock', 'src/abi.rs', 'src/engine.rs', 'src/engine/pump.rs', 'src/engine/reads.rs', 'src/engine/view.rs', 'src/host.rs', 'src/lib.rs', 'src/message.rs'],
+    input: ['Cargo.toml', 'Cargo.lock', 'src/abi.rs', 'src/engine.rs', 'src/engine/pump.rs', 'src/engine/reads.rs', 'src/engine/runs.rs', 'src/engine/view.rs', 'src/host.rs', 'src/lib.rs', 'src/message.rs'],
     output: 'libconsensus.a',
     command: [files('build.sh'), cargo, '@OUTPUT@'],
   )

@@ -40,6 +40,11 @@ static inline uint64_t atomic_count_sub(AtomicCount *counter, uint64_t n) {
     return atomic_fetch_sub_explicit(&counter->value, n, memory_order_acq_rel) - n;
 }
 
+/* Returns the old value. Of two threads that swap, the second sees what the first did before. */
+static inline uint64_t atomic_count_swap(AtomicCount *counter, uint64_t value) {
+    return atomic_exchange_explicit(&counter->value, value, memory_order_acq_rel);
+}
+
 /* Never falls. True when it rose. */
 static inline bool atomic_count_raise(AtomicCount *counter, uint64_t value) {
     uint64_t now = atomic_count_get(counter);

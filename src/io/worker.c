@@ -213,6 +213,14 @@ void worker_post_now(Worker *to, Mail *mail) {
     mailbox_post(to->loop->box, mail);
 }
 
+void worker_push(Worker *to, Mail *mail) {
+    mailbox_push(to->loop->box, mail, mail);
+}
+
+void worker_wake(Worker *worker) {
+    mailbox_wake(worker->loop->box);
+}
+
 /* The wakes come last, since the kernel may give this processor to the first worker that wakes. Its
  * client could then answer a message while earlier ones for other workers still lay here. */
 void loop_post_mail(WorkerLoop *loop) {

@@ -247,6 +247,7 @@ typedef struct ConsensusView {
     bool takes;    /* the host may write and propose records */
     bool is_quiet; /* leader: all members have all entries, and know that they are committed.
                       Follower: all that it has is committed, and there is a leader */
+    bool has_one_voter;
     uint64_t leader, term, last, commit;
 } ConsensusView;
 /* As of the calls made, pumped or not. All 0 for a damaged one. */

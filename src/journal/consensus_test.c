@@ -28,6 +28,7 @@ static uint64_t first(void *cookie) {
 
 static uint64_t term(void *cookie, uint64_t index) {
     (void)cookie;
+    assert_true(index <= host.last);
     return index < host.first ? CONSENSUS_FOUNDING_TERM : host.last_term;
 }
 
@@ -61,6 +62,7 @@ static void install(void *cookie, const ConsensusState *state) {
 static void append(void *cookie, uint64_t from, const ConsensusEntry *entries, size_t count,
                    bool is_received) {
     (void)cookie, (void)is_received;
+    assert_true(from <= host.last + 1);
     host.last = from + count - 1;
     host.last_term = entries[count - 1].term;
 }
@@ -185,6 +187,96 @@ static void a_replica_without_a_vote_forgets_a_silent_leader(void **state) {
     consensus_close(consensus);
 }
 
+enum { RUN = 50, RUN_TERM = CONSENSUS_FOUNDING_TERM + 1, RUN_AFTER = CONSENSUS_FOUNDING_INDEX + 1 };
+
+static Status receive_entries(Consensus *consensus, uint64_t index, size_t count) {
+    ConsensusEntry entries[RUN];
+    for (size_t i = 0; i < count; i++)
+        entries[i] = (ConsensusEntry){.term = RUN_TERM};
+    const ConsensusMessage message = {.type = CONSENSUS_APPEND,
+                                      .from = 8,
+                                      .to = SELF,
+                                      .term = RUN_TERM,
+                                      .index = index,
+                                      .index_term =
+                                          index < RUN_AFTER ? CONSENSUS_FOUNDING_TERM : RUN_TERM,
+                                      .commit = index + count / 2,
+                                      .entries = entries,
+                                      .count = count};
+    return consensus_receive(consensus, &message);
+}
+
+static void pump_and_sync(Consensus *consensus) {
+    assert_int_equal(consensus_synced(consensus, pump(consensus)), OK);
+    assert_int_equal(pump(consensus), 0);
+}
+
+static Consensus *open_follower(void) {
+    Consensus *consensus = open_group(3);
+    assert_int_equal(receive_entries(consensus, RUN_AFTER - 1, 1), OK);
+    pump_and_sync(consensus);
+    return consensus;
+}
+
+static void no_entry_of_a_run_counts_before_its_sync(void **state) {
+    (void)state;
+    Consensus *consensus = open_follower();
+    assert_int_equal(receive_entries(consensus, RUN_AFTER, RUN), OK);
+    assert_int_equal(receive_entries(consensus, RUN_AFTER + RUN, RUN), ERR_BUSY);
+    uint64_t sync_id = pump(consensus);
+    assert_int_equal(host.last, RUN_AFTER + RUN);
+    assert_int_equal(host.commit, RUN_AFTER);
+    assert_int_equal(host.sent.index, RUN_AFTER);
+    assert_int_equal(consensus_synced(consensus, sync_id), OK);
+    assert_int_equal(pump(consensus), 0);
+    assert_int_equal(host.commit, RUN_AFTER + RUN / 2);
+    assert_int_equal(host.sent.index, RUN_AFTER + RUN);
+    consensus_close(consensus);
+}
+
+static void a_run_behind_a_gap_is_rejected_and_a_repeated_one_adds_nothing(void **state) {
+    (void)state;
+    Consensus *consensus = open_follower();
+    assert_int_equal(receive_entries(consensus, RUN_AFTER + 1, RUN), OK);
+    pump_and_sync(consensus);
+    assert_true(host.sent.is_rejected);
+    assert_int_equal(host.last, RUN_AFTER);
+    for (int i = 0; i < 2; i++) {
+        ConsensusView view;
+        assert_int_equal(receive_entries(consensus, RUN_AFTER, RUN), OK);
+        pump_and_sync(consensus);
+        consensus_view(consensus, &view);
+        assert_int_equal(view.last, RUN_AFTER + RUN);
+    }
+    consensus_close(consensus);
+}
+
+static void a_leader_sends_a_run_of_any_length_in_one_append(void **state) {
+    (void)state;
+    static const ConsensusMessageType election[] = {CONSENSUS_TIMEOUT_NOW, CONSENSUS_VOTE_REPLY,
+                                                    CONSENSUS_APPEND_REPLY};
+    Consensus *consensus = open_group(2);
+    for (size_t i = 0; i < 3; i++) {
+        const ConsensusMessage message = {.type = election[i],
+                                          .from = 8,
+                                          .to = SELF,
+                                          .term = i ? RUN_TERM : CONSENSUS_FOUNDING_TERM,
+                                          .index = host.last};
+        assert_int_equal(consensus_receive(consensus, &message), OK);
+        pump_and_sync(consensus);
+    }
+    for (size_t count = 1; count <= RUN; count++) {
+        const uint64_t before = host.last;
+        assert_int_equal(consensus_propose(consensus, count), OK);
+        pump_and_sync(consensus);
+        assert_int_equal(host.last, before + count);
+        assert_int_equal(host.sent.index, before);
+        assert_int_equal(host.sent.count, count);
+    }
+    assert_int_equal(host.commit, RUN_AFTER);
+    consensus_close(consensus);
+}
+
 static void what_no_replica_sends_is_refused(void **state) {
     (void)state;
     Consensus *consensus = open_group(3);
@@ -228,6 +320,9 @@ int main(void) {
         cmocka_unit_test(a_lone_voter_commits_what_is_durable),
         cmocka_unit_test(a_vote_is_given_when_it_is_durable),
         cmocka_unit_test(a_replica_without_a_vote_forgets_a_silent_leader),
+        cmocka_unit_test(no_entry_of_a_run_counts_before_its_sync),
+        cmocka_unit_test(a_run_behind_a_gap_is_rejected_and_a_repeated_one_adds_nothing),
+        cmocka_unit_test(a_leader_sends_a_run_of_any_length_in_one_append),
         cmocka_unit_test(what_no_replica_sends_is_refused),
         cmocka_unit_test(what_is_lost_ends_the_replica_and_is_told),
     };

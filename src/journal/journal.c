@@ -310,12 +310,14 @@ static void trim(Journal *journal, JournalBatch *batch) {
     log->bytes = exact;
 }
 
-/* After this the batch's bytes do not move. */
-static void close_batch(Journal *journal, JournalBatch *batch) {
+/* After this the batch's bytes do not move. Returns how many of its records are entries that a
+ * leader cannot commit before a follower has replied. */
+static uint32_t close_batch(Journal *journal, JournalBatch *batch) {
     journal->len_last[batch->kind] = batch->log.len;
     trim(journal, batch);
-    if (batch->kind == BATCH_LOG && !list_is_empty(&journal->writing))
-        replicas_on_batch_closed(journal, batch->log.bytes);
+    if (batch->kind != BATCH_LOG || list_is_empty(&journal->writing))
+        return 0;
+    return replicas_on_batch_closed(journal, batch->log.bytes);
 }
 
 static void on_committed(Worker *home, WriteBatch *write_batch) {
@@ -335,12 +337,14 @@ static void hand_over(Journal *journal, BatchKind kind) {
     if (batch == NULL)
         return;
     journal->open[kind] = NULL;
-    close_batch(journal, batch);
+    const bool awaits_reply = close_batch(journal, batch) == batch->log.record_count;
     if (kind != BATCH_LOG) {
         list_push_back(&journal->ready, &batch->link);
         return;
     }
     list_push_back(&journal->in_flight, &batch->link);
+    /* The reply wakes this worker, or else the leader's next tick does. */
+    log_skip_wake(&journal->source, awaits_reply && journal->submitted == 0);
     journal->submitted++;
     batch->log.done = on_committed;
     log_submit(journal->store->log, &batch->log);
@@ -362,7 +366,7 @@ static uint64_t write_or_hand_over(Journal *journal) {
         return 0;
     }
     journal->open[BATCH_LOG] = NULL;
-    close_batch(journal, batch);
+    (void)close_batch(journal, batch);
     uint64_t count = batch->log.record_count;
     list_push_back(&journal->in_flight, &batch->link);
     on_written(batch);

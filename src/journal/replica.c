@@ -347,6 +347,7 @@ static bool replica_accepts(const Replica *replica, const ConsensusMessage *mess
 void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                      Slice records) {
     ASSERT_HOME(journal);
+    log_skip_wake(&journal->source, false); /* a commit may now lack only this server's sync */
     Replica *replica = map64_get(&journal->replicas_by_group, group);
     if (!replica || message->to != replica->id || !replica_accepts(replica, message) ||
         replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))

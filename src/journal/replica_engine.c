@@ -36,6 +36,7 @@ void replica_look(Replica *replica) {
     bool is_news = replica->leader != view.leader;
     replica->is_leading = is_leading;
     replica->takes = view.takes;
+    replica->needs_followers = is_leading && !view.has_one_voter;
     replica->term = view.term;
     replica->leader = view.leader;
     if (is_news)

@@ -176,17 +176,19 @@ uint64_t replica_append_barrier(Replica *replica) {
     return replica->group->index_last;
 }
 
-void replicas_on_batch_closed(Journal *journal, Shared *bytes) {
-    uint32_t count = 0;
+uint32_t replicas_on_batch_closed(Journal *journal, Shared *bytes) {
+    uint32_t count = 0, awaiting = 0;
     for (Link *link; (link = list_pop_front(&journal->writing)) != NULL;) {
         Replica *replica = CONTAINER_OF(link, Replica, writing);
         for (size_t i = replica->entries.len; i-- > 0 && replica->entries.at[i].is_open;) {
             replica->entries.at[i].is_open = false;
             replica->entries.at[i].owner = bytes;
             count++;
+            awaiting += replica->needs_followers;
         }
     }
     shared_ref_many(bytes, count);
+    return awaiting;
 }
 
 static void entry_done(ReplicaEntry *entry) {

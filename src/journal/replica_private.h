@@ -143,13 +143,14 @@ typedef struct Replica {
         uint64_t term, index;
     } notice; /* the last commit that a leader announced ahead of this replica */
 
-    Consensus *engine;  /* NULL: not open; see is_damaged */
-    bool is_damaged;    /* it takes part in nothing */
-    bool has_forgotten; /* a vote or an entry, perhaps: it is damaged after each start */
-    bool is_gone;       /* the group has left: neither it nor the replica may be used */
-    bool is_leading;    /* as the engine has said last */
-    bool takes;         /* what is appended now can be proposed */
-    bool leads;         /* ops->lead was told so */
+    Consensus *engine;    /* NULL: not open; see is_damaged */
+    bool is_damaged;      /* it takes part in nothing */
+    bool has_forgotten;   /* a vote or an entry, perhaps: it is damaged after each start */
+    bool is_gone;         /* the group has left: neither it nor the replica may be used */
+    bool is_leading;      /* as the engine has said last */
+    bool takes;           /* what is appended now can be proposed */
+    bool leads;           /* ops->lead was told so */
+    bool needs_followers; /* it is leading, and is no majority by itself */
     uint64_t leader, term;
     ReplicaContact contact;
     uint64_t readers_until_ns; /* journal_note_reader */
@@ -303,8 +304,9 @@ void replica_on_written(JournalGroup *group, const Record *record, LogPosition p
  * moves *at behind them, and returns how many. */
 uint64_t replica_on_run_written(Replica *replica, const Record *record, const Shared *owner,
                                 size_t *at, uint64_t max);
-/* The open batch of the log is closed: its bytes stay where they are. */
-void replicas_on_batch_closed(Journal *journal, Shared *bytes);
+/* The open batch of the log is closed: its bytes stay where they are. Returns how many of its
+ * entries are of leaders that need a follower to commit them. */
+uint32_t replicas_on_batch_closed(Journal *journal, Shared *bytes);
 void replica_tell_places(Replica *replica);
 /* Notes of the group that waited: applied, or refused. */
 void replica_end_late_notes(Replica *replica, Status why);

@@ -94,6 +94,9 @@ pub struct Change {
     pub entry: Entry,
 }
 
+/// A kind of message.
+pub const APPEND: u32 = 1;
+
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct Message {
@@ -159,6 +162,7 @@ pub struct View {
     pub role: u32,
     pub takes: bool,
     pub is_quiet: bool,
+    pub has_one_voter: bool,
     pub leader: u64,
     pub term: u64,
     pub last: u64,

@@ -2,6 +2,7 @@
 
 mod pump;
 mod reads;
+mod runs;
 mod view;
 
 use std::collections::VecDeque;
@@ -110,6 +111,12 @@ impl Engine {
         self.raw.raft.raft_log.last_index()
     }
 
+    /// Whether entries or a snapshot wait for the next pump.
+    fn has_unstable(&self) -> bool {
+        let log = &self.raw.raft.raft_log;
+        !log.unstable_entries().is_empty() || log.unstable_snapshot().is_some()
+    }
+
     fn role(&self) -> u32 {
         match self.raw.raft.state {
             StateRole::Follower => abi::FOLLOWER,
@@ -171,6 +178,7 @@ impl Engine {
     /// The message's pointers have as much as it says.
     pub unsafe fn receive(&mut self, message: &abi::Message) -> Result<Status, Damage> {
         let (asker, request) = (message.asker, message.request);
+        let message = &unsafe { self.shorten_append(message) };
         let Some(message) = (unsafe { message_from(message) }) else { return Ok(abi::ERR_SYNTAX) };
         let raft = &self.raw.raft;
         if message.to != raft.id {
@@ -178,11 +186,8 @@ impl Engine {
         }
         let kind = message.get_msg_type();
         let has_entries = kind == MessageType::MsgAppend && !message.entries.is_empty();
-        if has_entries || kind == MessageType::MsgSnapshot {
-            let log = &raft.raft_log;
-            if !log.unstable_entries().is_empty() || log.unstable_snapshot().is_some() {
-                return Ok(abi::ERR_BUSY);
-            }
+        if (has_entries || kind == MessageType::MsgSnapshot) && self.has_unstable() {
+            return Ok(abi::ERR_BUSY);
         }
         if kind == MessageType::MsgHeartbeat
             && message.term >= raft.term
@@ -225,6 +230,7 @@ impl Engine {
             return Ok(OK);
         }
         let entry = entry_from(&abi::Entry { kind: abi::ENTRY_PLAIN, ..Default::default() }, 0);
+        let count = self.shorten_proposal(count);
         self.propose_entries(vec![entry; count])
     }
 

@@ -14,6 +14,8 @@ pub struct Host {
     pub cookie: *mut c_void,
     /// Of the entries that `append` named.
     pub last: Cell<u64>,
+    /// So many of a run follow them, in the same term (engine/runs.rs).
+    pub implied: Cell<u64>,
     /// Those that are not applied.
     pub changes: RefCell<VecDeque<Change>>,
     /// `sendable` said 0.
@@ -45,7 +47,7 @@ impl Host {
         members: ConfState,
     ) -> Host {
         let (last, changes, awaits) = (Cell::new(last), RefCell::default(), Cell::new(false));
-        Host { ops, cookie, last, changes, awaits, hard, members }
+        Host { ops, cookie, last, implied: Cell::new(0), changes, awaits, hard, members }
     }
 
     pub fn first(&self) -> u64 {
@@ -70,6 +72,21 @@ impl Host {
         }
         list
     }
+
+    /// The entries of an append. The host decides how many of its own; a run goes whole.
+    fn list_to_send(&self, low: u64, high: u64) -> Result<Vec<Entry>> {
+        let last = self.last.get().min(high - 1);
+        let to = if low > last { last } else { (self.ops.sendable)(self.cookie, low, last) };
+        if to < low && low <= last {
+            self.awaits.set(true);
+            return Err(Error::Store(StorageError::LogTemporarilyUnavailable));
+        }
+        if to < last || self.implied.get() == 0 {
+            return Ok(self.list(low, high.min(to + 1)));
+        }
+        // An append needs only its first and last index, and the run ends with entry `high`.
+        Ok([low, high].map(|index| Entry { index, ..Default::default() }).into())
+    }
 }
 
 impl Storage for Host {
@@ -88,13 +105,7 @@ impl Storage for Host {
             return Err(Error::Store(StorageError::Compacted));
         }
         if why.can_async() {
-            // To be sent: the host decides how much.
-            let to = (self.ops.sendable)(self.cookie, low, high - 1);
-            if to < low {
-                self.awaits.set(true);
-                return Err(Error::Store(StorageError::LogTemporarilyUnavailable));
-            }
-            return Ok(self.list(low, high.min(to + 1)));
+            return self.list_to_send(low, high);
         }
         if max.into().is_some() {
             // Committed, in a Ready: only the last one is looked at, as Engine has the changes. A
@@ -108,10 +119,10 @@ impl Storage for Host {
         if index + 1 < self.first() {
             return Err(Error::Store(StorageError::Compacted));
         }
-        if index > self.last.get() {
+        if index > self.last_index()? {
             return Err(Error::Store(StorageError::Unavailable));
         }
-        Ok((self.ops.term)(self.cookie, index))
+        Ok((self.ops.term)(self.cookie, index.min(self.last.get())))
     }
 
     fn first_index(&self) -> Result<u64> {
@@ -119,7 +130,7 @@ impl Storage for Host {
     }
 
     fn last_index(&self) -> Result<u64> {
-        Ok(self.last.get())
+        Ok(self.last.get() + self.implied.get())
     }
 
     fn snapshot(&self, index: u64, to: u64) -> Result<Snapshot> {

@@ -7,7 +7,7 @@ use crate::abi::{self, Members, State, ENTRY_FIRST, ENTRY_PLAIN};
 use crate::host::{list_of, snapshot_of};
 
 const TYPES: [(u32, MessageType); 12] = [
-    (1, MessageType::MsgAppend),
+    (abi::APPEND, MessageType::MsgAppend),
     (2, MessageType::MsgAppendResponse),
     (3, MessageType::MsgHeartbeat),
     (4, MessageType::MsgHeartbeatResponse),
@@ -128,10 +128,11 @@ pub fn message_to(message: &Message, give: impl FnOnce(&abi::Message)) -> Option
         asker,
         request,
         entries: std::ptr::null(),
-        count: if message.get_msg_type() == MessageType::MsgAppend {
-            message.entries.len()
-        } else {
-            0
+        count: match (message.entries.first(), message.entries.last()) {
+            (Some(first), Some(last)) if kind == abi::APPEND => {
+                (last.index - first.index + 1) as usize
+            }
+            _ => 0,
         },
         members: Members { list: members.as_ptr(), count: members.len() },
     });

@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/shared.h"
+#include "io/atomic_count.h"
 #include "io/mailbox.h"
 #include "io/worker.h"
 #include "store/format/cipher.h"
@@ -76,7 +77,13 @@ void log_stop(Log *log);
  * submitted. */
 typedef struct LogSource {
     uint64_t refusals; /* batches refused though all refusals before were seen */
+    AtomicCount skips_wake;
 } LogSource;
+
+/* On the source's home. True: the next batch that comes back durable does not wake it, as it must
+ * wait for another event anyway. False takes that back; a batch that has come meanwhile keeps the
+ * worker from sleeping. */
+void log_skip_wake(LogSource *source, bool skips);
 
 /* A batch: whole records, back to back, each padded to 8 bytes, written by one worker. */
 typedef struct WriteBatch WriteBatch;

@@ -116,6 +116,21 @@ static void on_back(Worker *here, Mail *mail) {
     batch->done(here, batch);
 }
 
+void log_skip_wake(LogSource *source, bool skips) {
+    (void)atomic_count_swap(&source->skips_wake, skips);
+}
+
+/* Takes batch. The swap follows the push, so a home that takes its wish back is woken or finds the
+ * mail. A late swap may use up the wish for a later batch, but then the home has seen this one. */
+static void mail_home(WriteBatch *batch) {
+    Worker *home = batch->home;
+    LogSource *source = batch->status == OK ? batch->source : NULL;
+    batch->mail.arrive = on_back;
+    worker_push(home, &batch->mail);
+    if (!source || !atomic_count_swap(&source->skips_wake, false))
+        worker_wake(home);
+}
+
 /* It was made before its source knew of a refusal. */
 static bool is_stale(const WriteBatch *batch) {
     return batch->source && batch->refusals_seen != batch->source->refusals;
@@ -141,13 +156,10 @@ static void give_back(Log *log, Commit *commit, Status status) {
         batch->status = status;
         if (status != OK)
             note_refusal(batch);
-        if (!log->is_threaded) {
+        if (log->is_threaded)
+            mail_home(batch);
+        else
             batch->done(batch->home, batch);
-        } else {
-            mail->next = NULL;
-            mail->arrive = on_back;
-            worker_post_now(batch->home, mail);
-        }
         mail = next;
     }
     *commit = (Commit){0};

@@ -1,12 +1,14 @@
 /* The log with real files and its own threads; faults are tests/sim's business. */
 #include <dirent.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -15,6 +17,7 @@
 #include "base/mem.h"
 #include "io/dir_rig.h"
 #include "io/disk.h"
+#include "io/loop.h"
 #include "io/offload.h"
 #include "store/format/path.h"
 #include "store/log/log_prefetch.h"
@@ -95,6 +98,7 @@ static void forget_last(void) {
 
 static uint64_t next_index;
 static bool needs_sync;
+static LogSource *batch_source;
 
 static void submit(Log *log, size_t payload_len, unsigned records) {
     char *payload = mem_zalloc(payload_len);
@@ -113,6 +117,7 @@ static void submit(Log *log, size_t payload_len, unsigned records) {
     batch->len = bytes.len;
     batch->record_count = records;
     batch->needs_sync = needs_sync;
+    batch->source = batch_source;
     batch->done = on_done;
     buf_done(&bytes);
     mem_free(payload);
@@ -126,6 +131,7 @@ static void wait_for(unsigned count) {
 
 static void begin(void) {
     needs_sync = false;
+    batch_source = NULL;
     next_index = 0;
     done_count = 0;
 }
@@ -203,6 +209,51 @@ static void a_batch_that_needs_a_sync_does_not_wait_for_the_interval(void **stat
     forget_last();
     log_stop(log);
     log_close(log);
+}
+
+/* Consumes the signal. */
+static bool was_woken(const Mailbox *box) {
+    struct pollfd wake = {.fd = mailbox_fd(box), .events = POLLIN};
+    eventfd_t count;
+    return poll(&wake, 1, 0) == 1 && eventfd_read(wake.fd, &count) == 0;
+}
+
+static void a_source_may_skip_the_wake_for_one_durable_batch(void **state) {
+    (void)state;
+    static const struct {
+        unsigned batches;
+        bool takes_back, is_refused, wakes;
+    } cases[] = {
+        {1},
+        {2, .wakes = true},
+        {1, .takes_back = true, .wakes = true},
+        {1, .is_refused = true, .wakes = true},
+    };
+    Mailbox *box = all[0]->loop->box;
+    begin();
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        LogOptions opts = options();
+        LogSource source = {.refusals = cases[i].is_refused};
+        Seen seen;
+        Log *log = open_log(&opts, &seen);
+        assert_int_equal(log_start(log), OK);
+        (void)was_woken(box);
+        assert_true(mailbox_sleep(box));
+        log_skip_wake(batch_source = &source, true);
+        if (cases[i].takes_back)
+            log_skip_wake(&source, false);
+        for (unsigned n = 0; n < cases[i].batches; n++)
+            submit(log, 100, 1);
+        batch_source = NULL;
+        log_stop(log);
+        assert_int_equal(was_woken(box), cases[i].wakes);
+        for (Mail *mail = mailbox_take(box), *next; mail; mail = next) {
+            next = mail->next;
+            last_done = CONTAINER_OF(mail, WriteBatch, mail);
+            forget_last();
+        }
+        log_close(log);
+    }
 }
 
 static unsigned open_files(void) {
@@ -864,6 +915,7 @@ int main(void) {
         TEST(what_the_log_thread_committed_is_there_after_a_restart),
         TEST(segments_are_found_across_wide_gaps),
         TEST(a_batch_that_needs_a_sync_does_not_wait_for_the_interval),
+        TEST(a_source_may_skip_the_wake_for_one_durable_batch),
         TEST(a_record_larger_than_a_block_is_committed),
         TEST(dead_segments_before_the_floor_are_used_again),
         TEST(what_is_live_keeps_its_segment),

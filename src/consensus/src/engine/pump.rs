@@ -1,5 +1,7 @@
 //! What calls led to, handed to the host.
 
+use std::iter::repeat_n;
+
 use raft::eraftpb::{ConfChange, ConfChangeType, Entry, Message, MessageType};
 use raft::{Ready, StateRole};
 
@@ -12,8 +14,11 @@ impl Engine {
     /// Entries to the log, with a note before each change of members: a start that finds two of them
     /// must know that the first one counts.
     fn append(&mut self, entries: &[Entry]) {
-        let first = entries[0].index;
-        let list: Vec<abi::Entry> = entries.iter().map(entry_to).collect();
+        let implied = self.host().implied.take();
+        let first = entries[0].index - implied;
+        let list: Vec<abi::Entry> = repeat_n(entry_to(&entries[0]), implied as usize)
+            .chain(entries.iter().map(entry_to))
+            .collect();
         let raft = &self.raw.raft;
         let (host, commit) = (self.raw.store(), raft.raft_log.committed);
         let mut changes = host.changes.borrow_mut();

@@ -55,6 +55,7 @@ impl Engine {
             role: self.role(),
             takes: self.takes(),
             is_quiet: commit == last && is_settled && self.is_durable(),
+            has_one_voter: raft.prs().is_singleton(),
             leader: raft.leader_id,
             term: raft.term,
             last,
