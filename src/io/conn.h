@@ -85,6 +85,7 @@ struct Conn {
     bool is_readable;    /* private: the socket may hold more input */
     bool is_hung_up;     /* private: the peer has shut down its side */
     bool is_kept_due;    /* private: kept was not offered to on_data yet */
+    bool had_large;      /* private: the last read brought a part of a large payload */
     bool has_yielded;    /* private: new input does not make it go on earlier */
     bool is_last_flush;  /* private: what does not go at once is dropped */
     bool is_lingering;   /* private: closed by us after its last words were written */

@@ -15,6 +15,7 @@
 enum {
     HEAD_ROOM = 16 * 1024,      /* kept input up to here is copied in front of new input */
     GROW_AT_ONCE = 1024 * 1024, /* room for a payload up to here is made in one step */
+    LARGE_BYTES = 64 * 1024,    /* a copy of such a payload costs more than another read */
 };
 
 /* For the handshakes of all connections together; one takes about a millisecond. */
@@ -105,6 +106,17 @@ static size_t offer(Conn *conn, char *data, size_t len) {
     return used;
 }
 
+/* How many bytes kept shall hold after the next read at most. Growing copies all of it, so it grows
+ * only when a read does not fit, and then to twice its length or to what is wanted. */
+static size_t kept_goal(const Conn *conn, size_t have) {
+    const bool is_wanted = conn->want > have;
+    const size_t step = is_wanted ? GROW_AT_ONCE : LIMIT_READ_BYTES_PER_TURN;
+    size_t goal = conn->kept.cap;
+    if (goal < have + LIMIT_READ_BYTES_PER_TURN)
+        goal = have + (have > step ? have : step);
+    return is_wanted && conn->want < goal ? conn->want : goal;
+}
+
 /* Makes kept hold cap bytes. The size comes from the peer, so it may fail. */
 static Status grow_kept(Conn *conn, size_t cap) {
     if (cap <= conn->kept.cap)
@@ -123,7 +135,9 @@ static Status grow_kept(Conn *conn, size_t cap) {
 static Status keep(Conn *conn, const char *data, size_t len) {
     if (len == 0)
         return OK;
-    Status status = grow_kept(conn, conn->kept.len + len);
+    const size_t have = conn->kept.len + len;
+    const bool is_large_part = have > HEAD_ROOM && conn->want > have;
+    Status status = grow_kept(conn, is_large_part ? kept_goal(conn, have) : have);
     if (status != OK)
         return status;
     memcpy(conn->kept.ptr + conn->kept.len, data, len);
@@ -136,7 +150,7 @@ static void shrink_kept(Conn *conn) {
     size_t len = conn->kept.len, cap = conn->kept.cap;
     if (len == 0) {
         buf_done(&conn->kept);
-    } else if (cap > HEAD_ROOM && len < cap / 4) {
+    } else if (cap > HEAD_ROOM && len < cap / 4 && conn->want < cap) {
         conn->kept.ptr = mem_realloc(conn->kept.ptr, len);
         conn->kept.cap = len;
     }
@@ -181,18 +195,6 @@ static Status act_in_place(Conn *conn, char *lent, size_t n, size_t room) {
     if (status == OK)
         conn_offer_kept(conn);
     return status;
-}
-
-/* How many bytes kept shall hold after the next read at most. Growing copies all of it, so it grows
- * only when a read does not fit, and then to twice its length or to what is wanted. */
-static size_t kept_goal(const Conn *conn) {
-    const size_t have = conn->kept.len;
-    const bool is_wanted = conn->want > have;
-    const size_t step = is_wanted ? GROW_AT_ONCE : LIMIT_READ_BYTES_PER_TURN;
-    size_t goal = conn->kept.cap;
-    if (goal - have < LIMIT_READ_BYTES_PER_TURN)
-        goal = have + (have > step ? have : step);
-    return is_wanted && conn->want < goal ? conn->want : goal;
 }
 
 /* With fan-out, a little input makes much output: then less is read at once, so that a turn stays
@@ -286,7 +288,7 @@ void conn_read(Conn *conn) {
     int count = 0;
     bool is_coded = conn->codec != NULL; /* then what is kept is plain */
     if (!is_coded && (conn->kept.len > HEAD_ROOM || (conn->kept.len && conn->want > HEAD_ROOM))) {
-        size_t goal = kept_goal(conn);
+        size_t goal = kept_goal(conn, conn->kept.len);
         if (grow_kept(conn, goal) != OK) {
             conn_close(conn, CONN_END_READ_ERROR);
             return;
@@ -297,7 +299,7 @@ void conn_read(Conn *conn) {
     size_t cap = LIMIT_READ_BYTES_PER_TURN;
     if (room < LIMIT_READ_BYTES_PER_TURN) {
         size_t rest = LIMIT_READ_BYTES_PER_TURN - room;
-        if (room > HEAD_ROOM && rest > HEAD_ROOM)
+        if ((room > HEAD_ROOM || conn->had_large) && rest > HEAD_ROOM)
             rest = HEAD_ROOM; /* another large payload may follow: no more of it is copied */
         parts[count].iov_base = lent;
         parts[count].iov_len = rest < loop->read_bytes ? rest : loop->read_bytes;
@@ -313,6 +315,7 @@ void conn_read(Conn *conn) {
     }
     /* A short read has emptied the socket; a new arrival makes a new event. The end of input was
      * announced once only, so it is read until it is met. */
+    conn->had_large = room != 0 && conn->want >= LARGE_BYTES;
     conn->is_readable = (size_t)n == cap || conn->is_hung_up;
     act(conn, lent, (size_t)n, room);
     if (conn->is_readable && conn_takes_input(conn))
