@@ -55,13 +55,18 @@ static void table_remove(IdTable *table, uint64_t hash, IdPlace place) {
     table->buckets[place.bucket].tags[place.at] = 0;
 }
 
-/* Prefetches the texts that the move will hash again. Inlined as table_prefetch is. */
-__attribute__((always_inline)) static inline void prefetch_moved(const IdTable *old, size_t at,
+/* Prefetches the texts that the move will hash again, and the two buckets that take their ids.
+ * Inlined as table_prefetch is. */
+__attribute__((always_inline)) static inline void prefetch_moved(const IdHash *hash,
                                                                  const SubjectIndex *index) {
+    const IdTable *old = &hash->old;
+    const size_t at = hash->moved;
     if (at + 2 * MOVE_AHEAD < old->count)
         __builtin_prefetch(&old->buckets[at + 2 * MOVE_AHEAD]);
     if (at + MOVE_AHEAD >= old->count)
         return;
+    table_prefetch(&hash->table, at + MOVE_AHEAD);
+    table_prefetch(&hash->table, at + MOVE_AHEAD + old->count);
     const IdBucket *bucket = &old->buckets[at + MOVE_AHEAD];
     for (unsigned places = places_in_use(bucket); places; places &= places - 1)
         __builtin_prefetch((const char *)slab_at(index, bucket->ids[first_of(places)]) +
@@ -72,7 +77,7 @@ static void id_hash_move_some(IdHash *hash, const SubjectIndex *index, KeyOf *ke
     IdTable *old = &hash->old;
     for (; n && hash->moved < old->count; n--, hash->moved++) {
         IdBucket *bucket = &old->buckets[hash->moved];
-        prefetch_moved(old, hash->moved, index);
+        prefetch_moved(hash, index);
         for (unsigned places = places_in_use(bucket); places; places &= places - 1) {
             uint32_t id = bucket->ids[first_of(places)];
             uint64_t value = hash_key(key_of(index, id));
