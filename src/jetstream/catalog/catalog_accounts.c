@@ -5,6 +5,7 @@
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/start_wait.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/index/prefix_filter.h"
 #include "journal/progress.h"
@@ -53,7 +54,7 @@ static bool has_any(void *cookie, FilterNode *node) {
 
 bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject) {
     AccountAssets *assets = map_get(&catalog->accounts, account);
-    bool is_starting = reconciler_holds_streams(catalog);
+    bool is_starting = start_wait_holds_streams(catalog);
 
     return assets && filter_index_visit(&assets->subjects, subject,
                                         is_starting ? has_any : has_coming_leader, (void *)catalog);

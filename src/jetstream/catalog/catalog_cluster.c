@@ -8,6 +8,7 @@
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/restore_report.h"
+#include "jetstream/catalog/start_wait.h"
 #include "jetstream/catalog/survey.h"
 
 /* Between two reports to the others. */
@@ -126,6 +127,7 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_init(&cluster->timer, on_timer);
     timer_set(home, &cluster->timer, home->now_ns);
     catalog->cluster = cluster;
+    start_wait_new(catalog);
     reconciler_start(catalog);
     if (catalog->members) {
         check_name(catalog);
@@ -142,6 +144,7 @@ void catalog_leave_cluster(Catalog *catalog) {
         return;
     timer_cancel(catalog->js->home, &cluster->timer);
     reconciler_stop(catalog);
+    start_wait_free(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         mem_free((char *)(uintptr_t)cluster->all[i].facts.name.ptr);
     mem_free(cluster);

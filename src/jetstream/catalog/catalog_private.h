@@ -112,6 +112,7 @@ struct Catalog {
     Map64 loads;             /* server -> ServerLoad */
     List unsettled;          /* Asset: its replicas change, or should */
     struct Reconciler *reconciler; /* with cluster */
+    struct StartWait *start_wait;  /* likewise */
     MetaSeat seat;
     bool has_changed_members; /* its state needs a release of level 2 */
     Map64 by_group;           /* group -> Asset, of those in assets */

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/start_wait.h"
 
 bool catalog_is_here(const Catalog *catalog, const Asset *asset) {
     return !catalog->members ||
@@ -47,7 +48,7 @@ void catalog_on_leader(Catalog *catalog, uint32_t number) {
     if (number == 0)
         return;
     advise_meta_leader(catalog);
-    reconciler_note_meta_leader(catalog);
+    start_wait_note_meta_leader(catalog);
     catalog_release_all(catalog);
 }
 

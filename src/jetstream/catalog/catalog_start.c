@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/catalog_cluster.h"
-#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/start_wait.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
 static void start_stream(Catalog *catalog, const Asset *asset) {
@@ -39,7 +39,7 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */
         return;
     stream_start(stream);
-    reconciler_hold(catalog, stream);
+    start_wait_hold(catalog, stream);
     if (!stream_config_equal(stream->config, asset->config))
         stream_propose_config(stream, stream_config_copy(asset->config), NULL);
 }

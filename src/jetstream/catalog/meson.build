@@ -47,6 +47,7 @@ jetstream_sources += files(
   'replica_requests.c',
   'restore_report.c',
   'server_change.c',
+  'start_wait.c',
   'step_down.c',
   'survey.c',
   'tiers.c',

@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/start_wait.h"
 #include "proto/json_members.h"
 
 static bool awaits_placement(const Catalog *catalog) {
@@ -53,7 +54,7 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
         return;
     out_view->cluster = catalog->js->options->cluster_name;
     out_view->is_removed = catalog->seat.is_removed;
-    out_view->holds_streams = reconciler_holds_streams(catalog);
+    out_view->holds_streams = start_wait_holds_streams(catalog);
     out_view->led_ns = catalog->led_ns;
     if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns &&
         !journal_leader(&catalog->group))

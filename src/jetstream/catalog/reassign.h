@@ -30,18 +30,11 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next);
 /* reconciler.c */
 void reconciler_start(Catalog *catalog);
 void reconciler_stop(Catalog *catalog);
-/* In set-up, or while the workers stand still: an unreplicated stream has started. It is in doubt
- * if no meta leader has confirmed the catalog yet. */
-void reconciler_hold(Catalog *catalog, Stream *stream);
 /* There may be something to do: for that asset, or with NULL for the meta group. */
 void reconciler_wake(Catalog *catalog, Asset *asset);
 /* This server has begun to lead a stream. The stream gets the catalog's config as soon as the
  * catalog is known to be current: it may have missed a change. */
 void reconciler_note_lead(Catalog *catalog, uint32_t group, uint64_t term);
-/* The server has just started, and its unreplicated streams wait until the catalog is current. */
-bool reconciler_holds_streams(const Catalog *catalog);
-/* The meta group has a leader, which can confirm that. */
-void reconciler_note_meta_leader(Catalog *catalog);
 
 /* replica_probe.c */
 /* Asks the stream's home. term: the replica may change members if it leads in it; 0: in none. */
