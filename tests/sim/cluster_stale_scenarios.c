@@ -133,6 +133,66 @@ static void stale_copy_is_found_out_late(void) {
     cluster_finish();
 }
 
+/* A is the only server of a stream T, which the ledger does not know. */
+static void begin_with_t(const char *more) {
+    char config[256];
+    begin(3);
+    (void)snprintf(config, sizeof config, "{\"name\":\"T\",%s}", more);
+    must(client_ask(a, book, "$JS.API.STREAM.CREATE.T", config), "a create");
+    for (a = 0; !server_stream(a, "T");)
+        a++;
+}
+
+static void restart_in_doubt(void) {
+    server_end(a, END_STOP);
+    fault_back_up(a);
+    fault_restore(a);
+    fault_isolate(a);
+    server_start(a);
+}
+
+static void finish_with_t(void) {
+    must(client_ask(a, book, "$JS.API.STREAM.DELETE.T", ""), "a delete");
+    cluster_finish();
+}
+
+/* The header has the stream store a message by itself, which it may republish. */
+static void expect_own_message_after_doubt(const char *header) {
+    begin_with_t("\"subjects\":[\"t.*\"],\"allow_msg_schedules\":true");
+    must(client_ask_with(a, book, "t.a", header, "x"), "a publish");
+    restart_in_doubt();
+    world_run(SETTLE_MS);
+    if (server_stream(a, "T")->state.last_seq != 1)
+        seed_fail("a copy in doubt stores a message");
+    fault_heal(a);
+    world_run(SETTLE_MS);
+    if (server_stream(a, "T")->state.last_seq == 1)
+        seed_fail("a stream stands still after its doubt");
+    finish_with_t();
+}
+
+static void copy_in_doubt_has_a_schedule(void) {
+    expect_own_message_after_doubt("Nats-Schedule: @every 5s\r\nNats-Schedule-Target: t.b");
+}
+
+static void copy_in_doubt_has_a_lease(void) {
+    expect_own_message_after_doubt("HW-Lease: 5s");
+}
+
+static void copy_in_doubt_is_a_mirror(void) {
+    begin_with_t("\"mirror\":{\"name\":\"GONE\"},\"mirror_direct\":true");
+    restart_in_doubt();
+    const Request *get = client_ask(a, book, "$JS.API.DIRECT.GET.GONE.key", "");
+    world_run(RETRY_MS);
+    if (client_answer_count(get))
+        seed_fail("a copy in doubt answers for its origin");
+    fault_heal(a);
+    world_run(SETTLE_MS);
+    if (!server_stream(a, "T")->mirror_direct)
+        seed_fail("a mirror takes no gets after its doubt");
+    finish_with_t();
+}
+
 static void hold_checkpoint_at_the_stream(void) {
     server_stream(a, book->name)->group.wants_index_file = true;
     world.servers[a].are_jobs_stalled = true;
@@ -353,6 +413,9 @@ const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stale_copy_is_used_at_once),
     SCENARIO(stale_copy_hears_no_meta_leader),
     SCENARIO(stale_copy_is_found_out_late),
+    SCENARIO(copy_in_doubt_has_a_schedule),
+    SCENARIO(copy_in_doubt_has_a_lease),
+    SCENARIO(copy_in_doubt_is_a_mirror),
     SCENARIO(stale_copy_is_being_saved),
     SCENARIO(stale_copy_meets_a_reload),
     SCENARIO(stale_copy_founds_its_group_again),

@@ -159,7 +159,7 @@ static void on_timer(Timer *timer) {
         stream_end_withdrawal(stream);
     if (group && down->has_paused && journal_is_paused(group))
         journal_resume(down->js->journal, group);
-    if (group && stream && stream->is_started && !stream->is_unserved) {
+    if (group && stream && stream_is_served(stream)) {
         stream_subscribe_in_steps(stream);
         stream_subscribe(stream);
     }

@@ -39,7 +39,7 @@ static int64_t after(int64_t time_ns, int64_t ttl_ns) {
 
 static void arm(Stream *stream) {
     Leases *leases = stream->leases;
-    if (!stream->is_started || !leases->dues.len)
+    if (!stream_is_served(stream) || !leases->dues.len)
         return;
     int64_t wait_ns = leases->dues.heap[0].due_ns - jetstream_now_ns(stream->js);
     wait_ns = wait_ns < 0 ? 0 : wait_ns > sleep_max_ns ? sleep_max_ns : wait_ns;
@@ -178,7 +178,7 @@ static Lease *put(Stream *stream, uint64_t seq, int64_t ttl_ns, int64_t due_ns, 
 }
 
 static void tend(Lease *lease) {
-    if (!lease->stream->is_started)
+    if (!stream_is_served(lease->stream))
         return;
     if (lease->bind.len)
         watch_bind(lease, 0);

@@ -185,10 +185,15 @@ void stream_serve(Stream *stream, bool is_served) {
     if (is_served) {
         stream_subscribe(stream);
         sources_start(stream);
+        stream_arm(stream);
     } else {
         stream_unsubscribe(stream);
         sources_stop(stream);
+        stream_stop_schedules(stream);
     }
+    if (stream->leases)
+        (is_served ? stream->js->leases->start : stream->js->leases->stop)(stream);
+    mirror_direct_configure(stream);
     consumer_set_serve(stream->serving, is_served);
 }
 

@@ -43,7 +43,7 @@ struct Stream {
     /* NULL, or: the clock was ahead by more than CLOCK_STEP_NS_MIN, and went back. */
     void (*on_clock_back)(Stream *stream, int64_t now_ns);
     bool is_started;      /* it has subscribed; not in recovery, nor when it goes */
-    bool is_unserved;     /* its account has no JetStream now (stream_serve) */
+    bool is_unserved;     /* it is in doubt, or its account has no JetStream (stream_serve) */
     bool is_in_doubt;     /* the stream may have gone on without this copy (stream_doubt) */
     bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */
     bool is_hidden;       /* being restored: not started, in no directory, nobody sees it */
@@ -86,6 +86,11 @@ struct Stream {
     struct StreamAssignment *assigned;    /* lifecycle/; NULL: its replicas have never changed */
     struct Leases *leases;                /* extension/; NULL: there was none yet */
 };
+
+/* Only then may it do what clients can see: fire schedules, end leases, answer for an origin. */
+static inline bool stream_is_served(const Stream *stream) {
+    return stream->is_started && !stream->is_unserved;
+}
 
 static inline Slice stream_name(const Stream *stream) {
     return stream->config->name;

@@ -34,7 +34,7 @@ static void write_subject(Slice origin, Buf *out) {
 
 void mirror_direct_configure(Stream *stream) {
     const StreamConfig *config = stream->config;
-    bool is_wanted = stream->is_started && config->has_mirror && config->mirror_direct &&
+    bool is_wanted = stream_is_served(stream) && config->has_mirror && config->mirror_direct &&
                      !source_config_is_too_long(&config->mirror);
     if (!is_wanted) {
         if (stream->mirror_direct)

@@ -217,7 +217,7 @@ void schedules_on_timer(Timer *timer) {
 
 void schedules_arm(Stream *stream) {
     Schedules *schedules = stream->parts->schedules;
-    if (!schedules || !schedules->queue.len || !stream->is_started)
+    if (!schedules || !schedules->queue.len || !stream_is_served(stream))
         return;
     int64_t due_ns = schedules->queue.heap[0].due_ns;
     if (due_ns >= schedules->timer_due_ns)

@@ -13,6 +13,8 @@ void stream_parts_new(Stream *stream);
 void stream_parts_configure(Stream *stream);
 /* Sets timers for what is due first. Cheap when nothing changed. */
 void stream_arm(Stream *stream);
+/* None fires until stream_arm finds the stream served. */
+void stream_stop_schedules(Stream *stream);
 /* An entry was applied or refused: publishers that wait go on when few are left. */
 void stream_end_congestion(Stream *stream);
 /* It does nothing by itself any more, nor answers what is under way. */

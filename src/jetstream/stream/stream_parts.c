@@ -71,6 +71,10 @@ void stream_arm(Stream *stream) {
         schedules_arm(stream);
 }
 
+void stream_stop_schedules(Stream *stream) {
+    schedules_stop(stream->parts->schedules);
+}
+
 void stream_parts_stop(Stream *stream) {
     stream->is_started = false;
     update_race_stop(stream);
@@ -88,7 +92,7 @@ void stream_parts_abandon(Stream *stream) {
     stream_batches_free(stream);
     stream_fast_abandon(stream);
     counters_abandon(stream);
-    schedules_stop(parts->schedules);
+    stream_stop_schedules(stream);
     config_retry_done(stream);
     piece_sweep_done(stream);
 }
