@@ -2,6 +2,7 @@
  * it asks them: whether any wants or still needs one. */
 #include "io/crowd.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_prefetch.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/pull.h"
@@ -32,6 +33,10 @@ static bool offer_to_node(void *cookie, FilterNode *node) {
         crowd_begin(offer->home, 0);
     for (size_t i = 0; i < n; i++) {
         Consumer *consumer = node->slots.at[i].owner;
+        if (i + 2 * PREFETCH_STRIDE < n) {
+            consumer_prefetch(node->slots.at[i + 2 * PREFETCH_STRIDE].owner);
+            consumer_prefetch_pump(node->slots.at[i + PREFETCH_STRIDE].owner);
+        }
         if (consumer == NULL || !consumer->is_started || msg->seq < consumer->next_seq ||
             consumer->offered_seq == msg->seq)
             continue;
@@ -205,8 +210,13 @@ void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq) {
     initial_lists_on_purged_all(set);
     if (set->is_started)
         consumer_set_note_time(set);
-    for (size_t i = 0; i < set->all.len; i++)
+    for (size_t i = 0; i < set->all.len; i++) {
+        if (i + 2 * PREFETCH_STRIDE < set->all.len) {
+            consumer_prefetch(set->all.at[i + 2 * PREFETCH_STRIDE]);
+            consumer_prefetch_pump(set->all.at[i + PREFETCH_STRIDE]);
+        }
         consumer_pass_all(set->all.at[i], last_seq);
+    }
 }
 
 static bool needs(const Consumer *consumer, uint64_t seq) {
@@ -277,6 +287,11 @@ static bool node_needs(void *cookie, FilterNode *node) {
     for (size_t i = 1; i < len; i++) {
         at = at + 1 < len ? at + 1 : 0;
         FilterSlot *slot = &node->slots.at[at];
+        if (i > PREFETCH_STRIDE && seq >= slot->mark && at + 3 * PREFETCH_STRIDE < len) {
+            consumer_prefetch(slot[3 * PREFETCH_STRIDE].owner);
+            consumer_prefetch_acks(slot[2 * PREFETCH_STRIDE].owner);
+            consumer_prefetch_pending(slot[PREFETCH_STRIDE].owner);
+        }
         if (slot_needs(slot, seq)) {
             node->last_at = (uint32_t)at;
             node->mark = 0;
