@@ -282,6 +282,31 @@ static void special_bytes_are_found_anywhere_in_a_string(void **state) {
         }
 }
 
+static void a_byte_is_written_alike_anywhere_in_a_string(void **state) {
+    (void)state;
+    static const char plain[] = "abcdefghijklmnopqr";
+    Buf alone = {0}, wanted = {0}, got = {0};
+    for (unsigned byte = 0; byte < 256; byte++) {
+        buf_clear(&alone);
+        json_write_string(&alone, slice_from(&(char){(char)byte}, 1));
+        for (int len = 1; len < (int)sizeof plain; len++)
+            for (int at = 0; at < len; at++) {
+                char text[sizeof plain];
+                memcpy(text, plain, sizeof text);
+                text[at] = (char)byte;
+                buf_clear(&got);
+                json_write_string(&got, slice_from(text, (size_t)len));
+                buf_clear(&wanted);
+                buf_printf(&wanted, "\"%.*s%.*s%.*s\"", at, plain, (int)alone.len - 2,
+                           alone.ptr + 1, len - at - 1, plain + at + 1);
+                assert_string_equal(buf_text(&got), buf_text(&wanted));
+            }
+    }
+    buf_done(&alone);
+    buf_done(&wanted);
+    buf_done(&got);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_read_is_written_in_the_order_of_the_table),
@@ -290,6 +315,7 @@ int main(void) {
         cmocka_unit_test(only_objects_without_members_are_empty),
         cmocka_unit_test(members_are_parted_by_commas),
         cmocka_unit_test(special_bytes_are_found_anywhere_in_a_string),
+        cmocka_unit_test(a_byte_is_written_alike_anywhere_in_a_string),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,13 +25,35 @@ static void write_escape(Buf *out, uint32_t rune) {
     buf_printf(out, "\\u%04x", rune);
 }
 
+/* Whether all eight bytes are plain. '<' and '>' differ in one bit. */
+static inline bool copy_plain_word(char *to, const char *from) {
+    uint64_t word;
+    memcpy(&word, from, sizeof word);
+    memcpy(to, &word, sizeof word);
+    const uint64_t html = (((word | EACH_BYTE('<' ^ '>')) ^ EACH_BYTE('>')) - EACH_BYTE(1)) |
+                          ((word ^ EACH_BYTE('&')) - EACH_BYTE(1));
+    return (json_stops(word) | (html & EACH_BYTE(0x80))) == 0;
+}
+
+/* Returns how many plain bytes text begins with. `to` has room for all of text. */
+static size_t copy_plain(char *to, Slice text) {
+    size_t len = 0;
+    if (text.len >= 8) {
+        const size_t last = text.len - 8;
+        while (len < last && copy_plain_word(to + len, text.ptr + len))
+            len += 8;
+        if (len >= last && copy_plain_word(to + last, text.ptr + last))
+            return text.len;
+    }
+    for (; len < text.len && is_plain((unsigned char)text.ptr[len]); len++)
+        to[len] = text.ptr[len];
+    return len;
+}
+
 void json_write_string(Buf *out, Slice text) {
     buf_append_char(out, '"');
     while (text.len) {
-        char *to = buf_reserve(out, text.len);
-        size_t plain = 0;
-        for (; plain < text.len && is_plain((unsigned char)text.ptr[plain]); plain++)
-            to[plain] = text.ptr[plain];
+        const size_t plain = copy_plain(buf_reserve(out, text.len), text);
         out->len += plain;
         text = slice_from_at(text, plain);
         if (text.len == 0)

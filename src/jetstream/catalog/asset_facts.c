@@ -29,14 +29,13 @@ static const JsonField rows[] = {
     OPTIONAL(rescue, "rescue", JSON_UINT),
     OPTIONAL(rescue_epoch, "rescue_epoch", JSON_UINT),
     OPTIONAL(rescue_term, "rescue_term", JSON_UINT),
-    JSON_ROW(Stored, facts.config, "config", JSON_RAW),
+    OPTIONAL(facts.config, "config", JSON_RAW),
 };
 static const JsonSchema schema = JSON_SCHEMA("Asset", rows);
 
 void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *config) {
     const Assignment *assignment = &facts->assignment;
     int64_t replicas[ASSIGNED_MAX], marks[ASSIGNED_MAX], origin[STREAM_REPLICAS_MAX];
-    Buf json = {0};
     Stored stored = {
         .facts = *facts,
         .replicas = replicas,
@@ -59,10 +58,12 @@ void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *co
     }
     for (size_t i = 0; i < assignment->origin_count; i++)
         origin[i] = assignment->origin[i];
-    stream_config_write(&json, config, false);
-    stored.facts.config = buf_slice(&json);
+    stored.facts.config = (Slice){0};
     json_write(out, &schema, &stored);
-    buf_done(&json);
+    out->len--; /* the config is the last member, and may be too long to be copied */
+    buf_append_lit(out, ",\"config\":");
+    stream_config_write(out, config, false);
+    buf_append_char(out, '}');
 }
 
 static bool read_assignment(const Stored *stored, Assignment *assignment) {

@@ -174,7 +174,7 @@ static void *parse_request(Slice body, const ConfigLimits *limits) {
     arena_free(errors);
     if (!is_good)
         return NULL;
-    stream_config_compare_subjects(request.config);
+    stream_config_precheck_subjects(request.config);
     stream_config_compare_sources(request.config);
     return memcpy(arena_alloc(request.config->arena, sizeof request), &request, sizeof request);
 }

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "jetstream/config/pattern_clash.h"
 #include "proto/subject.h"
 
@@ -202,8 +203,11 @@ StreamConfig *stream_config_copy(const StreamConfig *config) {
     return copy;
 }
 
-void stream_config_compare_subjects(StreamConfig *config) {
-    config->are_subjects_disjoint = !patterns_clash(config->subjects, config->subject_count, false);
+void stream_config_precheck_subjects(StreamConfig *config) {
+    for (size_t i = 0; i < config->subject_count; i++)
+        if (!subject_is_valid(config->subjects[i]))
+            return;
+    config->are_subjects_good = !patterns_clash(config->subjects, config->subject_count, false);
 }
 
 void stream_config_index(StreamConfig *config) {
@@ -211,10 +215,13 @@ void stream_config_index(StreamConfig *config) {
 }
 
 bool stream_config_equal(const StreamConfig *a, const StreamConfig *b) {
+    if (!slice_list_equal(a->subjects, a->subject_count, b->subjects, b->subject_count))
+        return false;
     Arena *arena = arena_new_small();
     StreamConfig left = *a, right = *b;
     Buf one = {0}, two = {0};
 
+    left.subject_count = right.subject_count = 0;
     left.metadata = metadata_of_user(a->metadata, a->metadata_count, arena, &left.metadata_count);
     right.metadata = metadata_of_user(b->metadata, b->metadata_count, arena, &right.metadata_count);
     json_write(&one, &stored_schema, &left);

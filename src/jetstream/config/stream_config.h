@@ -28,7 +28,7 @@ typedef struct StreamConfig {
     Slice name, description;
     Slice *subjects;
     size_t subject_count;
-    bool are_subjects_disjoint;  /* known to be: the check need not compare them */
+    bool are_subjects_good;      /* known to be valid and disjoint */
     struct FilterLookup *lookup; /* of subjects, owned; NULL unless stream_config_index made it */
     Retention retention;
     int64_t max_consumers, max_msgs, max_bytes, max_age_ns, max_msgs_per_subject, max_msg_size;
@@ -90,9 +90,9 @@ void stream_config_free(StreamConfig *config);
 StreamConfig *stream_config_copy(const StreamConfig *config);
 
 /* The costly work for a config with very many subjects or sources, so that another thread can do
- * it first. They set are_subjects_disjoint, are_sources_distinct, and for a checked config lookup.
+ * it first. They set are_subjects_good, are_sources_distinct, and for a checked config lookup.
  */
-void stream_config_compare_subjects(StreamConfig *config);
+void stream_config_precheck_subjects(StreamConfig *config);
 void stream_config_compare_sources(StreamConfig *config);
 void stream_config_index(StreamConfig *config);
 
