@@ -106,7 +106,7 @@ static size_t offer(Conn *conn, char *data, size_t len) {
     return used;
 }
 
-/* How many bytes kept shall hold after the next read at most. Growing copies all of it, so it grows
+/* How many bytes kept shall hold after the next read at most. Growing may copy it, so it grows
  * only when a read does not fit, and then to twice its length or to what is wanted. */
 static size_t kept_goal(const Conn *conn, size_t have) {
     const bool is_wanted = conn->want > have;
@@ -121,12 +121,9 @@ static size_t kept_goal(const Conn *conn, size_t have) {
 static Status grow_kept(Conn *conn, size_t cap) {
     if (cap <= conn->kept.cap)
         return OK;
-    char *grown = mem_try_alloc(cap);
+    char *grown = mem_try_realloc(conn->kept.ptr, cap);
     if (grown == NULL)
         return ERR_MEMORY;
-    if (conn->kept.len)
-        memcpy(grown, conn->kept.ptr, conn->kept.len);
-    mem_free(conn->kept.ptr);
     conn->kept.ptr = grown;
     conn->kept.cap = cap;
     return OK;
