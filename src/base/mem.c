@@ -9,14 +9,10 @@
 /* Buffers of large payloads come and go all the time: each would be taken from the system, page by
  * page, and given back. */
 enum { KEPT_BYTES = 4 * 1024 * 1024, OWN_PAGES_BYTES = 2 * 1024 * 1024 };
-enum { AHEAD_BYTES = 512 * 1024 };
 
 __attribute__((constructor)) static void keep_free_memory(void) {
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
     (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_BYTES);
-    /* Near the end of a thread's heap, glibc would else map and unmap the next one for each block
-     * of grow_ahead. */
-    (void)mallopt(M_TOP_PAD, 2 * AHEAD_BYTES);
 }
 
 /* glibc grows the heap of a thread by what one allocation lacks: a system call for each page. A
@@ -25,6 +21,7 @@ static void grow_ahead(size_t size) {
 #ifdef __SANITIZE_ADDRESS__
     (void)size;
 #else
+    enum { AHEAD_BYTES = 512 * 1024 };
     static _Thread_local size_t taken;
     if (size > AHEAD_BYTES / 8 || (taken += size) < AHEAD_BYTES / 2)
         return;
