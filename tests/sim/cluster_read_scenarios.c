@@ -165,9 +165,11 @@ static void two_servers_take_each_other_for_the_leader(void) {
     if (server_stream(a, "S0") || server_stream(3 - a - b, "S0"))
         seed_fail("the stream is not assigned to B");
     const Request *get = client_ask(a, book, "$JS.API.DIRECT.GET.S0", "{\"seq\":1}");
+    const Request *get_of_key = client_ask(a, book, "$JS.API.DIRECT.GET.S0.s0.0", "");
     const Request *pull = client_pull(a, book, 1);
     world_run(FAILOVER_MS);
     expect_answers(get, 1);
+    expect_answers(get_of_key, 1);
     expect_answers(pull, 1);
     cluster_finish();
 }

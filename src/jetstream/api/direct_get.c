@@ -27,6 +27,7 @@ typedef struct DirectGet {
     Slice subject, reply; /* in the turn's arena, when it is queued */
     Slice name, rest;     /* in subject: the stream's name and what is behind it */
     const StreamRef *ref; /* NULL: no such stream */
+    uint8_t hops;         /* servers that have passed it on; set when it is queued */
 } DirectGet;
 
 /* Plain gets of one turn (a key's value): answered together at the end of its input, so that what
@@ -126,9 +127,10 @@ void direct_get_on_message(ApiPort *port, const Message *message) {
     }
     if (queue->count == 0)
         worker_run_this_turn(queue->home, &queue->task);
-    queue->gets[queue->count++] =
-        read_subject(port, arena_copy(queue->home->turn, message->subject),
-                     arena_copy(queue->home->turn, message->reply));
+    DirectGet *queued = &queue->gets[queue->count++];
+    *queued = read_subject(port, arena_copy(queue->home->turn, message->subject),
+                           arena_copy(queue->home->turn, message->reply));
+    queued->hops = forward_hops(message);
     if (queue->count == DIRECT_QUEUE_MAX)
         answer_queue(queue);
 }
@@ -201,7 +203,6 @@ static void answer_queue(DirectQueue *queue) {
         look_ahead(queue, aheads);
     for (unsigned i = 0; i < queue->count; i++) {
         const DirectGet *get = &queue->gets[i];
-        Message message = {.subject = get->subject, .reply = get->reply};
         if (is_known && aheads[i].seq)
             direct_share_send(get->port->api, aheads[i].stream,
                               &(DirectPick){.seq = aheads[i].seq,
@@ -209,7 +210,9 @@ static void answer_queue(DirectQueue *queue) {
                                             .filter = get->rest,
                                             .reply = get->reply});
         else
-            answer(get, &message);
+            answer(get, &(Message){.subject = get->subject,
+                                   .reply = get->reply,
+                                   .from = forward_peer(get->hops)});
     }
     queue->count = 0;
 }
@@ -386,6 +389,7 @@ static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *
     waiting->message.reply = bytes_keep(&at, message->reply);
     waiting->message.headers = bytes_keep(&at, message->headers);
     waiting->message.payload = bytes_keep(&at, message->payload);
+    waiting->message.from = forward_peer(forward_hops(message));
     waiting->wait = (StateWait){.wanted = wanted, .done = direct_ended};
     int64_t wait_ns = is_asked ? options->wait_ns : (int64_t)GET_WAIT_DEFAULT_MS * NS_PER_MS;
     if (stream_wait_for_state(stream, &waiting->wait, wait_ns) == OK)

@@ -24,6 +24,8 @@ static Port leaf_port = {.ops = &leaf_ops}, hub_port = {.ops = &hub_ops};
 static Port peer_ports[REMOTE_HOPS_MAX] = {[0 ... REMOTE_HOPS_MAX - 1] = {.ops = &peer_ops}};
 
 Port *forward_peer(unsigned hops) {
+    if (hops == 0)
+        return NULL;
     return &peer_ports[hops < REMOTE_HOPS_MAX ? hops : REMOTE_HOPS_MAX - 1];
 }
 

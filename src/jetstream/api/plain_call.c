@@ -13,7 +13,7 @@ void plain_call_run(ApiCall *call, void (*route)(ApiPort *port, const Message *m
                              .reply = call->reply,
                              .headers = call->headers,
                              .payload = call->body,
-                             .from = call->hops ? forward_peer(call->hops) : NULL};
+                             .from = forward_peer(call->hops)};
 
     route(api_port_of(call->js->api, call->account), &message);
     api_drop(call);
