@@ -29,7 +29,7 @@ wide     100 messages at once for n subscriptions of one client, then (up to 10,
 leaving  clients with 500 subscriptions each, n in all, subscribe at once, see a reload and close at once; the same in queue groups
 leaf     a leafnode connects to a server with n subscriptions, and shows them on monitoring pages
 flood    n messages that are sent without waiting for anything, and a new mirror of them
-configs  n wildcards of a consumer, n / 10 of two on a work queue; n subjects or n / 2 sources are set, replaced, listed, deleted
+configs  n wildcards of a consumer, n / 10 of two on a work queue; n subjects or n / 2 sources are set, replaced, listed, deleted; the subjects are restored
 imports  a reload with n imports from n exports, at most 10,000: new ones, the same ones, and beside n subscriptions
 mqtt     a SUBSCRIBE with n filters, a reload, the return of its session, an UNSUBSCRIBE
 costly   3,000 at once: increments of a counter with n digits (60,000 at most), pulls among n priority groups
@@ -531,8 +531,18 @@ def removals(server, n):
 
 def snapshot(client, stream):
     ask(client, f"$JS.API.STREAM.SNAPSHOT.{stream}", deliver_subject=f"{client.inbox}.s")
-    while (piece := client.next())[0]:
-        client.send(b"PUB %s 0\r\n\r\n" % piece[0])
+    pieces = []
+    while (piece := client.next())[1] and not piece[1].startswith(b"NATS/1.0"):
+        if piece[0]:
+            client.send(b"PUB %s 0\r\n\r\n" % piece[0])
+        pieces.append(piece[1])
+    return pieces
+
+def restore(client, pieces, **config):
+    answer = ask(client, f"$JS.API.STREAM.RESTORE.{config['name']}", config=config)
+    subject = re.search(rb'"deliver_subject":"([^"]*)"', answer)[1].decode()
+    for piece in (*pieces, b""):
+        client.check(client.request(subject, piece))
 
 def reads(server, n):
     client, table = Client(server.port), Table("reads", server, n)
@@ -705,7 +715,11 @@ def configs(server, n):
         measure(f"other {what}", "STREAM.UPDATE.S", name="S", subjects=[f"t.{i}.{tail}" for i in range(n)])
         measure(f"overlapping {what}", "STREAM.UPDATE.S", name="S", subjects=[f"t.*.{i}" if i else "t.*.x" for i in range(n)])
         measure(f"list {what}", "STREAM.LIST")
+        pieces = snapshot(client, "S")
         measure(f"delete {what}", "STREAM.DELETE.S")
+        table.measure(f"restore {what}", n, lambda: restore(client, pieces, name="S", subjects=[f"s.{i}.{tail}" for i in range(n)]))
+        ask(client, "$JS.API.STREAM.DELETE.S")
+        server.until_idle()
     measure("sources", "STREAM.CREATE.S", name="S", sources=[dict(name=f"a{i}") for i in range(n // 2)])
     measure("other sources", "STREAM.UPDATE.S", name="S", sources=[dict(name=f"b{i}") for i in range(n // 2)])
     measure("delete sources", "STREAM.DELETE.S")

@@ -40,7 +40,7 @@ static const ApiEndpoint endpoints[] = {
     {LIT("STREAM.SNAPSHOT"), 1, 1, API_BODY_REQUIRED, API_STREAM, 0,
      LIT("stream_snapshot_response"), NO_FIELDS, api_on_stream_snapshot},
     {LIT("STREAM.RESTORE"), 1, 1, API_BODY_REQUIRED, API_CATALOG, 0, LIT("stream_restore_response"),
-     LIT(",\"deliver_subject\":\"\""), catalog_on_stream_restore},
+     LIT(",\"deliver_subject\":\"\""), catalog_on_stream_restore, &catalog_restore_parser},
     {LIT("CONSUMER.CREATE"), 1, UINT8_MAX, API_BODY_FREE, API_STREAM, API_BODY_FIRST,
      LIT("consumer_create_response"), NO_FIELDS, api_on_consumer_create, &api_consumer_parser},
     {LIT("CONSUMER.DURABLE.CREATE"), 2, 2, API_BODY_FREE, API_STREAM, API_BODY_FIRST,

@@ -130,6 +130,15 @@ static void no_worker_parses_the_config_of_a_stream(void **state) {
     assert_in_range(work, 0, WORK_MAX);
 }
 
+static void no_worker_parses_the_config_of_a_restore(void **state) {
+    const char *subject = "$JS.API.STREAM.RESTORE.S", *head = "{\"config\":" SUBJECTS;
+    ask(subject, world_long_body(LISTED, head, "s.", ".*", "]},\"state\":{}}"), "$JS.SNAPSHOT");
+    assert_in_range(work, 0, WORK_MAX);
+    ask(subject, world_long_body(LISTED, head, "s.", ".*", "],\"max_msgs\":\"9\"}}"),
+        "JSApiStreamRestoreRequest.config.");
+    ask(subject, world_long_body(LISTED, head, "s.", ".*", ",\"s.7.x\"]}}"), "overlaps");
+}
+
 static void no_worker_parses_the_config_of_a_consumer(void **state) {
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
     ask("s.7.x", "x", "\"seq\":1");
@@ -258,6 +267,7 @@ static void the_server_may_stop_while_a_request_and_an_entry_are_parsed(void **s
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(no_worker_parses_the_config_of_a_stream),
+        TEST(no_worker_parses_the_config_of_a_restore),
         TEST(no_worker_parses_the_config_of_a_consumer),
         TEST(no_worker_indexes_priority_groups),
         TEST(a_work_queue_borrows_the_index_of_filters_in_flight),

@@ -275,12 +275,14 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     barrier_finish(call, &out);
 }
 
-/* The answer to a create, which tells that the stream takes all of its subjects. */
+typedef enum CreationKind { CREATED_NOW, CREATED_BEFORE, CREATED_BY_RESTORE } CreationKind;
+
+/* The answer to a create or a restore, which tells that the stream takes all of its subjects. */
 typedef struct Creation {
     Wait wait; /* first */
     Stream *stream;
     ApiCall *call; /* may be NULL */
-    bool is_new;
+    CreationKind kind;
 } Creation;
 
 static void on_subscribed(Wait *wait, WaitEnd end) {
@@ -288,18 +290,18 @@ static void on_subscribed(Wait *wait, WaitEnd end) {
     Stream *stream = creation->stream;
 
     if (end == WAIT_READY)
-        answer_info(creation->call, stream, true);
+        answer_info(creation->call, stream, creation->kind != CREATED_BY_RESTORE);
     else if (creation->call)
         api_drop(creation->call);
-    if (end == WAIT_READY && creation->is_new)
+    if (end == WAIT_READY && creation->kind == CREATED_NOW)
         api_advise_stream(stream->js, stream->account, stream_name(stream), LIT("create"));
     mem_free(creation);
 }
 
-static void answer_create(ApiCall *call, Stream *stream, bool is_new) {
+static void answer_create(ApiCall *call, Stream *stream, CreationKind kind) {
     Creation *creation = mem_alloc(sizeof *creation);
 
-    *creation = (Creation){{.done = on_subscribed}, stream, call, is_new};
+    *creation = (Creation){{.done = on_subscribed}, stream, call, kind};
     if (!stream_wait_for_subscriptions(stream, &creation->wait))
         on_subscribed(&creation->wait, WAIT_READY);
 }
@@ -325,7 +327,7 @@ static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
     }
     stream_subscribe_in_steps(stream);
     stream_start(stream);
-    answer_create(broadcast->call, stream, true);
+    answer_create(broadcast->call, stream, CREATED_NOW);
 }
 
 static void on_removed(JetStream *js, Account *account, Broadcast *broadcast) {
@@ -357,7 +359,7 @@ static void on_restore_replicated(Wait *wait, WaitEnd end) {
     Stream *stream = end == WAIT_READY ? api_call_stream(call) : NULL;
 
     if (stream)
-        answer_info(call, stream, false);
+        answer_create(call, stream, CREATED_BY_RESTORE);
     else
         api_drop(call);
 }
@@ -371,8 +373,10 @@ static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
     jetstream_find(js, account, name)->stream = stream;
     stream->created_ns = broadcast->created_ns;
     stream_reveal(stream);
-    if (!js->options->archives)
+    if (!js->options->archives) {
+        stream_subscribe_in_steps(stream);
         stream_start(stream);
+    }
     if (broadcast->call) {
         broadcast->call->wait.done = on_restore_replicated;
         wait_add(&stream->replica_waits, &broadcast->call->wait);
@@ -495,7 +499,7 @@ static void act(Broadcast *broadcast) {
         break;
     case BROADCAST_SHOWN:
         ASSERT(stream != NULL);
-        answer_create(broadcast->call, stream, false);
+        answer_create(broadcast->call, stream, CREATED_BEFORE);
         break;
     }
     mem_free(broadcast);

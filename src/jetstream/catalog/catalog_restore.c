@@ -9,37 +9,11 @@
 #include "jetstream/archive/restore.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/restore_report.h"
+#include "jetstream/catalog/restore_request.h"
 
 enum {
     RESTORES_MAX = 64, /* at a time: over it, 10023 */
 };
-
-typedef struct RestoreRequest {
-    Slice config, state;
-} RestoreRequest;
-
-static const JsonField request_rows[] = {
-    JSON_ROW(RestoreRequest, config, "config", JSON_RAW),
-    JSON_ROW(RestoreRequest, state, "state", JSON_RAW),
-};
-static const JsonSchema request_schema = JSON_SCHEMA("JSApiStreamRestoreRequest", request_rows);
-
-/* As nats-server's decoder names the field. */
-static ApiError in_request(ApiCall *call, ApiError error) {
-    static const Slice inner = LIT("StreamConfigRequest."),
-                       outer = LIT("JSApiStreamRestoreRequest.config.");
-    size_t at = slice_find_slice(error.text, inner);
-    Buf text = {0};
-
-    if (at == error.text.len)
-        return error;
-    buf_append(&text, slice_first(error.text, at));
-    buf_append(&text, outer);
-    buf_append(&text, slice_from_at(error.text, at + inner.len));
-    error.text = arena_copy(api_arena(call), buf_slice(&text));
-    buf_done(&text);
-    return error;
-}
 
 static size_t find_level(const StreamConfig *config) {
     size_t i = 0;
@@ -84,20 +58,10 @@ static void fit_replicas(const ApiCall *call, StreamConfig *config) {
     config->num_replicas = 1;
 }
 
-typedef struct Beginning {
-    uint64_t first_seq;
-} Beginning;
-
-static const JsonField beginning_rows[] = {JSON_ROW(Beginning, first_seq, "first_seq", JSON_UINT)};
-static const JsonSchema beginning_schema = JSON_SCHEMA("StreamState", beginning_rows);
-
 /* An update may raise first_seq, which changes nothing in a stream that exists. A new stream begins
  * there, and could not take the messages below it. */
-static void fit_first_seq(ApiCall *call, Slice state, StreamConfig *config) {
-    Beginning beginning = {0};
-
-    if (json_read(state, &beginning_schema, JSON_LOOSE, api_arena(call), &beginning, NULL) != OK ||
-        beginning.first_seq == 0 || beginning.first_seq >= config->first_seq)
+static void fit_first_seq(const ApiCall *call, uint64_t first_seq, StreamConfig *config) {
+    if (first_seq == 0 || first_seq >= config->first_seq)
         return;
     LOG_WARNING("stream is restored without first_seq, as it begins below it",
                 "account=%.*s stream=%.*s first_seq=%llu", SLICE_ARG(account_name(call->account)),
@@ -152,23 +116,18 @@ static Assignment assign_here(const Catalog *catalog, const StreamConfig *config
 void catalog_on_stream_restore(ApiCall *call) {
     Catalog *catalog = call->js->catalog;
     RestoreRequest request = {0};
-    StreamConfig *config;
-    bool is_pedantic;
+    ApiError error = restore_request_read(call, &request);
+    StreamConfig *config = request.config;
 
-    if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
-        return;
-    ApiError error =
-        stream_config_parse(request.config.len ? request.config : LIT("{}"),
-                            &call->js->options->limits, api_arena(call), &config, &is_pedantic);
     if (api_failed(error)) {
-        api_reply_error(call, in_request(call, error));
+        api_reply_error(call, error);
         return;
     }
     error = check(call, config);
     if (api_failed(error)) {
         catalog_refuse(call, error);
     } else {
-        fit_first_seq(call, request.state, config);
+        fit_first_seq(call, request.first_seq, config);
         Buf payload = {0};
         AssetFacts facts = {.group = ++catalog->group_last,
                             .created_ns = jetstream_now_ns(call->js),

@@ -46,6 +46,7 @@ jetstream_sources += files(
   'replica_probe.c',
   'replica_requests.c',
   'restore_report.c',
+  'restore_request.c',
   'server_change.c',
   'start_wait.c',
   'step_down.c',

@@ -3,6 +3,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -11,6 +12,8 @@
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/start/jetstream.h"
+#include "proto/archive.h"
+#include "proto/s2.h"
 #include "rig/heir.h"
 #include "rig/long_lists.h"
 #include "rig/world.h"
@@ -219,6 +222,51 @@ static void a_new_stream_subscribes_in_steps_and_all_answers_come_after_them(voi
     expect_success(world_ask("s.9999.x", "x"));
 }
 
+static void send_empty_archive(const char *subject) {
+    Buf plain = {0}, packed = {0};
+    archive_write_magic(&plain);
+    archive_write_head(&plain, &(ArchiveEntry){.name = LIT("state.json"), .payload_len = 2});
+    buf_append_lit(&plain, "{}");
+    archive_write_head(&plain, &(ArchiveEntry){0});
+    s2_write_magic(&packed);
+    s2_write_chunk(&packed, buf_slice(&plain));
+    const Message piece = {
+        .subject = slice_of_text(subject), .reply = LIT("nobody"), .payload = buf_slice(&packed)};
+    assert_int_equal(bus_publish(bus_account(world.all[0]->bus, 0), piece.subject, &piece, NULL),
+                     1);
+    world_tell(subject, "_INBOX.restore", "");
+    buf_done(&plain);
+    buf_done(&packed);
+}
+
+static void begin_restore(void) {
+    char subject[128];
+    const char *answer =
+        ask_long("$JS.API.STREAM.RESTORE.S", "{\"config\":{\"subjects\":[", "s.", ".*", "]}}");
+    assert_int_equal(sscanf(strstr(answer, "$JS.SNAPSHOT"), "%127[^\"]", subject), 1);
+    send_empty_archive(subject);
+}
+
+static void a_restored_stream_subscribes_in_steps_and_the_answer_comes_after_them(void **state) {
+    begin_restore();
+    assert_int_equal(take_short_steps(), LISTED + 1); /* the subscription for pieces goes */
+    assert_int_equal(count_answers("_INBOX.restore", "did_create"), 0);
+    expect(world_next(), "\"created\"");
+    expect_success(world_ask("s.9999.x", "x"));
+}
+
+static void a_restored_stream_may_go_between_the_steps(void **state) {
+    begin_restore();
+    for (unsigned i = 0; i < STEPS && !has_interest("s.0.x") && !has_interest("s.9999.x"); i++)
+        world_step(1);
+    assert_false(is_answered());
+    world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.delete", "");
+    world_step(STEPS);
+    assert_int_equal(count_answers("_INBOX.restore", "\"created\""), 1);
+    assert_int_equal(count_answers("_INBOX.delete", "\"success\":true"), 1);
+    assert_false(has_interest("s.0.x") || has_interest("s.9999.x"));
+}
+
 static void begin_subscribing(void) {
     sub_changes = 0;
     begin_create("_INBOX.create");
@@ -423,6 +471,8 @@ int main(void) {
         TEST(the_same_subjects_keep_their_subscriptions),
         TEST(a_stream_or_its_server_may_go_between_the_steps),
         TEST(a_new_stream_subscribes_in_steps_and_all_answers_come_after_them),
+        TEST(a_restored_stream_subscribes_in_steps_and_the_answer_comes_after_them),
+        TEST(a_restored_stream_may_go_between_the_steps),
         TEST(an_update_waits_for_the_steps_of_a_new_stream),
         TEST(a_new_stream_or_its_server_may_go_between_the_steps),
         TEST(the_subscriptions_of_a_deleted_stream_go_in_steps_and_take_nothing),

@@ -1,0 +1,12 @@
+/* RestoreRequest: the body of STREAM.RESTORE. */
+#pragma once
+
+#include "jetstream/call/call.h"
+
+typedef struct RestoreRequest {
+    StreamConfig *config; /* owned */
+    uint64_t first_seq;   /* of the archive's state; 0: not told */
+} RestoreRequest;
+
+/* Takes what catalog_restore_parser has made of the body, or else parses it. */
+ApiError restore_request_read(ApiCall *call, RestoreRequest *out);
