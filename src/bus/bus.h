@@ -25,11 +25,11 @@ typedef struct Port Port;
 typedef struct Sub Sub;
 typedef struct Trace Trace;
 
-/* For a message without an owner: the first receiver that keeps the body makes this copy, and later
- * ones share it. */
+/* For a message without an owner: the first receiver that keeps the payload makes this copy, and
+ * later ones share it. */
 typedef struct MessageCopy {
-    Shared *owner;                 /* NULL = no copy yet; the publisher unrefs it after the call */
-    const char *headers, *payload; /* what it is a copy of */
+    Shared *owner;       /* NULL = no copy yet; the publisher unrefs it after the call */
+    const char *payload; /* what it is a copy of */
 } MessageCopy;
 
 enum {
@@ -45,9 +45,8 @@ typedef struct Message {
     Slice reply;   /* empty = none */
     Slice headers; /* whole block with its closing CRLF CRLF; empty = none */
     Slice payload;
-    Shared *owner; /* owns headers and payload when not NULL: receivers may keep a reference instead
-                     of copying */
-    MessageCopy *copy;     /* NULL = a body without an owner is too small to keep */
+    Shared *owner; /* of the payload, or NULL: receivers may keep a reference instead of a copy */
+    MessageCopy *copy;     /* NULL = a payload without an owner is too small to keep */
     Trace *trace;          /* NULL = nobody asked where it goes (trace.h) */
     Port *from;            /* the client of this worker that sent it, or NULL */
     uint64_t broadcast_id; /* set by the bus. Not 0: names a message with many receivers, which may

@@ -52,13 +52,6 @@ struct Bus {
 Sub *sub_add_linked(Account *account, Port *port, Slice subject, Slice queue, unsigned flags,
                     const SubLink *link);
 
-/* What held the old headers does not hold the new ones. */
-static inline void message_set_headers(Message *message, Slice headers) {
-    message->headers = headers;
-    message->owner = NULL;
-    message->copy = NULL;
-}
-
 /* 1 when a mapping begins at that very subject, which is then wanted. */
 uint64_t account_mapping_at(const Account *account, Slice subject);
 /* Own subscriptions, without those that imports make. */

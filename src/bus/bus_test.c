@@ -23,7 +23,7 @@ struct TestPort {
     void (*then)(TestPort *port, Sub *sub,
                  const Message *message); /* what it does on delivery, or NULL */
     Shared *last_owner;
-    char last_subject[64], last_reply[64], last_payload[64];
+    char last_subject[64], last_reply[64], last_headers[64], last_payload[64];
 };
 
 typedef struct Fixture {
@@ -43,6 +43,7 @@ static void on_deliver(Port *base, Sub *sub, const Message *message) {
     port->last_owner = message->owner;
     copy_text(port->last_subject, sizeof port->last_subject, message->subject);
     copy_text(port->last_reply, sizeof port->last_reply, message->reply);
+    copy_text(port->last_headers, sizeof port->last_headers, message->headers);
     copy_text(port->last_payload, sizeof port->last_payload, message->payload);
     if (port->then)
         port->then(port, sub, message);
@@ -444,11 +445,16 @@ static void large_payloads_cross_by_reference(void **state) {
     for (size_t len = 1000; len <= 5000; len += 4000) {
         Shared *owner = shared_new(len);
         memset(shared_bytes(owner), 'x', len);
-        Message message = {
-            .subject = LIT("a"), .payload = {shared_bytes(owner), len}, .owner = owner};
+        char headers[] = "NATS/1.0\r\n\r\n"; /* are only borrowed */
+        Message message = {.subject = LIT("a"),
+                           .headers = slice_of_text(headers),
+                           .payload = {shared_bytes(owner), len},
+                           .owner = owner};
         assert_int_equal(bus_publish(account_of(fixture, 0), LIT("a"), &message, NULL), 1);
         shared_unref(owner);
+        headers[0] = '?';
         settle(fixture);
+        assert_string_equal(fixture->ports[1][0].last_headers, "NATS/1.0\r\n\r\n");
         assert_true((fixture->ports[1][0].last_owner == owner) == (len >= 1024));
         assert_int_equal(strspn(fixture->ports[1][0].last_payload, "x"), 63);
     }

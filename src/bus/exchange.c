@@ -36,7 +36,7 @@ typedef struct InterestItem {
 
 typedef struct MessageItem {
     Item item;
-    Shared *owner; /* owned; NULL = headers and payload follow in text */
+    Shared *owner; /* owned; NULL = the payload follows in text */
     Trace *trace;  /* of the sender, held for us; NULL = none */
     bool is_trace_only;
     uint8_t via;
@@ -251,7 +251,7 @@ void exchange_send_stream_comes(Account *account) {
 }
 
 static size_t message_bytes(const MessageItem *item) {
-    return item->item.size + (item->owner ? (size_t)item->headers_len + item->payload_len : 0);
+    return item->item.size + (item->owner ? (size_t)item->payload_len : 0);
 }
 
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
@@ -269,9 +269,9 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
         if (picks[i].worker == to_worker)
             picks_size += sizeof(uint16_t) + picks[i].queue.len;
     size_t size = offsetof(MessageItem, text) + to.len + message->subject.len + message->reply.len +
-                  picks_size;
+                  picks_size + message->headers.len;
     if (!is_shared)
-        size += message->headers.len + message->payload.len;
+        size += message->payload.len;
 
     MessageItem *item = add_item(bus, to_worker, size, ITEM_MESSAGE, account);
     item->owner = is_shared ? shared_ref(message->owner) : NULL;
@@ -298,9 +298,8 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
         uint16_t len = (uint16_t)picks[i].queue.len;
         at = bytes_put(bytes_put(at, slice_from(&len, sizeof len)), picks[i].queue);
     }
-    item->headers = is_shared ? message->headers.ptr : at;
-    if (!is_shared)
-        at = bytes_put(at, message->headers);
+    item->headers = at;
+    at = bytes_put(at, message->headers);
     item->payload = is_shared ? message->payload.ptr : at;
     if (!is_shared)
         bytes_put(at, message->payload);

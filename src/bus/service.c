@@ -78,7 +78,7 @@ static bool cross_with_trace(Crossing *crossing, bool is_allowed, Slice to, Slic
     Trace *trace = next->trace;
     trace_service_import(trace, crossing->target, to, target);
     if (!is_allowed) {
-        message_set_headers(next, trace_switch_off(next->headers, turn));
+        next->headers = trace_switch_off(next->headers, turn);
         next->trace = NULL;
         return !trace->is_only;
     }
@@ -86,7 +86,7 @@ static bool cross_with_trace(Crossing *crossing, bool is_allowed, Slice to, Slic
     Slice dest = trace_request_of(crossing->source, next->headers, false).dest;
     if (dest.len) {
         Response *events = response_new(crossing, dest, RESPONSE_IS_MANY);
-        message_set_headers(next, trace_redirect(next->headers, events->subject, turn));
+        next->headers = trace_redirect(next->headers, events->subject, turn);
     }
     return true;
 }
@@ -202,7 +202,7 @@ static __attribute__((noinline)) bool pass_request(Import *import, Slice to,
     Buf name = scratch_take(imports), headers = scratch_take(imports);
     Slice target = map_subject(import->exporter, renaming_to_remote(import->renaming, to, &name));
     Message next = crossed(&crossing, request, to, target);
-    message_set_headers(&next, request_headers(&crossing, request->headers, &headers));
+    next.headers = request_headers(&crossing, request->headers, &headers);
     bool is_delivered =
         (!next.trace ||
          cross_with_trace(&crossing, import->spec.allows_trace, to, target, &next)) &&

@@ -191,7 +191,7 @@ void shadow_forward(const Sub *shadow, const Forwarding *forwarding) {
     bool is_only_traced = seen.trace && seen.trace->is_only;
     if (seen.trace) {
         trace_stream_export(seen.trace, import->importer, local);
-        message_set_headers(&seen, trace_switch_off(seen.headers, port->home->turn));
+        seen.headers = trace_switch_off(seen.headers, port->home->turn);
         seen.trace = NULL;
     }
     if (!is_only_traced)

@@ -156,8 +156,6 @@ static void forward(Port *port, const Forwarding *forwarding) {
     Buf headers = {0};
     trace_hop(traced.trace, port, traced.headers, NULL, &headers);
     traced.headers = buf_slice(&headers);
-    traced.owner = NULL; /* it holds the other headers */
-    traced.copy = NULL;
     send(peer, forwarding, &traced);
     buf_done(&headers);
 }

@@ -109,8 +109,6 @@ static void forward(Port *port, const Forwarding *forwarding) {
                                  "no trace event generated from there",
               &headers);
     traced.headers = buf_slice(&headers);
-    traced.owner = NULL; /* it holds the other headers */
-    traced.copy = NULL;
     send(leaf, forwarding, &traced);
     buf_done(&headers);
 }

@@ -39,14 +39,16 @@ static void send_one(DirectBatch *batch, const StoredMsg *msg) {
     Buf *headers = &batch->api->headers;
 
     if (batch->no_hdr) {
-        api_send(batch->api, batch->account, batch->reply, (Slice){0}, msg->payload);
+        api_send_stored(batch->api, batch->account, batch->reply, (Slice){0}, msg->payload,
+                        msg->owner);
     } else {
         batch->pending -= batch->pending > 0;
         direct_write_headers(headers, batch->stream, msg);
         header_append_u64(headers, LIT("Nats-Num-Pending"), batch->pending);
         header_append_u64(headers, LIT("Nats-Last-Sequence"), batch->last_sent);
         header_end(headers);
-        api_send(batch->api, batch->account, batch->reply, buf_slice(headers), msg->payload);
+        api_send_stored(batch->api, batch->account, batch->reply, buf_slice(headers), msg->payload,
+                        msg->owner);
     }
     batch->last_sent = msg->seq;
     batch->sent++;

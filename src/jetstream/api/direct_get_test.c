@@ -163,6 +163,38 @@ static void a_get_whose_read_is_abandoned_gets_no_responders(void **state) {
     }
 }
 
+static bool is_answered_by_reference(const char *stream, const char *body, const char *value) {
+    const size_t first = world.got_count;
+    char subject[64];
+
+    (void)snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s", stream);
+    world_tell(subject, "_INBOX.get", body);
+    world_step(10);
+    world.got_seen = world.got_count;
+    assert_true(world.got_count > first);
+    assert_string_equal(world.got[first].payload, value);
+    return world.got[first].had_owner;
+}
+
+static void only_a_large_value_is_sent_without_a_copy(void **state) {
+    static const char *const gets[] = {"{\"seq\":81}", "{\"seq\":81,\"no_hdr\":true}",
+                                       "{\"seq\":81,\"batch\":1}",
+                                       "{\"seq\":81,\"batch\":1,\"no_hdr\":true}"};
+    static char large[100 * 1000], small[8000];
+
+    memset(large, 'l', sizeof large - 1);
+    memset(small, 's', sizeof small - 1);
+    make_streams();
+    for (int s = 0; s < STREAMS; s++) {
+        const char *stream = s ? "KV_b" : "KV_a";
+        world_succeed(s ? "$KV.b.large" : "$KV.a.large", large);
+        world_succeed(s ? "$KV.b.small" : "$KV.a.small", small);
+        for (size_t i = 0; i < sizeof gets / sizeof *gets; i++)
+            assert_true(is_answered_by_reference(stream, gets[i], large));
+        assert_false(is_answered_by_reference(stream, "{\"seq\":82}", small));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_gets_its_own_however_many_ask_in_a_turn, world_setup,
@@ -174,6 +206,8 @@ int main(void) {
                                         world_setup, world_teardown),
         cmocka_unit_test_setup_teardown(a_get_whose_read_is_abandoned_gets_no_responders,
                                         world_setup, world_teardown),
+        cmocka_unit_test_setup_teardown(only_a_large_value_is_sent_without_a_copy, world_setup,
+                                        world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,13 +46,13 @@ static void send_message(Api *api, Stream *stream, Slice reply, const StoredMsg 
     Buf *headers = &api->headers;
 
     if (no_hdr) {
-        api_send(api, stream->account, reply, (Slice){0}, msg->payload);
+        api_send_stored(api, stream->account, reply, (Slice){0}, msg->payload, msg->owner);
         return;
     }
     direct_write_headers(headers, stream, msg);
     direct_write_as_of(headers, as_of);
     header_end(headers);
-    api_send(api, stream->account, reply, buf_slice(headers), msg->payload);
+    api_send_stored(api, stream->account, reply, buf_slice(headers), msg->payload, msg->owner);
 }
 
 DirectPick direct_pick_copy(const DirectPick *pick, char *bytes) {

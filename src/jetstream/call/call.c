@@ -53,7 +53,7 @@ static void send_and_free(ApiCall *call, Slice headers, Buf *out, bool is_error)
         usage->api_errors += is_error;
         unsigned flags = call->endpoint->flags;
         Message answer = {.subject = call->reply, .headers = headers, .payload = buf_slice(out)};
-        if (out->len >= SHARED_ANSWER_BYTES_MIN && headers.len == 0) {
+        if (out->len >= SHARED_ANSWER_BYTES_MIN) {
             answer.owner = shared_take_buf(out);
             answer.payload.ptr = shared_bytes(answer.owner);
         }
@@ -219,6 +219,17 @@ uint64_t api_clamp_offset(int64_t offset, uint64_t total) {
 void api_send(Api *api, Account *account, Slice reply, Slice headers, Slice payload) {
     publish_answer(api, account,
                    &(Message){.subject = reply, .headers = headers, .payload = payload});
+}
+
+void api_send_stored(Api *api, Account *account, Slice reply, Slice headers, Slice payload,
+                     Shared *owner) {
+    /* A small payload must not hold its whole block in the outbox of a slow client. */
+    const Message answer = {.subject = reply,
+                            .headers = headers,
+                            .payload = payload,
+                            .owner = payload.len >= SHARED_ANSWER_BYTES_MIN ? owner : NULL};
+
+    publish_answer(api, account, &answer);
 }
 
 void api_send_status(Api *api, Account *account, Slice reply, Slice status) {

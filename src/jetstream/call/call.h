@@ -137,6 +137,9 @@ uint64_t api_clamp_offset(int64_t offset, uint64_t total);
 
 /* Answers without a call: status lines and messages without JSON. */
 void api_send(Api *api, Account *account, Slice reply, Slice headers, Slice payload);
+/* The payload lies in owner, so a large one is not copied. */
+void api_send_stored(Api *api, Account *account, Slice reply, Slice headers, Slice payload,
+                     Shared *owner);
 void api_send_status(Api *api, Account *account, Slice reply, Slice status);
 /* As the bus would answer a request that nobody takes. */
 void api_send_no_responders(Api *api, Account *account, const Message *message);

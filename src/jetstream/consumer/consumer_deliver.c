@@ -112,8 +112,6 @@ void delivery_send(const Delivery *delivery, const Consumer *consumer, Slice to,
     };
     if (pin)
         message.headers = with_line(consumer->home, message.headers, LIT("Nats-Pin-Id"), *pin);
-    if (message.headers.ptr != delivery->msg->headers.ptr) /* not in hold */
-        message.owner = NULL;
     if (to.len)
         (void)bus_publish(consumer_stream(consumer)->account, to, &message, NULL);
 }

@@ -161,7 +161,7 @@ static const MsgSlot *chunk_slot(const ObjectRead *read) {
     return slice_equal(subject_entry_text(entry), buf_slice(&read->chunk_subject)) ? slot : NULL;
 }
 
-static void send_piece(ObjectRead *read, Slice piece) {
+static void send_piece(ObjectRead *read, Slice piece, Shared *owner) {
     Api *api = read->call->js->api;
     Buf *headers = &api->headers;
 
@@ -169,7 +169,7 @@ static void send_piece(ObjectRead *read, Slice piece) {
     header_begin(headers, (Slice){0});
     header_append_u64(headers, LIT("HW-Offset"), read->offset);
     header_end(headers);
-    api_send(api, read->call->account, read->call->reply, buf_slice(headers), piece);
+    api_send_stored(api, read->call->account, read->call->reply, buf_slice(headers), piece, owner);
     read->offset += piece.len;
     read->left -= piece.len;
     read->sent += piece.len;
@@ -189,7 +189,7 @@ static Step send_chunk(ObjectRead *read, const MsgSlot *slot) {
     uint64_t len = msg.payload.len;
     if (read->offset < read->at + len) {
         Slice piece = slice_from_at(msg.payload, read->offset - read->at);
-        send_piece(read, slice_first(piece, read->left));
+        send_piece(read, slice_first(piece, read->left), msg.owner);
     }
     stored_msg_done(&msg);
     read->at += len;
