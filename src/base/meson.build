@@ -12,6 +12,7 @@ base_tests = [
   'containers_test',
   'decimal_test',
   'name_order_test',
+  'shared_test',
   'wait_test',
 ]
 foreach name : base_tests

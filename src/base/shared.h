@@ -22,6 +22,9 @@ Shared *shared_try_new(size_t len);
  */
 Shared *shared_new_over(size_t len, Shared *under);
 
+/* Takes memory from mem_alloc, which stays where it is. */
+Shared *shared_adopt(char *bytes, size_t len);
+
 /* Takes the bytes of buf and its memory, so that a large one needs no new pages. buf is empty then.
  */
 Shared *shared_take_buf(Buf *buf);
@@ -44,3 +47,6 @@ bool shared_is_held_once(const Shared *shared);
 /* Writable only while the count is 1 and nobody else has it. */
 char *shared_bytes(Shared *shared);
 size_t shared_len(const Shared *shared);
+
+/* part lies in its bytes, or in those under it. NULL holds nothing. */
+bool shared_holds(Shared *shared, Slice part);

@@ -358,10 +358,6 @@ static void write_head(char *to, FrameType type, size_t size) {
     to[sizeof len] = (char)type;
 }
 
-static bool lies_in(Slice part, Slice whole) {
-    return part.ptr >= whole.ptr && part.ptr + part.len <= whole.ptr + whole.len;
-}
-
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner) {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
@@ -371,9 +367,8 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
     allow_for(link, size);
     write_head(conn_reserve(&link->conn, FRAME_HEAD_BYTES), type, size);
     conn_commit(&link->conn, FRAME_HEAD_BYTES);
-    Slice whole = owner ? slice_from(shared_bytes(owner), shared_len(owner)) : (Slice){0};
     for (size_t i = 0; i < count; i++) {
-        if (owner && lies_in(parts[i], whole))
+        if (shared_holds(owner, parts[i]))
             conn_append_shared(&link->conn, owner, parts[i]);
         else
             conn_append(&link->conn, parts[i]);
@@ -420,7 +415,12 @@ static void hand_over(PeerLink *link, const LinkHandler *handler, FrameType type
         handler->frame(handler->cookie, link, type, body, NULL);
         return;
     }
-    Shared *owner = shared_try_new(body.len);
+    Shared *owner = conn_share_input(&link->conn, body);
+    if (owner) {
+        handler->frame(handler->cookie, link, type, body, owner);
+        return;
+    }
+    owner = shared_try_new(body.len);
     if (!owner) {
         link_fail(link, "no memory for its body");
         return;

@@ -37,7 +37,7 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
     if (slice_equal(body, LIT("yield")))
         worker_spend(rig->all[0], WORKER_BUDGET);
     if (owner)
-        assert_true(body.ptr == shared_bytes(owner));
+        assert_true(shared_holds(owner, body));
 }
 
 static void on_down(void *cookie, PeerLink *link) {

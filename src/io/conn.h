@@ -143,6 +143,11 @@ void conn_release_output(Conn *conn);
  * large payloads are read straight into place. */
 void conn_want(Conn *conn, size_t n);
 
+/* From on_data: an owner of that part of the input, borrowed until on_data returns. The part must
+ * not be changed afterwards. NULL: it is small, or it shares its buffer with as much other input.
+ */
+Shared *conn_share_input(Conn *conn, Slice part);
+
 void conn_pause_reading(Conn *conn);
 void conn_resume_reading(Conn *conn);
 

@@ -153,14 +153,38 @@ static void shrink_kept(Conn *conn) {
     }
 }
 
+Shared *conn_share_input(Conn *conn, Slice part) {
+    WorkerLoop *loop = conn->home->loop;
+    const Buf *kept = &conn->kept;
+    if (part.len < LARGE_BYTES || part.len < kept->cap / 2 || loop->acting != conn ||
+        (uintptr_t)part.ptr - (uintptr_t)kept->ptr >= kept->len)
+        return NULL;
+    if (loop->shared_input == NULL)
+        loop->shared_input = shared_adopt(kept->ptr, kept->len);
+    return loop->shared_input;
+}
+
+/* Others may hold the buffer now, so what is left of the input moves to a new one. */
+static void leave_shared_input(Conn *conn, size_t used) {
+    WorkerLoop *loop = conn->home->loop;
+    const Slice rest = slice_from_at(buf_slice(&conn->kept), used);
+    conn->kept = (Buf){0};
+    if (keep(conn, rest.ptr, rest.len) != OK)
+        conn_close(conn, CONN_END_READ_ERROR);
+    shared_unref(loop->shared_input);
+    loop->shared_input = NULL;
+}
+
 /* Offers kept, drops what was used. */
 void conn_offer_kept(Conn *conn) {
     conn->is_kept_due = false;
     size_t used = offer(conn, conn->kept.ptr, conn->kept.len);
-    if (used == 0)
-        return;
-    buf_consume(&conn->kept, used);
-    shrink_kept(conn);
+    if (conn->home->loop->shared_input) {
+        leave_shared_input(conn, used);
+    } else if (used > 0) {
+        buf_consume(&conn->kept, used);
+        shrink_kept(conn);
+    }
 }
 
 /* Acts on n bytes in the lent buffer, with what was kept copied before them. */

@@ -13,9 +13,16 @@
 
 #include "base/mem.h"
 #include "base/rand.h"
+#include "base/vec.h"
 #include "io/clock.h"
 #include "io/conn_rig.h"
 #include "io/input_hold.h"
+
+typedef struct SharedPayload {
+    Shared *owner;
+    Slice bytes;
+    size_t at; /* of its copy in Owner.payloads */
+} SharedPayload;
 
 /* Frames: 4 bytes of length, then the payload. "close", "pause", "hold" and "echo" are obeyed. */
 typedef struct Owner {
@@ -24,7 +31,8 @@ typedef struct Owner {
     Buf payloads; /* all of them, back to back */
     int frames, calls, drained, closed;
     size_t wanted;
-    bool uses_want;
+    bool uses_want, shares;
+    VEC(SharedPayload) shared;
     ConnEnd end;
 } Owner;
 
@@ -66,6 +74,9 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
             break;
         }
         Slice payload = slice_from(data + used + 4, n);
+        Shared *shared = to->shares ? conn_share_input(conn, payload) : NULL;
+        if (shared)
+            vec_push(&to->shared, ((SharedPayload){shared_ref(shared), payload, to->payloads.len}));
         buf_append(&to->payloads, payload);
         to->frames++;
         used += 4 + n;
@@ -236,6 +247,34 @@ static void a_large_payload_is_not_copied_at_each_read(void **state) {
         assert_true(slice_equal(buf_slice(&owner.payloads), buf_slice(&payloads)));
         assert_in_range(copied, 0, 3 * BYTES);
     }
+    buf_done(&frames);
+    buf_done(&payloads);
+}
+
+static void shared_payloads_outlast_later_input_and_hold_little_else(void **state) {
+    (void)state;
+    static const size_t sizes[] = {700000, 10, 900000, 500000, 70000, 70000, 30000, 3000000, 0};
+    Buf frames = {0}, payloads = {0};
+    Rand rand;
+    rand_init(&rand, 3);
+    owner.shares = true;
+    for (int round = 0; round < 4; round++) {
+        for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
+            add_random_frame(&frames, &payloads, &rand, sizes[i]);
+        owner.uses_want = round % 2; /* without it, the next frame begins in the same buffer */
+        feed(&owner, buf_slice(&frames), round < 2 ? 50000 : frames.len);
+        buf_clear(&frames);
+    }
+    assert_true(slice_equal(buf_slice(&owner.payloads), buf_slice(&payloads)));
+    assert_true(owner.shared.len > 8);
+    for (size_t i = 0; i < owner.shared.len; i++) {
+        const SharedPayload *one = &owner.shared.at[i];
+        assert_true(shared_holds(one->owner, one->bytes));
+        assert_in_range(shared_len(one->owner), 70000, 2 * one->bytes.len + 1);
+        assert_memory_equal(one->bytes.ptr, payloads.ptr + one->at, one->bytes.len);
+        shared_unref(one->owner);
+    }
+    vec_done(&owner.shared);
     buf_done(&frames);
     buf_done(&payloads);
 }
@@ -652,6 +691,8 @@ int main(void) {
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_wanted_payload_is_offered_once_it_is_whole, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(shared_payloads_outlast_later_input_and_hold_little_else,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_offered_while_reading_is_paused, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(kept_input_outlasts_a_peer_that_leaves_during_a_pause,

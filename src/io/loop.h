@@ -89,6 +89,7 @@ struct WorkerLoop {
     bool is_hold_due;     /* with must_yield: see worker_hold_input */
     bool is_holding;      /* the connections that have yielded wait for worker_release_input */
     struct Conn *acting;  /* whose on_data runs, or NULL */
+    Shared *shared_input; /* has adopted its kept input (conn_share_input), or NULL */
     List holds;           /* input_hold.h */
     Crowd crowd;
     OutPool out;

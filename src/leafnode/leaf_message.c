@@ -324,6 +324,7 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
         .subject = op->subject,
         .headers = op->header,
         .payload = op->payload,
+        .owner = conn_share_input(&leaf->conn, op->payload),
         .copy = size >= LEAF_SHARED_PAYLOAD_BYTES ? &copy : NULL,
         .from = &leaf->port,
         .sent_after_ns = leaf->sent_after_ns,

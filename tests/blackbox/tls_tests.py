@@ -75,6 +75,26 @@ def messages_of_any_size_go_through_tls(context, conf):
         assert varz["tls_required"] and varz["tls_timeout"] == 2 and varz["auth_timeout"] == 3 and varz["tls_cert_not_after"]
 
 
+@test(workers=(1, 4))
+def large_messages_wait_whole_for_subscribers_after_their_publisher_has_left(context, conf):
+    payloads = [os.urandom(size) for size in (900_000, 7, 70_000, 1_000_000, 300_000, 65_536) * 4]
+    with made() as certs, Server(context.binary, conf + f"tls {{ {certs.block()} }}\nallow_non_tls: true\n") as server:
+        ways = None, trusting(certs)
+        subscribers = [Wire(server.port, tls=way) for way in ways]
+        for wire in subscribers:
+            wire.sub("a")
+            wire.flush()
+        for way in ways:
+            with Wire(server.port, tls=way) as publisher:
+                for at, data in enumerate(payloads):
+                    publisher.pub("a", data, headers={"At": at})
+                publisher.flush()
+            for wire in subscribers:
+                for at, data in enumerate(payloads):
+                    got = message(wire)
+                    assert got.headers == f"NATS/1.0\r\nAt: {at}\r\n\r\n" and got.data == data, at
+
+
 @test()
 def real_clients_speak_tls(context):
     with made("guest") as certs, Server(context.binary, f"tls {{ {certs.block(more='verify: true')} }}\n") as server:

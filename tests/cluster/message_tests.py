@@ -4,6 +4,7 @@ import collections
 import contextlib
 import itertools
 import json
+import os
 import signal
 
 from rig import Cluster
@@ -395,6 +396,22 @@ def add_leafnode_ports(cluster):
         ports[member.name] = free_port()
         member.more += f'leafnodes {{ no_advertise: true, listen: "127.0.0.1:{ports[member.name]}" }}\n'
     return [f"127.0.0.1:{port}" for port in ports.values()]
+
+
+@test()
+def large_messages_in_a_row_cross_a_leafnode_and_a_route_whole(context):
+    payloads = [os.urandom(size) for size in (900_000, 7, 70_000, 1_000_000, 300_000, 65_536) * 4]
+    cluster = Cluster(context.binary)
+    conf = f'leafnodes {{ remotes: [{{ url: "nats://{add_leafnode_ports(cluster)[0]}" }}] }}\n'
+    with cluster, Server(context.binary, conf, jetstream=False) as leaf:
+        cluster.until_whole()
+        wires = Wire(leaf.port), cluster["n3"].wire()
+        for subject, (sender, listener) in zip("ab", (wires, wires[::-1])):
+            listener.sub(subject)
+            settle(*wires)
+            for data in payloads:
+                sender.pub(subject, data)
+            assert [op.data for op in take(listener, len(payloads))] == payloads
 
 
 @test()

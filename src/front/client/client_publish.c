@@ -47,10 +47,12 @@ void client_publish(Client *client, const NatsOp *op) {
         .payload = op->payload,
         .from = &client->port,
     };
-    /* Large ones are copied once for all receivers that queue them; a stream does not. */
+    /* Large ones are copied at most once for all receivers that queue them; a stream does not. */
     MessageCopy copy = {0};
-    if (size >= CLIENT_SHARED_PAYLOAD_BYTES)
+    if (size >= CLIENT_SHARED_PAYLOAD_BYTES) {
+        message.owner = conn_share_input(&client->conn, op->payload);
         message.copy = &copy;
+    }
     if (__builtin_expect(trace_request.dest.len != 0, 0))
         message.trace = client_trace_message(client, op, to, &trace_request, (Slice){0});
     else if (__builtin_expect(trace_request.is_off, 0))

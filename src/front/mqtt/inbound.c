@@ -251,6 +251,7 @@ static bool publish_on_bus(Client *client, const MqttPublish *message) {
         .headers = HEADERS[message->qos],
         .payload = message->payload,
         .from = client_port(client),
+        .owner = conn_share_input(client_conn(client), message->payload),
         .copy = message->payload.len >= CLIENT_SHARED_PAYLOAD_BYTES ? &copy : NULL,
     };
 
