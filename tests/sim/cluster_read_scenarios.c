@@ -69,6 +69,36 @@ static void reads_wait_at_a_leader_that_is_deposed(void) {
     cluster_finish();
 }
 
+static void slow_lanes(unsigned from, unsigned to, bool is_slow) {
+    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+        link_sim_slow_lane(from, to, lane, is_slow);
+}
+
+/* A's catalog hears of the next leader before A's replica does. Then a late reply commits the entry
+ * for which the reads wait. */
+static void reads_wait_while_the_catalog_learns_of_the_next_leader(void) {
+    begin(3);
+    for (unsigned round = 0; round < 4; round++) {
+        make_book(BOOK_LOG); /* on another worker */
+        slow_lanes(b, a, true);
+        slow_lanes(c, a, true);
+        (void)client_publish(a, book);
+        const Request *info = client_info(a, book);
+        world_run(RETRY_MS);
+        world.servers[a].is_paused = true;
+        publish_within(b, book, ELECTIONS_MS);
+        world.servers[a].is_paused = false;
+        world_run(5);
+        slow_lanes(watch_leader_of(book) == b ? c : b, a, false);
+        world_run(5);
+        slow_lanes(b, a, false);
+        slow_lanes(c, a, false);
+        must(info, "an info");
+        watch_until_settled(SETTLE_MS);
+    }
+    cluster_finish();
+}
+
 static void meta_leader_dies_with_a_read_on_its_way(void) {
     begin(3);
     for (a = 0; !leads_catalog(a);)
@@ -267,6 +297,7 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(get_comes_between_two_leaders),
     SCENARIO(leader_dies_with_reads_on_their_way),
     SCENARIO(reads_wait_at_a_leader_that_is_deposed),
+    SCENARIO(reads_wait_while_the_catalog_learns_of_the_next_leader),
     SCENARIO(meta_leader_dies_with_a_read_on_its_way),
     SCENARIO(leader_dies_with_a_large_read_on_its_way),
     SCENARIO(leader_stalls_with_a_batch_on_its_way),

@@ -181,6 +181,11 @@ Stream *api_call_stream(ApiCall *call) {
     return ref && ref->home == call->home ? ref->stream : NULL;
 }
 
+bool api_stream_has_left(ApiCall *call) {
+    return jetstream_is_clustered(call->js) && !api_call_stream(call) &&
+           jetstream_find(call->js, call->account, call->stream);
+}
+
 bool api_read_body(ApiCall *call, const JsonSchema *schema, JsonMode mode, void *out) {
     Buf why = {0};
     bool is_strict = call->js->options->limits.is_strict;
