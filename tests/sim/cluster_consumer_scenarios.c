@@ -137,6 +137,38 @@ static void push_consumer_is_created_during_a_start(void) {
     cluster_finish();
 }
 
+/* The log has the removal of message 1 before its delivery, so a replay finds another ack floor
+ * than the one that A gives to the new replicas. */
+static void delivery_precedes_a_removal_and_a_scaling(void) {
+    world.is_never_cleaned = true; /* the cleaner would make a checkpoint */
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book(BOOK_LOG, 1);
+    must(client_create(0, book), "a create");
+    a = watch_leader_of(book);
+    publish_to("s0.a", 1);
+    publish_to("s0.b", 1);
+    publish_to("s0.a", 1);
+    must(put_consumer("D", EXPLICIT ",\"filter_subject\":\"s0.a\""), "a consumer");
+    world.servers[a].is_disk_stalled = true;
+    const Request *removal =
+        client_ask(a, book, "$JS.API.STREAM.MSG.DELETE.S0", "{\"seq\":1,\"no_erase\":true}");
+    world_run(RETRY_MS);
+    pull("2");
+    world.servers[a].is_disk_stalled = false;
+    must(removal, "a removal");
+    must(client_scale(a, book, 3), "a scaling");
+    b = (a + 1) % 3;
+    for (unsigned ms = 0; ms < SETTLE_MS && !(server_stream(b, "S0") && consumer_on(b, "D")); ms++)
+        world_step(1);
+    restart(a, END_KILL);
+    expect_pending(1);
+    if (consumer_on(a, "D")->floor.sseq != consumer_on(b, "D")->floor.sseq)
+        seed_fail("the replicas have different ack floors");
+    must(client_delete(a, book), "a delete");
+    cluster_finish();
+}
+
 /* A fails at any moment while its memory stream becomes the first of three replicas. */
 static void memory_stream_keeps_consumers_while_it_is_scaled(void) {
     world_begin(3);
@@ -601,6 +633,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(purge_behind_the_last_per_subject),
     SCENARIO(leader_is_paused_in_a_step_down),
     SCENARIO(push_consumer_is_created_during_a_start),
+    SCENARIO(delivery_precedes_a_removal_and_a_scaling),
     SCENARIO(memory_stream_keeps_consumers_while_it_is_scaled),
     SCENARIO(consumer_update_is_taken_back),
     SCENARIO(creates_and_deletes_are_pipelined),

@@ -7,6 +7,7 @@
 #include "cluster_clients.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/replica_private.h"
 #include "machine_sim.h"
 
@@ -146,7 +147,10 @@ static void watch_replica(unsigned n, const Replica *replica) {
         return;
     watch_serving(stream);
     agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
-    agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream));
+    bool is_founder_unsaved = stream->assigned && stream->assigned->needs_checkpoint &&
+                              replica->members.len == 1; /* nobody gets its state before that */
+    if (!is_founder_unsaved)
+        agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream));
 }
 
 void watch_worker(unsigned n, Worker *worker) {

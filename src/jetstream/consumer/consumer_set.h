@@ -38,8 +38,9 @@ ConsumerSet *consumer_set_copy(ConsumerSet *set);
 bool consumer_set_copy_ahead(ConsumerSet *set, void (*ready)(Stream *stream));
 /* Ends those steps, if there are any, without ready. */
 void consumer_set_cancel_copy(ConsumerSet *set);
-/* The stream has become replicated, so more of its consumers have entries. True: there were some.
- */
+/* The stream has become replicated, so more of its consumers have entries. True: a replay may give
+ * another state. Either there were such consumers, or one awaits acks: its ack floor depends on
+ * deliveries that the log tells only after an ack or a removal. */
 bool consumer_set_log_more(ConsumerSet *set);
 /* The stream is to keep only what its consumers want, so every replica and every replay must know
  * them all. Proposes the state of each one that the log does not keep. */

@@ -167,17 +167,18 @@ static void begin_logging(Consumer *consumer) {
 }
 
 bool consumer_set_log_more(ConsumerSet *set) {
-    bool has_more = false;
+    bool replay_may_differ = false;
     for (size_t i = 0; i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
         const ConsumerConfig config = consumer_whole_config(consumer);
         consumer_log_flush(consumer); /* a copy of the set must have nothing that no entry tells */
+        replay_may_differ |= consumer_pending_count(consumer) > 0;
         if (consumer->is_logged || !consumer_set_logs(set, &config))
             continue;
         begin_logging(consumer);
-        has_more = true;
+        replay_may_differ = true;
     }
-    return has_more;
+    return replay_may_differ;
 }
 
 void consumer_enter_log(Consumer *consumer) {
