@@ -451,8 +451,8 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     if (status == OK)
         replay.has_damage |= witness_find_copy(store->witness);
     for (unsigned i = 0; status == OK && i < store->all[0]->count; i++) {
-        end_placing(&store->journals[i]);
         replicas_check(&store->journals[i], replay.has_damage);
+        end_placing(&store->journals[i]);
     }
     witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);

@@ -364,8 +364,14 @@ static void rot_if_index_file(const char *path) {
         file_rot(path);
 }
 
+/* A byte of its first section: both copies of the positions stay whole. */
+static void flip_if_index_file(const char *path) {
+    if (strstr(path, "/idx/"))
+        (void)disk_sim_flip(path, 4096, 1);
+}
+
 /* Only the place of the message is left, and no repair can tell whether another one fits. */
-static void message_rots_with_its_index_file(void) {
+static void begin_with_rot_in_a_message_and_its_index_file(void (*harm)(const char *path)) {
     begin_with(BOOK_LOG, "\"storage\":\"file\"");
     publish(a, book, INDEX_FILE_PAGE_SLOTS);
     watch_until_settled(SETTLE_MS);
@@ -374,7 +380,20 @@ static void message_rots_with_its_index_file(void) {
     LogPosition place = msg_index_get(server_stream(b, book->name)->index, 3)->place;
     server_end(b, END_STOP);
     fault_rot_at(b, place);
-    files_harm_all(rot_if_index_file);
+    files_harm_all(harm);
+}
+
+static void replica_starts_with_a_message_beyond_repair(void) {
+    begin_with_rot_in_a_message_and_its_index_file(flip_if_index_file);
+    server_start(b);
+    const Stream *stream = server_stream(b, book->name);
+    if (stream->state.damaged && !journal_is_damaged(&stream->group))
+        seed_fail("the replica takes part with a message that it cannot repair");
+    cluster_finish();
+}
+
+static void message_rots_with_its_index_file(void) {
+    begin_with_rot_in_a_message_and_its_index_file(rot_if_index_file);
     fault_back_up(b);
     fault_restore(b);
     server_start(b);
@@ -385,12 +404,6 @@ static void message_rots_with_its_index_file(void) {
         if (journal_is_damaged(group))
             seed_fail("the replica was healed, and is damaged again");
     cluster_finish();
-}
-
-/* A byte of its first section: both copies of the positions stay whole. */
-static void flip_if_index_file(const char *path) {
-    if (strstr(path, "/idx/"))
-        (void)disk_sim_flip(path, 4096, 1);
 }
 
 static void must_have_a_page(unsigned n) {
@@ -628,6 +641,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(store_forgets_before_its_checkpoint),
     SCENARIO(store_forgets_before_its_witness_file),
     SCENARIO(healed_store_restarts_at_once),
+    SCENARIO(replica_starts_with_a_message_beyond_repair),
     SCENARIO(message_rots_with_its_index_file),
     SCENARIO(index_file_rots_and_nobody_leads),
     SCENARIO(index_file_rots_after_a_move),

@@ -517,6 +517,7 @@ static void on_leader(JournalGroup *group) {
 
 static void on_placed(JournalGroup *group) {
     stream_settle_places((Stream *)group);
+    stream_repair_after_recovery((Stream *)group);
 }
 
 const GroupOps stream_group_ops = {

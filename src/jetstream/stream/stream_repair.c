@@ -148,6 +148,8 @@ void stream_repair_all(Stream *stream, const char *why) {
         journal_refill(&stream->group, why);
 }
 
+static const char beyond_repair[] = "messages are lost together with their index file";
+
 /* The index knew only its place, so it cannot tell whether another replica's message fits. */
 static bool is_beyond_repair(const MsgSlot *slot) {
     return slot->size & MSG_DAMAGED && slot->size & MSG_UNSEEN && slot->place;
@@ -182,6 +184,19 @@ Status stream_repair_check(Stream *stream) {
     return link_is_listed(&repair->check.link) ? ERR_BUSY : check_some(repair);
 }
 
+void stream_repair_after_recovery(Stream *stream) {
+    MsgScan scan;
+    uint64_t seq;
+    if (!stream->state.damaged || !stream->group.replica || journal_is_damaged(&stream->group))
+        return;
+    msg_scan_up(&scan, stream->index, 0);
+    for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;)
+        if (is_beyond_repair(slot)) {
+            stream_repair_all(stream, beyond_repair);
+            return;
+        }
+}
+
 static void scan_some(StreamRepair *repair) {
     Stream *stream = repair->stream;
     MsgScan scan;
@@ -196,7 +211,7 @@ static void scan_some(StreamRepair *repair) {
     }
     repair->scan_seq = slot ? seq + 1 : 0;
     if (is_index_lost)
-        stream_repair_all(stream, "messages are lost together with their index file");
+        stream_repair_all(stream, beyond_repair);
 }
 
 /* Leaves only damaged ones among those of the next request; returns how many these are. */

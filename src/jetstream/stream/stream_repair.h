@@ -25,6 +25,9 @@ void stream_repair_all(Stream *stream, const char *why);
 /* After stream_settle_places. ERR_CORRUPT: messages are lost in a way that only stream_repair_all
  * mends. ERR_BUSY: the search of a long index goes on in later turns; ask again. */
 MUST_CHECK Status stream_repair_check(Stream *stream);
+/* The same search in one piece, before the replica takes part in anything: it calls
+ * stream_repair_all, unless the replica is damaged already. */
+void stream_repair_after_recovery(Stream *stream);
 /* Repairs ask these replicas too, though they are no members: the survivors of a rescue. */
 void stream_repair_set_survivors(Stream *stream, const uint64_t *survivors, size_t count);
 /* For a leader whose stream is about to lose replicas, while these still have their data: reads all
