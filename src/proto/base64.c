@@ -1,21 +1,28 @@
 #include "proto/base64.h"
 
+#include <string.h>
+
 static const char standard[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 static const char url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+static inline void write_group(char *to, uint32_t group, const char *digits) {
+    to[0] = digits[group >> 18];
+    to[1] = digits[group >> 12 & 63];
+    to[2] = digits[group >> 6 & 63];
+    to[3] = digits[group & 63];
+}
 
 static void write_with(Buf *out, Slice bytes, const char *digits) {
     const unsigned char *s = (const unsigned char *)bytes.ptr;
     char *start = buf_reserve(out, (bytes.len + 2) / 3 * 4), *to = start;
+    size_t left = bytes.len;
 
-    for (size_t i = 0; i < bytes.len; i += 3) {
-        size_t left = bytes.len - i;
-        uint32_t group = (uint32_t)s[i] << 16;
-        group |= left > 1 ? (uint32_t)s[i + 1] << 8 : 0;
-        group |= left > 2 ? s[i + 2] : 0;
-        *to++ = digits[group >> 18];
-        *to++ = digits[group >> 12 & 63];
-        *to++ = left > 1 ? digits[group >> 6 & 63] : '=';
-        *to++ = left > 2 ? digits[group & 63] : '=';
+    for (; left >= 3; left -= 3, s += 3, to += 4)
+        write_group(to, (uint32_t)s[0] << 16 | (uint32_t)s[1] << 8 | s[2], digits);
+    if (left) {
+        write_group(to, (uint32_t)s[0] << 16 | (left == 2 ? (uint32_t)s[1] << 8 : 0), digits);
+        memset(to + left + 1, '=', 3 - left);
+        to += 4;
     }
     out->len += (size_t)(to - start);
 }

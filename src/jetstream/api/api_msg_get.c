@@ -4,15 +4,11 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/api/api_private.h"
-#include "jetstream/catalog/listings.h"
+#include "jetstream/api/msg_answer.h"
 #include "jetstream/message/get_options.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/stream_wait.h"
-#include "proto/base64.h"
-#include "proto/timefmt.h"
-
-/* STREAM.MSG.GET: one message as JSON, from the stream's home. */
 
 /* The call while its message comes from the disk, or while it waits for a turn. */
 typedef struct GetWait {
@@ -24,12 +20,7 @@ typedef struct GetWait {
     unsigned tries;
 } GetWait;
 
-enum {
-    FETCH_TRIES_MAX = 8,
-    /* A turn encodes only a few larger messages, as it answers only a few lists. */
-    LARGE_MESSAGE_BYTES = 64 * 1024,
-    ENCODED_BYTES_PER_COST = 64,
-};
+enum { FETCH_TRIES_MAX = 8 };
 
 static bool is_good_request(const MsgQuery *request) {
     bool has_seq = request->seq > 0, has_time = request->has_start_time;
@@ -45,30 +36,6 @@ static bool is_good_request(const MsgQuery *request) {
     return true;
 }
 
-static void reply_message(ApiCall *call, const StoredMsg *msg, bool no_hdr) {
-    Buf out;
-
-    api_begin(call, &out);
-    buf_append_lit(&out, ",\"message\":{\"subject\":");
-    json_write_string(&out, msg->subject);
-    buf_append_lit(&out, ",\"seq\":");
-    buf_append_u64(&out, msg->seq);
-    if (msg->headers.len && !no_hdr) {
-        buf_append_lit(&out, ",\"hdrs\":\"");
-        base64_write(&out, msg->headers);
-        buf_append_char(&out, '"');
-    }
-    if (msg->payload.len) {
-        buf_append_lit(&out, ",\"data\":\"");
-        base64_write(&out, msg->payload);
-        buf_append_char(&out, '"');
-    }
-    buf_append_lit(&out, ",\"time\":\"");
-    time_write(&out, msg->time_ns);
-    buf_append_lit(&out, "\"}");
-    api_finish(call, &out);
-}
-
 static void get_ready(Wait *wait, WaitEnd end);
 static void answer_late(ApiCall *call, Stream *stream);
 
@@ -79,21 +46,9 @@ static GetWait *wait_new(ApiCall *call, Stream *stream, uint64_t seq, bool no_hd
     return waiting;
 }
 
-/* False: the message is large, and this turn has done enough. */
-static bool takes_turn(const ApiCall *call, const Stream *stream, uint64_t seq) {
-    const MsgSlot *slot = msg_index_get(stream->index, seq);
-    const size_t bytes = slot ? stream_accounted_bytes(stream, 0, slot->size) : 0;
-    if (bytes <= LARGE_MESSAGE_BYTES)
-        return true;
-    if (listing_turn_is_full(call))
-        return false;
-    listing_count(call, bytes / ENCODED_BYTES_PER_COST);
-    return true;
-}
-
 /* Answers call now, or when the message was read; waiting is the earlier wait, or NULL. */
 static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWait *waiting) {
-    if ((!waiting || waiting->tries == 0) && !takes_turn(call, stream, seq)) {
+    if ((!waiting || waiting->tries == 0) && !msg_answer_takes_turn(call, stream, seq)) {
         waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
         stream_wait_for_turn(stream, &waiting->wait);
         return;
@@ -109,8 +64,7 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
     }
     mem_free(waiting);
     if (status == OK) {
-        reply_message(call, &msg, no_hdr);
-        stored_msg_done(&msg);
+        msg_answer_send(call, stream, &msg, no_hdr);
     } else if (status == ERR_NOT_FOUND) {
         api_reply_error(call, api_error(JSNoMessageFoundErr));
     } else {

@@ -16,6 +16,7 @@ jetstream_sources += files(
   'direct_share.c',
   'domain.c',
   'forward.c',
+  'msg_answer.c',
   'plain_call.c',
   'shared_request.c',
   'subjects_page.c',

@@ -12,6 +12,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "proto/base64.h"
 #include "rig/world.h"
 
 enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
@@ -129,6 +130,37 @@ static void a_turn_encodes_few_large_messages(void **state) {
     world_step(2);
     world_tell("$JS.API.STREAM.DELETE.L", "_INBOX.x", "");
     step_until_answered(REQUESTS + 1, REQUESTS + 1);
+}
+
+/* Stores a message of 6 MB, and asks for it. Returns the "data" of the answer that is to come. */
+static Buf begin_get_of_a_huge_message(void) {
+    Buf payload = {0}, data = {0};
+    for (unsigned i = 0; payload.len < 6000000; i++)
+        buf_append_u64(&payload, i);
+    buf_append_lit(&data, "\"data\":\"");
+    base64_write(&data, buf_slice(&payload));
+    buf_append_lit(&data, "\",\"time\":\"2");
+    (void)world_ask("$JS.API.STREAM.CREATE.L", "{\"name\":\"L\",\"storage\":\"memory\"}");
+    assert_null(strstr(world_ask("L", buf_text(&payload)), "error"));
+    buf_done(&payload);
+    world.got_seen = world.got_count;
+    world_tell("$JS.API.STREAM.MSG.GET.L", "_INBOX.x", "{\"seq\":1}");
+    world_step(3);
+    assert_int_equal(world.got_count, world.got_seen);
+    return data;
+}
+
+static void a_huge_message_is_encoded_over_turns_and_may_be_purged_meanwhile(void **state) {
+    Buf data = begin_get_of_a_huge_message();
+    world_tell("$JS.API.STREAM.PURGE.L", "_INBOX.x", "");
+    step_until_answered(2, 2);
+    assert_non_null(strstr(world.got[world.got_count - 1].payload, buf_text(&data)));
+    buf_done(&data);
+}
+
+static void the_server_may_stop_while_it_encodes_a_huge_message(void **state) {
+    Buf data = begin_get_of_a_huge_message();
+    buf_done(&data);
 }
 
 enum { SMALL_STREAM = 4000 };
@@ -277,6 +309,8 @@ int main(void) {
                                         world_teardown),
         cmocka_unit_test_setup_teardown(the_info_of_a_long_config_is_a_list, world_setup,
                                         world_teardown),
+        TEST(a_huge_message_is_encoded_over_turns_and_may_be_purged_meanwhile),
+        TEST(the_server_may_stop_while_it_encodes_a_huge_message),
         TEST(a_turn_creates_or_deletes_few_streams),
         TEST(a_turn_answers_few_gets_that_scan),
         TEST(requests_beyond_the_limit_are_told_of),
