@@ -99,6 +99,19 @@ static void reads_wait_while_the_catalog_learns_of_the_next_leader(void) {
     cluster_finish();
 }
 
+/* Its replicas live on different workers, and the others have led some of them. */
+static void last_server_gives_infos(void) {
+    begin(3);
+    for (unsigned i = 0; i < 5; i++)
+        make_book(BOOK_LOG);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    world_run(ELECTIONS_MS);
+    for (unsigned i = 0; i < ledger.book_count; i++)
+        must(client_info(c, &ledger.books[i]), "an info");
+    cluster_finish();
+}
+
 static void meta_leader_dies_with_a_read_on_its_way(void) {
     begin(3);
     for (a = 0; !leads_catalog(a);)
@@ -298,6 +311,7 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(leader_dies_with_reads_on_their_way),
     SCENARIO(reads_wait_at_a_leader_that_is_deposed),
     SCENARIO(reads_wait_while_the_catalog_learns_of_the_next_leader),
+    SCENARIO(last_server_gives_infos),
     SCENARIO(meta_leader_dies_with_a_read_on_its_way),
     SCENARIO(leader_dies_with_a_large_read_on_its_way),
     SCENARIO(leader_stalls_with_a_batch_on_its_way),

@@ -178,12 +178,7 @@ bool api_is_enabled(const ApiCall *call) {
 Stream *api_call_stream(ApiCall *call) {
     StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
 
-    return ref && ref->home == call->home ? ref->stream : NULL;
-}
-
-bool api_stream_has_left(ApiCall *call) {
-    return jetstream_is_clustered(call->js) && !api_call_stream(call) &&
-           jetstream_find(call->js, call->account, call->stream);
+    return ref ? ref->stream : NULL;
 }
 
 bool api_read_body(ApiCall *call, const JsonSchema *schema, JsonMode mode, void *out) {

@@ -83,10 +83,8 @@ ApiCall *api_call_make(Api *api, Account *account, const ApiEndpoint *endpoint, 
 
 /* The call's account has JetStream. */
 bool api_is_enabled(const ApiCall *call);
-/* The stream of the call when it lives here, or NULL. */
+/* The stream of the call when it lives on this worker, also as a follower; or NULL. */
 Stream *api_call_stream(ApiCall *call);
-/* The stream of the call exists, but its requests go to another worker or server by now. */
-bool api_stream_has_left(ApiCall *call);
 Arena *api_arena(const ApiCall *call);
 /* Parses the body by a schema. False: the call is answered with 10025, and gone. */
 bool api_read_body(ApiCall *call, const JsonSchema *schema, JsonMode mode, void *out);

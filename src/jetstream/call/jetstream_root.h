@@ -37,8 +37,8 @@ typedef struct JetStreamUsage {
 typedef struct StreamRef { /* directory entry; owned by the directory of its worker */
     Account *account;
     uint32_t group;
-    Worker *home;
-    Stream *stream; /* on home only; NULL elsewhere */
+    Worker *home;   /* where its requests go */
+    Stream *stream; /* on the worker that has it, which for a follower need not be home */
     const RemoteServer
         *remote;         /* it is led there, and home is the account's; NULL: on this server */
     bool is_unled;       /* a stream with several replicas, and nobody is known to lead it */

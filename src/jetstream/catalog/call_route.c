@@ -108,7 +108,9 @@ void api_run(ApiCall *call) {
     if (is_for_catalog(call) || is_for_remote(call))
         return;
     Stream *stream = call->endpoint->scope == API_STREAM ? api_call_stream(call) : NULL;
-    bool has_left = !stream && call->endpoint->scope == API_STREAM && api_stream_has_left(call);
+    bool has_left = !stream && call->endpoint->scope == API_STREAM &&
+                    jetstream_is_clustered(call->js) &&
+                    jetstream_find(call->js, call->account, call->stream);
 
     if (has_left || (stream && !stream->is_started)) /* another server leads it, or none yet */
         api_retry(call);

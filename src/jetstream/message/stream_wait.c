@@ -57,15 +57,12 @@ void stream_end_call(ApiCall *call, WaitEnd end) {
         api_drop(call);
 }
 
-/* The catalog may learn of the next leader before the stream does. */
 static void on_call_settled(Wait *wait, WaitEnd end) {
     ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
-    if (end != WAIT_READY)
-        stream_end_call(call, end);
-    else if (api_stream_has_left(call))
-        stream_end_call(call, WAIT_ABANDONED);
-    else
+    if (end == WAIT_READY)
         call->endpoint->run(call);
+    else
+        stream_end_call(call, end);
 }
 
 static void on_end_of_input(Task *task) {
@@ -194,7 +191,7 @@ static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
         api_reply_error(call, api_error(JSClusterNotAvailErr));
     } else if (end != WAIT_READY) {
         stream_end_call(call, end);
-    } else if (leads && !api_stream_has_left(call)) {
+    } else if (leads) {
         call->is_lead_confirmed = true;
         call->endpoint->run(call);
     } else {
