@@ -112,6 +112,32 @@ static void last_server_gives_infos(void) {
     cluster_finish();
 }
 
+/* Its links stay up, so nothing but the silence tells C that A cannot answer. */
+static void isolated_follower_answers_requests(void) {
+    begin(3);
+    fault_isolate(c);
+    world_run(ELECTIONS_MS);
+    const Request *pull = client_pull(c, book, 1), *purge = client_purge(c, book);
+    must(client_info(c, book), "an info");
+    world_run(FAILOVER_MS);
+    expect_answers(pull, 1);
+    if (client_error_of(purge) != api_error(JSClusterNotAvailErr).code)
+        seed_fail("the purge is not refused");
+    cluster_finish();
+}
+
+static void request_waits_for_the_end_of_a_silence(void) {
+    begin(3);
+    fault_isolate(c);
+    world_run(ELECTIONS_MS);
+    const Request *get = client_ask(c, book, "$JS.API.STREAM.MSG.GET.S0", "{\"seq\":1}");
+    world_run(RETRY_MS);
+    link_sim_cut(a, c, false);
+    link_sim_cut(c, a, false);
+    must(get, "a get");
+    cluster_finish();
+}
+
 static void meta_leader_dies_with_a_read_on_its_way(void) {
     begin(3);
     for (a = 0; !leads_catalog(a);)
@@ -312,6 +338,8 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(reads_wait_at_a_leader_that_is_deposed),
     SCENARIO(reads_wait_while_the_catalog_learns_of_the_next_leader),
     SCENARIO(last_server_gives_infos),
+    SCENARIO(isolated_follower_answers_requests),
+    SCENARIO(request_waits_for_the_end_of_a_silence),
     SCENARIO(meta_leader_dies_with_a_read_on_its_way),
     SCENARIO(leader_dies_with_a_large_read_on_its_way),
     SCENARIO(leader_stalls_with_a_batch_on_its_way),

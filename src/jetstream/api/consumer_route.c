@@ -35,6 +35,9 @@ static bool await_leader(ApiPort *port, Slice stream, const Message *message) {
 }
 
 static void send_far(ApiPort *port, StreamRef *ref, Slice stream, const Message *message) {
+    if (remote_server_is_silent(ref->remote, port->port.home->now_ns) &&
+        await_leader(port, stream, message))
+        return;
     if (!forward_to_server(port, ref->remote, message))
         (void)await_leader(port, stream, message); /* else the client asks again */
     else if (slice_starts_with(message->subject, API_PREFIX))

@@ -22,7 +22,8 @@ static void send_call(ApiCall *call) {
         .stage = (uint8_t)call->stage,
         .hops = (uint8_t)(call->hops + 1),
     };
-    bool is_sent = remote_request_send(call->js, call->account, call->remote, &request);
+    bool is_sent = !remote_server_is_silent(call->remote, call->home->now_ns) &&
+                   remote_request_send(call->js, call->account, call->remote, &request);
 
     if (is_sent && call->endpoint->flags & API_READS && call->hops == 0 && call->reply.len)
         remote_reads_keep(call); /* only the client's server sees the answer */

@@ -39,6 +39,12 @@ static inline bool remote_server_is_online(const RemoteServer *server, uint64_t 
            now_ns < reported_ns + SERVER_SILENCE_NS;
 }
 
+/* It has stopped reporting. Its link may stay up for much longer, and swallow requests. */
+static inline bool remote_server_is_silent(const RemoteServer *server, uint64_t now_ns) {
+    uint64_t reported_ns = atomic_count_get(&server->reported_ns);
+    return reported_ns && now_ns >= reported_ns + SERVER_SILENCE_NS;
+}
+
 /* It has missed a report. Followers elect after as long a silence. */
 static inline bool remote_server_is_overdue(const RemoteServer *server, uint64_t now_ns) {
     return !remote_server_is_online(server, now_ns) ||

@@ -192,12 +192,12 @@ static void run_all(List *due) {
         api_run(end_held(CONTAINER_OF(link, Held, link)));
 }
 
-void catalog_assign_again(Catalog *catalog) {
+void catalog_release_for_servers(Catalog *catalog, const RemoteServer *reporter) {
     List due;
     list_init(&due);
     LIST_FOR_EACH(link, &catalog->held) {
         Held *held = CONTAINER_OF(link, Held, link);
-        if (held->lacks_servers)
+        if (held->lacks_servers || (reporter && held->call->remote == reporter && !held->term))
             make_due(held, &due);
     }
     run_all(&due);
@@ -207,7 +207,7 @@ void catalog_on_held_timer(Timer *timer) {
     Catalog *catalog = CONTAINER_OF(timer, Catalog, held_timer);
     uint64_t now_ns = catalog->js->home->now_ns;
 
-    catalog_assign_again(catalog);
+    catalog_release_for_servers(catalog, NULL);
     LIST_FOR_EACH(link, &catalog->held) {
         Held *held = CONTAINER_OF(link, Held, link);
         ApiCall *call = held->call;

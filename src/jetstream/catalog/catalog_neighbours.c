@@ -249,7 +249,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
     if (member) {
         meta_seat_check(catalog, member);
-        catalog_assign_again(catalog);
+        catalog_release_for_servers(catalog, member->server);
     }
     if (is_back)
         catalog_tell_own_leads(catalog, name);

@@ -333,8 +333,9 @@ bool catalog_confirm_absence(Catalog *catalog, ApiCall *call);
 /* True: it has taken call, which failed with error for lack of servers that are expected. It runs
  * the call again with each report, and answers with error after four seconds. */
 bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);
-/* A member has reported: runs the calls that wait for servers. */
-void catalog_assign_again(Catalog *catalog);
+/* Runs the calls that wait for servers, and those that could not be sent to reporter, which has
+ * just reported and may be NULL. */
+void catalog_release_for_servers(Catalog *catalog, const RemoteServer *reporter);
 /* The stream has a leader now: runs the calls that wait for one. */
 void catalog_release(Catalog *catalog, const Asset *asset);
 /* The catalog has one: runs all calls that wait. */
