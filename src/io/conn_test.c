@@ -17,6 +17,7 @@
 #include "io/clock.h"
 #include "io/conn_rig.h"
 #include "io/input_hold.h"
+#include "io/outbox.h"
 
 typedef struct SharedPayload {
     Shared *owner;
@@ -607,6 +608,21 @@ static void who_has_too_much_pending_is_closed(void **state) {
     assert_int_equal(other.end, CONN_END_PENDING_BYTES);
 }
 
+static void a_huge_payload_takes_several_writes(void **state) {
+    enum { HUGE_BYTES = 8 << 20 };
+    struct iovec parts[OUT_PARTS_MAX];
+    int count;
+    Shared *huge = shared_new(HUGE_BYTES);
+    conn_append(&owner.conn, LIT("head"));
+    conn_append_shared(&owner.conn, huge, slice_from(shared_bytes(huge), HUGE_BYTES));
+    conn_append(&owner.conn, LIT("tail"));
+    shared_unref(huge);
+    size_t bytes = out_parts(&owner.conn, parts, &count);
+    assert_in_range(bytes, 1, HUGE_BYTES / 4);
+    assert_int_equal(count, 2);
+    assert_int_equal(parts[0].iov_len + parts[1].iov_len, bytes);
+}
+
 static void congestion_is_told_and_its_end_too(void **state) {
     (void)state;
     owner.conn.congested_bytes = 1000;
@@ -717,6 +733,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(with_retries_any_progress_renews_the_deadline, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(who_has_too_much_pending_is_closed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_huge_payload_takes_several_writes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(congestion_is_told_and_its_end_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_fullest_is_closed_when_all_hold_too_much, set_up,
                                         tear_down),

@@ -209,14 +209,20 @@ bool out_add_broadcast(OutPool *pool, Conn *conn, unsigned lane, Slice text) {
     return true;
 }
 
+/* A socket whose peer reads meanwhile takes any amount in one call, however long that lasts. */
+enum { WRITE_BYTES_MAX = 2 * 1024 * 1024 };
+
 size_t out_parts(const Conn *conn, struct iovec parts[OUT_PARTS_MAX], int *out_count) {
     size_t bytes = 0;
     int count = 0;
     for (OutPiece *piece = conn->out_first; piece && count < OUT_PARTS_MAX; piece = piece->next) {
         if (piece->len == 0)
             continue;
-        parts[count++] = (struct iovec){piece->ptr, piece->len};
-        bytes += piece->len;
+        size_t len = piece->len < WRITE_BYTES_MAX - bytes ? piece->len : WRITE_BYTES_MAX - bytes;
+        parts[count++] = (struct iovec){piece->ptr, len};
+        bytes += len;
+        if (bytes == WRITE_BYTES_MAX)
+            break;
     }
     *out_count = count;
     return bytes;
