@@ -384,10 +384,13 @@ static void begin_with_rot_in_a_message_and_its_index_file(void (*harm)(const ch
 }
 
 static void replica_starts_with_a_message_beyond_repair(void) {
+    world.is_never_cleaned = true; /* the cleaner would make a second copy of the message */
     begin_with_rot_in_a_message_and_its_index_file(flip_if_index_file);
     server_start(b);
     const Stream *stream = server_stream(b, book->name);
-    if (stream->state.damaged && !journal_is_damaged(&stream->group))
+    if (!stream->state.damaged)
+        seed_fail("no message is damaged");
+    if (!journal_is_damaged(&stream->group))
         seed_fail("the replica takes part with a message that it cannot repair");
     cluster_finish();
 }

@@ -13,7 +13,7 @@
 
 enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };
 
-typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT } Fact;
+typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT, FLOORS_AT } Fact;
 
 /* What was seen of a replica last. */
 typedef struct Seen {
@@ -41,9 +41,9 @@ static uint64_t mix(uint64_t sum, uint64_t more) {
 
 /* Whoever says it later must say the same. */
 static void agree(Fact fact, uint32_t group, uint64_t index, uint64_t term, uint64_t value) {
-    static const char *const texts[] = {"two leaders", "two entries",
-                                        "replicas with other messages",
-                                        "replicas with other consumers"};
+    static const char *const texts[] = {
+        "two leaders", "two entries", "replicas with other messages",
+        "replicas with other consumers", "replicas with other ack floors"};
     void *said = (void *)(uintptr_t)(hash_u64(value) | 1);
     void *before = map64_put(&facts, mix(mix(mix(fact, group), index), term), said);
     if (before && before != said)
@@ -67,7 +67,6 @@ static uint64_t digest_consumer(const Consumer *consumer) {
                        consumer->delivered.dseq);
     if (acks)
         sum += acks->max_delivered.len;
-    sum = mix(sum, consumer_tracks_acks(consumer) ? consumer->floor.sseq : 0);
     seed_tell("        %.*s: floor %" PRIu64 ", delivered %" PRIu64 " as %" PRIu64
               ", %zu pending\n",
               SLICE_ARG(consumer_name(consumer)), consumer->floor.sseq, consumer->delivered.sseq,
@@ -78,10 +77,15 @@ static uint64_t digest_consumer(const Consumer *consumer) {
     return hash_u64(sum);
 }
 
-static uint64_t digest_consumers(const Stream *stream) {
+static uint64_t digest_floor(const Consumer *consumer) {
+    uint64_t floor = consumer_tracks_acks(consumer) ? consumer->floor.sseq : 0;
+    return hash_u64(mix(hash_slice(consumer_name(consumer)), floor));
+}
+
+static uint64_t digest_consumers(const Stream *stream, uint64_t (*digest)(const Consumer *)) {
     uint64_t sum = 0;
     for (size_t i = 0; i < stream->consumers->all.len; i++)
-        sum += digest_consumer(stream->consumers->all.at[i]);
+        sum += digest(stream->consumers->all.at[i]);
     return sum;
 }
 
@@ -147,10 +151,11 @@ static void watch_replica(unsigned n, const Replica *replica) {
         return;
     watch_serving(stream);
     agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
+    agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream, digest_consumer));
     bool is_founder_unsaved = stream->assigned && stream->assigned->needs_checkpoint &&
                               replica->members.len == 1; /* nobody gets its state before that */
     if (!is_founder_unsaved)
-        agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream));
+        agree(FLOORS_AT, group->id, last->applied, 0, digest_consumers(stream, digest_floor));
 }
 
 void watch_worker(unsigned n, Worker *worker) {
