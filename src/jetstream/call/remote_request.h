@@ -13,7 +13,8 @@ enum {
     KEEPS_TIMES_LEVEL = 4,     /* and RECORD_KEEPS_TIMES */
     KEEPS_POSITIONS_LEVEL = 5, /* and SOURCE_KEEPS_POSITIONS */
     RESET_CONSUMES_LEVEL = 6,  /* and the count of DELTA_RESET */
-    OWN_LEVEL = RESET_CONSUMES_LEVEL,
+    OPERATIONS_LEVEL = 7,      /* the entries and messages that release 0.2.0 added */
+    OWN_LEVEL = OPERATIONS_LEVEL,
 };
 
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may
