@@ -83,6 +83,12 @@ size_t cluster_member_count(const Cluster *main);
  * JetStream. Routes that lead to the same server count once. 1 only while no other server can have
  * JetStream. */
 size_t cluster_named_count(const Cluster *main);
+/* What the dials say of the servers that have no link yet. */
+typedef struct ClusterDials {
+    bool is_connecting; /* a handshake runs, or the first attempt of a route has not ended */
+    unsigned failed;    /* routes whose last dial was refused or has timed out */
+} ClusterDials;
+ClusterDials cluster_dials(const Cluster *main);
 /* Sets out[peer_index] for each member that says it has no JetStream. */
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]);
 /* Visits the URLs of all other servers, but for those that leave. Borrowed until the next turn. */

@@ -255,5 +255,7 @@ void route_on_self(Cluster *main, uint64_t route);
 void greeting_accept(Cluster *main, int fd);
 /* ERR_IO: see errno; no handshake has begun. */
 MUST_CHECK Status greeting_dial(Cluster *main, const DialPurpose *purpose);
+/* The handshake of a lane runs, or one with a server that has spoken. */
+bool greetings_are_running(const ClusterMain *main);
 void greetings_close(Cluster *main);
 void greetings_free(Cluster *main);

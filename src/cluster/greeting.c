@@ -291,6 +291,16 @@ bool greeting_is_under_way(const ClusterMain *main, Slice id) {
     return false;
 }
 
+bool greetings_are_running(const ClusterMain *main) {
+    for (size_t i = 0; i < main->greetings.len; i++) {
+        const Greeting *greeting = main->greetings.at[i];
+        if (greeting->phase != ENDED &&
+            (greeting->phase != AWAITS_INFO || greeting_is_for_lane(greeting)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- both have agreed ---- */
 
 static void setup_arrives(Worker *here, Mail *mail) {

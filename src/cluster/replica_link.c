@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/members.h"
 #include "jetstream/message/stream_read.h"
@@ -25,7 +26,8 @@ struct ReplicaLink {
     Worker *home;
     const Pulses *pulses;
     ReplicaWire wire;
-    Map64 processes; /* number of a member -> hash of the peer_id that has reported its store */
+    ClusterDials dials; /* as the main worker told them last */
+    Map64 processes;    /* number of a member -> hash of the peer_id that has reported its store */
 };
 
 typedef struct Way {
@@ -240,12 +242,46 @@ static uint64_t epoch(void *cookie, uint32_t number) {
     return server ? pulses_epoch(replicas->pulses, remote_server_name(server)) : 0;
 }
 
+/* Goes to the main worker and back. */
+typedef struct DialsMail {
+    Mail mail;
+    ReplicaLink *replicas;
+    ClusterDials dials;
+} DialsMail;
+
+static void dials_returned(Worker *here, Mail *mail) {
+    DialsMail *answer = CONTAINER_OF(mail, DialsMail, mail);
+    answer->replicas->dials = answer->dials;
+    mem_free(answer);
+}
+
+static void dials_asked(Worker *main, Mail *mail) {
+    DialsMail *ask = CONTAINER_OF(mail, DialsMail, mail);
+    ask->dials = cluster_dials(main->cluster);
+    mail->arrive = dials_returned;
+    worker_post(main, ask->replicas->home, mail);
+}
+
+static bool count_down(void *cookie, unsigned *out_count) {
+    ReplicaLink *replicas = cookie;
+    Worker *here = replicas->home;
+    DialsMail *ask = mem_alloc(sizeof *ask);
+
+    *ask = (DialsMail){.mail.arrive = dials_asked, .replicas = replicas};
+    worker_post(here, here->all[here->count], &ask->mail);
+    *out_count = replicas->dials.failed;
+    return !replicas->dials.is_connecting;
+}
+
 ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
     LinkHandler handler = {.cookie = replicas, .frame = on_frame, .never_keeps = true};
 
-    *replicas = (ReplicaLink){
-        .cluster = cluster, .home = home, .pulses = pulses, .wire = {replicas, send, epoch}};
+    *replicas = (ReplicaLink){.cluster = cluster,
+                              .home = home,
+                              .pulses = pulses,
+                              .wire = {replicas, send, epoch, count_down},
+                              .dials.is_connecting = true};
     cluster_handle(cluster, FRAME_LOG_FIRST, FRAME_LOG_LAST, &handler);
     return replicas;
 }

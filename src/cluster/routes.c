@@ -205,9 +205,14 @@ static void report(Route *route, const char *reason) {
     }
 }
 
+/* A server has answered with an error, so it is up. */
+static bool is_route_error(const char *reason) {
+    return slice_starts_with(slice_of_text(reason), LIT("Route Error"));
+}
+
 static void attempt_ended(Route *route, const char *reason) {
     const ClusterMain *main = route->main->main;
-    bool was_refused = reason && slice_starts_with(slice_of_text(reason), LIT("Route Error"));
+    bool was_refused = reason && is_route_error(reason);
     route->is_under_way = false;
     if (reason && !route->is_gone)
         report(route, reason);
@@ -290,6 +295,18 @@ static void dial(Route *route, const Lookup *lookup) {
 static bool has_arrived(const Route *route) {
     return route->is_self ||
            (route->leads_to && member_by_id(route->main->main, slice_of_text(route->leads_to)));
+}
+
+ClusterDials cluster_dials(const Cluster *main) {
+    ClusterDials dials = {.is_connecting = greetings_are_running(main->main)};
+    for (size_t i = 0; i < main->main->routes.len; i++) {
+        const Route *route = main->main->routes.at[i];
+        if (route->is_gone || has_arrived(route))
+            continue;
+        dials.is_connecting |= !route->failure;
+        dials.failed += route->failure && !route->is_under_way && !is_route_error(route->failure);
+    }
+    return dials;
 }
 
 /* Servers behind such a name may know of each other only by it, after a partition too. Other names

@@ -116,6 +116,10 @@ typedef struct ReplicaWire {
     /* The epoch of a server (the upper half of its replicas' ids). 0: the server is away. Else a
      * number that changes whenever messages may have been lost. NULL: no group is ever quiet. */
     uint64_t (*epoch)(void *cookie, uint32_t server);
+    /* False: a link to another server is being made. Else so many servers are known to be down, as
+     * a dial was refused or has timed out. The answer is as of the previous call. NULL: a server
+     * that is away is down. */
+    bool (*count_down)(void *cookie, unsigned *out_count);
 } ReplicaWire;
 /* Sets this worker's wire, and keeps the pointer. Without one the journal sends nothing. */
 void journal_set_wire(Journal *journal, const ReplicaWire *wire);

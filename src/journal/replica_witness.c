@@ -22,11 +22,15 @@
 
 enum {
     SAVE_MS = 1000,
-    /* After a start the server asks its peers so often. It waits so long for one that is away, and
-     * so long for one that is there and does not answer. */
-    ASK_MS = 50,
-    AWAY_WAIT_MS = 1000,
+    ASK_MS = 50, /* after a start the server asks its peers so often */
+    /* It waits so long for a peer that is down, which may be starting too; for one that is away
+     * although no dial has failed, as that one may dial in; and, from the end of the handshakes,
+     * for one that has a link and does not answer. */
+    DOWN_WAIT_MS = 1000,
+    AWAY_WAIT_MS = 5000,
     SILENT_WAIT_MS = 3000,
+    /* Handshakes that never end hold it up no longer. */
+    CONNECTING_WAIT_MS = 15000,
 };
 
 typedef struct KnownPeer {
@@ -45,8 +49,8 @@ struct Witness {
 
     /* The first worker's own. */
     Timer timer;
-    unsigned waited_ms;
-    bool is_loss_known;     /* to the next start as well */
+    unsigned waited_ms, connected_ms; /* since the start; since the last handshake */
+    bool is_loss_known;               /* to the next start as well */
     bool is_damage_unsaved; /* no checkpoint has it: meanwhile the file marks the store as a copy */
     uint64_t checkpoint;    /* which will have it */
     bool has_told_recovery;
@@ -203,21 +207,35 @@ bool witness_is_waiting(const Witness *witness) {
     return atomic_count_observe(&witness->is_waiting);
 }
 
+/* Of the peers that have not spoken, so many are away, and so many have a link. */
+static bool must_wait(Witness *witness, unsigned away, unsigned silent) {
+    const ReplicaWire *wire = witness->store->journals[0].wire;
+    unsigned down = away;
+    if (wire->count_down && !wire->count_down(wire->cookie, &down)) {
+        witness->connected_ms = 0;
+        return true;
+    }
+    return (silent && witness->connected_ms < SILENT_WAIT_MS) ||
+           (away && witness->waited_ms < (away <= down ? DOWN_WAIT_MS : AWAY_WAIT_MS));
+}
+
 static void ask_peers(Witness *witness, Replica *catalog) {
     MemberList members = {0};
-    bool is_waiting = false;
+    unsigned unheard = 0, away = 0;
     replica_last_members(catalog, &members);
     for (size_t i = 0; i < members.len; i++) {
         uint64_t member = members.at[i].replica;
         if (member >> 32 == catalog->id >> 32 || known_of(witness, member).is_heard)
             continue;
         replica_send_aside(catalog, MESSAGE_WITNESS, (ConsensusMessage){.to = member}, NULL);
-        is_waiting |=
-            witness->waited_ms < (replica_is_away(catalog, member) ? AWAY_WAIT_MS : SILENT_WAIT_MS);
+        unheard++;
+        away += replica_is_away(catalog, member);
     }
     vec_done(&members);
+    atomic_count_publish(&witness->is_waiting, unheard && witness->waited_ms < CONNECTING_WAIT_MS &&
+                                                   must_wait(witness, away, unheard - away));
     witness->waited_ms += ASK_MS;
-    atomic_count_publish(&witness->is_waiting, is_waiting);
+    witness->connected_ms += ASK_MS;
 }
 
 /* --- the file --- */

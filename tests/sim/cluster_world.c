@@ -30,6 +30,13 @@ size_t cluster_named_count(const Cluster *main) {
     return world.count;
 }
 
+ClusterDials cluster_dials(const Cluster *main) {
+    ClusterDials dials = {0};
+    for (unsigned n = 0; n < world.count; n++)
+        dials.failed += !world.servers[n].is_up;
+    return dials;
+}
+
 /* ---- a server's life ---- */
 
 static void on_message(Port *port, Sub *sub, const Message *message) {
