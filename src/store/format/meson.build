@@ -11,6 +11,7 @@ store_sources += files(
   'record.c',
   'replica_record.c',
   'restore_mark.c',
+  'restored_file.c',
   'sha256.c',
   'super.c',
   'witness_file.c',

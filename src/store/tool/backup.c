@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/key_file.h"
@@ -368,7 +369,9 @@ static Status mark_segment(const Backup *backup, uint64_t number, BackupMark *ma
 
 static Status write_mark(const Backup *backup) {
     const ScanNumbers *segments = &backup->scan.segments;
-    BackupMark mark = {.last_block = backup->report->last_block, .checkpoint = backup->checkpoint};
+    BackupMark mark = {.time_ns = backup->report->time_ns,
+                       .last_block = backup->report->last_block,
+                       .checkpoint = backup->checkpoint};
     Status status = OK;
     for (size_t i = 0; i < segments->len && status == OK; i++)
         status = mark_segment(backup, segments->at[i], &mark);
@@ -508,7 +511,7 @@ static Status run(Backup *backup) {
 static Status back_up(const char *dir, const char *target, bool is_repair,
                       BackupReport *out_report) {
     Backup backup = {.target = target, .report = out_report, .is_repair = is_repair};
-    *out_report = (BackupReport){0};
+    *out_report = (BackupReport){.time_ns = clock_wall_ns()};
     Status status = store_scan_open(dir, &backup.scan);
     if (status == ERR_NOT_FOUND)
         out_report->why = "no store there";

@@ -24,6 +24,7 @@ enum { BACKUP_HISTORY_SHIFT = 32 };
     "a restore into it did not finish: empty the directory and restore again"
 
 typedef struct BackupReport {
+    int64_t time_ns; /* when the run began */
     uint64_t segments, segments_written, bytes_written, last_block;
     uint64_t damaged_blocks, damaged_checkpoints;
     uint64_t repaired_files; /* this and the next: of backup_repair */
@@ -48,6 +49,7 @@ typedef struct RestorePoint {
 typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;
     int64_t last_time_ns;
+    int64_t end_ns; /* how far the backup reaches; 0: not known, or beyond the point */
     uint64_t damaged_blocks;
     bool is_mark_lost; /* BACKUP cannot be read: nothing tells whether the log's end is there */
     const char *why;

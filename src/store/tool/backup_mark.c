@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/disk.h"
 #include "proto/json.h"
+#include "proto/json_members.h"
 #include "store/format/path.h"
 
 enum { MARK_BYTES_MAX = 1 << 28 };
@@ -51,9 +52,12 @@ static bool parse_kept(Slice json, BackupMark *mark) {
 typedef struct MarkJson {
     uint64_t last_block, checkpoint;
     Slice segments, kept;
+    int64_t time_ns;
+    bool has_time;
 } MarkJson;
 
 static const JsonField mark_fields[] = {
+    JSON_TIME_ROW(MarkJson, time_ns, has_time, JSON_NONE, "time"),
     JSON_ROW(MarkJson, last_block, "last_block", JSON_UINT),
     JSON_ROW(MarkJson, checkpoint, "checkpoint", JSON_UINT),
     JSON_ROW(MarkJson, segments, "segments", JSON_RAW),
@@ -68,6 +72,7 @@ static bool parse(Slice text, BackupMark *mark) {
                    json.last_block != UINT64_MAX &&
                    (json.segments.len == 0 || parse_segments(json.segments, mark)) &&
                    (json.kept.len == 0 || parse_kept(json.kept, mark));
+    mark->time_ns = json.time_ns;
     mark->last_block = json.last_block;
     mark->checkpoint = json.checkpoint;
     arena_free(arena);
@@ -95,7 +100,9 @@ Status backup_mark_read(const char *target, BackupMark *out_mark) {
 Status backup_mark_write(const char *target, const BackupMark *mark) {
     CLEANUP(path_free) char *path = path_join(target, "BACKUP");
     Buf text = {0};
-    buf_printf(&text, "{\"version\":1,\"last_block\":%llu,\"checkpoint\":%llu,\"segments\":{",
+    buf_append_lit(&text, "{\"version\":1");
+    json_add_time(&text, "time", mark->time_ns);
+    buf_printf(&text, ",\"last_block\":%llu,\"checkpoint\":%llu,\"segments\":{",
                (unsigned long long)mark->last_block, (unsigned long long)mark->checkpoint);
     for (size_t i = 0; i < mark->segments.len; i++)
         buf_printf(&text, "%s\"%llu\":%llu", i ? "," : "",

@@ -16,6 +16,7 @@ typedef struct MarkedSegment {
 } MarkedSegment;
 
 typedef struct BackupMark {
+    int64_t time_ns; /* the target has all that the store had by then; 0 in older marks */
     uint64_t last_block;
     uint64_t checkpoint;         /* the newest; 0 = none */
     VEC(MarkedSegment) segments; /* that the store still had, ascending. Older marks list none */

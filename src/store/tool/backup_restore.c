@@ -10,6 +10,7 @@
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
+#include "store/format/restored_file.h"
 #include "store/format/witness_file.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_scan.h"
@@ -469,6 +470,22 @@ static Status write_super(Restoring *restoring) {
     return super_write(restoring->dir, &super, true);
 }
 
+static Status write_point(const Restoring *restoring) {
+    const RestorePoint *point = restoring->point;
+    RestoreReport *report = restoring->report;
+    RestoredFile file = {.time_ns = report->last_time_ns,
+                         .at_ns = point->has_time ? point->time_ns : 0,
+                         .block = point->last_block};
+    if (!restoring->cut.is_there) {
+        if (restoring->scan.mark.time_ns > file.time_ns)
+            file.time_ns = restoring->scan.mark.time_ns;
+        report->end_ns = file.time_ns;
+    }
+    if (point->has_time && (restoring->cut.is_there || point->time_ns < file.time_ns))
+        file.time_ns = point->time_ns;
+    return restored_file_write(restoring->dir, &file);
+}
+
 static Status run(Restoring *restoring) {
     Status status = check_dirs(restoring);
     if (status == OK)
@@ -495,6 +512,8 @@ static Status run(Restoring *restoring) {
         status = copy_checkpoint(restoring);
     if (status == OK)
         status = witness_file_write(restoring->dir, &(WitnessFile){.is_copy = true});
+    if (status == OK)
+        status = write_point(restoring);
     if (status == OK)
         status = write_super(restoring);
     if (status == OK)
