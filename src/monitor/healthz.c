@@ -1,6 +1,7 @@
 /* /healthz: whether the server, an account's stream or its consumer is healthy. */
 #include "base/mem.h"
-#include "jetstream/catalog/meta_view.h"
+#include "jetstream/call/group_view.h"
+#include "jetstream/catalog/health.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "journal/progress.h"
 #include "journal/scrubber.h"
@@ -13,18 +14,19 @@
 /* Streams that the answer names as not ready. */
 enum { NAMES_MAX = 16 };
 
+typedef enum Probe {
+    PROBE_CLUSTER,   /* the next server may be taken away (catalog/health.h) */
+    PROBE_READINESS, /* js-server-only: clients can use it, if only to read and to purge */
+    PROBE_LIVENESS,  /* js-enabled-only: it has no fault that a restart could repair */
+} Probe;
+
 typedef struct Healthz {
     Gather gather;
     Page *page;
     const MonitorFacts *facts;
     bool details;
-    /* js-enabled-only is for liveness probes: only a fault that a restart could repair counts. */
-    bool is_enabled_only;
-    bool checks_meta, checks_replicas;
-    const char *meta_trouble;
-    size_t late_count; /* replicas that are not current */
-    Buf late_text,
-        late_errors; /* the error of the first of them; those of the first NAMES_MAX, for details */
+    Probe probe;
+    Health health;
     Buf account, stream, consumer;
     Buf waiting; /* streams that are not ready: "<account> <stream>\n" */
     bool has_stream, has_consumer;
@@ -33,47 +35,6 @@ typedef struct Healthz {
     int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
 } Healthz;
-
-static void write_error(Buf *out, const char *type, Slice account, Slice stream, Slice consumer,
-                        Slice text);
-
-static void check_replica(Healthz *all, const Stream *stream) {
-    Slice account = account_name(stream->account);
-    GroupView view;
-    Buf text = {0};
-
-    if (stream->is_hidden || !group_view_take(stream->js, &stream->group, &view))
-        return;
-    const char *trouble = group_view_trouble(&view);
-    if (!trouble || ++all->late_count > NAMES_MAX)
-        return;
-    buf_printf(&text, "JetStream stream '%.*s > %.*s' is not current: %s", SLICE_ARG(account),
-               SLICE_ARG(stream_name(stream)), trouble);
-    if (all->late_count == 1)
-        buf_append(&all->late_text, buf_slice(&text));
-    else
-        buf_append_char(&all->late_errors, ',');
-    write_error(&all->late_errors, "STREAM", account, stream_name(stream), (Slice){0},
-                buf_slice(&text));
-    buf_done(&text);
-}
-
-/* account: the one that is asked for, if any. */
-static void check_cluster(Healthz *all, const JetStream *js, const Account *account) {
-    uint64_t group;
-    void *stream;
-
-    if (js->catalog && all->checks_meta) {
-        MetaView meta;
-        meta_view_take(js->catalog, &meta);
-        all->meta_trouble = meta_view_trouble(&meta);
-    }
-    if (!all->checks_replicas || all->stream.len || !jetstream_is_clustered(js))
-        return;
-    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
-        if (all->account.len == 0 || ((const Stream *)stream)->account == account)
-            check_replica(all, stream);
-}
 
 /* All replicas of a stream keep a consumer. One with fewer num_replicas counts as present only on
  * the servers that its info names. */
@@ -107,15 +68,14 @@ static void visit(Gather *gather, Worker *here) {
         all->clock_skew_ns = cluster_clock_skew_ns(js->clock);
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
-    check_cluster(all, js, account);
+    if (all->probe == PROBE_CLUSTER)
+        health_visit(&all->health, js);
     if (account == NULL || all->stream.len == 0)
         return;
     StreamRef *ref = jetstream_find(js, account, buf_slice(&all->stream));
     if (ref == NULL || ref->stream == NULL)
         return;
     all->has_stream = true;
-    if (all->checks_replicas)
-        check_replica(all, ref->stream);
     const Consumer *consumer =
         all->consumer.len ? consumer_set_find(ref->stream->serving, buf_slice(&all->consumer))
                           : NULL;
@@ -134,6 +94,23 @@ static void write_error(Buf *out, const char *type, Slice account, Slice stream,
     buf_append_char(out, '}');
 }
 
+static void write_not_current(Buf *text, const UnhealthyStream *stream) {
+    buf_printf(text, "JetStream stream '%.*s > %.*s' is not current: %s",
+               SLICE_ARG(stream->account), SLICE_ARG(stream->stream), stream->why);
+}
+
+static void write_stream_errors(Buf *out, const Health *health) {
+    for (size_t i = 0; i < health->stream_count && i < HEALTH_STREAMS_MAX; i++) {
+        const UnhealthyStream *stream = &health->streams[i];
+        Buf text = {0};
+        write_not_current(&text, stream);
+        if (i > 0)
+            buf_append_char(out, ',');
+        write_error(out, "STREAM", stream->account, stream->stream, (Slice){0}, buf_slice(&text));
+        buf_done(&text);
+    }
+}
+
 /* type NULL: the details are those of the replicas that are not current. */
 static void write_trouble(Healthz *all, unsigned status, const char *type, const char *state,
                           Slice text) {
@@ -150,7 +127,7 @@ static void write_trouble(Healthz *all, unsigned status, const char *type, const
         write_error(out, type, buf_slice(&all->account), buf_slice(&all->stream),
                     buf_slice(&all->consumer), text);
     else
-        buf_append(out, buf_slice(&all->late_errors));
+        write_stream_errors(out, &all->health);
     for (Slice rest = buf_slice(&all->waiting), name; slice_cut(&rest, '\n', &name);) {
         Slice account;
         if (name.len == 0 || !slice_cut(&name, ' ', &account))
@@ -202,6 +179,8 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     Buf warning = {0};
     if (facts && facts->write_warning)
         facts->write_warning(facts->cookie, &warning);
+    if (all && all->journal == ERR_FULL)
+        buf_printf(&warning, "%sJetStream store is out of space", warning.len ? "; " : "");
     if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);
@@ -220,15 +199,14 @@ static void healthz_free(Healthz *all) {
     buf_done(&all->stream);
     buf_done(&all->consumer);
     buf_done(&all->waiting);
-    buf_done(&all->late_text);
-    buf_done(&all->late_errors);
+    health_done(&all->health);
     mem_free(all);
 }
 
 /* Asks no worker: the recovery thread owns their state. */
 static void answer_recovering(Healthz *all) {
     Buf text = {0};
-    if (all->is_enabled_only) {
+    if (all->probe == PROBE_LIVENESS) {
         write_healthy(all->page, NULL, NULL);
         healthz_free(all);
         return;
@@ -245,12 +223,18 @@ static void answer_recovering(Healthz *all) {
     healthz_free(all);
 }
 
+static bool has_store_trouble(const Healthz *all) {
+    if (all->journal == ERR_FULL)
+        return all->probe == PROBE_CLUSTER;
+    return all->journal == ERR_IO || (all->journal != OK && all->probe != PROBE_LIVENESS);
+}
+
 static void finish(Gather *gather) {
     Healthz *all = CONTAINER_OF(gather, Healthz, gather);
     Buf text = {0};
     Slice account = buf_slice(&all->account), stream = buf_slice(&all->stream),
           consumer = buf_slice(&all->consumer);
-    if (all->journal == ERR_IO || (all->journal != OK && !all->is_enabled_only)) {
+    if (has_store_trouble(all)) {
         if (all->journal == ERR_FULL)
             buf_append_lit(&text, "JetStream store is out of space");
         else
@@ -259,14 +243,16 @@ static void finish(Gather *gather) {
                        "the disk works again",
                        all->dir, all->failure);
         write_trouble(all, 503, "CONN", "unavailable", buf_slice(&text));
-    } else if (all->meta_trouble) {
-        write_trouble(all, 503, "JETSTREAM", "unavailable", slice_of_text(all->meta_trouble));
+    } else if (all->health.meta_trouble) {
+        write_trouble(all, 503, "JETSTREAM", "unavailable",
+                      slice_of_text(all->health.meta_trouble));
     } else if (account.len && all->facts->is_expired &&
                all->facts->is_expired(all->facts->cookie, account)) {
         buf_printf(&text, "JetStream account '%.*s' is expired", SLICE_ARG(account));
         write_trouble(all, 503, "ACCOUNT", "unavailable", buf_slice(&text));
-    } else if (all->late_count) {
-        write_trouble(all, 503, NULL, "unavailable", buf_slice(&all->late_text));
+    } else if (all->health.stream_count) {
+        write_not_current(&text, &all->health.streams[0]);
+        write_trouble(all, 503, NULL, "unavailable", buf_slice(&text));
     } else if (account.len && bus_account_by_name(all->page->home->all[0]->bus, account) == NULL) {
         buf_printf(&text, "JetStream account \"%.*s\" not found", SLICE_ARG(account));
         write_trouble(all, 404, "ACCOUNT", "unavailable", buf_slice(&text));
@@ -337,14 +323,18 @@ void healthz_page(Page *page, void *cookie) {
     *all = (Healthz){.gather = {.visit = visit, .finish = finish},
                      .page = page,
                      .facts = facts,
-                     .details = details,
-                     .is_enabled_only = values[ENABLED_ONLY] || values[ENABLED]};
-    if (!all->is_enabled_only && !values[SERVER_ONLY]) {
-        all->checks_meta = true;
-        all->checks_replicas = !values[META_ONLY];
+                     .details = details};
+    if (values[ENABLED_ONLY] || values[ENABLED]) {
+        all->probe = PROBE_LIVENESS;
+    } else if (values[SERVER_ONLY]) {
+        all->probe = PROBE_READINESS;
+    } else {
         buf_append(&all->account, account);
         buf_append(&all->stream, stream);
         buf_append(&all->consumer, consumer);
+        all->health = (Health){.account = buf_slice(&all->account),
+                               .stream = buf_slice(&all->stream),
+                               .is_meta_only = values[META_ONLY]};
     }
     if (monitor_is_recovering(facts)) {
         answer_recovering(all);

@@ -33,15 +33,19 @@ class Line:
 
     def to(self, port: int) -> int:
         """The port at the near end that leads there."""
+        return self.to_any(lambda: port)
+
+    def to_any(self, choose: Callable[[], int]) -> int:
+        """The same for a load balancer, which chooses a port for each connection."""
         listener = socket.create_server(("127.0.0.1", 0))
         self.listeners.append(listener)
-        spawn(lambda: self.serve(listener, port))
+        spawn(lambda: self.serve(listener, choose))
         return int(listener.getsockname()[1])
 
-    def serve(self, listener: socket.socket, port: int) -> None:
+    def serve(self, listener: socket.socket, choose: Callable[[], int]) -> None:
         with contextlib.suppress(OSError), listener:
             while True:
-                self.join(listener.accept()[0], port)
+                self.join(listener.accept()[0], choose())
 
     def join(self, near: socket.socket, port: int) -> None:
         far, is_lane = socket.socket(), threading.Event()

@@ -362,6 +362,8 @@ def after_a_full_disk_service_resumes(context):
             server.full(True)
             await load.is_refused(30)
             must("out of space" in health(server), "health on a full disk:", health(server))
+            ready = server.get("/healthz?js-server-only=true")  # clients must reach it to purge
+            must(ready == {"status": "ok", "warning": "JetStream store is out of space"}, ready)
             seq = max(load.log)
             must(await load.js.delete_msg("P", seq), "a delete was refused")
             load.log.pop(seq)

@@ -114,12 +114,13 @@ struct Catalog {
     struct Reconciler *reconciler; /* with cluster */
     struct StartWait *start_wait;  /* likewise */
     MetaSeat seat;
-    bool has_changed_members; /* its state needs a release of level 2 */
-    Map64 by_group;           /* group -> Asset, of those in assets */
-    Leads leads;              /* of streams with several replicas */
-    List asks;                /* RemoteAsk */
-    uint64_t last_ask;        /* its number */
-    List held;                /* calls that wait for a leader (catalog_hold.c) */
+    bool has_seen_repairs_end; /* since it started, or lost a replica (health.h) */
+    bool has_changed_members;  /* its state needs a release of level 2 */
+    Map64 by_group;            /* group -> Asset, of those in assets */
+    Leads leads;               /* of streams with several replicas */
+    List asks;                 /* RemoteAsk */
+    uint64_t last_ask;         /* its number */
+    List held;                 /* calls that wait for a leader (catalog_hold.c) */
     StreamBuckets held_by_name;
     Timer held_timer;
     int64_t led_ns;               /* wall: when this server last became the leader */

@@ -28,6 +28,7 @@ jetstream_sources += files(
   'census.c',
   'cluster_usage.c',
   'founding.c',
+  'health.c',
   'leader_advisory.c',
   'leads.c',
   'listings.c',

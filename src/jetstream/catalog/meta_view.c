@@ -5,15 +5,6 @@
 #include "jetstream/catalog/start_wait.h"
 #include "proto/json_members.h"
 
-static bool awaits_placement(const Catalog *catalog) {
-    LIST_FOR_EACH(link, &catalog->unsettled) {
-        const Asset *asset = CONTAINER_OF(link, Asset, unsettled);
-        if (repair_is_coming(catalog, asset))
-            return true;
-    }
-    return false;
-}
-
 static bool has_vote(const GroupView *group, uint32_t server) {
     for (size_t i = 0; i < group->status.peer_count; i++)
         if (replica_server(group->status.peers[i].replica) == server &&
@@ -30,8 +21,7 @@ static bool is_replacing(const Catalog *catalog, const GroupView *group, const M
         !slice_equal(member_name(old), catalog->js->options->server_name) ||
         members_find_outdated(catalog->members, number))
         return false;
-    return !member_is_gone(old) || has_vote(group, number) || catalog->group.index_applied == 0 ||
-           awaits_placement(catalog);
+    return !member_is_gone(old) || has_vote(group, number) || catalog->group.index_applied == 0;
 }
 
 static void add_members(const Catalog *catalog, MetaView *view) {
@@ -81,7 +71,7 @@ const char *meta_view_trouble(const MetaView *view) {
     if (view->group.voters < META_VOTERS &&
         !has_vote(&view->group, replica_server(view->group.status.replica)))
         return "JetStream has no vote in the meta group yet";
-    if (!view->group.status.keeps_up || view->holds_streams)
+    if (!view->group.status.keeps_up || view->group.status.is_damaged || view->holds_streams)
         return "JetStream is not current with the meta leader";
     return NULL;
 }

@@ -6,7 +6,7 @@
 typedef struct MetaView {
     bool is_clustered;    /* else the rest is zero: the server decides alone */
     bool is_removed;      /* from the cluster: its JetStream is disabled */
-    bool is_replacing;    /* it has a new store, and not yet the replicas of the old one */
+    bool is_replacing;    /* it has a new store, and the meta group still counts on the old one */
     bool holds_streams;   /* it has just started: start_wait_holds_streams */
     bool is_rescued;      /* without servers that have neither come back nor been removed */
     size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */

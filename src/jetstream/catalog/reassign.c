@@ -123,6 +123,8 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     if (!assignment_is_replicated(&asset->assignment) && catalog->is_started) /* it serves on */
         (void)leads_note(&catalog->leads, asset->group,
                          replica_server(asset->assignment.replicas[0]), 0);
+    if (before && (next->rescue != RESCUE_NONE || assignment_marks(next, before) & MARK_LOST))
+        catalog->has_seen_repairs_end = false;
     catalog_count_replicas(catalog, asset, -1);
     asset->assignment = *next;
     catalog_count_replicas(catalog, asset, 1);

@@ -45,7 +45,7 @@ void replica_probe_damaged(Catalog *catalog);
 /* repair.c; for the meta leader. */
 /* The asset lacks replicas, or has one on a server that it shall leave. */
 bool repair_is_due(const Catalog *catalog, const Asset *asset);
-/* And there are servers for all of them. On any server. */
+/* And there are servers for one more at least. On any server. */
 bool repair_is_coming(const Catalog *catalog, const Asset *asset);
 void repair_placement(Catalog *catalog, Asset *asset);
 void repair_on_report(Catalog *catalog, Slice body);

@@ -10,6 +10,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_cluster.h"
+#include "jetstream/catalog/health.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/start_wait.h"
@@ -133,6 +134,7 @@ static void on_timer(Timer *timer) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
         reconciler->is_busy |= meta_rescue_tick(catalog);
         visit_some(reconciler);
+        health_tick(catalog);
         confirm_new_leads(reconciler); /* a replica that was renewed has dropped the read */
         if (home->now_ns - reconciler->swept_ns >= SWEEP_NS) {
             reconciler->swept_ns = home->now_ns;

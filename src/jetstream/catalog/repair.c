@@ -25,10 +25,16 @@ static Assignment next_of(const Asset *asset) {
 
 /* ---- placement ---- */
 
+/* A restart empties such a stream anyway, so it has no reason to wait for a replaced store. */
+static bool ends_with_its_server(const Asset *asset) {
+    return asset->config->storage == STORAGE_MEMORY && asset->config->num_replicas == 1 &&
+           asset->assignment.count == 1;
+}
+
 static bool may_stay(const Catalog *catalog, const Asset *asset, uint32_t server) {
     const Member *member = members_find(catalog->members, server);
     if (member && member->state == MEMBER_REPLACED) /* an only replica waits for its store */
-        return !assignment_is_replicated(&asset->assignment);
+        return !assignment_is_replicated(&asset->assignment) && !ends_with_its_server(asset);
     return server != asset->assignment.evacuated && member && member_is_staying(member);
 }
 
@@ -63,9 +69,23 @@ bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
     PlacementGoal goal;
 
     (void)keep_wanted(catalog, asset, &goal);
-    goal.count = (size_t)asset->config->num_replicas;
-    return goal.kept_count < goal.count && has_survivor(&asset->assignment) &&
+    goal.count = goal.kept_count + 1;
+    return goal.count <= (size_t)asset->config->num_replicas && has_survivor(&asset->assignment) &&
            !api_failed(catalog_choose(catalog, asset->config, &goal, servers));
+}
+
+/* True: it has proposed to give up the only replica of a memory stream. */
+static bool give_up_memory(Catalog *catalog, Asset *asset) {
+    uint32_t server = replica_server(asset->assignment.replicas[0]);
+    const Member *member = members_find(catalog->members, server);
+
+    if (!ends_with_its_server(asset) || !member || !member_is_gone(member) ||
+        asset->assignment.marks[0] & MARK_ABANDONED)
+        return false;
+    Assignment next = next_of(asset);
+    assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | MARK_ABANDONED);
+    reassign_propose(catalog, asset, &next, NULL, NULL);
+    return true;
 }
 
 static void consider_rescue(Catalog *catalog, Asset *asset);
@@ -74,7 +94,7 @@ void repair_placement(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     PlacementGoal goal;
 
-    if (!may_propose(catalog, asset))
+    if (!may_propose(catalog, asset) || give_up_memory(catalog, asset))
         return;
     if (!has_survivor(&asset->assignment)) {
         consider_rescue(catalog, asset);

@@ -23,6 +23,7 @@ static void change_assignment(Catalog *catalog, Asset *asset, const Member *memb
     bool is_abandoned =
         member->state == MEMBER_REMOVED || (member->is_given_up && asset->config->num_replicas > 1);
 
+    reconciler_wake(catalog, asset);
     if (!member_is_gone(member))
         next.evacuated = server;
     else if (is_abandoned)
@@ -30,7 +31,7 @@ static void change_assignment(Catalog *catalog, Asset *asset, const Member *memb
     else if (assignment_is_replicated(&asset->assignment))
         assignment_mark(&next, server, MARK_LEAVING | MARK_LOST);
     else
-        return; /* an only replica waits for its store */
+        return; /* an only replica waits for its store, unless repair.c gives it up */
     reassign(catalog, asset, &next);
 }
 
