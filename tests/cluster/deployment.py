@@ -83,6 +83,7 @@ class Deployment(Cluster):
         super().__init__(binary, 0, jetstream=True, room="max_mem: 100MB, max_file: 1GB, segment_bytes: 1MB")
         self.login, self.route_form, self.hosts = login, route_form, []
         self.operator, self.system, self.account = Key("O"), Key("A"), Key("A")
+        self.system_jwt = self.operator.account(self.system)
         self.line = Line()
         self.balancer = self.line.to_any(lambda: random.choice(self.running() or self.hosts).cluster_port)
         for _ in range(size):
@@ -115,7 +116,7 @@ class Deployment(Cluster):
             return ACCOUNTS
         return (
             f'operator: "{self.operator.operator(system_account=self.system.public)}"\n'
-            f'resolver_preload {{ {self.system.public}: "{self.operator.account(self.system)}" }}\n'
+            f'resolver_preload {{ {self.system.public}: "{self.system_jwt}" }}\n'
             f'resolver {{ type: full, dir: "{host.dir}/jwt" }}'
         )
 

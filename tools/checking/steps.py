@@ -289,6 +289,10 @@ def cluster(context: Context) -> None:
         _server_step(context, "cluster", *words, "--ours")
 
 
+def operations(context: Context) -> None:
+    _server_step(context, "operations", "tests/cluster/operations.py", "--binary")
+
+
 def _rounds(context: Context, variable: str, usual: int) -> str:
     return os.environ.get(variable, str(ROUNDS_OF_A_CHANGE if context.changed else usual))
 
@@ -425,6 +429,7 @@ WAITING: dict[str, Step] = {
     "interop": interop,
     "logins": logins,
     "cluster": cluster,
+    "operations": operations,
     "chaos": chaos,
     "examples": examples,
     "upgrade": upgrade,
