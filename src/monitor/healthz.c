@@ -1,6 +1,7 @@
 /* /healthz: whether the server, an account's stream or its consumer is healthy. */
 #include "base/mem.h"
 #include "jetstream/call/group_view.h"
+#include "jetstream/catalog/diagnosis_text.h"
 #include "jetstream/catalog/health.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "journal/progress.h"
@@ -27,6 +28,7 @@ typedef struct Healthz {
     bool details;
     Probe probe;
     Health health;
+    Buf diagnosis; /* of the whole cluster; it does not decide the status */
     Buf account, stream, consumer;
     Buf waiting; /* streams that are not ready: "<account> <stream>\n" */
     bool has_stream, has_consumer;
@@ -70,6 +72,9 @@ static void visit(Gather *gather, Worker *here) {
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
     if (all->probe == PROBE_CLUSTER)
         health_visit(&all->health, js);
+    if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
+        diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),
+                                buf_slice(&all->stream));
     if (account == NULL || all->stream.len == 0)
         return;
     StreamRef *ref = jetstream_find(js, account, buf_slice(&all->stream));
@@ -117,6 +122,7 @@ static void write_trouble(Healthz *all, unsigned status, const char *type, const
     Buf *out = &all->page->body;
     all->page->status = status;
     buf_printf(out, "{\"status\":\"%s\"", all->details ? "error" : state);
+    json_add_text_unless_empty(out, "warning", buf_slice(&all->diagnosis));
     if (!all->details) {
         json_add_text(out, "error", text);
         buf_append_char(out, '}');
@@ -187,6 +193,9 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     if (all && clock_skew_is_large(all->clock_skew_ns))
         buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",
                    warning.len ? "; " : "", (double)all->clock_skew_ns / NS_PER_S);
+    if (all && all->diagnosis.len)
+        buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
+                   SLICE_ARG(buf_slice(&all->diagnosis)));
     buf_append_lit(&page->body, "{\"status\":\"ok\"");
     json_add_text_unless_empty(&page->body, "warning", buf_slice(&warning));
     buf_append_char(&page->body, '}');
@@ -200,6 +209,7 @@ static void healthz_free(Healthz *all) {
     buf_done(&all->consumer);
     buf_done(&all->waiting);
     health_done(&all->health);
+    buf_done(&all->diagnosis);
     mem_free(all);
 }
 

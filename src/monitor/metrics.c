@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
+#include "jetstream/catalog/health.h"
 #include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
 #include "monitor/gather.h"
@@ -31,6 +32,7 @@ typedef struct Metrics {
     uint64_t failed_writes;
     StoreStats store;
     ReplicationStats replication;
+    Health health;
     AssetSamples assets;
     Buf prefix, account;            /* as asked for */
     VEC(uint64_t) longest_turns_ns; /* by worker */
@@ -47,6 +49,7 @@ static void begin_worker(Metrics *all, Worker *here) {
         return;
     monitor_add_usage(here, &all->usage);
     replication_stats_add(&all->replication, js);
+    health_visit(&all->health, js);
     Status status = journal_health(js->journal);
     if (all->journal != ERR_IO && status != OK)
         all->journal = status;
@@ -163,8 +166,7 @@ static void write_accounts(Metrics *all, Slice common, Buf *out) {
 }
 
 static void write_health(Metrics *all, Slice labels, Buf *out) {
-    bool is_well = !all->is_recovering && all->journal == OK &&
-                   !meta_view_trouble(&all->replication.meta) && all->replication.not_current == 0;
+    bool is_well = !all->is_recovering && all->journal == OK && health_is_good(&all->health);
     metric_one(out, "gnatsd_healthz_status", METRIC_GAUGE, "0 when healthy, else 1", labels,
                !is_well);
     if (all->facts->monitor->jetstream == NULL)
@@ -199,6 +201,8 @@ static void write_turns(Metrics *all, Slice common, Buf *out) {
 static void metrics_free(Metrics *all) {
     if (all->part)
         all->facts->part.done(all->part);
+    replication_stats_done(&all->replication);
+    health_done(&all->health);
     asset_samples_done(&all->assets);
     vec_done(&all->by_account);
     vec_done(&all->longest_turns_ns);

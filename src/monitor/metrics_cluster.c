@@ -1,29 +1,31 @@
 #include "monitor/metrics_cluster.h"
 
+#include "jetstream/catalog/diagnosis_text.h"
 #include "jetstream/lifecycle/stream.h"
 #include "monitor/metrics_text.h"
 
-static uint64_t count_offline(const GroupView *view) {
+/* Degraded streams with a series of their own, the worst first. */
+enum { NAMED_STREAMS_MAX = 100 };
+
+static bool is_missing(const ServerDiagnosis *server) {
+    return server->fault == FAULT_OFFLINE || server->fault == FAULT_OTHER_STORE;
+}
+
+static uint64_t count_offline(const Diagnosis *diagnosis) {
     uint64_t count = 0;
-    for (size_t i = 0; i < view->count; i++)
-        count += view->peers[i].is_offline;
+    for (size_t i = 0; i < diagnosis->server_count; i++)
+        count += is_missing(&diagnosis->servers[i]);
     return count;
 }
 
-static void add_stream(ReplicationStats *stats, const Stream *stream, const GroupView *view) {
-    int64_t voters_online = 0;
-
-    for (size_t i = 0; i < view->count; i++) {
-        const PeerView *peer = &view->peers[i];
-        voters_online += !peer->is_offline && !peer->is_learner;
-        stats->lag_max = peer->lag > stats->lag_max ? peer->lag : stats->lag_max;
-    }
+static void add_stream(ReplicationStats *stats, const GroupView *view) {
+    for (size_t i = 0; i < view->count; i++)
+        if (view->peers[i].lag > stats->lag_max)
+            stats->lag_max = view->peers[i].lag;
     stats->replicas++;
     stats->leaders += group_view_leads(view);
     stats->leaderless += view->leader.len == 0;
     stats->not_current += group_view_trouble(view) != NULL;
-    stats->under_replicated +=
-        group_view_leads(view) && voters_online < stream->config->num_replicas;
 }
 
 void replication_stats_add(ReplicationStats *stats, const JetStream *js) {
@@ -32,25 +34,68 @@ void replication_stats_add(ReplicationStats *stats, const JetStream *js) {
     void *value;
 
     stats->clock_skew_ns = cluster_clock_skew_ns(js->clock);
-    if (js->catalog)
+    if (js->catalog) {
         meta_view_take(js->catalog, &stats->meta);
+        stats->diagnosis =
+            diagnosis_new(js->catalog, (DiagnosisQuery){.streams_max = NAMED_STREAMS_MAX});
+    }
     for (size_t at = 0;
          stats->meta.is_clustered && map64_next(&js->streams, &at, &group, &value);) {
         const Stream *stream = value;
         if (!stream->is_hidden && group_view_take(js, &stream->group, &view))
-            add_stream(stats, stream, &view);
+            add_stream(stats, &view);
     }
+}
+
+void replication_stats_done(ReplicationStats *stats) {
+    diagnosis_free(stats->diagnosis);
+}
+
+static void write_peers(const Diagnosis *diagnosis, Slice common, Buf *out) {
+    static const char name[] = "holdwater_cluster_peer_offline";
+    Buf labels = {0};
+
+    metric_family(out, name, METRIC_GAUGE, "1 while this server does not hear that member");
+    for (size_t i = 0; i < diagnosis->server_count; i++) {
+        buf_clear(&labels);
+        buf_append(&labels, common);
+        metric_label(&labels, "peer", diagnosis->servers[i].name);
+        metric_u64(out, name, buf_slice(&labels), is_missing(&diagnosis->servers[i]));
+    }
+    buf_done(&labels);
+}
+
+static void write_degraded_streams(const Diagnosis *diagnosis, Slice common, Buf *out) {
+    static const char name[] = "holdwater_cluster_stream_degraded";
+    Buf labels = {0};
+
+    if (diagnosis->stream_count)
+        metric_family(out, name, METRIC_GAUGE, "1 for each of the worst streams, with its state");
+    for (size_t i = 0; i < diagnosis->stream_count; i++) {
+        const StreamDiagnosis *stream = &diagnosis->streams[i];
+        buf_clear(&labels);
+        buf_append(&labels, common);
+        metric_label(&labels, "account", stream->account);
+        metric_label(&labels, "stream_name", stream->name);
+        metric_label(&labels, "state", slice_of_text(stream_condition_name(stream->condition)));
+        metric_u64(out, name, buf_slice(&labels), 1);
+    }
+    buf_done(&labels);
 }
 
 void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *out) {
     const GroupView *meta = &stats->meta.group;
+    const Diagnosis *diagnosis = stats->diagnosis;
+
+    if (!diagnosis)
+        return;
     const struct {
         const char *name, *help;
         uint64_t value;
     } gauges[] = {
         {"holdwater_cluster_servers", "Members of the meta group", meta->count},
         {"holdwater_cluster_servers_offline", "Members that this server does not hear",
-         count_offline(meta)},
+         count_offline(diagnosis)},
         {"holdwater_cluster_has_meta_leader", "1 while this server knows a meta leader",
          meta->leader.len > 0},
         {"holdwater_cluster_meta_term", "Grows with each election of a meta leader",
@@ -62,16 +107,21 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
         {"holdwater_cluster_replicas_not_current", "Replicas here that fail the health check",
          stats->not_current},
         {"holdwater_cluster_streams_under_replicated",
-         "Streams led here with fewer voters online than num_replicas", stats->under_replicated},
+         "Streams led here with fewer current replicas than num_replicas",
+         diagnosis->under_replicated_led_here},
+        {"holdwater_cluster_streams_offline", "Streams of the cluster that no server can serve",
+         diagnosis->counts[CONDITION_OFFLINE]},
+        {"holdwater_cluster_streams_without_quorum", "Streams of the cluster that have no leader",
+         diagnosis->counts[CONDITION_NO_QUORUM]},
         {"holdwater_cluster_lag_max_entries",
          "Largest lag of a replica here, or of a follower of one", stats->lag_max},
     };
     static const char skew[] = "holdwater_cluster_clock_skew_seconds";
 
-    if (!stats->meta.is_clustered)
-        return;
     for (size_t i = 0; i < sizeof gauges / sizeof gauges[0]; i++)
         metric_one(out, gauges[i].name, METRIC_GAUGE, gauges[i].help, labels, gauges[i].value);
     metric_family(out, skew, METRIC_GAUGE, "How far this server's clock is ahead of the cluster's");
     metric_double(out, skew, labels, (double)stats->clock_skew_ns / NS_PER_S);
+    write_peers(diagnosis, labels, out);
+    write_degraded_streams(diagnosis, labels, out);
 }

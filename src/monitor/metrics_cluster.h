@@ -1,16 +1,19 @@
 /* The stats of replication on /metrics: holdwater_cluster_*. */
 #pragma once
 
+#include "jetstream/catalog/diagnosis.h"
 #include "jetstream/catalog/meta_view.h"
 
 /* Of the replicas of streams on this server. */
 typedef struct ReplicationStats {
     MetaView meta;
-    uint64_t replicas, leaders, leaderless, not_current, under_replicated, lag_max;
+    Diagnosis *diagnosis; /* NULL outside of clusters */
+    uint64_t replicas, leaders, leaderless, not_current, lag_max;
     int64_t clock_skew_ns;
 } ReplicationStats;
 
 /* On each worker. */
 void replication_stats_add(ReplicationStats *stats, const JetStream *js);
+void replication_stats_done(ReplicationStats *stats);
 /* Nothing outside of clusters. */
 void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *out);

@@ -19,6 +19,7 @@ void monitor_add_pages(Pages *pages, const MonitorFacts *facts) {
     pages_add(pages, LIT("/raftz"), raftz_page, cookie);
     pages_add(pages, LIT("/ipqueuesz"), ipqueuesz_page, NULL);
     pages_add(pages, LIT("/leafz"), leafz_page, cookie);
+    pages_add(pages, LIT("/clusterz"), clusterz_page, cookie);
     pages_add(pages, LIT("/diskz"), diskz_page, cookie);
     pages_add(pages, LIT("/scrubz"), scrubz_page, cookie);
     pages_add(pages, LIT("/streamz"), streamz_page, cookie);

@@ -23,7 +23,7 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
 } MonitorFacts;
 
 /* Registers /subsz, /subscriptionsz, /jsz, /healthz, /routez, /gatewayz, /raftz, /ipqueuesz,
- * /leafz, /diskz, /scrubz, /streamz. facts must live on. */
+ * /leafz, /clusterz, /diskz, /scrubz, /streamz. facts must live on. */
 void monitor_add_pages(Pages *pages, const MonitorFacts *facts);
 /* What is for the system account only: /scrub, which starts a pass of the scrubber. */
 void monitor_add_actions(Pages *pages, const MonitorFacts *facts);

@@ -4,7 +4,10 @@
 #include "front/client/accstatz.h"
 #include "front/client/connz.h"
 #include "io/clock.h"
+#include "jetstream/catalog/server_summary.h"
+#include "proto/url.h"
 #include "server/accountz.h"
+#include "server/config/version.h"
 #include "server/server_private.h"
 
 /* "", or with a slash in front and none behind. */
@@ -35,6 +38,24 @@ static bool is_expired(void *cookie, Slice account) {
 static Slice name_tag(void *cookie, Slice account) {
     const Server *server = cookie;
     return accountz_name_tag(server->options, account);
+}
+
+/* For /clusterz on all servers. */
+static void share_identity(Server *server) {
+    Buf url = {0};
+
+    if (server->http) {
+        buf_append(&url, server->options->https_port ? LIT("https://") : LIT("http://"));
+        url_write_address(&url, slice_of_text(http_server_host(server->http)),
+                          server->varz.http_port);
+        buf_append(&url, base_path_of(server));
+        buf_append_char(&url, '/');
+    }
+    server_summary_set_identity(
+        (ServerIdentity){.release = LIT(VERSION_OURS),
+                         .build = slice_of_text(version_build()),
+                         .monitor_url = arena_copy(server->arena, buf_slice(&url))});
+    buf_done(&url);
 }
 
 Status server_open_monitoring(Server *server) {
@@ -73,8 +94,10 @@ Status server_open_monitoring(Server *server) {
     services_add_action(server->services, LIT("/reload"), server_reload_page, server);
     bool is_secure = options->https_port != 0;
     int64_t port = is_secure ? options->https_port : options->http_port;
-    if (port == 0)
+    if (port == 0) {
+        share_identity(server);
         return OK;
+    }
 
     Slice host = arena_copy(server->arena, options->http_host);
     Status status = http_server_open(server->main, host.ptr, (int)port, base_path_of(server),
@@ -85,6 +108,7 @@ Status server_open_monitoring(Server *server) {
         return status;
     }
     server->varz.http_port = http_server_port(server->http);
+    share_identity(server);
     LOG_INFO(is_secure ? "Starting https monitor on" : "Starting http monitor on", "%s:%u",
              http_server_host(server->http), server->varz.http_port);
     Buf error = {0};

@@ -5,6 +5,7 @@
 #include "io/thread.h"
 #include "monitor/metrics_text.h"
 #include "server/certificates.h"
+#include "server/config/version.h"
 #include "server/server_stats.h"
 #include "server/varz.h"
 
@@ -160,6 +161,17 @@ static void write_term(void *cookie, const TlsTerm *term) {
     buf_done(&labels);
 }
 
+static void write_build(const VarzFacts *facts, Slice common, Buf *out) {
+    Buf labels = {0};
+    buf_append(&labels, common);
+    metric_label(&labels, "server_name", facts->monitor->server_name);
+    metric_label(&labels, "release", LIT(VERSION_OURS));
+    metric_label(&labels, "build", slice_of_text(version_build()));
+    metric_one(out, "holdwater_build_info", METRIC_GAUGE, "1, with the release and the build",
+               buf_slice(&labels), 1);
+    buf_done(&labels);
+}
+
 static void write(void *state, Worker *main, Slice labels, Buf *out) {
     VarzMetrics *all = state;
     double seconds = (double)(clock_wall_ns() - all->facts->start_ns) / NS_PER_S;
@@ -173,6 +185,7 @@ static void write(void *state, Worker *main, Slice labels, Buf *out) {
     metric_label(&version, "value", all->facts->clients->version);
     metric_one(out, "gnatsd_varz_version", METRIC_GAUGE, "version", buf_slice(&version), 1);
     buf_done(&version);
+    write_build(all->facts, labels, out);
     TermSeries series = {labels, out, false};
     certificates_each(all->facts->options, write_term, &series);
     if (all->facts->monitor->jetstream)

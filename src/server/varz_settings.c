@@ -4,6 +4,7 @@
 #include "proto/json_members.h"
 #include "proto/url.h"
 #include "server/config/feature_flags.h"
+#include "server/config/version.h"
 
 static void add_url(Buf *out, size_t position, Slice host, unsigned port) {
     buf_append(out, position ? LIT(",\"") : LIT("\""));
@@ -140,6 +141,8 @@ void varz_write_settings(Buf *out, const VarzFacts *facts) {
     json_add_text(out, "server_id", clients->server_id);
     json_add_text(out, "server_name", clients->server_name);
     json_add_text(out, "version", clients->version);
+    json_add_text(out, "hw_release", LIT(VERSION_OURS));
+    json_add_text(out, "hw_build", slice_of_text(version_build()));
     json_add_u64(out, "proto", 1);
     json_add_text_unless_empty(out, "git_commit", clients->git_commit);
     json_add_text(out, "go", clients->go);

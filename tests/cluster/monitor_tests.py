@@ -180,7 +180,8 @@ def what_is_left_says_what_is_lost(context):
         cluster["n2"].kill()
         until(lambda: (seen := gauges(last))["replicas_leaderless"] == 1 and not seen["has_meta_leader"])
         text = "JetStream has not established contact with a meta leader"
-        assert last.health() == last.health("?js-meta-only=true") == (503, {"status": "unavailable", "error": text})
+        for code, page in (last.health(), last.health("?js-meta-only=true")):
+            assert (code, page["status"], page["error"]) == (503, "unavailable", text), page
         assert last.health("?js-server-only=true")[0] == last.health("?js-enabled-only=true")[0] == 200
         info = ask(wire, "STREAM.INFO.S")
         assert "leader" not in info["cluster"] and info["state"]["messages"] == 1, info

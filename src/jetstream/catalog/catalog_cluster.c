@@ -8,6 +8,7 @@
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/restore_report.h"
+#include "jetstream/catalog/server_summary.h"
 #include "jetstream/catalog/start_wait.h"
 #include "jetstream/catalog/survey.h"
 
@@ -26,6 +27,8 @@ static void on_timer(Timer *timer) {
         members_await_reports(cluster->catalog->members, home->now_ns);
         promise_check_founders(cluster);
         catalog_share_usage(cluster->catalog);
+        server_summary_share(cluster->catalog);
+        diagnosis_log_tick(cluster->catalog);
         restore_report_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);
@@ -85,6 +88,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         catalog_on_leads(catalog, body);
     else if (kind == CATALOG_REPLICA)
         repair_on_report(catalog, body);
+    else if (kind == CATALOG_SUMMARY)
+        server_summary_on_message(catalog, server, body);
     else if (kind == CATALOG_SEAT)
         meta_seat_on_message(catalog, body);
     else if (kind == CATALOG_USAGE && catalog->members)
@@ -145,6 +150,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     timer_cancel(catalog->js->home, &cluster->timer);
     reconciler_stop(catalog);
     start_wait_free(catalog);
+    server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         mem_free((char *)(uintptr_t)cluster->all[i].facts.name.ptr);
     mem_free(cluster);

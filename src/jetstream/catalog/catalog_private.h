@@ -8,6 +8,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/asset_facts.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/diagnosis_log.h"
 #include "jetstream/catalog/leads.h"
 #include "jetstream/catalog/members.h"
 #include "jetstream/catalog/stream_buckets.h"
@@ -27,6 +28,7 @@ typedef enum CatalogMessageType {
     CATALOG_SEAT = 21,    /* meta_seat.c */
     CATALOG_USAGE = 22,   /* cluster_usage.c */
     CATALOG_RESTORE = 23, /* restore_report.h */
+    CATALOG_SUMMARY = 30, /* server_summary.h */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -126,6 +128,9 @@ struct Catalog {
     int64_t led_ns;               /* wall: when this server last became the leader */
     uint64_t quorum_look_ns;      /* leader_advisory.c */
     struct CatalogSaving *saving; /* catalog_save.c; NULL: no save in steps is under way */
+
+    Map summaries; /* by the name of their server (server_summary.c) */
+    DiagnosisLog diagnosis_log;
 
     VEC(struct OwedDelete *) owed_deletes; /* catalog_forget.c */
 };

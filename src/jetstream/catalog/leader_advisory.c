@@ -15,8 +15,6 @@
 /* A shorter time without a leader is an election. */
 #define QUORUM_LOST_NS ((int64_t)3 * NS_PER_S)
 
-/* Streams that one look of one worker names in the log. */
-enum { LOGGED_STREAMS_MAX = 10 };
 enum { CONSUMERS_PER_STEP = 128 };
 
 typedef struct Event {
@@ -160,25 +158,16 @@ static bool has_lost_quorum(const Stream *stream, int64_t now_ns) {
 }
 
 static void advise_if_lost(JournalGroup *group, void *cookie) {
-    size_t *lost = cookie;
     Stream *stream = CONTAINER_OF(group, Stream, group);
 
     if (group->id == 0 || !has_lost_quorum(stream, clock_wall_ns()))
         return;
-    if (++*lost <= LOGGED_STREAMS_MAX)
-        LOG_WARNING("JetStream cluster stream", "'%.*s > %.*s' has NO quorum, stalled",
-                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
     advise_with_consumers(&quorum_lost, stream);
 }
 
 static void look_for_lost_quorums(Worker *here, Mail *mail) {
-    size_t lost = 0;
-
     mem_free(mail);
-    journal_each_awake(here->journal, advise_if_lost, &lost);
-    if (lost > LOGGED_STREAMS_MAX)
-        LOG_WARNING("JetStream cluster has more streams without quorum:", "%zu",
-                    lost - LOGGED_STREAMS_MAX);
+    journal_each_awake(here->journal, advise_if_lost, NULL);
 }
 
 void advise_lost_quorums(Catalog *catalog) {

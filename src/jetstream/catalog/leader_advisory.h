@@ -11,6 +11,6 @@ void advise_stream_leader(Stream *stream);
 void advise_consumer_leader(Stream *stream, Slice consumer);
 /* The meta group has another leader, here or elsewhere. */
 void advise_meta_leader(Catalog *catalog);
-/* Each second or so, on the catalog's worker: now and then all workers report their streams that
- * have no leader. */
+/* Each second or so, on the catalog's worker: now and then all workers send advisories for their
+ * streams that have no leader. diagnosis_log.h logs them. */
 void advise_lost_quorums(Catalog *catalog);

@@ -1,0 +1,44 @@
+/* ServerSummary: what each server tells the others once a second, for monitoring only. Nothing is
+ * decided by it. Releases before 0.2.0 send none and ignore the message. On the catalog's worker.
+ */
+#pragma once
+
+#include "jetstream/call/jetstream_root.h"
+
+/* Why a group cannot count on a server, or on its replica there. The values are on the wire. */
+typedef enum Fault {
+    FAULT_NONE,
+    FAULT_OFFLINE,
+    FAULT_OTHER_STORE, /* a server with another store has taken its name */
+    FAULT_NO_ACCOUNT,
+    FAULT_CORRUPT, /* or restored from a backup */
+    FAULT_DISK,
+    FAULT_CATCHING_UP,
+    FAULT_NO_LEADER,
+    FAULT_KINDS
+} Fault;
+
+typedef struct ServerIdentity {
+    Slice release, build;
+    Slice monitor_url; /* with the address that it listens on; empty: no monitoring port */
+} ServerIdentity;
+
+/* Borrows from the last message of that server. */
+typedef struct ServerSummary {
+    ServerIdentity identity;
+    uint64_t file_bytes, memory_bytes; /* of its messages */
+    Slice faults;  /* for server_summary_fault; empty: its replicas are current */
+    bool is_fresh; /* else all is zero */
+} ServerSummary;
+
+/* Of this process, before the workers start. The texts must live on. */
+void server_summary_set_identity(ServerIdentity identity);
+
+/* Each second: asks the workers about their replicas that are not idle, then tells all servers. */
+void server_summary_share(Catalog *catalog);
+void server_summary_on_message(Catalog *catalog, Slice server, Slice body);
+void server_summaries_done(Catalog *catalog);
+
+/* Also of this server. Zero if it has sent none in the last seconds. */
+ServerSummary server_summary_of(const Catalog *catalog, Slice server);
+Fault server_summary_fault(const ServerSummary *summary, uint32_t group);

@@ -1,0 +1,143 @@
+"""What someone on call is told by the log, /healthz, /clusterz and the metrics."""
+
+import json
+import re
+import shlex
+import shutil
+import signal
+import urllib.request
+
+from monitor_tests import gauges, make_stream
+from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
+from run import test
+from server import until
+
+ON_N3 = {"num_replicas": 1, "placement": {"tags": ["on:n3"]}}
+
+
+def view(member, query=""):
+    return member.get("/clusterz" + query)["cluster"]
+
+
+def metrics(member):
+    with urllib.request.urlopen(member.monitor + "/metrics") as page:
+        return page.read().decode()
+
+
+def until_streams(member, wanted):
+    """wanted: (name, state, cause) of all streams that are not healthy, in their order."""
+
+    def seen():
+        return [(each["name"], each["state"], each["cause"]) for each in view(member)["streams"]]
+
+    until(lambda: seen() == wanted, seen)
+
+
+def until_warned(member, code, *texts, query="?details=true"):
+    def is_warned():
+        status, page = member.health(query)
+        return status == code and all(text in page.get("warning", "") for text in texts)
+
+    until(is_warned, lambda: member.health(query))
+    for text in texts:
+        member.until_logged(text)
+
+
+def until_ok(cluster):
+    for member in cluster.running():
+        until(lambda m=member: m.health("?details=true") == (200, {"status": "ok"}), lambda m=member: view(m))
+
+
+def lose_store(member):
+    member.kill()
+    shutil.rmtree(f"{member.dir}/store")
+
+
+@test(only_ours=True)
+def each_server_tells_who_is_offline_and_which_streams_suffer(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, n2, n3 = cluster
+        make_stream(wire), make_stream(wire, "T"), make_stream(wire, "Z", **ON_N3)
+        store(wire, "z", "1")
+        until(lambda: view(n1)["servers"][2].get("storage"))
+        far, varz = view(n1)["servers"][2], n3.get("/varz")
+        assert (far["release"], far["build"], far["replicas"]) == (varz["hw_release"], varz["hw_build"], 3), far
+        assert far["monitor_url"].endswith(f":{varz['http_port']}/"), far
+        assert f'release="{varz["hw_release"]}",build="{varz["hw_build"]}"}} 1' in metrics(n3)
+        until_ok(cluster)
+
+        n3.kill()
+        gone = "n3 is offline"
+        for member in (n1, n2):
+            until_streams(member, [("Z", "offline", gone), *((name, "under_replicated", gone) for name in "ST")])
+            counts = "Servers: 2 of 3 online. Streams: 1 offline, 0 without quorum, 2 under-replicated"
+            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "`nats server cluster peer-remove n3`")
+            assert gauges(member)["streams_offline"] == gauges(member)["servers_offline"] == 1
+        assert 'account="A",stream_name="Z",state="offline"} 1' in metrics(n1)
+        assert [each["name"] for each in view(n1, "?limit=1")["streams"]] == ["Z"]
+        assert [each["name"] for each in view(n1, "?acc=A&stream=T")["streams"]] == ["T"]
+        assert view(n1, "?acc=SYS")["streams"] == []
+
+        n2.signal(signal.SIGSTOP)  # its connections stay open
+        try:
+            both = "n2 and n3 are offline"
+            stalled = f"streams 'A > S', 'A > T' have NO quorum, stalled: {both}"
+            until_warned(n1, 503, f"no majority: {both}", stalled, query="")
+            assert gauges(n1)["streams_without_quorum"] == 2
+        finally:
+            n2.signal(signal.SIGCONT)
+        logged = len(n1.log_text())
+        n3.start()
+        until_ok(cluster)
+        until(lambda: "is healthy again: 3 of 3 servers" in n1.log_text()[logged:])
+
+
+@test(only_ours=True)
+def a_stream_that_waits_for_its_store_is_named_with_a_command_that_works(context):
+    name = "it's$(x)"
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        make_stream(wire, name, subjects=["one"], **ON_N3)
+        lose_store(cluster["n3"])
+        cluster["n3"].start()
+        line = f"'A > {name}' is offline: n3 came back with an empty or different store. Start n3 with its old store."
+        for member in cluster:
+            until_warned(member, 200, line, "Servers: 3 of 3 online", "PEER.REMOVE")
+            assert gauges(member)["streams_offline"] == 1
+        times = cluster["n3"].log_text().count(line)
+        until(lambda: cluster["n3"].log_text().count(line) > times, "the line again")
+        _, _, subject, body = shlex.split(re.search("`(nats req .*?)`", cluster["n1"].log_text())[1])
+        ask(wire, subject.removeprefix("$JS.API."), json.loads(body))
+        store(wire, "one", "1")
+        until_ok(cluster)
+
+
+@test(only_ours=True)
+def the_last_server_with_a_store_names_the_rescue(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, n2, n3 = cluster
+        make_stream(wire)
+        lose_store(n2), lose_store(n3)
+        n2.start(), n3.start()
+        cause = "no majority: n2 and n3 came back with empty or different stores"
+        until_warned(n1, 503, cause, "`nats server cluster rescue`", query="")
+        assert view(n2)["status"] == "outage"
+
+
+@test(only_ours=True)
+def streams_are_degraded_also_while_all_servers_are_online(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, _, n3 = cluster
+        make_stream(wire), make_stream(wire, "Z", **ON_N3)
+        n3.stop()
+        n3.more = n3.more.replace(ACCOUNTS, ACCOUNTS.replace("A {", "B {"))
+        n3.start()
+        cause = "n3 has no JetStream for the account"
+        until_streams(n1, [("Z", "offline", cause), ("S", "under_replicated", cause)])
+
+        n3.kill()
+        until(lambda: view(n1)["servers"][2]["state"] == "offline")
+        ask(wire, "STREAM.DELETE.Z")
+        with n1.wire(**SYSTEM) as system:
+            ask(system, "SERVER.REMOVE", {"peer": "n3"})
+        until_streams(n1, [("S", "under_replicated", "only 2 of 3 replicas have a server")])
+        assert [server["state"] for server in view(n1)["servers"]] == ["online", "online"]
