@@ -325,6 +325,10 @@ void healthz_page(Page *page, void *cookie) {
      * have left. */
     if (facts->is_lame_duck && !values[ENABLED_ONLY] && !values[ENABLED])
         return fail(page, 500, "CONNECTION", details, "not ready for connections: lame duck mode");
+    if (!values[ENABLED_ONLY] && !values[ENABLED] && !values[SERVER_ONLY] &&
+        facts->lacks_accounts && facts->lacks_accounts(facts->cookie))
+        return fail(page, 503, "ACCOUNT", details,
+                    "the account resolver is fetching the JWTs of the other servers");
     if (facts->jetstream == NULL) { /* JetStream is off, so it cannot be unhealthy */
         write_healthy(page, NULL, details ? facts : NULL);
         return;

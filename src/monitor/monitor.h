@@ -17,6 +17,8 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
     void (*write_warning)(void *cookie, Buf *out);
     /* Whether the JWT of that account has expired; on the main worker. May be NULL. */
     bool (*is_expired)(void *cookie, Slice account);
+    /* The resolver has yet to get the JWTs of its peers; on the main worker. May be NULL. */
+    bool (*lacks_accounts)(void *cookie);
     /* The name that its JWT gives that account, or account; on the main worker. May be NULL. */
     Slice (*name_tag)(void *cookie, Slice account);
     void *cookie;

@@ -85,6 +85,12 @@ static Status read_type(Jwt *jwt, Arena *arena) {
     return jwt->nats.ptr[0] == '{' ? OK : ERR_SYNTAX;
 }
 
+/* A later version may have limits that this server would ignore. Generic claims have none. */
+static bool has_known_version(const Jwt *jwt) {
+    return jwt->version == 1 || jwt->version == 2 ||
+           (jwt->version == 0 && (jwt->type.len == 0 || slice_equal(jwt->type, LIT("generic"))));
+}
+
 static Status check_signature(const Jwt *jwt, Slice message, Slice part, Buf *out_error) {
     uint8_t key[NKEY_BYTES];
     Buf signature = {0};
@@ -106,7 +112,7 @@ static Status read_token(Slice token, bool is_known, Arena *arena, Buf *out_erro
     Jwt jwt = {0};
 
     if (rest.len > JWT_BYTES_MAX)
-        return fail(out_error, "it is too long");
+        return fail(out_error, "token too large: a JWT may have 1 MiB at most");
     const char *begin = rest.ptr;
     if (!slice_cut(&rest, '.', &header) || !slice_cut(&rest, '.', &claims) ||
         !slice_cut(&rest, '.', &signature) || rest.ptr != NULL)
@@ -116,6 +122,8 @@ static Status read_token(Slice token, bool is_known, Arena *arena, Buf *out_erro
     if (read_part(claims, arena, &claim_schema, &jwt, &jwt.payload) != OK ||
         read_type(&jwt, arena) != OK)
         return fail(out_error, "its claims are not the JSON that is expected");
+    if (!has_known_version(&jwt))
+        return fail(out_error, "unsupported JWT version: only 1 and 2 are known");
     if (jwt.expires_s > EXPIRES_S_MAX)
         jwt.expires_s = EXPIRES_S_MAX;
     Slice both = slice_from(begin, (size_t)(signature.ptr - begin) - 1);

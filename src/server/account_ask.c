@@ -22,9 +22,8 @@ typedef struct Question {
     AccountAsk *ask;
     uint64_t number;
     Timer timer;
-    bool wants_all;
-    void (*heard)(void *cookie, Slice text);
-    void *cookie;
+    AccountQuestion what;
+    size_t complete; /* servers */
 } Question;
 
 /* To worker 0 with the question, back with an answer. */
@@ -38,7 +37,7 @@ typedef struct AskMail {
 static void end_question(AccountAsk *ask, Question *question) {
     (void)map64_remove(&ask->waiting, question->number);
     timer_cancel(ask->main, &question->timer);
-    question->heard(question->cookie, (Slice){0});
+    question->what.heard(question->what.cookie, (Slice){0});
     mem_free(question);
 }
 
@@ -51,16 +50,27 @@ static void free_mail(AskMail *mail) {
 static void answer_arrives(Worker *main, Mail *mail) {
     AskMail *said = CONTAINER_OF(mail, AskMail, mail);
     Question *question = map64_get(&said->ask->waiting, said->number);
-    (void)main;
-    if (question) {
-        question->heard(question->cookie, buf_slice(&said->text));
-        if (!question->wants_all)
+    if (question && said->text.len > 0) {
+        question->what.heard(question->what.cookie, buf_slice(&said->text));
+        if (question->what.wants_all)
+            timer_set(main, &question->timer, main->now_ns + question->what.timeout_ns);
+        else
             end_question(said->ask, question);
+    } else if (question && question->what.on_complete) {
+        question->what.on_complete(question->what.cookie, ++question->complete);
     }
     free_mail(said);
 }
 
-/* A server that has none says so by an empty message: others may have one. */
+static void unheard_arrives(Worker *main, Mail *mail) {
+    AskMail *asked = CONTAINER_OF(mail, AskMail, mail);
+    Question *question = map64_get(&asked->ask->waiting, asked->number);
+    if (question && !question->what.wants_all)
+        end_question(asked->ask, question);
+    free_mail(asked);
+}
+
+/* A server that has no JWT, or no more, sends an empty message. */
 static void deliver(Port *port, Sub *sub, const Message *message) {
     AccountAsk *ask = CONTAINER_OF(port, AccountAsk, port);
     size_t dot = message->subject.len;
@@ -68,7 +78,7 @@ static void deliver(Port *port, Sub *sub, const Message *message) {
     (void)sub;
     while (dot > 0 && message->subject.ptr[dot - 1] != '.')
         dot--;
-    if (message->payload.len == 0 || message->payload.len > JWT_BYTES_MAX ||
+    if (message->payload.len > NKEY_TEXT_LEN + 1 + JWT_BYTES_MAX ||
         slice_parse_u64(slice_from_at(message->subject, dot), &number) != OK)
         return;
     AskMail *said = mem_zalloc(sizeof *said);
@@ -94,10 +104,15 @@ static void question_arrives(Worker *first, Mail *mail) {
     const Message message = {.subject = buf_slice(&asked->subject),
                              .reply = buf_slice(&reply),
                              .payload = buf_slice(&asked->text)};
-    (void)bus_publish(system, message.subject, &message, NULL);
+    const size_t listeners = bus_publish(system, message.subject, &message, NULL);
     buf_done(&inbox);
     buf_done(&reply);
-    free_mail(asked);
+    if (listeners > 1) { /* one is this server's own resolver */
+        free_mail(asked);
+        return;
+    }
+    asked->mail.arrive = unheard_arrives;
+    worker_post(first, ask->main, &asked->mail);
 }
 
 static void on_late(Timer *timer) {
@@ -121,22 +136,17 @@ void account_ask_free(AccountAsk *ask) {
     mem_free(ask);
 }
 
-void account_ask_send(AccountAsk *ask, Slice subject, Slice payload, bool wants_all,
-                      uint64_t timeout_ns, void (*heard)(void *cookie, Slice text), void *cookie) {
-    Question *question = mem_zalloc(sizeof *question);
-    *question = (Question){.ask = ask,
-                           .number = ++ask->last_number,
-                           .wants_all = wants_all,
-                           .heard = heard,
-                           .cookie = cookie};
+void account_ask_send(AccountAsk *ask, const AccountQuestion *what) {
+    Question *question = mem_alloc(sizeof *question);
+    *question = (Question){.ask = ask, .number = ++ask->last_number, .what = *what};
     (void)map64_put(&ask->waiting, question->number, question);
     timer_init(&question->timer, on_late);
-    timer_set(ask->main, &question->timer, ask->main->now_ns + timeout_ns);
+    timer_set(ask->main, &question->timer, ask->main->now_ns + what->timeout_ns);
     AskMail *asked = mem_zalloc(sizeof *asked);
     asked->mail.arrive = question_arrives;
     asked->ask = ask;
     asked->number = question->number;
-    buf_append(&asked->subject, subject);
-    buf_append(&asked->text, payload);
+    buf_append(&asked->subject, what->subject);
+    buf_append(&asked->text, what->payload);
     worker_post(ask->main, ask->main->all[0], &asked->mail);
 }

@@ -1,5 +1,5 @@
-/* AccountAsk: asks the other servers of the system account, in a cluster or behind leafnodes, for
- * JWTs of accounts. On the main worker. */
+/* AccountAsk: asks for JWTs of accounts in the system account. Other servers of the cluster or
+ * behind leafnodes answer, and so may clients. On the main worker. */
 #pragma once
 
 #include "io/worker.h"
@@ -12,7 +12,15 @@ AccountAsk *account_ask_new(Worker *main, size_t system_account);
 /* After the workers were drained, before their buses are freed. NULL-safe. */
 void account_ask_free(AccountAsk *ask);
 
-/* Calls heard with each answer, or without wants_all only with the first. The last call has an
- * empty text, at the latest after timeout_ns. */
-void account_ask_send(AccountAsk *ask, Slice subject, Slice payload, bool wants_all,
-                      uint64_t timeout_ns, void (*heard)(void *cookie, Slice text), void *cookie);
+typedef struct AccountQuestion {
+    Slice subject, payload; /* borrowed for account_ask_send */
+    bool wants_all;         /* else the first answer ends it, and so does the lack of listeners */
+    uint64_t timeout_ns;    /* without an answer */
+    /* For each answer. The last call has an empty text. */
+    void (*heard)(void *cookie, Slice text);
+    /* So many servers, this one included, have sent all that they have. May be NULL. */
+    void (*on_complete)(void *cookie, size_t servers);
+    void *cookie;
+} AccountQuestion;
+
+void account_ask_send(AccountAsk *ask, const AccountQuestion *what);

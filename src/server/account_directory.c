@@ -14,12 +14,18 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     AccountDirectory *directory = mem_zalloc(sizeof *directory);
     directory->facts = facts;
     directory->book = account_book_new();
+    directory->fetchers = offload_new(FETCHES_MAX);
     list_init(&directory->unfetched);
     list_init(&directory->submitted);
     timer_init(&directory->settling, settle);
     timer_init(&directory->expiry, on_expiry);
     account_search_init(directory);
     return directory;
+}
+
+void account_directory_stop(AccountDirectory *directory) {
+    if (directory)
+        offload_stop(directory->fetchers);
 }
 
 void account_directory_free(AccountDirectory *directory) {
@@ -90,6 +96,14 @@ void account_directory_start(AccountDirectory *directory) {
     watch_imports(directory);
     if (facts->ask)
         account_sync_start(&directory->sync, directory, facts, directory->book);
+}
+
+void account_directory_on_peers(AccountDirectory *directory, size_t peers) {
+    account_sync_on_peers(&directory->sync, peers);
+}
+
+bool account_directory_is_behind(const AccountDirectory *directory) {
+    return account_sync_is_behind(&directory->sync);
 }
 
 /* ---- changes go to the workers ---- */

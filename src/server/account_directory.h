@@ -15,7 +15,8 @@ typedef struct AccountDirectoryFacts {
     const char *keep_dir;
     Worker *main; /* this and the next: after the first account_directory_fill */
     Offload *offload;
-    AccountAsk *ask;         /* NULL: there are no other servers */
+    AccountAsk *ask;         /* NULL without operators */
+    bool is_alone;           /* neither a cluster nor leafnodes are configured */
     Options *const *options; /* the newest */
     void *cookie;
     /* The workers run, and may be changed now. */
@@ -30,6 +31,8 @@ typedef struct AccountDirectoryFacts {
 
 /* facts must live on. */
 AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts);
+/* Waits for the fetches that run. Before the workers are freed. NULL-safe. */
+void account_directory_stop(AccountDirectory *directory);
 /* After the offload threads were stopped and the workers drained. NULL-safe. */
 void account_directory_free(AccountDirectory *directory);
 
@@ -46,6 +49,12 @@ void account_directory_end_reload(AccountDirectory *directory, bool is_applied);
  * interval of the resolver. Accounts that the start could not fetch are asked for again. */
 void account_directory_start(AccountDirectory *directory);
 
+/* Routes have come or gone, and lead to so many servers now. A full resolver asks them for the JWTs
+ * that it lacks. */
+void account_directory_on_peers(AccountDirectory *directory, size_t peers);
+/* A full resolver has yet to store the JWTs of its peers, so these may have the only copies. */
+bool account_directory_is_behind(const AccountDirectory *directory);
+
 /* All workers have the accounts, and know what each other's subscribers want of the imports. */
 void account_directory_on_spread(AccountDirectory *directory);
 
@@ -55,8 +64,8 @@ typedef void AccountDone(void *cookie, Slice account, Slice error);
 /* Looks for an account that is not known, or not valid any more. */
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
                             void *cookie);
-/* Another server of the cluster has that account, whose streams may need this one. A resolver that
- * loads accounts on demand looks for it until it has it. */
+/* Another server of the cluster has that account, whose streams may need this one. The resolver
+ * looks for it until it has it. */
 void account_directory_want(AccountDirectory *directory, Slice key);
 /* Another JWT of an account. subject: whose it has to be; empty = anybody's. */
 void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,

@@ -8,6 +8,8 @@
 #include "server/account_sync.h"
 
 enum { REQUESTS_MAX = 1024 }; /* under way; one more is refused */
+/* Requests to the web server at a time, each on a thread. Further ones wait their turn. */
+enum { FETCHES_MAX = 64 };
 #define LOOK_AGAIN_NS ((uint64_t)60 * NS_PER_S)
 
 typedef enum ResolverRequestKind {
@@ -35,8 +37,8 @@ typedef struct ResolverRequest {
     ResolverKind resolver;
     char *dir, *url;
     const char *keep_dir;
-    TlsContext *tls; /* a reference */
-    int timeout_s;
+    TlsContext *tls;     /* a reference */
+    uint64_t timeout_ns; /* for other servers */
     bool is_hard;
     Status status;
     bool is_deleted; /* an update was refused for that reason */
@@ -49,6 +51,7 @@ typedef struct ResolverRequest {
 struct AccountDirectory {
     const AccountDirectoryFacts *facts;
     AccountBook *book;
+    Offload *fetchers;               /* apart from the store's threads: anybody can cause a fetch */
     AccountBook *before_reload;      /* a copy, while a reload may fail */
     VEC(ResolverRequest *) finished; /* wait for the settling */
     size_t applied; /* so many of them only wait until all workers have their change */

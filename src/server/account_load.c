@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/account_folder.h"
-#include "server/http_get.h"
+#include "server/http_client.h"
 
 typedef struct Loading {
     AccountBook *book;
@@ -81,6 +81,10 @@ static Status take_preload(AccountBook *book, const OperatorOptions *operators, 
     return status;
 }
 
+Status account_check_preload(AccountBook *book, const Options *now, Buf *out_error) {
+    return take_preload(book, &now->operators, false, out_error);
+}
+
 void account_store_preload(const AccountBook *book, const AccountBook *before,
                            const OperatorOptions *operators) {
     char *dir = slice_to_text(operators->resolver.dir);
@@ -128,13 +132,18 @@ bool accounts_have_url(const OperatorOptions *operators) {
     return operators->resolver.kind == RESOLVER_URL || operators->resolver.kind == RESOLVER_NONE;
 }
 
+Status account_fetch(const char *url, const TlsContext *tls, Buf *out_text, Buf *out_why) {
+    const HttpFetch request = {.url = url,
+                               .tls = tls,
+                               .bytes_max = JWT_BYTES_MAX,
+                               .deadline_ns = clock_mono_ns() + ACCOUNT_FETCH_TIMEOUT_NS};
+    return http_fetch(&request, out_text, out_why);
+}
+
 static Status fetch(const OperatorOptions *operators, Slice key, Buf *out_text, Buf *why) {
     Buf url = {0};
     account_url_write(operators, key, &url);
-    Status status = http_get(buf_text(&url), operators->tls.context, JWT_BYTES_MAX,
-                             ACCOUNT_FETCH_TIMEOUT_S, out_text, why);
-    if (status != OK)
-        buf_printf(why, " <%s>", buf_text(&url));
+    Status status = account_fetch(buf_text(&url), operators->tls.context, out_text, why);
     buf_done(&url);
     return status;
 }
@@ -180,13 +189,29 @@ static void read_kept(AccountBook *book, const Options *now, const char *dir) {
         LOG_WARNING("Accounts can not be kept in", "%s", dir);
 }
 
+/* Without this, the first login would be the one to find a wrong URL. */
+static void warn_if_unreachable(const OperatorOptions *operators) {
+    Buf text = {0}, why = {0};
+    if (fetch(operators, (Slice){0}, &text, &why) == ERR_IO)
+        LOG_WARNING(
+            "Could not fetch the account resolver's URL:",
+            "%s. Check `resolver` and the web server: new accounts cannot be loaded without it",
+            buf_text(&why));
+    buf_done(&text);
+    buf_done(&why);
+}
+
 static Status fetch_system_account(AccountBook *book, const Options *now, Buf *error) {
     const OperatorOptions *operators = &now->operators;
     Buf text = {0}, why = {0};
     AccountJwt *token;
-    if (!accounts_have_url(operators) || !nkey_is_public(now->system_account, NKEY_ACCOUNT) ||
-        account_book_find(book, now->system_account))
+    if (!accounts_have_url(operators))
         return OK;
+    if (!nkey_is_public(now->system_account, NKEY_ACCOUNT) ||
+        account_book_find(book, now->system_account)) {
+        warn_if_unreachable(operators);
+        return OK;
+    }
     Status status = fetch(operators, now->system_account, &text, &why);
     if (status == OK)
         status = account_book_read(operators, buf_slice(&text), now->system_account, &why, &token);

@@ -4,11 +4,6 @@
 #include "server/account_directory_private.h"
 #include "server/account_folder.h"
 #include "server/account_load.h"
-#include "server/http_get.h"
-
-/* Anybody can have an account looked for, and the store needs the offload threads too. Further
- * requests to the web server wait their turn. */
-enum { FETCHES_MAX = 2 };
 
 ResolverRequest *account_request_new(AccountDirectory *directory, ResolverRequestKind kind,
                                      Slice key, AccountDone *done, void *cookie) {
@@ -25,8 +20,8 @@ ResolverRequest *account_request_new(AccountDirectory *directory, ResolverReques
     request->resolver = resolver->kind;
     request->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
     request->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
-    request->timeout_s = resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1
-                                                  : ACCOUNT_FETCH_TIMEOUT_S;
+    request->timeout_ns =
+        resolver->timeout_ns > 0 ? (uint64_t)resolver->timeout_ns : ACCOUNT_FETCH_TIMEOUT_NS;
     request->keep_dir = accounts_have_url(operators) ? directory->facts->keep_dir : NULL;
     if (kind == REQUEST_FIND && accounts_have_url(operators)) {
         Buf url = {0};
@@ -87,22 +82,26 @@ static void on_answer(void *cookie, Slice text) {
     }
 }
 
-/* False: it is known, or nobody can be asked. */
+/* False: it is known. */
 static bool ask_others(ResolverRequest *request) {
     const AccountDirectoryFacts *facts = request->directory->facts;
     Buf subject = {0};
-    if (request->status == OK || !facts->ask)
+    if (request->status == OK)
         return false;
     buf_printf(&subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", request->key);
-    account_ask_send(facts->ask, buf_slice(&subject), (Slice){0}, false,
-                     (uint64_t)request->timeout_s * NS_PER_S, on_answer, request);
+    const AccountQuestion question = {.subject = buf_slice(&subject),
+                                      .timeout_ns = request->timeout_ns,
+                                      .heard = on_answer,
+                                      .cookie = request};
+    account_ask_send(facts->ask, &question);
     buf_done(&subject);
     return true;
 }
 
 static void submit(ResolverRequest *request) {
-    list_push_back(&request->directory->submitted, &request->link);
-    offload_submit(request->directory->facts->offload, &request->job);
+    AccountDirectory *directory = request->directory;
+    list_push_back(&directory->submitted, &request->link);
+    offload_submit(request->url ? directory->fetchers : directory->facts->offload, &request->job);
 }
 
 /* A server that stops asks for no more. */
@@ -250,8 +249,8 @@ static void run_request(OffloadJob *job) {
         if (!request->is_pushed)
             account_forget(request->keep_dir, key);
     } else if (request->url) {
-        request->status = http_get(request->url, request->tls, JWT_BYTES_MAX, request->timeout_s,
-                                   &request->text, &request->error);
+        request->status =
+            account_fetch(request->url, request->tls, &request->text, &request->error);
     } else {
         request->status =
             request->dir ? account_folder_read(request->dir, key, &request->text) : ERR_NOT_FOUND;

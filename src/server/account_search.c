@@ -2,7 +2,6 @@
  * accounts that other servers have, and stale ones. */
 #include "base/mem.h"
 #include "server/account_directory_private.h"
-#include "server/account_load.h"
 
 enum { SEARCHES_MAX = REQUESTS_MAX / 2 }; /* under way; others wait */
 #define BOOTSTRAP_NS      ((uint64_t)NS_PER_S)
@@ -97,9 +96,11 @@ static void on_wanting(Timer *timer) {
 
 void account_directory_want(AccountDirectory *directory, Slice key) {
     const OperatorOptions *operators = &(*directory->facts->options)->operators;
-    if ((!accounts_have_url(operators) && operators->resolver.kind != RESOLVER_CACHE) ||
-        !nkey_is_public(key, NKEY_ACCOUNT) || account_book_is_pinned_out(operators, key) ||
-        map_get(&directory->wanted, key))
+    const ResolverOptions *resolver = &operators->resolver;
+    if (resolver->kind == RESOLVER_FULL && resolver->limit > 0)
+        return; /* AccountSync takes as many as the limit allows */
+    if (resolver->kind == RESOLVER_MEMORY || !nkey_is_public(key, NKEY_ACCOUNT) ||
+        account_book_is_pinned_out(operators, key) || map_get(&directory->wanted, key))
         return;
     char *wanted = slice_to_text(key);
     (void)map_put(&directory->wanted, slice_of_text(wanted), wanted);

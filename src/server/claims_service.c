@@ -309,7 +309,7 @@ static Slice account_of(Slice subject) {
 static void on_request(Port *port, Sub *sub, const Message *message) {
     ClaimsService *service = CONTAINER_OF(port, ClaimsService, port);
     bool is_update = sub->cookie == REQUEST_UPDATE;
-    if (message->payload.len > JWT_BYTES_MAX || (message->reply.len == 0 && !is_update))
+    if (message->reply.len == 0 && !is_update)
         return;
     size_t weight = system_backlog_enter(&service->backlog, service->account, message);
     if (weight == 0)

@@ -1,5 +1,8 @@
 subdir('config')
 
+# http_client.c loads libcurl when it is needed, so only its header is used here.
+cc.has_header_symbol('curl/curl.h', 'CURLOPT_QUICK_EXIT', required: true)
+
 server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
@@ -28,8 +31,9 @@ server_sources = files(
   'events.c',
   'hand_over.c',
   'heartbeat.c',
-  'http_get.c',
+  'http_client.c',
   'ocsp_cache.c',
+  'ocsp_fetch.c',
   'ocsp_peers.c',
   'import_command.c',
   'log_sink.c',

@@ -3,10 +3,10 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "io/atomic_count.h"
 #include "proto/base64.h"
 #include "proto/json_members.h"
 #include "server/ocsp_cache.h"
+#include "server/ocsp_fetch.h"
 #include "server/staples.h"
 #include "tls/tls_names.h"
 #include "tls/tls_peer_check.h"
@@ -24,7 +24,6 @@ struct OcspPeers {
     OcspCache *cache;
     Map lookups; /* fingerprint -> Lookup, while a responder is asked */
     size_t waiting;
-    AtomicCount is_ending;
 };
 
 /* The OCSP status of one link of a certificate chain. */
@@ -32,12 +31,12 @@ typedef struct Lookup {
     OffloadJob job; /* first */
     OcspPeers *peers;
     TlsLink link; /* borrowed from the first check */
-    int timeout_s;
+    double timeout_s;
     Buf fingerprint, subject;
     VEC(TlsPeerCheck *) checks;
     bool was_revoked; /* by a cached response, even an outdated one */
     /* Only the job touches these while it runs. */
-    Status status; /* of tls_ocsp_fetch, then of tls_ocsp_verify */
+    Status status; /* of ocsp_fetch, then of tls_ocsp_verify */
     TlsOcspResponse response;
     Buf der, why;
 } Lookup;
@@ -150,10 +149,8 @@ static void lookup_free(Lookup *lookup) {
 
 static void fetch(OffloadJob *job) {
     Lookup *lookup = CONTAINER_OF(job, Lookup, job);
-    if (atomic_count_get(&lookup->peers->is_ending))
-        return;
     lookup->status =
-        tls_ocsp_fetch(lookup->link, NULL, 0, lookup->timeout_s, &lookup->why, &lookup->der);
+        ocsp_fetch(lookup->link, NULL, 0, lookup->timeout_s, &lookup->why, &lookup->der);
     if (lookup->status == OK)
         lookup->status = tls_ocsp_verify(lookup->link, buf_slice(&lookup->der), &lookup->response);
 }
@@ -181,8 +178,7 @@ static Lookup *lookup_new(OcspPeers *peers, const TlsPeerCheck *check) {
     lookup->peers = peers;
     lookup->link = (TlsLink){sk_X509_value(check->chain, check->position),
                              sk_X509_value(check->chain, check->position + 1)};
-    lookup->timeout_s =
-        check->judge.options.timeout_s < 1 ? 1 : (int)check->judge.options.timeout_s;
+    lookup->timeout_s = check->judge.options.timeout_s < 1 ? 1 : check->judge.options.timeout_s;
     write_fingerprint(lookup->link.cert, &lookup->fingerprint);
     tls_write_subject(lookup->link.cert, &lookup->subject);
     lookup->status =
@@ -283,7 +279,6 @@ void ocsp_peers_free(OcspPeers *peers) {
     void *value;
     if (!peers)
         return;
-    atomic_count_set(&peers->is_ending, 1);
     offload_stop(peers->offload);
     ocsp_cache_close(peers->cache);
     for (size_t i = 0; map_next(&peers->lookups, &i, &fingerprint, &value);) {

@@ -8,6 +8,7 @@
 #include "io/dial.h"
 #include "io/process.h"
 #include "io/service_manager.h"
+#include "server/http_client.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
@@ -200,7 +201,7 @@ void server_on_store(Server *server) {
     for (unsigned i = 0; status == OK && i < server->main->count; i++)
         if (server->all[i]->leafnodes != NULL)
             leafnodes_attach(server->all[i]->leafnodes);
-    server->staples = staples_new(server->main, server->offload, on_revoked, server);
+    server->staples = staples_new(server->main, on_revoked, server);
     if (status == OK && !server->is_stopping)
         status = staples_start(server->staples, server->options);
     if (status == OK && !server->is_stopping)
@@ -230,6 +231,7 @@ void server_on_store(Server *server) {
 
 /* Closes everything in reverse order. A failed start may have left any part unopened. */
 static void stop(Server *server) {
+    http_client_give_up();
     server_end_store(server);
     if (server->workers_run)
         workers_join(server->all);
@@ -247,6 +249,7 @@ static void stop(Server *server) {
     signals_close(server->signals);
     offload_stop(server->offload); /* before the owners of its jobs are freed */
     offload_stop(server->parsers);
+    account_directory_stop(server->directory);
     hash_checks_stop(server->hash_checks);
     if (server->store != NULL) {
         LOG_INFO("Initiating JetStream Shutdown...", "%s", "");

@@ -71,6 +71,7 @@ static void on_members_changed(Task *task) {
     if (server->main->leafnodes != NULL && !server->is_stopping)
         server_rename_for_leafnodes(server);
     server_limit_all_leafnodes(server);
+    account_directory_on_peers(server->directory, cluster_member_count(server->main->cluster));
     tell_clients(server);
 }
 

@@ -35,6 +35,11 @@ static bool is_expired(void *cookie, Slice account) {
     return accountz_is_expired(server->options, account);
 }
 
+static bool lacks_accounts(void *cookie) {
+    const Server *server = cookie;
+    return account_directory_is_behind(server->directory);
+}
+
 static Slice name_tag(void *cookie, Slice account) {
     const Server *server = cookie;
     return accountz_name_tag(server->options, account);
@@ -74,6 +79,7 @@ Status server_open_monitoring(Server *server) {
         .recovery = &server->recovery,
         .write_warning = write_warning,
         .is_expired = is_expired,
+        .lacks_accounts = lacks_accounts,
         .name_tag = name_tag,
         .cookie = server};
     server->pages = pages_new();

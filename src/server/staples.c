@@ -8,12 +8,14 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "proto/timefmt.h"
+#include "server/ocsp_fetch.h"
 #include "tls/tls_names.h"
 #include "tls/tls_staple.h"
 
 enum {
-    RESPONDER_WAIT_S = 5, /* a server that ends waits for it */
-    RELOAD_WAIT_S = 1,    /* nobody is accepted meanwhile */
+    THREADS = 2,
+    RESPONDER_WAIT_S = 6,
+    RELOAD_WAIT_S = 2, /* nobody is accepted meanwhile */
     CLOCK_SKEW_S = 300,
     RETRY_S = 30,              /* after a failure */
     RENEWAL_S_MAX = 24 * 3600, /* else when half of a response's time is left */
@@ -51,11 +53,10 @@ struct Staples {
     VEC(Staple *) all; /* those that are gone too, while they ask */
 };
 
-Staples *staples_new(Worker *main, Offload *offload, void (*on_revoked)(void *cookie),
-                     void *cookie) {
+Staples *staples_new(Worker *main, void (*on_revoked)(void *cookie), void *cookie) {
     Staples *staples = mem_zalloc(sizeof *staples);
     staples->home = main;
-    staples->offload = offload;
+    staples->offload = offload_new(THREADS);
     staples->on_revoked = on_revoked;
     staples->cookie = cookie;
     return staples;
@@ -76,6 +77,7 @@ static void staple_free(Staple *staple) {
 void staples_free(Staples *staples) {
     if (staples == NULL)
         return;
+    offload_stop(staples->offload);
     for (size_t i = 0; i < staples->all.len; i++)
         staple_free(staples->all.at[i]);
     vec_done(&staples->all);
@@ -96,8 +98,8 @@ static const char *find_fault(const Staple *staple, Slice der, TlsOcspResponse *
 static Status fetch(Staple *staple, int wait_s) {
     const char *fault = "the certificate of its authority is neither behind it nor in ca_file";
     if (staple->own.link.issuer) {
-        if (tls_ocsp_fetch(staple->own.link, staple->urls, staple->url_count, wait_s, &staple->why,
-                           &staple->fetched) != OK)
+        if (ocsp_fetch(staple->own.link, staple->urls, staple->url_count, wait_s, &staple->why,
+                       &staple->fetched) != OK)
             return ERR_IO;
         fault = find_fault(staple, buf_slice(&staple->fetched), &staple->response);
     }

@@ -10,6 +10,7 @@
 #include "io/conn.h"
 #include "tls/tls_context_private.h"
 #include "tls/tls_names.h"
+#include "tls/tls_verify.h"
 
 enum { RECORD_BYTES = 16 * 1024, RECORD_MORE_BYTES = 64, HANDSHAKE = 0x16 };
 enum { HELD_BYTES_MAX = 1024 * 1024 }; /* while a peer waits for its verdict; more ends it */
@@ -22,7 +23,7 @@ typedef struct TlsCodec {
     Slice in; /* what OpenSSL reads now */
     Buf *out; /* where it writes to */
     Buf why;
-    Buf other_hosts; /* of tls_codec_allow_host; a zero ends each */
+    Buf hosts; /* as tls_verify_peer takes them */
     bool takes_plain, is_plain, is_touched;
     TlsPeerCheck *check; /* while it waits for the verdict */
     bool is_judged;
@@ -77,31 +78,16 @@ void tls_codec_prepare(void) {
 
 /* ---- failures ---- */
 
-/* A certificate of the other side does not do: this is the only time that it can be seen. */
-static bool has_other_host(const TlsCodec *tls, X509 *cert) {
-    for (size_t at = 0; at < tls->other_hosts.len;) {
-        const char *host = tls->other_hosts.ptr + at;
-        if (tls_host_is_address(slice_of_text(host))
-                ? X509_check_ip_asc(cert, host, 0) == 1
-                : X509_check_host(cert, host, 0, TLS_HOST_FLAGS, NULL) == 1)
-            return true;
-        at += strlen(host) + 1;
-    }
-    return false;
-}
-
-static int on_verified(int is_good, X509_STORE_CTX *chain) {
+/* This is the only time that a refused certificate can be seen. */
+int tls_codec_verify(X509_STORE_CTX *chain, void *cookie) {
     SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
     TlsCodec *tls = SSL_get_app_data(ssl);
     X509 *cert = X509_STORE_CTX_get0_cert(chain);
     char hash[65];
-    if (is_good || tls->why.len)
-        return is_good;
-    if (X509_STORE_CTX_get_error(chain) == X509_V_ERR_HOSTNAME_MISMATCH &&
-        has_other_host(tls, cert)) {
-        X509_STORE_CTX_set_error(chain, X509_V_OK);
+    if (tls_verify_peer(chain, buf_slice(&tls->hosts)))
         return 1;
-    }
+    if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) /* the handshake goes on */
+        return 0;
     buf_printf(&tls->why, "tls: failed to verify certificate: x509: %s (",
                X509_verify_cert_error_string(X509_STORE_CTX_get_error(chain)));
     tls_write_subject(cert, &tls->why);
@@ -145,7 +131,7 @@ static void explain(Buf *why, unsigned long error) {
 
 static Status fail(TlsCodec *tls) {
     tls->codec.is_ended = true; /* the alert is among the replies */
-    if (tls->why.len == 0)      /* else on_verified has explained it */
+    if (tls->why.len == 0)      /* else tls_codec_verify has explained it */
         explain(&tls->why, ERR_peek_error());
     tls->codec.why = buf_text(&tls->why);
     ERR_clear_error();
@@ -239,7 +225,7 @@ static Status shake_hands(TlsCodec *tls) {
         return OK;
     if (result != 1)
         return fail(tls);
-    if (!tls_context_accepts_key(tls->context, tls->ssl))
+    if (!tls_context_accepts_key(tls->context, SSL_get0_peer_certificate(tls->ssl)))
         return refuse(tls, TLS_NOT_PINNED);
     if (tls->context->judge.home && !tls->is_judged)
         return ask_judge(tls);
@@ -351,7 +337,7 @@ static void codec_free(ConnCodec *codec) {
     tls_context_unref(tls->context);
     buf_done(&tls->held);
     buf_done(&tls->why);
-    buf_done(&tls->other_hosts);
+    buf_done(&tls->hosts);
     mem_free(tls);
 }
 
@@ -379,7 +365,7 @@ ConnCodec *tls_codec_accept(TlsContext *context, bool takes_plain) {
     SSL_set_verify(tls->ssl,
                    context->verifies ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
                                      : SSL_VERIFY_NONE,
-                   on_verified); /* not called when no certificate is asked for */
+                   NULL);
     tls->takes_plain = takes_plain;
     return &tls->codec;
 }
@@ -393,33 +379,30 @@ bool tls_host_is_address(Slice host) {
     return is_address;
 }
 
-bool tls_expect_host(SSL *ssl, Slice host) {
+/* SNI has neither addresses nor a last dot. */
+static void set_server_name(SSL *ssl, Slice host) {
+    host.len -= slice_ends_with(host, LIT("."));
+    if (host.len == 0 || tls_host_is_address(host))
+        return;
     char *name = slice_to_text(host);
-    SSL_set_hostflags(ssl, TLS_HOST_FLAGS);
-    const bool is_set =
-        tls_host_is_address(host)
-            ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1
-            : host.len && SSL_set1_host(ssl, name) == 1 && SSL_set_tlsext_host_name(ssl, name) == 1;
+    (void)SSL_set_tlsext_host_name(ssl, name);
     mem_free(name);
-    return is_set;
 }
 
 ConnCodec *tls_codec_connect(TlsContext *context, Slice host) {
     TlsCodec *tls = codec_new(context);
     SSL_set_connect_state(tls->ssl);
-    (void)tls_expect_host(tls->ssl, host);
-    if (context->is_insecure)
-        SSL_set_verify(tls->ssl, SSL_VERIFY_NONE, NULL);
-    else
-        SSL_set_verify(tls->ssl, SSL_VERIFY_PEER, on_verified);
+    buf_append(&tls->hosts, host);
+    set_server_name(tls->ssl, host);
+    SSL_set_verify(tls->ssl, context->is_insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     Status status = shake_hands(tls); /* only writes the ClientHello */
     ASSERT(status == OK);
     return &tls->codec;
 }
 
 void tls_codec_allow_host(ConnCodec *codec, Slice host) {
-    buf_append(&of(codec)->other_hosts, host);
-    buf_append_char(&of(codec)->other_hosts, 0);
+    buf_append_char(&of(codec)->hosts, 0);
+    buf_append(&of(codec)->hosts, host);
 }
 
 /* ---- what is known ---- */
@@ -489,10 +472,11 @@ size_t tls_verified_chain(const ConnCodec *codec, Arena *arena, Slice **out_chai
     X509 *own = tls_peer(codec);
     if (own == NULL || SSL_get_verify_result(find(codec)->ssl) != X509_V_OK)
         return 0;
-    STACK_OF(X509) *chain = SSL_get0_verified_chain(find(codec)->ssl);
-    int count = chain ? sk_X509_num(chain) : 1;
+    STACK_OF(X509) *chain = tls_ticket_chain(find(codec)->ssl);
+    const int count = sk_X509_num(chain);
     *out_chain = arena_alloc(arena, (size_t)count * sizeof(Slice));
     for (int i = 0; i < count; i++)
-        (*out_chain)[i] = pem_of(chain ? sk_X509_value(chain, i) : own, arena);
+        (*out_chain)[i] = pem_of(sk_X509_value(chain, i), arena);
+    sk_X509_pop_free(chain, X509_free);
     return (size_t)count;
 }

@@ -51,8 +51,7 @@ typedef struct TlsPeerCert {
 void tls_each_peer_cert(const ConnCodec *codec, void (*each)(void *cookie, const TlsPeerCert *cert),
                         void *cookie);
 
-/* From the peer's certificate up to its authority, each as PEM in arena; returns how many. A
- * resumed session has only the first. */
+/* From the peer's certificate up to its authority, each as PEM in arena; returns how many. */
 size_t tls_verified_chain(const ConnCodec *codec, Arena *arena, Slice **out_chain);
 
 /* For tls_names.c: the certificate of the other side, borrowed; NULL when it has shown none. */

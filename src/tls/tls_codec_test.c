@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tls/tls_context_private.h"
 #include "tls/tls_names.h"
+#include "tls/tls_verify.h"
 
 /* Both sides of a connection, without one: what one says is given to the other. */
 static TlsRig rig;
@@ -354,9 +356,62 @@ static SSL_CTX *raw_guest(int version, long ends_in_s) {
     return raw;
 }
 
+static void a_ticket_key_is_replaced_after_a_day_and_forgotten_after_two(void **state) {
+    TlsTicketKeys *keys = &strict_context->ticket_keys;
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        SSL_CTX *guest = raw_guest(version, 3600);
+        SSL_SESSION *daily = NULL, *rare = NULL;
+        assert_false(visit(guest, &daily, OK));
+        assert_false(visit(guest, &rare, OK));
+        for (int day = 0; day < 2; day++) {
+            keys->made_s -= TLS_TICKET_KEY_PERIOD_S;
+            assert_true(visit(guest, &daily, OK));
+        }
+        assert_false(visit(guest, &rare, OK));
+        keys->made_s -= 2 * (int64_t)TLS_TICKET_KEY_PERIOD_S;
+        assert_false(visit(guest, &daily, OK));
+        SSL_SESSION_free(daily);
+        SSL_SESSION_free(rare);
+        SSL_CTX_free(guest);
+    }
+}
+
+static void host_names_match_as_in_go(void **state) {
+    static const struct {
+        const char *names, *host;
+        bool matches;
+    } cases[] = {
+        {"DNS:*.nats-headless", "nats-0.nats-headless", true},
+        {"DNS:*.my_net.local", "N_0.My_Net.local", true},
+        {"DNS:x,DNS:*.b.c", "a.b.c.", true},
+        {"DNS:a.b", "a.b.", true},
+        {"DNS:a.b.", "a.b.", true},
+        {"IP:::1", "[::1]", true},
+        {"DNS:a.b.", "a.b", false},
+        {"DNS:*.b", "b", false},
+        {"DNS:*.b", ".b", false},
+        {"DNS:a.b", ".b", false},
+        {"DNS:*.c", "a.b.c", false},
+        {"DNS:*", "a", false},
+        {"DNS:*.", "a.", false},
+        {"DNS:a*.b.c", "ab.b.c", false},
+        {"DNS:a.*.c", "a.b.c", false},
+        {"DNS:*.0.0.1,DNS:127.0.0.1", "127.0.0.1", false},
+        {"URI:a.b", "a.b", false},
+        {"DNS:a", "", false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        X509 *cert = X509_new();
+        tls_rig_extend(cert, NID_subject_alt_name, cases[i].names);
+        if (tls_cert_has_host(cert, slice_of_text(cases[i].host)) != cases[i].matches)
+            fail_msg("%s for %s", cases[i].names, cases[i].host);
+        X509_free(cert);
+    }
+}
+
 static void a_session_is_resumed_until_its_certificate_ends(void **state) {
     static const int versions[] = {TLS1_2_VERSION, TLS1_3_VERSION};
-    X509_VERIFY_PARAM *rules = SSL_CTX_get0_param(tls_context_ssl(strict_context));
+    X509_VERIFY_PARAM *rules = SSL_CTX_get0_param(strict_context->ssl);
     (void)state;
     for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++) {
         SSL_CTX *valid = raw_guest(versions[i], 3600), *ended = raw_guest(versions[i], -600);
@@ -425,7 +480,7 @@ static void the_systems_authorities_are_read_only_to_check_a_peer(void **state) 
         TlsContext *context;
         Buf error = {0};
         assert_int_equal(tls_context_new(&cases[i].options, &error, &context), OK);
-        X509_STORE *store = SSL_CTX_get_cert_store(tls_context_ssl(context));
+        X509_STORE *store = SSL_CTX_get_cert_store(context->ssl);
         assert_int_equal(sk_X509_OBJECT_num(X509_STORE_get0_objects(store)), cases[i].authorities);
         tls_context_unref(context);
     }
@@ -446,6 +501,8 @@ int main(void) {
         TEST(a_certificate_names_its_owner),
         TEST(the_systems_authorities_are_read_only_to_check_a_peer),
         TEST(a_session_is_resumed_until_its_certificate_ends),
+        TEST(a_ticket_key_is_replaced_after_a_day_and_forgotten_after_two),
+        cmocka_unit_test(host_names_match_as_in_go),
         TEST(renegotiation_is_refused),
         TEST(names_are_read_as_rfc_4514_has_them),
     };

@@ -8,6 +8,18 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "tls/tls_names.h"
+#include "tls/tls_verify.h"
+
+typedef enum NameFit { FIT_NONE, FIT_OTHER_NAME, FIT_SOME_CLIENTS, FIT_ALL_CLIENTS } NameFit;
+
+/* Clients that use OpenSSL also take the common name of a certificate that has no other. */
+static NameFit name_fit(X509 *cert, const char *host) {
+    if (host == NULL || tls_cert_has_host(cert, slice_of_text(host)))
+        return FIT_ALL_CLIENTS;
+    return X509_check_host(cert, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1
+               ? FIT_SOME_CLIENTS
+               : FIT_OTHER_NAME;
+}
 
 /* The certificate for the name that the client asked for; the first one when none fits. */
 static int choose_identity(SSL *ssl, void *cookie) {
@@ -16,16 +28,15 @@ static int choose_identity(SSL *ssl, void *cookie) {
     const TlsIdentity *best = NULL;
     if (context->identity_count < 2 || !SSL_is_server(ssl))
         return 1;
-    for (size_t i = 0; i < context->identity_count && best == NULL; i++) {
+    NameFit best_fit = FIT_NONE;
+    for (size_t i = 0; i < context->identity_count && best_fit != FIT_ALL_CLIENTS; i++) {
         const TlsIdentity *one = &context->identities[i];
-        bool is_named = host == NULL || X509_check_host(one->cert, host, 0, 0, NULL) == 1;
-        if (is_named && (SSL_check_chain(ssl, one->cert, one->key, one->chain) & CERT_PKEY_SIGN))
+        const NameFit fit = name_fit(one->cert, host);
+        if (fit > best_fit &&
+            (SSL_check_chain(ssl, one->cert, one->key, one->chain) & CERT_PKEY_SIGN)) {
             best = one;
-    }
-    for (size_t i = 0; i < context->identity_count && best == NULL; i++) {
-        const TlsIdentity *one = &context->identities[i];
-        if (SSL_check_chain(ssl, one->cert, one->key, one->chain) & CERT_PKEY_SIGN)
-            best = one;
+            best_fit = fit;
+        }
     }
     if (best == NULL)
         return 1;
@@ -50,59 +61,29 @@ static const char CIPHERS[] =
     "ECDHE-ECDSA-AES128-SHA:ECDHE-RSA-AES128-SHA:ECDHE-ECDSA-AES256-SHA:ECDHE-RSA-AES256-SHA";
 
 /* The quick ones first, whatever the system's openssl.cnf prefers. */
-static const char GROUPS[] = "X25519:P-256:P-384:P-521";
+#define GROUPS "X25519:P-256:P-384:P-521"
 
-static Status set_texts(SSL_CTX *ssl, const TlsOptions *options, Buf *error) {
-    char *ciphers = slice_to_text(options->ciphers), *suites = slice_to_text(options->suites),
-         *groups = slice_to_text(options->groups);
+bool tls_has_group(const char *name) {
+    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+    const bool has = ssl && SSL_CTX_set1_groups_list(ssl, name) == 1;
+    SSL_CTX_free(ssl);
+    ERR_clear_error();
+    return has;
+}
+
+static Status set_algorithms(SSL_CTX *ssl, const TlsContext *context, Buf *error) {
+    const char *ciphers = context->ciphers, *suites = context->suites, *groups = context->groups;
     Status status = OK;
     if (SSL_CTX_set_cipher_list(ssl, ciphers[0] ? ciphers : CIPHERS) != 1)
         status = fail(error, "cipher_suites");
     else if (SSL_CTX_set_ciphersuites(ssl, suites[0] ? suites : SUITES) != 1)
         status = fail(error, "cipher_suites");
-    else if (SSL_CTX_set1_groups_list(ssl, groups[0] ? groups : GROUPS) != 1 && groups[0])
+    else if (groups[0] && SSL_CTX_set1_groups_list(ssl, groups) != 1)
         status = fail(error, "curve_preferences");
+    else if (!groups[0] && SSL_CTX_set1_groups_list(ssl, "X25519MLKEM768:" GROUPS) != 1)
+        (void)SSL_CTX_set1_groups_list(ssl, GROUPS); /* before OpenSSL 3.5 */
     ERR_clear_error(); /* where not all of ours are to be had (FIPS), those of OpenSSL stay */
-    mem_free(ciphers);
-    mem_free(suites);
-    mem_free(groups);
     return status;
-}
-
-/* OpenSSL 3.0 makes a ticket of TLS 1.3 even for a client that says that it resumes no session. */
-static int spare_ticket(SSL *ssl, int *alert, void *cookie) {
-    if (!SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk_kex_modes, NULL, NULL))
-        (void)SSL_set_num_tickets(ssl, 0);
-    return SSL_CLIENT_HELLO_SUCCESS;
-}
-
-/* OpenSSL checks no certificate when it resumes a session. So a ticket says when the first one of
- * the client's chain ends. A resumed session has no chain: its tickets inherit the time. */
-static int date_ticket(SSL *ssl, void *cookie) {
-    STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
-    int64_t ends_s = INT64_MAX;
-    if (SSL_session_reused(ssl))
-        return 1;
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        int64_t own_s = tls_unix_time(X509_get0_notAfter(sk_X509_value(chain, i)));
-        ends_s = own_s < ends_s ? own_s : ends_s;
-    }
-    return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &ends_s, sizeof ends_s);
-}
-
-/* After that time the client makes a full handshake, which checks its certificates. */
-static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
-                                      size_t key_name_len, SSL_TICKET_STATUS status, void *cookie) {
-    void *data = NULL;
-    size_t len = 0;
-    int64_t ends_s = 0;
-    if (status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW)
-        (void)SSL_SESSION_get0_ticket_appdata(session, &data, &len);
-    if (len == sizeof ends_s)
-        memcpy(&ends_s, data, len);
-    if (ends_s == 0 || clock_wall_ns() / NS_PER_S >= ends_s)
-        return SSL_TICKET_RETURN_IGNORE_RENEW;
-    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
 static SSL_CTX *new_ssl(const TlsOptions *options) {
@@ -115,12 +96,7 @@ static SSL_CTX *new_ssl(const TlsOptions *options) {
     (void)SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                        SSL_OP_PRIORITIZE_CHACHA | SSL_OP_NO_COMPRESSION);
     (void)SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    /* A client resumes its session with a ticket: sessions take no memory here. */
-    (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
-    (void)SSL_CTX_set_session_id_context(ssl, (const unsigned char *)"holdwater", 9);
-    (void)SSL_CTX_set_num_tickets(ssl, 1);
-    SSL_CTX_set_client_hello_cb(ssl, spare_ticket, NULL);
-    (void)SSL_CTX_set_session_ticket_cb(ssl, date_ticket, check_ticket, NULL);
+    SSL_CTX_set_cert_verify_callback(ssl, tls_codec_verify, NULL);
     return ssl;
 }
 
@@ -191,10 +167,14 @@ Status tls_context_new(const TlsOptions *options, Buf *out_error, TlsContext **o
     lock_init(&context->staple_lock);
     atomic_count_set(&context->refs, 1);
     context->ssl = new_ssl(options);
+    tls_tickets_init(&context->ticket_keys, context->ssl);
+    context->ciphers = slice_to_text(options->ciphers);
+    context->suites = slice_to_text(options->suites);
+    context->groups = slice_to_text(options->groups);
     context->verifies = options->verify;
     context->is_insecure = options->is_insecure;
     pin(context, options);
-    Status status = set_texts(context->ssl, options, out_error);
+    Status status = set_algorithms(context->ssl, context, out_error);
     if (status == OK)
         status = set_authorities(context->ssl, options, out_error);
     if (status == OK)
@@ -233,6 +213,10 @@ void tls_context_unref(TlsContext *context) {
     if (context == NULL || atomic_count_sub(&context->refs, 1) > 0)
         return;
     SSL_CTX_free(context->ssl);
+    tls_tickets_done(&context->ticket_keys);
+    mem_free(context->ciphers);
+    mem_free(context->suites);
+    mem_free(context->groups);
     for (size_t i = 0; i < context->identity_count; i++)
         tls_identity_done(&context->identities[i]);
     mem_free(context->identities);
@@ -261,8 +245,21 @@ TlsTerm tls_context_term(const TlsContext *context) {
     return first;
 }
 
-struct ssl_ctx_st *tls_context_ssl(const TlsContext *context) {
-    return context->ssl;
+Status tls_context_apply(const TlsContext *context, SSL_CTX *to) {
+    Buf error = {0};
+    SSL_CTX_set_security_level(to, SSL_CTX_get_security_level(context->ssl));
+    for (size_t i = 0; i < context->identity_count; i++) {
+        const TlsIdentity *one = &context->identities[i];
+        (void)SSL_CTX_use_cert_and_key(to, one->cert, one->key, one->chain, 0);
+    }
+    X509_STORE *authorities = SSL_CTX_get_cert_store(context->ssl);
+    const bool is_set =
+        set_algorithms(to, context, &error) == OK &&
+        SSL_CTX_set_min_proto_version(to, SSL_CTX_get_min_proto_version(context->ssl)) == 1 &&
+        SSL_CTX_set1_chain_cert_store(to, authorities) == 1 &&
+        SSL_CTX_set1_verify_cert_store(to, authorities) == 1;
+    buf_done(&error);
+    return is_set ? OK : ERR_UNSUPPORTED;
 }
 
 bool tls_context_is_insecure(const TlsContext *context) {
@@ -280,9 +277,8 @@ bool tls_context_accepts_hash(const TlsContext *context, const char *hash) {
     return !tls_context_has_pins(context);
 }
 
-bool tls_context_accepts_key(const TlsContext *context, const SSL *ssl) {
+bool tls_context_accepts_key(const TlsContext *context, X509 *cert) {
     char hash[65] = "";
-    X509 *cert = SSL_get0_peer_certificate(ssl);
     if (cert && context->pinned_count)
         tls_hash_key(cert, hash);
     return tls_context_accepts_hash(context, hash);

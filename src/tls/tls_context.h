@@ -1,6 +1,6 @@
 /* TlsContext: certificates, keys and rules of many connections, read from files once. Counted, and
- * immutable but for its staple: workers share it. After a reload new connections have a new one;
- * the others keep theirs. Serves both sides of a connection. */
+ * immutable but for its staples and ticket keys: workers share it. After a reload new connections
+ * have a new one; the others keep theirs. Serves both sides of a connection. */
 #pragma once
 
 #include <stdbool.h>
@@ -23,12 +23,18 @@ void tls_context_unref(TlsContext *context);
 MUST_CHECK Status tls_context_without_verify(const TlsOptions *options, Buf *out_error,
                                              TlsContext **out_context);
 
-/* For connections that are no Conn: its certificates and authorities, borrowed. */
-struct ssl_ctx_st *tls_context_ssl(const TlsContext *context);
+/* Whether this OpenSSL has the key exchange of that name. */
+bool tls_has_group(const char *name);
+
+struct ssl_ctx_st;
+struct x509_st;
+/* For the connections of a library: gives its context the certificate, authorities and algorithms
+ * of this one. The caller verifies the peer (tls_verify.h). Any thread. */
+MUST_CHECK Status tls_context_apply(const TlsContext *context, struct ssl_ctx_st *to);
 bool tls_context_is_insecure(const TlsContext *context);
-struct ssl_st;
-/* After a handshake: whether the other side's key is among the pinned ones, if there are any. */
-bool tls_context_accepts_key(const TlsContext *context, const struct ssl_st *ssl);
+/* Whether the key of the other side is among the pinned ones, if there are any. cert may be NULL.
+ */
+bool tls_context_accepts_key(const TlsContext *context, struct x509_st *cert);
 /* The same by the hash of the key (tls_peer_key). context may be NULL: then none is pinned. */
 bool tls_context_accepts_hash(const TlsContext *context, const char *hash);
 bool tls_context_has_pins(const TlsContext *context);

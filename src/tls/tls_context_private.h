@@ -9,10 +9,17 @@
 #include "tls/tls_context.h"
 #include "tls/tls_peer_check.h"
 
-/* Host names match as in Go: never the subject, and a wildcard is a whole label. */
-enum {
-    TLS_HOST_FLAGS = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS
-};
+enum { TLS_TICKET_KEY_PERIOD_S = 24 * 3600 };
+
+typedef struct TlsTicketKey {
+    unsigned char name[16], cipher[32], mac[32];
+} TlsTicketKey;
+
+typedef struct TlsTicketKeys {
+    Lock lock;
+    TlsTicketKey current, previous;
+    int64_t made_s; /* monotonic: when the period of current began */
+} TlsTicketKeys;
 
 /* A certificate with its key and what stands between it and its authority. */
 typedef struct TlsIdentity {
@@ -28,6 +35,8 @@ typedef struct TlsIdentity {
 struct TlsContext {
     AtomicCount refs;
     SSL_CTX *ssl;
+    char *ciphers, *suites, *groups; /* owned; as in TlsOptions */
+    TlsTicketKeys ticket_keys;
     TlsIdentity *identities;
     size_t identity_count;
     bool verifies, is_insecure;
@@ -45,8 +54,14 @@ int64_t tls_unix_time(const ASN1_TIME *time);
 void tls_codec_prepare(void);
 /* Sets up a context whose peers are judged after their handshake. */
 void tls_codec_prepare_verdicts(SSL_CTX *ssl);
-/* The server's certificate has to have this name or address. False: host is neither. */
-bool tls_expect_host(SSL *ssl, Slice host);
+/* For SSL_CTX_set_cert_verify_callback. */
+int tls_codec_verify(X509_STORE_CTX *chain, void *cookie);
+
+/* tls_ticket.c */
+void tls_tickets_init(TlsTicketKeys *keys, SSL_CTX *ssl);
+void tls_tickets_done(TlsTicketKeys *keys);
+/* The verified chain of a peer that has one, also in a resumed session. The caller frees it. */
+STACK_OF(X509) * tls_ticket_chain(const SSL *ssl);
 
 /* tls_staple.c: cookie is the context. */
 int tls_on_status_request(SSL *ssl, void *cookie);

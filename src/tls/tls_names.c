@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "tls/tls_codec.h"
-#include "tls/tls_context_private.h"
+#include "tls/tls_verify.h"
 
 /* ---- the subject as text, as Go writes it ---- */
 
@@ -302,7 +302,7 @@ bool tls_peer_is_pinned(const ConnCodec *codec, const TlsContext *context) {
 
 bool tls_peer_has_host(const ConnCodec *codec, Slice host) {
     X509 *cert = tls_peer(codec);
-    return cert && host.len && X509_check_host(cert, host.ptr, host.len, TLS_HOST_FLAGS, NULL) == 1;
+    return cert && !tls_host_is_address(host) && tls_cert_has_host(cert, host);
 }
 
 bool tls_peer_names(const ConnCodec *codec, Arena *arena, TlsNames *out) {

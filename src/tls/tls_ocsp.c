@@ -1,16 +1,12 @@
 #include "tls/tls_ocsp.h"
 
 #include <openssl/err.h>
-#include <openssl/http.h>
 #include <openssl/ocsp.h>
 #include <openssl/x509v3.h>
 
-#include "base/mem.h"
 #include "io/clock.h"
 #include "tls/tls_context_private.h"
 #include "tls/tls_ocsp_repair.h"
-
-enum { NAP_MS = 20 };
 
 const char *tls_ocsp_status_text(TlsOcspStatus status) {
     static const char *const texts[TLS_OCSP_STATUSES] = {"good", "revoked", "unknown"};
@@ -27,130 +23,14 @@ bool tls_ocsp_has_responder(X509 *cert) {
     return has_any;
 }
 
-/* ---- fetching ---- */
-
-typedef struct Responder {
-    char *host, *port, *path;
-    int has_tls;
-    time_t deadline;
-} Responder;
-
-static time_t now_s(void) {
-    return (time_t)(clock_wall_ns() / NS_PER_S);
-}
-
-/* The system has to trust the responder's certificate, and that has to name the host. */
-static BIO *new_tls_socket(const char *host) {
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    if (context == NULL)
-        return NULL;
-    (void)SSL_CTX_set_default_verify_paths(context);
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-    BIO *socket = BIO_new_ssl_connect(context);
-    SSL_CTX_free(context);
-    SSL *ssl = NULL;
-    Slice name = slice_of_text(host);
-    if (slice_starts_with(name, LIT("[")))
-        name = slice_from(name.ptr + 1, name.len - 2);
-    if (socket && BIO_get_ssl(socket, &ssl) == 1 && tls_expect_host(ssl, name))
-        return socket;
-    BIO_free_all(socket);
-    return NULL;
-}
-
-/* OpenSSL itself would dial a closed port again and again until the deadline. */
-static BIO *dial(const Responder *responder) {
-    BIO *socket = responder->has_tls ? new_tls_socket(responder->host) : BIO_new(BIO_s_connect());
-    if (socket == NULL)
-        return NULL;
-    (void)BIO_set_conn_hostname(socket, responder->host);
-    (void)BIO_set_conn_port(socket, responder->port);
-    (void)BIO_set_nbio(socket, 1);
-    while (BIO_do_connect(socket) <= 0)
-        if (!BIO_should_retry(socket) || BIO_wait(socket, responder->deadline, NAP_MS) <= 0) {
-            BIO_free_all(socket);
-            return NULL;
-        }
-    return socket;
-}
-
-/* A POST of body, or without one a GET. */
-static bool transfer(const Responder *responder, const char *path, Slice body, Buf *out) {
-    const bool has_proxy =
-        !responder->has_tls && OSSL_HTTP_adapt_proxy(NULL, NULL, responder->host, 0) != NULL;
-    BIO *socket = has_proxy ? NULL : dial(responder), *response = NULL;
-    BIO *request = body.len ? BIO_new_mem_buf(body.ptr, (int)body.len) : NULL;
-    const int left_s = (int)(responder->deadline - now_s());
-    if ((socket || has_proxy) && left_s > 0)
-        response = OSSL_HTTP_transfer(NULL, responder->host, responder->port, path, 0, NULL, NULL,
-                                      socket, NULL, NULL, NULL, 0, NULL,
-                                      request ? "application/ocsp-request" : NULL, request, NULL, 1,
-                                      TLS_OCSP_RESPONSE_BYTES_MAX, left_s, 0);
-    char *bytes = NULL;
-    long len = response ? BIO_get_mem_data(response, &bytes) : 0;
-    if (len > 0)
-        buf_append_bytes(out, bytes, (size_t)len);
-    BIO_free(response);
-    BIO_free(request);
-    BIO_free_all(socket);
-    return len > 0;
-}
-
-/* Some responders take the request only in the path. */
-static bool transfer_in_path(const Responder *responder, Slice request, Buf *out) {
-    unsigned char *text = mem_alloc(request.len * 2 + 4);
-    const int len = EVP_EncodeBlock(text, (const unsigned char *)request.ptr, (int)request.len);
-    Buf path = {0};
-    buf_printf(&path, slice_ends_with(slice_of_text(responder->path), LIT("/")) ? "%s" : "%s/",
-               responder->path);
-    for (int i = 0; i < len; i++)
-        buf_printf(&path, strchr("+/=", text[i]) ? "%%%02X" : "%c", text[i]);
-    bool has_response = transfer(responder, buf_text(&path), (Slice){0}, out);
-    buf_done(&path);
-    mem_free(text);
-    return has_response;
-}
-
-static bool fetch_at(const char *url, Slice request, int timeout_s, Buf *why, Buf *out) {
-    Responder responder = {.deadline = now_s() + timeout_s + 1}; /* this second may be over */
-    bool has_response =
-        OSSL_HTTP_parse_url(url, &responder.has_tls, NULL, &responder.host, &responder.port, NULL,
-                            &responder.path, NULL, NULL) == 1 &&
-        (transfer(&responder, responder.path, request, out) ||
-         transfer_in_path(&responder, request, out));
-    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
-    if (!has_response)
-        buf_printf(why, "%s%s: %s", why->len ? "; " : "", url, reason ? reason : "no response");
-    OPENSSL_free(responder.host);
-    OPENSSL_free(responder.port);
-    OPENSSL_free(responder.path);
-    ERR_clear_error();
-    return has_response;
-}
-
-Status tls_ocsp_fetch(TlsLink link, const Slice *urls, size_t url_count, int timeout_s,
-                      Buf *out_why, Buf *out_der) {
-    STACK_OF(OPENSSL_STRING) *own = url_count ? NULL : X509_get1_ocsp(link.cert);
+void tls_ocsp_write_request(TlsLink link, Buf *out) {
     OCSP_REQUEST *request = OCSP_REQUEST_new();
     unsigned char *der = NULL;
-    bool has_response = false;
     (void)OCSP_request_add0_id(request, OCSP_cert_to_id(EVP_sha1(), link.cert, link.issuer));
     const int len = i2d_OCSP_REQUEST(request, &der);
-    const Slice bytes = slice_from(der, len > 0 ? (size_t)len : 0);
-    for (size_t i = 0; i < url_count && !has_response; i++) {
-        char *url = slice_to_text(urls[i]);
-        has_response = fetch_at(url, bytes, timeout_s, out_why, out_der);
-        mem_free(url);
-    }
-    for (int i = 0; i < sk_OPENSSL_STRING_num(own) && !has_response; i++)
-        has_response =
-            fetch_at(sk_OPENSSL_STRING_value(own, i), bytes, timeout_s, out_why, out_der);
-    if (url_count == 0 && sk_OPENSSL_STRING_num(own) <= 0)
-        buf_append_lit(out_why, "no available ocsp servers");
-    X509_email_free(own);
+    buf_append(out, slice_from(der, len > 0 ? (size_t)len : 0));
     OPENSSL_free(der);
     OCSP_REQUEST_free(request);
-    return has_response ? OK : ERR_IO;
 }
 
 /* ---- verifying ---- */
@@ -189,6 +69,18 @@ static bool is_signed_for(OCSP_BASICRESP *basic, Slice original, X509 *issuer) {
     return is_signed;
 }
 
+/* A response may name the certificate by another hash than the request did. */
+static OCSP_SINGLERESP *find_status(OCSP_BASICRESP *basic, TlsLink link) {
+    const EVP_MD *const hashes[] = {EVP_sha1(), EVP_sha256(), EVP_sha384(), EVP_sha512()};
+    int at = -1;
+    for (size_t i = 0; i < sizeof hashes / sizeof hashes[0] && at < 0; i++) {
+        OCSP_CERTID *id = OCSP_cert_to_id(hashes[i], link.cert, link.issuer);
+        at = id ? OCSP_resp_find(basic, id, -1) : -1;
+        OCSP_CERTID_free(id);
+    }
+    return at < 0 ? NULL : OCSP_resp_get0(basic, at);
+}
+
 Status tls_ocsp_verify(TlsLink link, Slice der, TlsOcspResponse *out) {
     Buf repaired = {0};
     Slice original = {0};
@@ -196,11 +88,11 @@ Status tls_ocsp_verify(TlsLink link, Slice der, TlsOcspResponse *out) {
     OCSP_RESPONSE *response = parse(is_repaired ? buf_slice(&repaired) : der);
     buf_done(&repaired);
     OCSP_BASICRESP *basic = response ? OCSP_response_get1_basic(response) : NULL;
-    OCSP_CERTID *id = OCSP_cert_to_id(EVP_sha1(), link.cert, link.issuer);
+    OCSP_SINGLERESP *single = basic ? find_status(basic, link) : NULL;
     ASN1_GENERALIZEDTIME *from = NULL, *until = NULL;
-    int kind = V_OCSP_CERTSTATUS_UNKNOWN;
+    const int kind = single ? OCSP_single_get0_status(single, NULL, NULL, &from, &until) : -1;
     Status status = ERR_SYNTAX;
-    if (basic && id && OCSP_resp_find_status(basic, id, &kind, NULL, NULL, &from, &until) == 1)
+    if (single)
         status = is_signed_for(basic, original, link.issuer) ? OK : ERR_DENIED;
     if (status == OK)
         *out = (TlsOcspResponse){.status = kind == V_OCSP_CERTSTATUS_GOOD      ? TLS_OCSP_GOOD
@@ -208,7 +100,6 @@ Status tls_ocsp_verify(TlsLink link, Slice der, TlsOcspResponse *out) {
                                                                                : TLS_OCSP_UNKNOWN,
                                  .this_update_s = tls_unix_time(from),
                                  .next_update_s = tls_unix_time(until)};
-    OCSP_CERTID_free(id);
     OCSP_BASICRESP_free(basic);
     OCSP_RESPONSE_free(response);
     ERR_clear_error();

@@ -1,4 +1,4 @@
-/* OCSP: asks a certificate's authority whether it was revoked, and verifies the response. */
+/* OCSP: writes the question whether a certificate was revoked, and verifies the response. */
 #pragma once
 
 #include <stdbool.h>
@@ -32,10 +32,8 @@ typedef struct TlsOcspResponse {
 /* The certificate names a responder on the web. */
 bool tls_ocsp_has_responder(X509 *cert);
 
-/* Blocks, up to timeout_s for each responder: those of urls, or without any those that the
- * certificate names. Appends the response, unverified. ERR_IO: out_why says why there is none. */
-MUST_CHECK Status tls_ocsp_fetch(TlsLink link, const Slice *urls, size_t url_count, int timeout_s,
-                                 Buf *out_why, Buf *out_der);
+/* Appends the request about link.cert, in DER. */
+void tls_ocsp_write_request(TlsLink link, Buf *out);
 
 /* ERR_SYNTAX: it is malformed or about another certificate. ERR_DENIED: neither the issuer nor a
  * responder that it delegated to has signed it. */

@@ -124,6 +124,7 @@ class Web:
                 pass
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server.socket.listen(128)
         if certs:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certs["server.pem"], certs["server.key"])
@@ -167,7 +168,7 @@ def a_web_server_with_accounts_shows_a_certificate(context):
         trust = 'resolver_tls { ca_file: "%s", pinned_certs: ["%s"] }\n'
         with Server(context.binary, conf=web.conf + trust % (certs["ca.pem"], pinned), jetstream=False):
             asked = len(web.asked)
-        for more, why in (("", "certificate verify failed"), (trust % (certs["ca.pem"], "0" * 64), "certificate not pinned")):
+        for more, why in (("", "certificate problem"), (trust % (certs["ca.pem"], "0" * 64), "certificate not pinned")):
             stranger = Server(context.binary, conf=web.conf + more, jetstream=False)
             try:
                 stranger.start()

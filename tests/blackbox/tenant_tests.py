@@ -211,7 +211,7 @@ class SlowPages(dict):
 
 @test()
 def strangers_who_wait_for_a_slow_resolver_leave_threads_to_others(context):
-    world, count = Operated(context), 60
+    world, count = Operated(context), 400
     with contextlib.ExitStack() as stack:
         stack.callback(world.server.close)
         web = stack.enter_context(contextlib.closing(Web(world)))

@@ -98,10 +98,13 @@ static const TlsName SUITES[] = {
 };
 
 static const TlsName CURVES[] = {
-    {"X25519", "X25519", false},         {"CurveP256", "P-256", false},
-    {"CurveP384", "P-384", false},       {"CurveP521", "P-521", false},
-    {"X25519MLKEM768", NULL, false},     {"SecP256r1MLKEM768", NULL, false},
-    {"SecP384r1MLKEM1024", NULL, false},
+    {"X25519", "X25519", false},
+    {"CurveP256", "P-256", false},
+    {"CurveP384", "P-384", false},
+    {"CurveP521", "P-521", false},
+    {"X25519MLKEM768", "X25519MLKEM768", false},
+    {"SecP256r1MLKEM768", "SecP256r1MLKEM768", false},
+    {"SecP384r1MLKEM1024", "SecP384r1MLKEM1024", false},
 };
 
 #define COUNT(table) (sizeof(table) / sizeof(table)[0])
@@ -166,7 +169,7 @@ static void read_curves(OptionsReader *reader, const ConfValue *value, void *tar
         const TlsName *curve = find_name(CURVES, COUNT(CURVES), list.at[i]);
         if (curve == NULL)
             reader_fail(reader, value, "unrecognized curve preference %.*s", SLICE_ARG(list.at[i]));
-        else if (curve->openssl == NULL)
+        else if (!tls_has_group(curve->openssl))
             buf_printf(&reader->options->oddities,
                        "curve %s is left out: the TLS library does not have it\n", curve->name);
         else
@@ -182,7 +185,7 @@ void options_write_tls_names(Buf *out) {
                        SUITES[i].is_insecure ? " (insecure)" : "");
     buf_append_lit(out, "\nCurves of tls { curve_preferences }:\n");
     for (size_t i = 0; i < COUNT(CURVES); i++)
-        if (CURVES[i].openssl)
+        if (tls_has_group(CURVES[i].openssl))
             buf_printf(out, "    %s\n", CURVES[i].name);
     buf_append_char(out, '\n');
 }

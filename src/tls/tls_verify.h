@@ -1,0 +1,17 @@
+/* Whether a peer's certificate is good. The rules for host names and key usage are those of Go, so
+ * that the certificates made for nats-server work. */
+#pragma once
+
+#include <stdbool.h>
+
+#include <openssl/types.h>
+
+#include "base/slice.h"
+
+/* host: a name, with or without a last dot, or an address. Only subjectAltName counts. A wildcard
+ * is the whole first label, and stands for one label. */
+bool tls_cert_has_host(X509 *cert, Slice host);
+
+/* In place of X509_verify_cert during a handshake. A server's certificate must also have one of
+ * hosts, between which are zero bytes. False: chain has the error. */
+bool tls_verify_peer(X509_STORE_CTX *chain, Slice hosts);
