@@ -79,12 +79,6 @@ static bool is_late_marker(const SeenMsg *have) {
     return have->number == 0 && has_reported();
 }
 
-/* The entry that says that a stream was deleted can be lost like any other; then it is there as it
- * was, and what was made under its name later is not (docs/RELIABILITY.md). */
-static bool is_back(unsigned s, const Seen *seen) {
-    return has_reported() && whole.removed[s].exists && !look_differs(&whole.removed[s], seen);
-}
-
 static void compare(unsigned s, const Seen *seen, unsigned *lost, unsigned *other) {
     const LedgerStream *stream = &whole.now.streams[s];
     for (uint64_t seq = 1; seq <= seen->last && seq < LEDGER_SEQS; seq++) {
@@ -121,8 +115,7 @@ void damage_flip(void) {
         const Seen *seen = look_at(s);
         if (!seen)
             seed_fail("after a flipped bit %s cannot be read", ledger_names[s]);
-        if (!is_back(s, seen))
-            compare(s, seen, &lost, &other);
+        compare(s, seen, &lost, &other);
     }
     if (lost > LOST_MAX && !whole.has_frames) /* all that is in one */
         seed_fail("one flipped bit costs %u messages", lost);

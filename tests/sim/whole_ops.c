@@ -165,7 +165,6 @@ static bool op_delete_stream(unsigned s) {
         return true; /* M has it */
     look_watched(false);
     seed_tell("delete stream %s\n", ledger_names[s]);
-    whole.removed[s] = whole.now.streams[s];
     whole.now.streams[s] = (LedgerStream){0};
     return op_judge(ask_catalog("STREAM.DELETE", s, ""));
 }

@@ -38,8 +38,7 @@ typedef struct Whole {
     uint32_t number_last;
     /* Which numbers were sent to a stream since it was made, accepted or not: bits of subjects. */
     uint8_t sent[LEDGER_STREAMS][NUMBERS_MAX];
-    LedgerStream removed[LEDGER_STREAMS]; /* as they were when they were deleted last */
-    int64_t wall_max_ns;                  /* the latest time of day there was */
+    int64_t wall_max_ns; /* the latest time of day there was */
     uint64_t watched[WATCHERS];
     uint64_t lines;       /* that were logged before the damage */
     bool has_fault;       /* operations may be refused */

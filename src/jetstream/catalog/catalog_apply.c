@@ -27,6 +27,22 @@ static void refuse(const Applied *applied, unsigned code) {
         api_reply_error(applied->call, api_error(code));
 }
 
+/* Until the next checkpoint, one entry decides whether a whole stream exists. A single server has
+ * no other copy of it, so it writes the entry again, into a later block and ahead of any other
+ * change of that stream. The second entry has an effect only if the first is corrupt. */
+static void write_again(const Applied *applied, const StreamConfig *config) {
+    Catalog *catalog = applied->catalog;
+    const Record *first = applied->record;
+    const Record draft = {.type = first->type,
+                          .time_ns = first->time_ns,
+                          .subject = first->subject,
+                          .payload = first->payload};
+
+    if (catalog->is_started && !catalog->members && !catalog_is_founding(catalog) &&
+        config->storage == STORAGE_FILE)
+        journal_append(catalog->js->journal, &catalog->group, &draft, &(ProposalContext){0}, true);
+}
+
 static void apply_create(const Applied *applied, Asset *asset, const AssetFacts *facts,
                          StreamConfig *config) {
     Catalog *catalog = applied->catalog;
@@ -49,6 +65,7 @@ static void apply_create(const Applied *applied, Asset *asset, const AssetFacts 
         refuse(applied, refusal);
         return;
     }
+    write_again(applied, config);
     asset = catalog_add_asset(catalog, key, facts, config);
     if (catalog->is_started)
         catalog_tell_added(catalog, asset, applied->call);
@@ -79,13 +96,18 @@ static void apply_update(const Applied *applied, Asset *asset, const AssetFacts 
 static void apply_restore(const Applied *applied, const AssetFacts *facts, StreamConfig *config) {
     Catalog *catalog = applied->catalog;
     Slice key = applied->record->subject;
+    const bool is_known = map64_get(&catalog->hidden, facts->group) != NULL;
 
-    if (facts->is_hidden) {
+    if (facts->is_hidden && !is_known) {
+        write_again(applied, config);
         catalog_apply_hidden(catalog, key, facts, config, applied->call);
         return;
     }
+    if (facts->is_reveal && is_known)
+        write_again(applied, config);
     stream_config_free(config);
-    catalog_apply_reveal(catalog, key, facts, applied->call);
+    if (facts->is_reveal)
+        catalog_apply_reveal(catalog, key, facts, applied->call);
 }
 
 /* A parsed entry that has a config. */
@@ -183,6 +205,7 @@ static void apply_delete(const Applied *applied) {
             refuse(applied, JSStreamNotFoundErr);
         return;
     }
+    write_again(applied, asset->config);
     /* A stream that is kept without its account has no home that could answer. */
     bool goes_on = is_purge && (asset->account_assets->order.len > 1 || !asset->account);
     if (catalog->is_started) {
