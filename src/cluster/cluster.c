@@ -16,6 +16,7 @@ Cluster *cluster_new(Worker *home, const ClusterFacts *facts) {
     if (home->index == home->count) {
         cluster->main = mem_zalloc(sizeof *cluster->main);
         cluster->main->cluster = cluster;
+        cluster->main->jetstream_id = facts->has_jetstream ? JETSTREAM_ID_UNKNOWN : 0;
         timer_init(&cluster->main->news_timer, on_news_timer);
         members_init(cluster);
     }
@@ -252,7 +253,9 @@ void cluster_each_url(const Cluster *cluster, unsigned kind, void (*each)(void *
         const UrlLists urls = {
             {news->client_urls, news->websocket_urls, news->leafnode_urls},
             {news->client_url_count, news->websocket_url_count, news->leafnode_url_count}};
-        for (size_t u = 0; !member->is_leaving && !news->ldm && u < urls.count[kind]; u++)
+        for (size_t u = 0;
+             !member->is_leaving && member->may_have_lanes && !news->ldm && u < urls.count[kind];
+             u++)
             each(cookie, urls.at[kind][u]);
     }
 }

@@ -61,6 +61,9 @@ typedef struct UrlLists {
 
 /* Copies this server's URLs, which the other members pass on to their clients. */
 void cluster_set_urls(Cluster *main, const UrlLists *urls);
+/* Which JetStream this server has; 0: none. It keeps only a control link to a member with another
+ * one, so no publish reaches both. A server with JetStream opens no lanes before the first call. */
+void cluster_set_jetstream_id(Cluster *main, uint64_t id);
 /* Tells the peers that this server takes no more clients, so that they stop advertising it. */
 void cluster_tell_lame_duck(Cluster *main);
 /* Stops dialling and admitting. Then call cluster_close_all on every worker, at least a turn before
@@ -80,7 +83,8 @@ const PermissionsOptions *cluster_permissions(const Cluster *main);
 /* Other servers that this one has a link to. */
 size_t cluster_member_count(const Cluster *main);
 /* How many servers the configuration names, this one included, unless they are known to lack
- * JetStream. Routes that lead to the same server count once. 1 only while no other server can have
+ * JetStream. Routes that lead to the same server count once, and a name counts as its addresses.
+ * Never fewer than the linked servers with JetStream. 1 only while no other server can have
  * JetStream. */
 size_t cluster_named_count(const Cluster *main);
 /* What the dials say of the servers that have no link yet. */
@@ -89,6 +93,9 @@ typedef struct ClusterDials {
     unsigned failed;    /* routes whose last dial was refused or has timed out */
 } ClusterDials;
 ClusterDials cluster_dials(const Cluster *main);
+/* Whether servers with JetStream may come although cluster_named_count is 1: its routes lead to
+ * itself, or it has just started and may be the seed of others. */
+bool cluster_may_have_peers(const Cluster *main);
 /* Sets out[peer_index] for each member that says it has no JetStream. */
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]);
 /* Visits the URLs of all other servers, but for those that leave. Borrowed until the next turn. */

@@ -35,6 +35,10 @@ enum {
 #define LINK_DOUBT_NS         ((uint64_t)2 * NS_PER_S)
 #define LINK_PING_NS          ((uint64_t)5 * NS_PER_S)
 
+/* Why the handshake of a lane has failed. */
+#define LANE_OTHER_SERVER    "another server is there now"
+#define LANE_OTHER_JETSTREAM "Different JetStream"
+
 /* Frames of the links themselves. */
 enum {
     FRAME_PING = FRAME_LINK_FIRST, /* 8 bytes that the PONG echoes */
@@ -98,6 +102,7 @@ typedef struct LinkSetup {
     uint64_t id, session;
     unsigned index, lane; /* lane: LANE_CONTROL for that */
     Slice peer_id, peer_name, ip;
+    uint64_t peer_jetstream_id;
     uint16_t port;
     bool takes_congestion, takes_reroutes, takes_withdrawals, is_dialled;
     uint64_t ping_interval_ns, write_deadline_ns;
@@ -154,6 +159,8 @@ typedef struct Member {
     uint16_t port; /* of the socket */
     char key[65];  /* of its certificate: tls_peer_key */
     bool is_dialled, is_leaving;
+    uint64_t jetstream_id;
+    bool may_have_lanes; /* its JetStream is no other than this server's */
     /* Dialled: how it was reached. */
     ClusterUrl url;
     DialAddress dialled;
@@ -182,6 +189,10 @@ struct ClusterMain {
     VEC(Member *) members; /* leaving ones too, until all their links are down */
     VEC(Greeting *) greetings;
     uint64_t last_session, last_route;
+    uint64_t jetstream_id; /* this server's */
+    uint64_t served_id;    /* the JetStream that its clients reach: its own, or that of members */
+    uint64_t started_ns;
+    uint64_t tls_warning_ns; /* before then, no further peer that speaks TLS is logged */
     bool is_started, is_lame_duck, is_closed;
     Task news; /* gossips to all members in this turn */
     Timer news_timer;
@@ -248,8 +259,6 @@ void routes_on_member_gone(Cluster *main, Slice id);
 /* An attempt to dial has ended. id: of the server that answered, or empty. reason NULL: it has
  * succeeded, or there is a link already. */
 void route_on_greeted(Cluster *main, uint64_t route, Slice id, const char *reason);
-/* The route leads to this server itself. */
-void route_on_self(Cluster *main, uint64_t route);
 
 /* greeting.c: the handshake. */
 void greeting_accept(Cluster *main, int fd);

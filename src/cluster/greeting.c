@@ -6,7 +6,9 @@
 #include "proto/base64.h"
 #include "tls/tls_names.h"
 
-enum { NONCE_BYTES = 16 };
+enum { NONCE_BYTES = 16, TLS_HANDSHAKE_RECORD = 0x16 };
+#define WRONG_PROTOCOL "this port joins servers of one cluster, and speaks their protocol only"
+#define TLS_WARNING_NS ((uint64_t)60 * NS_PER_S)
 
 static size_t on_data(Conn *conn, char *data, size_t len);
 static void on_closed(Conn *conn, ConnEnd end);
@@ -73,6 +75,7 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .congestion = true,
         .reroutes = true,
         .withdrawals = true,
+        .jetstream_id = main->jetstream_id,
         .nonce = greeting->nonce,
     };
 }
@@ -329,6 +332,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .lane = lane,
         .peer_id = greeting->hello.server_id,
         .peer_name = greeting->hello.server_name,
+        .peer_jetstream_id = greeting->hello.jetstream_id,
         .ip = greeting->ip,
         .port = greeting->port,
         .takes_congestion = greeting->hello.congestion,
@@ -355,6 +359,10 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         turn_down(greeting, "too many servers");
         return;
     }
+    if (lane != LANE_CONTROL && !member->may_have_lanes) {
+        (purpose ? greeting_fail : greeting_refuse)(greeting, LANE_OTHER_JETSTREAM);
+        return;
+    }
     setup->session = member->session;
     setup->index = member->index;
     timer_cancel(cluster->home, &greeting->timer);
@@ -373,9 +381,22 @@ static bool is_binary(Slice data) {
     return data.len > 0 && (unsigned char)data.ptr[0] < ' ';
 }
 
+/* The peer dials again each second, so the log gets one line a minute. */
+static void refuse_tls(Greeting *greeting) {
+    ClusterMain *main = greeting->cluster->main;
+    uint64_t now_ns = greeting->cluster->home->now_ns;
+    bool is_due = now_ns >= main->tls_warning_ns;
+
+    if (is_due)
+        main->tls_warning_ns = now_ns + TLS_WARNING_NS;
+    GREETING_LOG(greeting, is_due ? LOG_ERROR : LOG_DEBUG_LEVEL,
+                 "Route refused: the peer speaks TLS; this cluster block has none. Give every "
+                 "server of the cluster a tls block, or none");
+    greeting_refuse(greeting, WRONG_PROTOCOL);
+}
+
 static void on_line(Greeting *greeting, Slice line, Slice rest) {
     static const Slice error = LIT("-ERR "), info = LIT("INFO "), connect = LIT("CONNECT ");
-    const char *strange = "this port joins servers of one cluster, and speaks their protocol only";
     if (slice_starts_with(line, connect) && greeting->phase == AWAITS_CONNECT) {
         greeting_on_connect(greeting, slice_from_at(line, connect.len), rest);
     } else if (slice_starts_with(line, info) && greeting->phase != AWAITS_CONNECT) {
@@ -391,7 +412,7 @@ static void on_line(Greeting *greeting, Slice line, Slice rest) {
         greeting_fail(greeting, "something else than a server of this cluster answers there");
     } else {
         GREETING_LOG(greeting, LOG_ERROR, "Something else than a server came to the cluster port");
-        greeting_refuse(greeting, strange);
+        greeting_refuse(greeting, WRONG_PROTOCOL);
     }
 }
 
@@ -401,6 +422,11 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     size_t end_of_line = slice_find(all, '\n');
     if (greeting->phase == AWAITS_HASH)
         return 0;
+    if (len > 0 && data[0] == TLS_HANDSHAKE_RECORD && !conn->codec &&
+        greeting->phase == AWAITS_CONNECT) {
+        refuse_tls(greeting);
+        return len;
+    }
     if (end_of_line == len && !is_binary(all) && len <= HELLO_LINE_BYTES_MAX)
         return 0;
     bool is_line = end_of_line < len && !is_binary(all);

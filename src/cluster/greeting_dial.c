@@ -105,7 +105,7 @@ static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
     if (hello->server_id.len == 0 || hello->server_name.len == 0)
         return "malformed INFO";
     if (greeting_is_for_lane(greeting))
-        return is_expected(greeting) ? NULL : "another server is there now";
+        return is_expected(greeting) ? NULL : LANE_OTHER_SERVER;
     return slice_equal(hello->server_id, greeting->cluster->facts->server_id) ||
                    !greeting_is_name_taken(greeting, text)
                ? NULL
@@ -119,13 +119,11 @@ static void on_first_info(Greeting *greeting) {
     const char *reason = reason_to_leave(greeting, &text);
     if (reason) {
         greeting_fail(greeting, reason);
-    } else if (slice_equal(hello->server_id, cluster->facts->server_id)) {
-        route_on_self(cluster, greeting->purpose.route);
-        greeting_leave(greeting);
     } else if (!greeting_is_for_lane(greeting) &&
-               (member_by_id(cluster->main, hello->server_id) ||
+               (slice_equal(hello->server_id, cluster->facts->server_id) ||
+                member_by_id(cluster->main, hello->server_id) ||
                 greeting_is_under_way(cluster->main, hello->server_id))) {
-        greeting_leave(greeting); /* by way of another route */
+        greeting_leave(greeting); /* this server itself, or one that another route has reached */
     } else {
         answer_secret(greeting);
     }

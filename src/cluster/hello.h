@@ -18,14 +18,18 @@
 /* The version of the frames and their contents, CLUSTER_LANES included. */
 enum { LINK_VERSION = 1 };
 
+/* In place of a JetStreamIdentity.id: the server is still reading its store. */
+#define JETSTREAM_ID_UNKNOWN UINT64_MAX
+
 typedef struct Hello {
     int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
     Slice cluster;
-    bool dynamic;     /* the cluster's name is generated */
-    bool congestion;  /* it understands FRAME_CONGESTION */
-    bool reroutes;    /* and FRAME_REROUTED */
-    bool withdrawals; /* and FRAME_WITHDRAWAL */
+    bool dynamic;          /* the cluster's name is generated */
+    bool congestion;       /* it understands FRAME_CONGESTION */
+    bool reroutes;         /* and FRAME_REROUTED */
+    bool withdrawals;      /* and FRAME_WITHDRAWAL */
+    uint64_t jetstream_id; /* cluster_set_jetstream_id; older releases send none */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */
@@ -60,10 +64,11 @@ enum { JETSTREAM_UNTOLD, JETSTREAM_PRESENT, JETSTREAM_ABSENT };
 typedef struct News {
     Slice cluster;
     bool dynamic;
-    bool ldm;          /* takes no more clients */
-    bool counts;       /* understands FRAME_COUNT */
-    int64_t jetstream; /* JETSTREAM_* */
-    Slice address;     /* where it listens for members; without a host: the one that is seen */
+    bool ldm;              /* takes no more clients */
+    bool counts;           /* understands FRAME_COUNT */
+    int64_t jetstream;     /* JETSTREAM_* */
+    uint64_t jetstream_id; /* as in Hello */
+    Slice address;         /* where it listens for members; without a host: the one that is seen */
     Slice *client_urls, *websocket_urls, *leafnode_urls;
     size_t client_url_count, websocket_url_count, leafnode_url_count;
     NewsMember *members; /* to which it has a link */

@@ -6,7 +6,7 @@
 
 struct JetStreamLinkSet {
     unsigned workers;
-    AtomicCount named;
+    RemoteShared shared;
     Pulses *pulses;
     ClusterClock *clock;
     RemoteCalls *calls[LIMIT_WORKERS + 1]; /* the main worker's too */
@@ -17,12 +17,12 @@ struct JetStreamLinkSet {
 JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
     JetStreamLinkSet *set = mem_zalloc(sizeof *set);
     set->workers = all[0]->count;
-    atomic_count_set(&set->named, named);
+    atomic_count_set(&set->shared.named, named);
     set->pulses = pulses_new(all[set->workers], remote_calls_send_pulse);
     set->clock = cluster_clock_new();
     for (unsigned i = 0; i <= set->workers; i++)
         set->calls[i] =
-            remote_calls_new(all[i]->cluster, all[i], &set->named, set->pulses, set->clock);
+            remote_calls_new(all[i]->cluster, all[i], &set->shared, set->pulses, set->clock);
     for (unsigned i = 0; i < set->workers; i++) {
         set->replicas[i] = replica_link_new(all[i]->cluster, all[i], set->pulses);
         set->links[i] = (JetStreamLinks){remote_calls_ops(set->calls[i]),
@@ -32,7 +32,22 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
 }
 
 void jetstream_links_on_members(JetStreamLinkSet *set, const Cluster *main) {
-    atomic_count_set(&set->named, cluster_named_count(main));
+    atomic_count_set(&set->shared.named, cluster_named_count(main));
+}
+
+void jetstream_links_watch(JetStreamLinkSet *set, void (*on_tell)(void *cookie), void *cookie) {
+    set->shared.on_tell = on_tell;
+    set->shared.cookie = cookie;
+}
+
+void jetstream_links_expect_peers(JetStreamLinkSet *set, bool may_have_peers) {
+    atomic_count_set(&set->shared.may_have_peers, may_have_peers);
+}
+
+JetStreamIdentity jetstream_links_identity(const JetStreamLinkSet *set) {
+    return (JetStreamIdentity){atomic_count_get(&set->shared.id),
+                               atomic_count_get(&set->shared.is_new) != 0,
+                               (StoreFate)atomic_count_get(&set->shared.store_fate)};
 }
 
 void jetstream_links_free(JetStreamLinkSet *set) {

@@ -3,6 +3,7 @@
 
 #include "cluster/cluster.h"
 #include "io/worker.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/config/jetstream_options.h"
 
 typedef struct JetStreamLinkSet JetStreamLinkSet;
@@ -11,6 +12,13 @@ typedef struct JetStreamLinkSet JetStreamLinkSet;
 JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named);
 /* On the main worker: members came, went, or have news. */
 void jetstream_links_on_members(JetStreamLinkSet *set, const Cluster *main);
+/* Set-up. on_tell runs on the main worker before each message of the catalog goes out, and so at
+ * least once a second. */
+void jetstream_links_watch(JetStreamLinkSet *set, void (*on_tell)(void *cookie), void *cookie);
+/* Passes cluster_may_have_peers on to JetStream. */
+void jetstream_links_expect_peers(JetStreamLinkSet *set, bool may_have_peers);
+/* What JetStream has announced last; zero without JetStream. */
+JetStreamIdentity jetstream_links_identity(const JetStreamLinkSet *set);
 /* After jetstream_close. NULL-safe. */
 void jetstream_links_free(JetStreamLinkSet *set);
 /* For JetStreamOptions.links; lives as long as set. NULL when set is. */

@@ -6,6 +6,7 @@
 
 static void on_timer(Timer *timer);
 static void tell_all(Task *task);
+static void review_lanes(Cluster *cluster);
 
 Member *member_by_id(const ClusterMain *main, Slice id) {
     for (size_t i = 0; i < main->members.len; i++) {
@@ -94,6 +95,7 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         .ip = arena_copy(arena, setup->ip),
         .port = setup->port,
         .is_dialled = url != NULL,
+        .jetstream_id = setup->peer_jetstream_id,
     };
     if (url) {
         member->url = (ClusterUrl){arena_copy(arena, url->host), arena_copy(arena, url->user),
@@ -131,6 +133,7 @@ static void free_when_down(Member *member) {
 static void leave(Member *member) {
     Cluster *cluster = member->main;
     member->is_leaving = true;
+    review_lanes(cluster);
     members_tell_news(cluster);
     cluster->facts->on_members(cluster->facts->cookie);
     routes_on_member_gone(cluster, member->id);
@@ -171,7 +174,7 @@ void member_doubt(Member *member) {
 }
 
 static void dial_lanes(Member *member) {
-    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++) {
+    for (unsigned lane = 0; member->may_have_lanes && lane < CLUSTER_LANES; lane++) {
         const DialPurpose purpose = {.session = member->session,
                                      .lane = lane,
                                      .url = member->url,
@@ -194,20 +197,76 @@ static void on_timer(Timer *timer) {
         dial_lanes(member);
 }
 
+static size_t count_with_id(const ClusterMain *main, uint64_t id) {
+    size_t count = 0;
+    for (size_t i = 0; id != 0 && id != JETSTREAM_ID_UNKNOWN && i < main->members.len; i++)
+        count += !main->members.at[i]->is_leaving && main->members.at[i]->jetstream_id == id;
+    return count;
+}
+
+/* A server without a JetStream of its own serves the one that most members have. */
+static uint64_t choose_served_id(const ClusterMain *main) {
+    uint64_t chosen = main->served_id;
+
+    if (main->jetstream_id != 0)
+        return main->jetstream_id;
+    for (size_t i = 0; i < main->members.len; i++) {
+        uint64_t id = main->members.at[i]->jetstream_id;
+        if (id != chosen && count_with_id(main, id) > count_with_id(main, chosen))
+            chosen = id;
+    }
+    return count_with_id(main, chosen) ? chosen : 0;
+}
+
+/* Opens and closes lanes, so that a message from here reaches one JetStream at most. */
+static void review_lanes(Cluster *cluster) {
+    ClusterMain *main = cluster->main;
+
+    main->served_id = choose_served_id(main);
+    for (size_t i = 0; i < main->members.len && !main->is_closed; i++) {
+        Member *member = main->members.at[i];
+        bool fits = main->served_id != JETSTREAM_ID_UNKNOWN &&
+                    (member->jetstream_id == 0 || member->jetstream_id == main->served_id);
+        if (member->is_leaving || member->may_have_lanes == fits)
+            continue;
+        member->may_have_lanes = fits;
+        if (!fits)
+            close_lanes(member, LANE_OTHER_JETSTREAM);
+        else if (member->is_dialled)
+            dial_lanes(member);
+        cluster->facts->on_members(cluster->facts->cookie);
+    }
+}
+
+void cluster_set_jetstream_id(Cluster *main, uint64_t id) {
+    if (main->main->jetstream_id == id)
+        return;
+    main->main->jetstream_id = id;
+    members_tell_news(main);
+    review_lanes(main);
+}
+
 void member_take_link(Member *member, LinkSetup *setup) {
     Cluster *cluster = member->main;
     unsigned lane = setup->lane;
     member->open_links++;
     if (lane == LANE_CONTROL) {
         link_open(cluster, setup);
-        if (member->is_dialled)
-            dial_lanes(member);
+        review_lanes(cluster);
         members_tell_news(cluster);
         return;
     }
     member->is_dialling[lane] = false;
     member->open_lanes[lane]++;
     worker_post(cluster->home, cluster->home->all[lane % cluster->home->count], &setup->mail);
+}
+
+/* Behind a load balancer, a lane is dialled until the right server answers. */
+static uint64_t lane_retry_ns(Cluster *main, const char *reason) {
+    if (reason && strcmp(reason, LANE_OTHER_SERVER) == 0)
+        return CLUSTER_LANE_RETRY_NS / 20 +
+               rand_below(&main->home->rand, CLUSTER_LANE_RETRY_NS / 5);
+    return CLUSTER_LANE_RETRY_NS;
 }
 
 void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was_open,
@@ -225,7 +284,7 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
         else
             member->is_dialling[lane] = false;
         if (member->is_dialled && !member->is_leaving && main->main->is_started)
-            timer_set(main->home, &member->timer, main->home->now_ns + CLUSTER_LANE_RETRY_NS);
+            timer_set(main->home, &member->timer, main->home->now_ns + lane_retry_ns(main, reason));
     }
     if (member->is_leaving)
         free_when_down(member);
@@ -258,6 +317,7 @@ static void tell_all(Task *task) {
                  .ldm = main->is_lame_duck,
                  .counts = true,
                  .jetstream = cluster->facts->has_jetstream ? JETSTREAM_PRESENT : JETSTREAM_ABSENT,
+                 .jetstream_id = main->jetstream_id,
                  .address = cluster_own_address(cluster),
                  .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
                  .client_url_count = main->urls.count[CLIENT_URLS],
@@ -351,6 +411,10 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
                 SLICE_ARG(news->cluster), cluster->main->name);
         member_leave(member, "Cluster Name Conflict");
         return;
+    }
+    if (member->jetstream_id != news->jetstream_id) {
+        member->jetstream_id = news->jetstream_id;
+        review_lanes(cluster);
     }
     learn_members(cluster, news);
     if (is_first && news->counts)

@@ -29,7 +29,7 @@ struct RemoteCalls {
     Cluster *cluster;
     Worker *home;
     RemoteOps ops;
-    AtomicCount *named;
+    RemoteShared *shared;
     Pulses *pulses;
     ClusterClock *clock;
 };
@@ -60,7 +60,7 @@ static bool send(void *cookie, Account *account, const RemoteServer *server,
 /* Catalogs talk by way of the main workers, which have the control links. */
 typedef struct TellMail {
     Mail mail;
-    AtomicCount *named; /* on its way to others */
+    RemoteShared *shared; /* on its way to others */
     uint8_t kind;
     uint16_t name_len; /* to a server; 0: to all. Or from it */
     size_t size;
@@ -93,8 +93,10 @@ static void tell_peer(void *cookie, Peer *peer) {
 
 static void tell_others(Worker *main, Mail *mail) {
     TellMail *tell = CONTAINER_OF(mail, TellMail, mail);
+    if (tell->shared->on_tell)
+        tell->shared->on_tell(tell->shared->cookie);
     cluster_each_peer(main->cluster, tell_peer, tell);
-    atomic_count_set(tell->named, cluster_named_count(main->cluster));
+    atomic_count_set(&tell->shared->named, cluster_named_count(main->cluster));
     mem_free(tell);
 }
 
@@ -102,13 +104,23 @@ static void tell(void *cookie, Slice server, uint8_t kind, Slice body) {
     const RemoteCalls *calls = cookie;
     Worker *here = calls->home;
     TellMail *mail = new_tell(server, kind, body, tell_others);
-    mail->named = calls->named;
+    mail->shared = calls->shared;
     worker_post(here, here->all[here->count], &mail->mail);
 }
 
 static uint32_t named(void *cookie) {
     const RemoteCalls *calls = cookie;
-    return (uint32_t)atomic_count_get(calls->named);
+    const RemoteShared *shared = calls->shared;
+    uint32_t count = (uint32_t)atomic_count_get(&shared->named);
+    return count + (count == 1 && atomic_count_get(&shared->is_new) &&
+                    atomic_count_get(&shared->may_have_peers));
+}
+
+static void announce(void *cookie, JetStreamIdentity identity) {
+    const RemoteCalls *calls = cookie;
+    atomic_count_set(&calls->shared->id, identity.id);
+    atomic_count_set(&calls->shared->is_new, identity.is_new);
+    atomic_count_set(&calls->shared->store_fate, identity.store_fate);
 }
 
 static void told(Worker *here, Mail *mail) {
@@ -224,12 +236,13 @@ static void on_down(void *cookie, PeerLink *link) {
     worker_post(calls->home, calls->home->all[0], &tell->mail);
 }
 
-RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses,
+RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
                               ClusterClock *clock) {
     RemoteCalls *calls = mem_zalloc(sizeof *calls);
     LinkHandler handler = {.cookie = calls, .up = on_up, .frame = on_frame, .down = on_down};
 
-    *calls = (RemoteCalls){cluster, home, {calls, send, tell, named}, count, pulses, clock};
+    *calls =
+        (RemoteCalls){cluster, home, {calls, send, tell, named, announce}, shared, pulses, clock};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;
 }

@@ -10,9 +10,16 @@
 
 typedef struct RemoteCalls RemoteCalls;
 
-/* Set-up, on each worker, the main one too, after cluster_new. named: see cluster_named_count; the
- * same for all, kept up to date here. */
-RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, AtomicCount *named, Pulses *pulses,
+/* What the catalog's worker and the main worker know of each other. */
+typedef struct RemoteShared {
+    AtomicCount named, may_have_peers;  /* cluster_named_count, cluster_may_have_peers */
+    AtomicCount id, is_new, store_fate; /* JetStreamIdentity */
+    void (*on_tell)(void *cookie);      /* on the main worker; may be NULL */
+    void *cookie;
+} RemoteShared;
+
+/* Set-up, on each worker, the main one too, after cluster_new. shared is the same for all. */
+RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
                               ClusterClock *clock);
 void remote_calls_free(RemoteCalls *calls); /* NULL-safe */
 /* For pulses_new. */

@@ -1,7 +1,7 @@
 /* Routes: addresses where other servers of the cluster may be, from the configuration or from
  * members. Each is dialled until there is a link to the server behind it, and again when that is
- * gone. A name that may stand for further servers is looked up again and again. On the main worker.
- */
+ * gone. A name that may stand for further servers is looked up again and again, and an address that
+ * may be a load balancer's is probed. On the main worker. */
 #include <errno.h>
 #include <string.h>
 
@@ -10,8 +10,12 @@
 enum {
     REPORT_EVERY = 3600, /* attempts that fail for the same reason */
     REFUSED_RETRY_S_MAX = 8,
+    PROBED_ROUTES_MAX = 2, /* more routes than these are taken for a list of the servers */
 };
 #define LOOK_UP_AGAIN_NS ((uint64_t)10 * NS_PER_S)
+#define FIRST_PROBE_NS   ((uint64_t)50 * NS_PER_MS)
+/* Servers that have a route to this one have dialled it by then. */
+#define SEED_WAIT_NS ((uint64_t)3 * NS_PER_S)
 
 struct Route {
     Cluster *main;
@@ -19,7 +23,8 @@ struct Route {
     Arena *arena;
     ClusterUrl url;
     bool is_configured;
-    bool is_self;
+    uint64_t named_by;   /* the configured route whose name has this address among others; or 0 */
+    uint64_t probe_ns;   /* the last wait between two probes */
     bool has_several;    /* its name once had several addresses */
     bool is_under_way;   /* looked up, dialled or being greeted */
     bool is_gone;        /* freed when nothing is under way */
@@ -101,10 +106,18 @@ static bool is_wanted(const ClusterOptions *options, const Route *route) {
     return false;
 }
 
+static void forget_addresses(const Route *route) {
+    const ClusterMain *main = route->main->main;
+    for (size_t i = 0; i < main->routes.len; i++)
+        if (main->routes.at[i]->named_by == route->id)
+            main->routes.at[i]->named_by = 0;
+}
+
 static void remove_route(Route *route) {
     ClusterMain *main = route->main->main;
     Member *member = route->leads_to ? member_by_id(main, slice_of_text(route->leads_to)) : NULL;
     route->is_gone = true;
+    forget_addresses(route);
     timer_cancel(route->main->home, &route->timer);
     if (!route->is_under_way)
         free_route(route);
@@ -135,6 +148,7 @@ void routes_configure(Cluster *main) {
 
 void routes_start(Cluster *main) {
     main->main->is_started = true;
+    main->main->started_ns = clock_mono_ns();
     for (size_t i = 0; i < main->main->routes.len; i++)
         dial_in(main->main->routes.at[i], 0);
 }
@@ -183,6 +197,39 @@ void routes_on_member_gone(Cluster *main, Slice id) {
 
 /* ---- an attempt ---- */
 
+static bool is_self(const Route *route) {
+    return route->leads_to &&
+           slice_equal(slice_of_text(route->leads_to), route->main->facts->server_id);
+}
+
+/* A load balancer leads to another server with each connection. */
+static bool is_probed(const Route *route) {
+    const ClusterMain *main = route->main->main;
+    size_t configured = 0;
+    for (size_t i = 0; i < main->routes.len; i++)
+        configured += main->routes.at[i]->is_configured;
+    return route->is_configured && configured <= PROBED_ROUTES_MAX;
+}
+
+/* This server is alone, or a member has links to more servers than it has. */
+static bool lacks_members(const Cluster *main) {
+    size_t count = cluster_member_count(main);
+    for (size_t i = 0; i < main->main->members.len; i++)
+        if (main->main->members.at[i]->news.member_count > count)
+            return true;
+    return count == 0;
+}
+
+/* The first probes come before a bootstrap can. Chance keeps servers from taking turns at a
+ * balancer in step. */
+static uint64_t next_probe_ns(Route *route) {
+    uint64_t max_ns = lacks_members(route->main) ? CLUSTER_RETRY_NS : LOOK_UP_AGAIN_NS;
+    route->probe_ns = route->probe_ns ? route->probe_ns * 3 / 2 : FIRST_PROBE_NS;
+    if (route->probe_ns > max_ns)
+        route->probe_ns = max_ns;
+    return route->probe_ns - rand_below(&route->main->home->rand, route->probe_ns / 2);
+}
+
 static uint64_t delay_of(const Route *route, bool was_refused) {
     bool has_backoff = route->main->main->options.has_backoff;
     uint64_t max_ns = has_backoff ? CLUSTER_RETRY_MAX_NS : REFUSED_RETRY_S_MAX * CLUSTER_RETRY_NS;
@@ -196,7 +243,7 @@ static uint64_t delay_of(const Route *route, bool was_refused) {
 static void report(Route *route, const char *reason) {
     bool is_news = !route->failure || strcmp(route->failure, reason) != 0;
     if (is_news || route->attempts % REPORT_EVERY == 0)
-        LOG_AT(route->is_configured ? LOG_ERROR : LOG_DEBUG_LEVEL,
+        LOG_AT(route->is_configured || route->named_by ? LOG_ERROR : LOG_DEBUG_LEVEL,
                "Error trying to connect to route", "%.*s:%u (attempt %u): %s",
                SLICE_ARG(route->url.host), route->url.port, route->attempts, reason);
     if (is_news) {
@@ -217,7 +264,8 @@ static void attempt_ended(Route *route, const char *reason) {
     if (reason && !route->is_gone)
         report(route, reason);
     int64_t tries = main->options.connect_retries + 1;
-    if (route->is_gone || (reason && !route->is_configured && (int64_t)route->attempts >= tries)) {
+    bool is_kept = route->is_configured || route->named_by;
+    if (route->is_gone || (reason && !is_kept && (int64_t)route->attempts >= tries)) {
         free_route(route);
         return;
     }
@@ -226,7 +274,9 @@ static void attempt_ended(Route *route, const char *reason) {
         mem_free(route->failure);
         route->failure = NULL;
     }
-    dial_in(route, delay_of(route, was_refused)); /* that looks whether there is a link */
+    /* The timer looks whether there is a link. */
+    dial_in(route,
+            !reason && is_probed(route) ? next_probe_ns(route) : delay_of(route, was_refused));
 }
 
 void route_on_greeted(Cluster *main, uint64_t id, Slice server_id, const char *reason) {
@@ -241,12 +291,6 @@ void route_on_greeted(Cluster *main, uint64_t id, Slice server_id, const char *r
     bool is_double = reason && slice_find_slice(slice_of_text(reason), LIT("Duplicate Route")) <
                                    slice_of_text(reason).len;
     attempt_ended(route, is_double ? NULL : reason);
-}
-
-void route_on_self(Cluster *main, uint64_t id) {
-    Route *route = find_route(main, id);
-    if (route)
-        route->is_self = true;
 }
 
 typedef struct Lookup {
@@ -267,33 +311,53 @@ static void run_lookup(OffloadJob *job) {
         dial_resolve(lookup->host, lookup->port, lookup->addresses, &lookup->count, &lookup->why);
 }
 
-/* A name may stand for several servers: the others are dialled too. */
-static void learn_others(const Lookup *lookup, const DialAddress *except) {
+/* A name may stand for several servers: the others are dialled too. Only the addresses of one
+ * family count as servers, since a host may have one of each. */
+static void learn_others(const Route *route, const Lookup *lookup, const DialAddress *used) {
+    size_t in_family = 0;
+
+    if (lookup->status != OK)
+        return;
+    forget_addresses(route);
+    for (size_t i = 0; i < lookup->count; i++)
+        in_family += lookup->addresses[i].len == used->len;
     for (size_t i = 0; i < lookup->count; i++) {
+        const DialAddress *address = &lookup->addresses[i];
+        bool counts = route->is_configured && in_family > 1 && address->len == used->len;
         char ip[IP_TEXT_BYTES];
-        Buf address = {0};
-        if (lookup->addresses[i].len == except->len &&
-            memcmp(lookup->addresses[i].bytes, except->bytes, except->len) == 0)
+        if (!counts && address->len == used->len &&
+            memcmp(address->bytes, used->bytes, used->len) == 0)
             continue;
-        dial_address_text(&lookup->addresses[i], ip);
-        buf_printf(&address, strchr(ip, ':') ? "[%s]:%u" : "%s:%u", ip, lookup->port);
-        routes_learn(lookup->main, buf_slice(&address), (Slice){0});
-        buf_done(&address);
+        dial_address_text(address, ip);
+        const ClusterUrl url = {slice_of_text(ip), route->url.user, route->url.password,
+                                lookup->port};
+        Route *other = find_by_address(route->main, &url);
+        if (!other && route->main->main->routes.len < CLUSTER_ROUTES_MAX)
+            other = add_route(route->main, &url, false);
+        if (other && counts)
+            other->named_by = route->id;
     }
 }
 
-static void dial(Route *route, const Lookup *lookup) {
-    route->dialled = lookup->addresses[route->attempts % lookup->count];
-    const DialPurpose purpose = {.route = route->id, .url = route->url, .address = route->dialled};
+static void dial_address(Route *route, DialAddress address) {
+    const DialPurpose purpose = {.route = route->id, .url = route->url, .address = address};
     char reason[128];
-    learn_others(lookup, &route->dialled);
+    route->dialled = address;
+    route->is_under_way = true;
     if (greeting_dial(route->main, &purpose) != OK)
         attempt_ended(route, cluster_os_error(errno, reason));
 }
 
+static void dial(Route *route, const Lookup *lookup) {
+    const DialAddress *address = &lookup->addresses[route->attempts % lookup->count];
+    route->probe_ns = 0;
+    learn_others(route, lookup, address);
+    dial_address(route, *address);
+}
+
 /* It leads to this server or to a member: there is nothing to dial. */
 static bool has_arrived(const Route *route) {
-    return route->is_self ||
+    return is_self(route) ||
            (route->leads_to && member_by_id(route->main->main, slice_of_text(route->leads_to)));
 }
 
@@ -313,11 +377,15 @@ ClusterDials cluster_dials(const Cluster *main) {
  * are left alone: a silent DNS server would hold a thread for each. */
 static bool may_name_more(const Route *route) {
     return route->is_configured &&
-           (route->has_several || (route->is_self && !tls_host_is_address(route->url.host)));
+           (route->has_several || (is_self(route) && !tls_host_is_address(route->url.host)));
 }
 
 static void learn_more(Route *route, const Lookup *lookup) {
-    learn_others(lookup, &route->reached);
+    learn_others(route, lookup, &route->reached);
+    if (is_probed(route) && route->reached.len) {
+        dial_address(route, route->reached);
+        return;
+    }
     route->is_under_way = false;
     route->attempts = 0;
     dial_in(route, LOOK_UP_AGAIN_NS);
@@ -344,8 +412,11 @@ static void lookup_done(Worker *here, OffloadJob *job) {
 static void on_timer(Timer *timer) {
     Route *route = CONTAINER_OF(timer, Route, timer);
     Cluster *main = route->main;
-    if (has_arrived(route) && !may_name_more(route))
-        return; /* again when that member is gone */
+    if (has_arrived(route) && !may_name_more(route)) {
+        if (is_probed(route) && route->reached.len)
+            dial_address(route, route->reached);
+        return; /* else again when that member is gone */
+    }
     Lookup *lookup = mem_zalloc(sizeof *lookup);
     lookup->job = (OffloadJob){.run = run_lookup, .done = lookup_done, .home = main->home};
     lookup->main = main;
@@ -386,17 +457,52 @@ static bool others_may_have_jetstream(const Cluster *main) {
     return false;
 }
 
+/* Behind NAT a server may be unable to reach the address that it advertises. */
+static bool is_own_address(const Route *route) {
+    ClusterUrl own = {0};
+    return dial_parse_address(cluster_own_address(route->main), &own.host, &own.port) &&
+           is_same_address(&own, &route->url);
+}
+
+/* A name with several addresses leaves the counting to them. */
+static bool names_a_server(const Route *route) {
+    const ClusterMain *main = route->main->main;
+    for (size_t i = 0; route->has_several && i < main->routes.len; i++)
+        if (main->routes.at[i]->named_by == route->id)
+            return false;
+    return !route->is_gone && (route->is_configured || route->named_by);
+}
+
 size_t cluster_named_count(const Cluster *main) {
-    size_t count = 1;
+    size_t count = 1, linked = 1;
     for (size_t i = 0; i < main->main->routes.len; i++) {
         const Route *route = main->main->routes.at[i];
-        bool is_new = route->is_configured && !route->is_self && !lacks_jetstream(route);
+        bool is_new = names_a_server(route) && !lacks_jetstream(route) &&
+                      !(route->leads_to ? is_self(route) : is_own_address(route));
         for (size_t k = 0; k < i && is_new && route->leads_to; k++) {
             const Route *other = main->main->routes.at[k];
-            is_new = !(other->is_configured && other->leads_to &&
-                       strcmp(other->leads_to, route->leads_to) == 0);
+            is_new = !(other->leads_to && strcmp(other->leads_to, route->leads_to) == 0 &&
+                       names_a_server(other));
         }
         count += is_new;
     }
+    for (size_t i = 0; i < main->main->members.len; i++) {
+        const Member *member = main->main->members.at[i];
+        linked += !member->is_leaving && member->news.jetstream == JETSTREAM_PRESENT;
+    }
+    count = linked > count ? linked : count;
     return count + (count == 1 && others_may_have_jetstream(main));
+}
+
+bool cluster_may_have_peers(const Cluster *main) {
+    const ClusterMain *own = main->main;
+    bool has_name = !slice_equal(main->facts->server_name, main->facts->server_id);
+
+    if (has_name && main->facts->port &&
+        (!own->started_ns || main->home->now_ns < own->started_ns + SEED_WAIT_NS))
+        return true;
+    for (size_t i = 0; i < own->routes.len; i++) /* it may be the only one with JetStream */
+        if (names_a_server(own->routes.at[i]) && lacks_jetstream(own->routes.at[i]))
+            return false;
+    return own->options.route_count > 0;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
@@ -15,6 +16,12 @@
 #include "base/assert.h"
 #include "io/clock.h"
 #include "io/group_limits.h"
+
+/* Not by /proc/self/exe, which would rename the process: --signal finds it by its name. */
+void process_restart(char **argv) {
+    (void)fflush(NULL);
+    (void)execv((const char *)getauxval(AT_EXECFN), argv);
+}
 
 int process_pid(void) {
     return (int)getpid();

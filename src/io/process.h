@@ -37,6 +37,10 @@ void process_random(void *out, size_t len);
  * number 0 only asks. */
 MUST_CHECK Status process_signal(int pid, int number);
 
+/* Runs the program again in this process, from the path by which it was started. Blocked signals
+ * stay pending. Returns only if that fails: see errno. */
+void process_restart(char **argv);
+
 /* Broken-down local time, for log lines. */
 typedef struct LocalTime {
     int year, month, day; /* month and day from 1 */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/slice.h"
+#include "io/process.h"
 #include "move/move_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
@@ -110,6 +111,11 @@ int main(int argc, char **argv) {
             code = die(&line, &text);
     } else {
         code = load_and_run(&line);
+    }
+    if (code == SERVER_RESTARTS) {
+        process_restart(argv);
+        perror("cannot restart the server; start it again");
+        code = 1;
     }
     buf_done(&text);
     command_line_done(&line);

@@ -49,6 +49,7 @@ server_sources = files(
   'server_monitoring.c',
   'server_mqtt.c',
   'server_rearrange.c',
+  'server_rejoin.c',
   'server_reload.c',
   'server_shutdown.c',
   'server_stats.c',

@@ -284,6 +284,8 @@ static void stop(Server *server) {
     if (server->recovery.try_lock)
         journal_progress_done(&server->recovery);
     server_remove_files(server);
+    if (server->store_fate != STORE_IN_USE)
+        server_set_store_aside(server);
     mem_free(server->store_dir);
     if (server->exit_code == 0)
         LOG_INFO("Server Exiting..", "%s", "");

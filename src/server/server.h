@@ -4,5 +4,8 @@
 #include "server/config/command_line.h"
 #include "server/config/options.h"
 
-/* Runs until a signal ends it. Takes options; borrows line. Returns the exit code. */
+enum { SERVER_RESTARTS = -1 };
+
+/* Runs until a signal ends it. Takes options; borrows line. Returns the exit code, or
+ * SERVER_RESTARTS when the program has to start again. */
 int server_run(const CommandLine *line, Options *options);

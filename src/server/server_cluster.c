@@ -96,6 +96,17 @@ static void on_count(void *cookie, Slice name) {
     server_limit_leafnodes(server, account_index(account));
 }
 
+static void sync_with_jetstream(void *cookie) {
+    Server *server = cookie;
+    Cluster *cluster = server->main->cluster;
+    const JetStreamIdentity identity = jetstream_links_identity(server->jetstream_links);
+
+    jetstream_links_expect_peers(server->jetstream_links, cluster_may_have_peers(cluster));
+    cluster_set_jetstream_id(cluster, identity.id);
+    if (identity.store_fate != STORE_IN_USE)
+        server_rejoin(server, identity.store_fate);
+}
+
 /* ---- start and reload ---- */
 
 static bool has_cluster(const Options *options) {
@@ -195,6 +206,9 @@ Status server_open_cluster(Server *server) {
     open_peer_ports(server);
     server->jetstream_links = jetstream_links_new(server->all, options->cluster.route_count + 1);
     cluster_configure(server->main->cluster, &options->cluster);
+    jetstream_links_watch(server->jetstream_links, sync_with_jetstream, server);
+    jetstream_links_expect_peers(server->jetstream_links,
+                                 cluster_may_have_peers(server->main->cluster));
     server->facts.cluster = arena_copy(server->arena, cluster_name(server->main->cluster));
     return OK;
 }
@@ -212,6 +226,7 @@ void server_start_cluster(Server *server) {
     tell_of_self(server);
     on_members(server);
     cluster_start(server->main->cluster);
+    sync_with_jetstream(server);
 }
 
 void server_compare_cluster(const Server *server, Options *now, Buf *out_restart) {

@@ -104,6 +104,7 @@ struct Server {
     char *pid_file, *ports_file; /* owned; as written */
     HandOver hand_over;
     bool is_lame_duck, is_stopping, is_in_haste, is_quitting;
+    StoreFate store_fate; /* server_rejoin */
     int exit_code;
 };
 
@@ -148,6 +149,12 @@ void server_shut_down(Server *server);
 /* Ends the main worker's loop in the next turn; server_give_up does so with exit code 1. */
 void server_quit(Server *server);
 void server_give_up(Server *server);
+
+/* server_rejoin.c. Shuts down in order to start again with an empty store, unless the server is
+ * stopping anyway. */
+void server_rejoin(Server *server, StoreFate why);
+/* Its last step, when the store is closed. Sets the exit code. */
+void server_set_store_aside(Server *server);
 
 /* server_monitoring.c; has logged why it fails. */
 MUST_CHECK Status server_open_monitoring(Server *server);

@@ -99,7 +99,8 @@ void server_shut_down(Server *server) {
     server->is_stopping = true;
     atomic_count_set(&server->is_store_unwanted, 1);
     LOG_INFO("Initiating Shutdown...", "%s", "");
-    service_manager_tell("STOPPING=1\nSTATUS=Stopping");
+    if (server->store_fate == STORE_IN_USE) /* else the process goes on */
+        service_manager_tell("STOPPING=1\nSTATUS=Stopping");
     listener_close(server->listener);
     server_close_leafnode_door(server);
     server_close_cluster_door(server);
@@ -169,6 +170,8 @@ void server_on_signal(void *cookie, int number) {
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (names[i].number == number)
             LOG_INFO("Trapped", "\"%s\" signal", names[i].name);
+    if (number == SIGINT || number == SIGTERM || number == SIGUSR2) /* cancels a restart */
+        server->store_fate = STORE_IN_USE;
     if (server->is_stopping && (number == SIGINT || number == SIGTERM))
         skip_last_checkpoint(server);
     else if (number == SIGINT || (number == SIGTERM && !server->is_lame_duck))

@@ -175,11 +175,16 @@ def servers_of_two_foundings_say_what_to_do(context):
         for first, second in ((n1, n2), (n3, n4)):
             first.routes = second.routes = [first.route, second.route]
             first.start(), second.start()
-        for member in (n1, n3):
-            until(lambda member=member: "leader" in member.get("/jsz").get("meta_cluster", {}))
+        until(lambda: n2.health()[0] == n4.health()[0] == 200)
+        with n3.wire() as wire:
+            create_filled(wire, "S", 1)
         n1.reload(routes=[n2.route, n3.route])
         for member in (n1, n3):
             member.until_logged("JetStream of another server was founded apart from this one")
+        until(lambda: all(member.health()[0] == 503 for member in (n1, n2, n3, n4)))
+        for member in (n2, n4):
+            with member.wire() as wire:
+                assert store(wire, "S", member.name)["seq"] == 11
 
 
 @test(only_ours=True)
@@ -238,10 +243,9 @@ def a_removed_server_does_not_serve_the_stream_that_began_anew_without_it(contex
         administer(cluster["n1"], "SERVER.REMOVE", {"peer": "n3"})
         until_on(wire, "S", 1)
         gone.start().until_logged("this server was removed")
-        assert gone.get("/jsz")["disabled"]
-        add_account(gone)
+        until(lambda: gone.health()[0] == 200, "it has joined with an empty store")
         with gone.wire() as near:
-            ask(near, "STREAM.INFO.S", wanted=lambda info: "error" in info)
+            assert ask(near, "STREAM.INFO.S")["state"]["messages"] == 0
             assert not near.request("$JS.API.DIRECT.GET.S.S").data
             assert store(near, "S", "new")["seq"] == 1
 

@@ -55,7 +55,7 @@ def an_empty_store_is_filled_and_an_only_replica_waits_for_its_own(context):
 
 
 @test(only_ours=True)
-def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
+def the_last_server_is_rescued_and_those_that_were_removed_join_anew(context):
     with healthy_cluster(context.binary) as cluster:
         n1, n2, n3 = cluster
         with n3.wire() as wire:
@@ -75,12 +75,9 @@ def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
             assert wire.take(lambda op: "RESCUED" in getattr(op, "subject", ""))
             store(wire, "S", "after")
         n3.kill()
-        for member in (n3, n1, n2):
-            member.start()
+        n3.start()
         for member in (n1, n2):
-            member.until_logged("this server was removed")
-            wipe(member)
-            member.start()
+            member.start().until_logged("JetStream store set aside")
         with n3.wire() as wire:
             until_on(wire, "S", "n1 n2 n3")
             lead_from(wire, "S", "n1")
@@ -176,9 +173,9 @@ def removing_an_offline_peer_loses_nothing(context):
 
 
 @test(only_ours=True)
-def five_servers_vote_in_the_meta_group(context):
+def the_quorum_of_the_meta_group_follows_its_size(context):
     with healthy_cluster(context.binary, 6) as cluster, cluster["n6"].wire() as wire:
-        until_meta(cluster["n6"], 6, 3)
+        until_meta(cluster["n6"], 6, 4)
         for left, name in ((5, "n1"), (4, "n2"), (3, "n3")):
             cluster[name].kill()
             administer(cluster["n6"], "SERVER.REMOVE", {"peer": name})

@@ -3,6 +3,7 @@
 with Cluster(context.binary) as cluster: cluster.until_whole(); cluster["n1"].wire()"""
 
 import contextlib
+import http.client
 import json
 import os
 import signal
@@ -33,15 +34,15 @@ class Member(Server):
 
     def __init__(self, cluster, name, *, block=None, conf="", routes=None, cluster_name=None):
         self.name = name
-        self.held = [hold_port(), hold_port()]
-        self.client_port, self.cluster_port = (held.getsockname()[1] for held in self.held)
+        self.held = [hold_port() for _ in range(3)]
+        self.client_port, self.cluster_port, monitor_port = (held.getsockname()[1] for held in self.held)
         self.cluster = cluster
         self.routes = cluster.seed_routes() if routes is None else routes
         self.block = cluster.block if block is None else block
         self.cluster_name = cluster.name if cluster_name is None else cluster_name
         self.more = cluster.conf + conf
         super().__init__(
-            cluster.binary, "", ["-p", str(self.client_port)], jetstream=False, monitor=True
+            cluster.binary, "", ["-p", str(self.client_port), "-m", str(monitor_port)], jetstream=False, monitor=True
         )
 
     def text(self):
@@ -105,11 +106,15 @@ class Member(Server):
         return {route["remote_name"] for route in self.get("/routez")["routes"]}
 
     def health(self, query=""):
-        """Status code and page of /healthz."""
+        """Status code and page of /healthz; 0 while the server restarts itself."""
         try:
             return 200, self.get("/healthz" + query)
         except urllib.error.HTTPError as error:
             return error.code, json.loads(error.read())
+        except (OSError, http.client.HTTPException):
+            if self.process.poll() is not None:
+                raise
+            return 0, {}
 
     def until_logged(self, text):
         until(lambda: text in self.log_text(), lambda: f"{text!r} in the log of {self.name}:\n{self.log_text()[-3000:]}")

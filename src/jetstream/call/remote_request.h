@@ -75,6 +75,17 @@ typedef struct RemoteRequest {
  * there again for the answer. The rest allows for leaders that change meanwhile. */
 enum { REMOTE_HOPS_MAX = 8 };
 
+/* Unless the store is in use, the server is to set it aside and join with an empty one. */
+typedef enum StoreFate { STORE_IN_USE, STORE_REMOVED, STORE_YIELDED } StoreFate;
+
+typedef struct JetStreamIdentity {
+    /* Of the meta group, or of a single server. Servers with different ids exchange no messages.
+     * 0: it stores nothing until it has joined. */
+    uint64_t id;
+    bool is_new; /* the store has never had a stream or a cluster */
+    StoreFate store_fate;
+} JetStreamIdentity;
+
 /* How JetStream reaches other servers; cluster/ sets it. */
 typedef struct RemoteOps RemoteOps;
 struct RemoteOps {
@@ -85,8 +96,11 @@ struct RemoteOps {
     /* Sends a message to the catalog of a server (catalog_cluster.c); with an empty name, to all.
      * Copies body. The message may be lost. */
     void (*tell)(void *cookie, Slice server, uint8_t kind, Slice body);
-    /* Servers that the configuration names, with this one. */
+    /* Servers that the configuration names, with this one. At least two while a new store must
+     * expect others. */
     uint32_t (*named)(void *cookie);
+    /* In set-up too. The links learn of it with the next tell. */
+    void (*announce)(void *cookie, JetStreamIdentity identity);
 };
 
 /* Forwards a request unchanged. On the account's home. False: there is no link to that server. */

@@ -16,6 +16,9 @@ Txns *catalog_txns(Catalog *catalog);
 
 /* Whether this server is a member of a meta group. */
 bool catalog_has_members(const Catalog *catalog);
+/* Appends why this server has not joined the JetStream of its cluster, and what to do. That can
+ * concern a single server too. False: no reason is known, and nothing is appended. */
+bool catalog_write_join_trouble(const Catalog *catalog, Buf *out);
 StoreRole catalog_store_role(const Catalog *catalog);
 /* The number of a stream's group; 0: there is no such stream. */
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
@@ -36,6 +35,7 @@ static void on_timer(Timer *timer) {
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
         promise_consider_founding(cluster);
+    join_tick(cluster);
 
     timer_set(home, timer,
               catalog_is_founding(cluster->catalog)
@@ -104,16 +104,6 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
     }
 }
 
-/* The others send what is meant for this store to the name under which it joined. */
-static void check_name(const Catalog *catalog) {
-    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
-    if (own && !slice_equal(member_name(own), catalog->js->options->server_name))
-        LOG_ERR("JetStream cannot reach its cluster",
-                "the store belongs to server \"%.*s\": use that server_name, or an empty store "
-                "directory",
-                SLICE_ARG(member_name(own)));
-}
-
 /* Only a report shows that the server of a member's name has that member's store. */
 static void doubt_members(Catalog *catalog) {
     const Member *member;
@@ -128,19 +118,19 @@ void catalog_join_cluster(Catalog *catalog) {
     cluster->catalog = catalog;
     cluster->alone_since_ns = home->now_ns;
     memcpy(&cluster->store, log_store_id(journal_log(catalog->js->journal)), sizeof cluster->store);
+    cluster->single_id = promise_new_id(cluster);
     catalog_watch_leads(catalog);
     timer_init(&cluster->timer, on_timer);
     timer_set(home, &cluster->timer, home->now_ns);
     catalog->cluster = cluster;
     start_wait_new(catalog);
     reconciler_start(catalog);
-    if (catalog->members) {
-        check_name(catalog);
+    if (catalog->members)
         doubt_members(catalog);
-    }
     cluster->is_repeating = catalog->members && !catalog->group.replica;
     if (catalog->assets.len) /* its streams do not wait for the timer */
         promise_judge(cluster);
+    join_announce(cluster);
 }
 
 void catalog_leave_cluster(Catalog *catalog) {
@@ -153,6 +143,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         mem_free((char *)(uintptr_t)cluster->all[i].facts.name.ptr);
+    buf_done(&cluster->trouble);
     mem_free(cluster);
     catalog->cluster = NULL;
 }

@@ -2,13 +2,14 @@
  */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/catalog/reassign.h"
 
 /* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
- * 2 on a MemberStatus. */
+ * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64). */
 typedef struct __attribute__((packed)) ReportHead {
     uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
@@ -59,6 +60,8 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
         append_text(&body, options->tags[i]);
     const MemberStatus status = meta_seat_status(catalog);
     buf_append_bytes(&body, &status, sizeof status);
+    buf_append_bytes(&body, &catalog->group.index_applied, sizeof(uint64_t));
+    join_announce(cluster);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                   buf_slice(&body));
     if (catalog->members) {
@@ -68,6 +71,7 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
                                .tag_count = options->tag_count,
                                .store = own.store,
                                .status = status,
+                               .index_applied = catalog->group.index_applied,
                                .max_file = head.max_file,
                                .max_memory = head.max_memory};
         members_report(catalog->members, &report, catalog->js->home->now_ns);
@@ -184,23 +188,22 @@ static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
     }
 }
 
-/* A founder with streams begins alone. If the others never heard of it, they begin too. */
-static void check_foreign(const Catalog *catalog, Neighbour *other) {
-    bool is_foreign = catalog->group.replica && other->has_begun &&
-                      other->facts.cluster != members_cluster(catalog->members);
+bool neighbours_has_own_jetstream(const CatalogCluster *cluster) {
+    return cluster->catalog->group.replica || neighbours_own_facts(cluster).has_streams;
+}
 
-    if (is_foreign && !other->is_foreign)
-        LOG_ERR("JetStream of another server was founded apart from this one", "name=%.*s %s",
-                SLICE_ARG(other->facts.name),
-                "keep one side; back up the streams of the other, start its servers with empty "
-                "store directories, then restore them");
-    other->is_foreign = is_foreign;
+bool neighbour_is_foreign(const CatalogCluster *cluster, const Neighbour *other) {
+    const Members *members = cluster->catalog->members;
+
+    return (other->has_begun || other->facts.has_streams) &&
+           !(members && other->facts.cluster == members_cluster(members)) &&
+           neighbours_has_own_jetstream(cluster);
 }
 
 bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name) {
     for (size_t i = 0; i < cluster->count; i++)
         if (slice_equal(cluster->all[i].facts.name, name))
-            return cluster->all[i].is_foreign;
+            return neighbour_is_foreign(cluster, &cluster->all[i]);
     return false;
 }
 
@@ -235,11 +238,13 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     };
     if (body.len >= sizeof report.status)
         memcpy(&report.status, body.ptr, sizeof report.status);
+    if (body.len >= sizeof report.status + sizeof report.index_applied)
+        report.index_applied = bytes_get_u64(body.ptr + sizeof report.status);
+    neighbour->has_leader = report.status.has_leader;
     neighbour->has_begun = head.cluster && (report.status.seat || report.status.level == 1);
     promise_judge(cluster);
     if (!catalog->members)
         return;
-    check_foreign(catalog, neighbour);
     report.tags = tags;
     report.tag_count = head.tag_count;
     report.index_last = head.index_last;
@@ -261,6 +266,6 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
         return;
     if (member)
         promise_invite(cluster, name); /* its promise is all that is missing */
-    else if (!head.has_streams && catalog_is_leading(catalog))
+    else if (!head.has_streams && catalog_is_leading(catalog) && !join_is_outnumbered(cluster))
         admit(catalog, neighbour, report.status.level);
 }

@@ -6,9 +6,7 @@
 #include "jetstream/catalog/catalog_cluster.h"
 #include "journal/replica.h"
 
-/* Servers that start together found together. */
-#define QUIET_NS ((uint64_t)700 * NS_PER_MS)
-/* Servers that are configured, and not there, are waited for so long. */
+/* A server with streams waits so long for configured servers that are not there. */
 #define FOUNDING_WAIT_NS ((uint64_t)5 * NS_PER_S)
 
 /* Behind it: members_save. */
@@ -42,14 +40,19 @@ static void promise(CatalogCluster *cluster, Slice payload) {
     journal_note(catalog->js->journal, &catalog->group, &draft, &context, true);
 }
 
+uint64_t promise_new_id(const CatalogCluster *cluster) {
+    return (rand_u64(&cluster->catalog->js->home->rand) >> 1) + 1;
+}
+
 static void found(CatalogCluster *cluster, const FoundingServer *others, const size_t *chosen,
                   size_t count, size_t own) {
     const JetStream *js = cluster->catalog->js;
-    uint64_t index = cluster->catalog->group.index_last, id = 0;
+    uint64_t index = cluster->catalog->group.index_last;
+    /* A server with streams keeps its id, and so its lanes. Its promise is never given up. */
+    uint64_t id =
+        neighbours_has_own_jetstream(cluster) ? cluster->single_id : promise_new_id(cluster);
     Buf payload = {0};
 
-    while (id == 0)
-        id = rand_u64(&js->home->rand);
     Members *members = members_new(id, js->options->server_name, cluster->store);
     for (size_t i = 0; i < count; i++) {
         const FoundingServer *one = &others[chosen[i]];
@@ -66,33 +69,12 @@ static void found(CatalogCluster *cluster, const FoundingServer *others, const s
     buf_done(&payload);
 }
 
-static void say(CatalogCluster *cluster, FoundingStep step) {
-    if (step == cluster->last_said)
-        return;
-    cluster->last_said = step;
-    if (step == FOUNDING_FOREIGN)
-        LOG_ERR("JetStream cannot join the cluster", "%s",
-                "this server has streams of its own: back them up, start with an empty store "
-                "directory, then restore them");
-    else if (step == FOUNDING_TWO_STORES)
-        LOG_ERR("JetStream cannot found a cluster", "%s",
-                "more than one server has streams of its own: keep one, back up the others, and "
-                "start these with empty store directories");
-}
-
 /* A server with streams can only begin a cluster, not join one. So empty servers wait for it,
  * however long it is silent. */
-static bool awaits_streams(CatalogCluster *cluster) {
-    for (size_t i = 0; i < cluster->count; i++) {
-        Neighbour *other = &cluster->all[i];
-        if (!other->facts.has_streams)
-            continue;
-        if (!other->is_awaited)
-            LOG_INFO("JetStream waits for a server that has streams", "name=%.*s %s",
-                     SLICE_ARG(other->facts.name), "if it is gone for good, restart this server");
-        other->is_awaited = true;
-        return true;
-    }
+static bool awaits_streams(const CatalogCluster *cluster) {
+    for (size_t i = 0; i < cluster->count; i++)
+        if (cluster->all[i].facts.has_streams)
+            return true;
     return false;
 }
 
@@ -101,16 +83,15 @@ void promise_consider_founding(CatalogCluster *cluster) {
     size_t count = 0, chosen[NEIGHBOURS_MAX + 1], chosen_count = 0;
     uint64_t now_ns = cluster->catalog->js->home->now_ns;
 
-    if (now_ns - cluster->newest_ns < QUIET_NS) /* more may be about to come */
+    if (now_ns - cluster->newest_ns < NEIGHBOURS_QUIET_NS)
         return;
 
     for (size_t i = 0; i < cluster->count; i++)
-        if (now_ns - cluster->all[i].heard_ns < NEIGHBOUR_SILENCE_NS)
+        if (neighbour_is_online(cluster, &cluster->all[i]))
             others[count++] = cluster->all[i].facts;
     FoundingStep step =
         founding_decide(&own, others, count, now_ns - cluster->alone_since_ns > FOUNDING_WAIT_NS,
                         chosen, &chosen_count);
-    say(cluster, step);
     if (!own.has_streams && awaits_streams(cluster))
         return;
     if (step == FOUNDING_FOUND)
@@ -127,7 +108,7 @@ bool catalog_is_founding(const Catalog *catalog) {
 
 /* Servers of an older release begin without waiting for promises, so the cluster may have been
  * founded twice. Both meta groups use the same replica ids, so this one must not speak. */
-void promise_check_founders(const CatalogCluster *cluster) {
+void promise_check_founders(CatalogCluster *cluster) {
     Catalog *catalog = cluster->catalog;
     uint32_t foreign = 0;
 
@@ -136,10 +117,9 @@ void promise_check_founders(const CatalogCluster *cluster) {
         uint32_t number = members_number_of(catalog->members, other->name, other->store);
         foreign += number && number <= catalog->founders && other->cluster &&
                    other->cluster != members_cluster(catalog->members);
+        if (foreign * 2 >= catalog->founders && catalog->assets.len == 0 && catalog->group.replica)
+            join_yield(cluster, other->name);
     }
-    if (foreign * 2 >= catalog->founders && catalog->assets.len == 0)
-        journal_stop_replica(&catalog->group, "the other servers founded the cluster without this "
-                                              "one: start it with an empty store directory");
 }
 
 static void learn_servers(Catalog *catalog, Slice body) {
@@ -168,8 +148,6 @@ void promise_on_invite(CatalogCluster *cluster, Slice body) {
         return;
     if (own.cluster == 0 && !own.has_streams && !cluster->is_promising)
         promise(cluster, body);
-    else if (own.cluster == 0 && own.has_streams)
-        say(cluster, FOUNDING_FOREIGN);
     else if (own.cluster != 0)
         learn_servers(cluster->catalog, body);
 }

@@ -13,21 +13,17 @@ static bool goes_before(const FoundingServer *a, const FoundingServer *b) {
 
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
                              bool is_settled, size_t *out_members, size_t *out_count) {
-    size_t with_streams = own->has_streams, free_count = 1;
-    bool is_first = true;
+    const size_t present = count + 1;
+    uint32_t named = own->named;
 
     for (size_t i = 0; i < count; i++) {
-        if (others[i].cluster != 0)
-            return own->has_streams ? FOUNDING_FOREIGN : FOUNDING_WAIT;
-        free_count++;
-        with_streams += others[i].has_streams;
-        is_first = is_first && goes_before(own, &others[i]);
+        if (others[i].cluster != 0 || others[i].has_streams || !goes_before(own, &others[i]))
+            return FOUNDING_WAIT;
+        named = others[i].named > named ? others[i].named : named;
     }
-    if (with_streams > 1)
-        return FOUNDING_TWO_STORES;
-    if (count == 0 || !is_first || free_count * 2 <= own->named)
-        return FOUNDING_WAIT;
-    if (free_count < own->named && !is_settled)
+    bool has_enough =
+        present >= named || (own->has_streams && is_settled && present * 2 > own->named);
+    if (count == 0 || !has_enough)
         return FOUNDING_WAIT;
     out_members[0] = count;
     *out_count = 1;
@@ -48,4 +44,13 @@ FoundingFate founding_judge(const FoundingTally *tally) {
     if (tally->has_other_begun || !are_enough(tally, tally->founders - tally->refused))
         return FOUNDING_FAILS;
     return FOUNDING_IS_OPEN;
+}
+
+FoundingOutcome founding_compare(FoundingSide own, FoundingSide other) {
+    bool is_smaller =
+        own.servers != other.servers ? own.servers < other.servers : own.cluster < other.cluster;
+
+    if (!own.has_streams && (other.has_streams || is_smaller))
+        return FOUNDING_YIELDS;
+    return own.servers > other.servers ? FOUNDING_STAYS : FOUNDING_IS_APART;
 }

@@ -1,6 +1,9 @@
 /* Founding: the bootstrap of a meta group. It decides when servers with the same cluster name found
  * one, and who its members are. Pure: no clock, no I/O.
  *
+ * Empty servers wait for all that their routes name, as an absent one may have the data. A server
+ * with streams needs only more than half of them.
+ *
  * A server promises itself to one cluster at a time, and syncs the promise before it announces it.
  * It then invites the other founders. The meta group begins when more than half of the configured
  * servers have promised, so two cannot begin side by side. A server whose cluster can no longer
@@ -25,14 +28,12 @@ typedef struct FoundingServer {
 } FoundingServer;
 
 typedef enum FoundingStep {
-    FOUNDING_WAIT,      /* for others to come, or to ask */
-    FOUNDING_FOUND,     /* this server founds, with those that *out_members names */
-    FOUNDING_FOREIGN,   /* others have a cluster, and this server has streams of its own */
-    FOUNDING_TWO_STORES /* several servers have streams of their own */
+    FOUNDING_WAIT,  /* for others to come, or to ask */
+    FOUNDING_FOUND, /* this server founds, with those that *out_members names */
 } FoundingStep;
 
 /* Decides the next step of own, which has no cluster yet. is_settled: it has waited long enough for
- * gossiped servers that did not come. out_members has room for count + 1 indexes, and gets the
+ * configured servers that did not come. out_members has room for count + 1 indexes, and gets the
  * founder first; the index count stands for own. A founder that has streams founds alone, and the
  * others join. */
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
@@ -49,3 +50,19 @@ typedef struct FoundingTally {
 typedef enum FoundingFate { FOUNDING_IS_OPEN, FOUNDING_BEGINS, FOUNDING_FAILS } FoundingFate;
 
 FoundingFate founding_judge(const FoundingTally *tally);
+
+/* One of two JetStreams that have met: a meta group, or a single server with streams. */
+typedef struct FoundingSide {
+    uint64_t cluster; /* 0: a single server */
+    uint32_t servers; /* that are online */
+    bool has_streams;
+} FoundingSide;
+
+/* A higher one is worse. */
+typedef enum FoundingOutcome {
+    FOUNDING_STAYS,    /* it is the larger side, and stays healthy */
+    FOUNDING_IS_APART, /* it serves its own clients, and is not healthy */
+    FOUNDING_YIELDS,   /* it has nothing to lose: its servers join the other side */
+} FoundingOutcome;
+
+FoundingOutcome founding_compare(FoundingSide own, FoundingSide other);

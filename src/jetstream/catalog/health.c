@@ -123,7 +123,8 @@ static void check_catalog(Health *health, const Catalog *catalog) {
     void *asset;
 
     meta_view_take(catalog, &meta);
-    health->meta_trouble = meta_view_trouble(&meta);
+    const char *trouble = meta_view_trouble(&meta);
+    health->meta_trouble = trouble ? slice_to_text(slice_of_text(trouble)) : NULL;
     if (health->is_meta_only || !catalog->members)
         return;
     const Membership membership = membership_of(catalog);
@@ -162,6 +163,7 @@ void health_visit(Health *health, const JetStream *js) {
 }
 
 void health_done(Health *health) {
+    mem_free(health->meta_trouble);
     if (health->names)
         arena_free(health->names);
     vec_done(&health->assigned);

@@ -24,7 +24,7 @@ typedef struct Health {
     Slice account, stream; /* borrowed; empty: all */
     bool is_meta_only;
 
-    const char *meta_trouble; /* static; NULL: none */
+    char *meta_trouble; /* owned; NULL: none */
     size_t stream_count;
     UnhealthyStream streams[HEALTH_STREAMS_MAX];
 

@@ -9,6 +9,7 @@ struct Members {
     uint64_t cluster, own_store;
     char *own_name;
     uint32_t own_number, leader;
+    bool have_had_leader;
     VEC(Member) all; /* ascending by number */
 };
 
@@ -146,6 +147,11 @@ size_t members_each_remote(const Members *members, const RemoteServer **list, si
 
 void members_set_leader(Members *members, uint32_t number) {
     members->leader = number;
+    members->have_had_leader |= number != 0;
+}
+
+bool members_have_had_leader(const Members *members) {
+    return members->have_had_leader;
 }
 
 uint32_t members_leader(const Members *members) {
@@ -185,6 +191,7 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
     }
     member->tag_count = report->tag_count;
     member->index_last = report->index_last;
+    member->index_applied = report->index_applied;
     member->max_file = report->max_file;
     member->max_memory = report->max_memory;
     atomic_count_set(&member->server->reported_ns, now_ns);

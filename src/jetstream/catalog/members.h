@@ -54,7 +54,8 @@ typedef struct Member {
     Slice *tag_slices;
     size_t tag_count;
     uint64_t max_file, max_memory, index_last;
-    Buf usage; /* cluster_usage.c */
+    uint64_t index_applied; /* of its catalog; 0 below OPERATIONS_LEVEL */
+    Buf usage;              /* cluster_usage.c */
 } Member;
 
 static inline Slice member_name(const Member *member) {
@@ -104,6 +105,8 @@ size_t members_each_remote(const Members *members, const RemoteServer **list, si
 /* The number of the meta leader; 0 = none is known. */
 void members_set_leader(Members *members, uint32_t number);
 uint32_t members_leader(const Members *members);
+/* Since this server started. */
+bool members_have_had_leader(const Members *members);
 
 /* Replicas of the meta group as it was founded: of the servers up to that number. */
 size_t members_founders(const Members *members, uint32_t last, ConsensusMember *list, size_t max);
@@ -113,7 +116,7 @@ typedef struct MemberReport {
     Slice name, cluster;
     const Slice *tags;
     size_t tag_count;
-    uint64_t index_last; /* of its replica of the meta group */
+    uint64_t index_last, index_applied; /* of its replica of the meta group */
     uint64_t store, max_file, max_memory;
     MemberStatus status;
 } MemberReport;

@@ -15,6 +15,7 @@ jetstream_sources += files(
   'catalog_cluster.c',
   'catalog_forget.c',
   'catalog_hold.c',
+  'catalog_join.c',
   'catalog_lead.c',
   'catalog_list.c',
   'catalog_neighbours.c',

@@ -1,16 +1,9 @@
-/* The meta leader keeps the meta group in line with the members: each has a seat, and five vote. */
+/* The meta leader keeps the meta group in line with the members: each has a seat and a vote. */
 #include "jetstream/catalog/meta_members.h"
 
-#include "io/clock.h"
 #include "jetstream/catalog/membership_step.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/step_down.h"
-
-/* A voter that is offline for so long gives its vote to a server that is online. */
-#define VOTE_KEPT_NS ((uint64_t)10 * NS_PER_S)
-
-/* The order in which members get a vote. */
-typedef enum Rank { RANK_LEADER, RANK_VOTER, RANK_ONLINE, RANK_OFFLINE_VOTER, RANK_LEARNER } Rank;
 
 typedef struct Seats {
     ConsensusProgress at[META_SEATS_MAX];
@@ -32,15 +25,10 @@ static bool needs_seat(const Catalog *catalog, const Member *member) {
             catalog_load_of(catalog, member->server->number).replicas > 0);
 }
 
-static Rank rank_of(const Catalog *catalog, const Seats *seats, const Member *member) {
+/* A learner that is offline cannot catch up, and would hold up all later changes. */
+static bool stays_learner(const Catalog *catalog, const Seats *seats, const Member *member) {
     const ConsensusProgress *seat = seat_of(seats, member);
-    uint64_t reported_ns = atomic_count_get(&member->server->reported_ns);
-
-    if (member_replica(member) == journal_replica(&catalog->group))
-        return RANK_LEADER;
-    if (!seat || seat->is_learner)
-        return is_online(catalog, member) ? RANK_ONLINE : RANK_LEARNER;
-    return catalog->js->home->now_ns - reported_ns < VOTE_KEPT_NS ? RANK_VOTER : RANK_OFFLINE_VOTER;
+    return (!seat || seat->is_learner) && !is_online(catalog, member);
 }
 
 static MembershipStep next_step(const Catalog *catalog, const Seats *seats) {
@@ -50,14 +38,10 @@ static MembershipStep next_step(const Catalog *catalog, const Seats *seats) {
                            .caught_up = catalog->seat.caught_up};
     const Member *member;
 
-    for (Rank rank = RANK_LEADER; rank <= RANK_LEARNER; rank++)
-        for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
-            if (!needs_seat(catalog, member) || rank_of(catalog, seats, member) != rank ||
-                goal.wanted.count == META_SEATS_MAX)
-                continue;
-            bool is_learner = rank == RANK_LEARNER || goal.wanted.count >= META_VOTERS;
-            wanted[goal.wanted.count++] = (ConsensusMember){member_replica(member), is_learner};
-        }
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (needs_seat(catalog, member) && goal.wanted.count < META_SEATS_MAX)
+            wanted[goal.wanted.count++] =
+                (ConsensusMember){member_replica(member), stays_learner(catalog, seats, member)};
     return membership_step(&goal, seats->at, seats->count);
 }
 

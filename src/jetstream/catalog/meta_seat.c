@@ -1,12 +1,13 @@
 /* A server that comes back when its seat in the meta group is gone learns that from the others, as
- * no entry reaches it any more. One that was removed stops its streams. Any other asks for a new
+ * no entry reaches it any more. One that was removed stops its streams, and after a start it
+ * sets its store aside and joins as a new server. Any other asks for a new
  * seat under a random number, so that no seat is taken twice, whatever its store has forgotten. */
 #include <string.h>
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/call/advisory.h"
-#include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/catalog_cluster.h"
 #include "proto/json_members.h"
 
 /* CATALOG_SEAT, little-endian. */
@@ -73,8 +74,15 @@ static void on_removed(Catalog *catalog) {
     Buf fields = {0};
 
     catalog->seat.is_removed = true;
-    LOG_ERR("JetStream is disabled: this server was removed from the cluster", "%s",
-            "to join again, start it with an empty store directory");
+    if (members_have_had_leader(catalog->members)) {
+        LOG_ERR("JetStream is disabled: this server was removed from the cluster.", "%s",
+                "Stop it now. If it is started again, it sets its store aside and joins anew");
+    } else {
+        LOG_WARNING("JetStream cannot use its store:", "%s",
+                    "this server was removed from the cluster, and joins again as a new one");
+        catalog->cluster->store_fate = STORE_REMOVED;
+        neighbours_tell_report(catalog->cluster);
+    }
     for (unsigned i = 0; i < js->home->count; i++) {
         Mail *mail = mem_zalloc(sizeof *mail);
         mail->arrive = stop_streams;

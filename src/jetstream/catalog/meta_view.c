@@ -1,9 +1,16 @@
 #include "jetstream/catalog/meta_view.h"
 
+#include <stdio.h>
+
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/start_wait.h"
 #include "proto/json_members.h"
+
+#define NO_META_LEADER "JetStream has not established contact with a meta leader"
+
+/* A meta leader below OPERATIONS_LEVEL lets no more servers vote. */
+enum { FORMER_VOTERS_MAX = 5 };
 
 static bool has_vote(const GroupView *group, uint32_t server) {
     for (size_t i = 0; i < group->status.peer_count; i++)
@@ -38,8 +45,20 @@ static void add_members(const Catalog *catalog, MetaView *view) {
     }
 }
 
+static void add_join_trouble(const Catalog *catalog, MetaView *view) {
+    Buf text = {0};
+
+    if (catalog_write_join_trouble(catalog, &text))
+        (void)snprintf(view->join_trouble, sizeof view->join_trouble, "%s%s",
+                       view->is_clustered && !journal_leader(&catalog->group) ? NO_META_LEADER ". "
+                                                                              : "",
+                       buf_text(&text));
+    buf_done(&text);
+}
+
 void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     *out_view = (MetaView){.is_clustered = catalog->members || catalog_is_founding(catalog)};
+    add_join_trouble(catalog, out_view);
     if (!out_view->is_clustered)
         return;
     out_view->cluster = catalog->js->options->cluster_name;
@@ -54,26 +73,42 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
         out_view->pending++;
     (void)group_view_take(catalog->js, &catalog->group, &out_view->group);
     add_members(catalog, out_view);
+    out_view->awaits_vote =
+        !has_vote(&out_view->group, replica_server(out_view->group.status.replica)) &&
+        (out_view->group.voters < FORMER_VOTERS_MAX ||
+         jetstream_has_level(catalog->js, OPERATIONS_LEVEL));
     for (size_t i = 0; i < out_view->group.count; i++)
         out_view->reported[i] =
             members_index_last(catalog->members, replica_server(out_view->group.peers[i].replica));
 }
 
 const char *meta_view_trouble(const MetaView *view) {
+    if (view->join_trouble[0])
+        return view->join_trouble;
     if (!view->is_clustered)
         return NULL;
     if (view->is_removed)
         return "JetStream is disabled: this server was removed from the cluster";
     if (!view->group.status.leader)
-        return "JetStream has not established contact with a meta leader";
+        return NO_META_LEADER;
     if (view->is_replacing)
         return "JetStream is waiting for the replicas of its former store";
-    if (view->group.voters < META_VOTERS &&
-        !has_vote(&view->group, replica_server(view->group.status.replica)))
+    if (view->awaits_vote)
         return "JetStream has no vote in the meta group yet";
     if (!view->group.status.keeps_up || view->group.status.is_damaged || view->holds_streams)
         return "JetStream is not current with the meta leader";
     return NULL;
+}
+
+static void write_voters(Buf *out, const GroupView *group) {
+    Slice names[REPLICA_PEERS_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < group->count; i++)
+        if (!group->peers[i].is_learner)
+            names[count++] = group->peers[i].name;
+    if (count)
+        json_add_list(out, "hw_voters", names, count);
 }
 
 static void write_group(Buf *out, const char *member, const MetaView *view, bool always_lists) {
@@ -94,6 +129,7 @@ static void write_group(Buf *out, const char *member, const MetaView *view, bool
     json_add_u64(out, "cluster_size", group->count);
     json_add_u64(out, "quorum_needed",
                  view->rescue_quorum ? view->rescue_quorum : group_view_quorum(group));
+    write_voters(out, group);
     json_add_true_if(out, "rescue", view->rescue_quorum > 0 || view->is_rescued);
     json_add_u64(out, "pending", view->pending);
     json_add_u64(out, "pending_requests", view->pending);

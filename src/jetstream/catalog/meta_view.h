@@ -3,10 +3,14 @@
 
 #include "jetstream/call/group_view.h"
 
+enum { META_TROUBLE_BYTES = 768 }; /* a longer text is cut */
+
 typedef struct MetaView {
-    bool is_clustered;    /* else the rest is zero: the server decides alone */
-    bool is_removed;      /* from the cluster: its JetStream is disabled */
+    char join_trouble[META_TROUBLE_BYTES]; /* catalog_write_join_trouble; empty: none */
+    bool is_clustered;                     /* else the rest is zero: the server decides alone */
+    bool is_removed;                       /* from the cluster: its JetStream is disabled */
     bool is_replacing;    /* it has a new store, and the meta group still counts on the old one */
+    bool awaits_vote;     /* in the meta group */
     bool holds_streams;   /* it has just started: start_wait_holds_streams */
     bool is_rescued;      /* without servers that have neither come back nor been removed */
     size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */
@@ -25,7 +29,7 @@ static inline bool meta_view_leads(const MetaView *view) {
     return !view->is_clustered || group_view_leads(&view->group);
 }
 
-/* Why the server is not healthy, as static text; NULL: the meta group gives no reason. */
+/* Why the server is not healthy, valid as long as view; NULL: the meta group gives no reason. */
 const char *meta_view_trouble(const MetaView *view);
 
 /* A member of that name; nothing outside of clusters. */

@@ -15,9 +15,6 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/census.h"
 
-/* Further servers follow the meta group without a vote. */
-enum { META_VOTERS = 5 };
-
 /* reassign.c */
 /* Takes call, which may be NULL. config: of an update that goes with it, or NULL. */
 void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
