@@ -16,7 +16,7 @@ typedef struct State {
     uint64_t first_seq, last_seq;
     bool has_last_time;
     int64_t last_time_ns;
-    Slice dues;
+    Slice dues, sources;
 } State;
 
 static const JsonField state_rows[] = {
@@ -24,6 +24,7 @@ static const JsonField state_rows[] = {
     JSON_ROW(State, last_seq, "last_seq", JSON_UINT),
     JSON_TIME_ROW(State, last_time_ns, has_last_time, JSON_NONE, "last_ts"),
     JSON_ROW(State, dues, "hw_expires", JSON_RAW),
+    JSON_ROW(State, sources, "hw_sources", JSON_RAW),
 };
 static const JsonSchema state_schema = JSON_SCHEMA("StreamState", state_rows);
 
@@ -78,7 +79,7 @@ static bool take_dues(Restore *restore, Slice dues) {
 static void take_state(Restore *restore, Slice json) {
     State state = {0};
     if (json_read(json, &state_schema, JSON_LOOSE, turn_of(restore), &state, NULL) != OK ||
-        !take_dues(restore, state.dues)) {
+        !take_dues(restore, state.dues) || !sources_note_archived(restore->stream, state.sources)) {
         restore_fail(restore, LIT("state of the archive is not understood"));
         return;
     }

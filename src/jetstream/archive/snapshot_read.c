@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/archive/snapshot_private.h"
+#include "jetstream/source/source.h"
 #include "proto/archive.h"
 #include "proto/json_members.h"
 
@@ -99,6 +100,7 @@ static void write_state(Buf *out, const Stream *stream, size_t consumers) {
         buf_printf(out, ",\"num_deleted\":%llu",
                    (unsigned long long)(state->last_seq - state->first_seq + 1 - state->messages));
     write_dues(out, stream);
+    sources_write_archived(stream, out);
     buf_printf(out, ",\"consumer_count\":%zu}", consumers);
 }
 

@@ -9,6 +9,7 @@
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_tier.h"
 #include "jetstream/consumer/initial_list.h"
+#include "jetstream/consumer/origin_check.h"
 #include "jetstream/consumer/start_search.h"
 #include "jetstream/message/stream_subjects.h"
 #include "proto/timefmt.h"
@@ -452,9 +453,11 @@ void consumer_set_create(ConsumerSet *set, ConsumerRequest *request, Slice name,
     name = consumer_prepare_sourcing(set, config, name);
     if (name.len)
         config->name = arena_copy(config->arena, name);
-    ApiError error = config->sourcing ? consumer_check_identity(set, call) : API_OK;
-    if (!api_failed(error) && name.len)
-        error = consumer_name_check(name, set->home->turn);
+    if (config->sourcing && !origin_check_admits(set->stream, call)) {
+        consumer_config_free(config);
+        return;
+    }
+    ApiError error = name.len ? consumer_name_check(name, set->home->turn) : API_OK;
     if (!api_failed(error))
         error = check_config(set, config, request->is_pedantic);
     if (api_failed(error)) {

@@ -1,5 +1,6 @@
 /* Writes consumer info for the API. */
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/origin_check.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
@@ -146,18 +147,6 @@ bool consumer_awaits_entries(const Consumer *consumer) {
     return consumer->num_pending == 0 && consumer_stream(consumer)->group.in_flight > 0;
 }
 
-ApiError consumer_check_identity(const ConsumerSet *set, const ApiCall *call) {
-    Slice asked;
-    char mine[SOURCE_IDENTITY_LEN];
-    if (!call->headers.len || !header_get(call->headers, LIT("Nats-Stream-Identity"), &asked))
-        return API_OK;
-    copy_identity_write_for(set->stream, asked, mine);
-    Slice identity = slice_from(mine, sizeof mine);
-    return slice_equal(asked, identity)
-               ? API_OK
-               : api_error_with(set->home->turn, JSConsumerStreamIdentityMismatchF, identity);
-}
-
 /* A mirror or source wants to know which incarnation of the stream answers. */
 static void finish_with_identity(const Consumer *consumer, ApiCall *call, Buf *out) {
     Buf headers = {0};
@@ -181,6 +170,7 @@ void consumer_reply_info(Consumer *consumer, ApiCall *call) {
         api_finish(call, &out);
         return;
     }
+    origin_check_confirm(call, &out);
     finish_with_identity(consumer, call, &out);
 }
 
@@ -189,6 +179,7 @@ void consumer_reply_reset(Consumer *consumer, ApiCall *call) {
     api_begin(call, &out);
     consumer_info_write(&out, consumer, SHOW_CONFIG_WITH_DYNAMIC_METADATA);
     json_add_u64(&out, "reset_seq", consumer->delivered.sseq + 1);
+    origin_check_confirm(call, &out);
     if (slice_find_slice(call->headers, LIT("\nNats-Stream-Identity:")) < call->headers.len)
         finish_with_identity(consumer, call, &out);
     else

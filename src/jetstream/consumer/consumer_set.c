@@ -3,6 +3,7 @@
 #include "base/sort.h"
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/origin_check.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/push.h"
 
@@ -257,11 +258,8 @@ void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forc
         api_drop(call);
         return;
     }
-    ApiError error = consumer_check_identity(set, call);
-    if (api_failed(error)) {
-        api_reply_error(call, error);
+    if (!origin_check_admits(set->stream, call))
         return;
-    }
     uint64_t target = is_forced && seq ? seq : reset_target(consumer, seq, &why);
     if (target == 0) {
         api_reply_error(call, api_error_with(set->home->turn, JSConsumerInvalidResetErr, why));

@@ -26,6 +26,7 @@ jetstream_sources += files(
   'consumer_timer.c',
   'initial_list.c',
   'max_delivered.c',
+  'origin_check.c',
   'pacing.c',
   'pending.c',
   'priority.c',

@@ -123,10 +123,10 @@ static void write_transforms(const SourceConfig *config, Buf *out) {
     buf_append_char(out, ']');
 }
 
-static void write_error(const SourceOrigin *source, Buf *out) {
-    buf_printf(out, ",\"error\":{\"code\":%u,\"err_code\":%u,\"description\":", source->error_http,
-               source->error_code);
-    json_write_string(out, buf_slice(&source->error));
+static void write_error(ApiError error, Buf *out) {
+    buf_printf(out, ",\"error\":{\"code\":%u,\"err_code\":%u,\"description\":", error.http,
+               error.code);
+    json_write_string(out, error.text);
     buf_append_char(out, '}');
 }
 
@@ -152,8 +152,13 @@ static void write_state(const SourceOrigin *source, const SourceConfig *config, 
     }
     if (config->transform_count)
         write_transforms(config, out);
-    if (source->error.len)
-        write_error(source, out);
+    if (source_has_diverged(source))
+        write_error(source_diverged_error(source), out);
+    else if (source->error.len)
+        write_error((ApiError){.http = source->error_http,
+                               .code = source->error_code,
+                               .text = buf_slice(&source->error)},
+                    out);
     buf_append_char(out, '}');
 }
 

@@ -51,3 +51,8 @@ MUST_CHECK Status sources_load(Stream *stream, Slice bytes);
 void sources_note_header(Stream *stream, Slice header);
 void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice identity);
 void sources_propose_noted(Stream *stream);
+/* ,"hw_sources":{...} of an archive's state: the positions, which the stream's messages may no
+ * longer tell. Nothing if there are none. */
+void sources_write_archived(const Stream *stream, Buf *out);
+/* json: that member's value, or empty. It counts more than headers. False: it is malformed. */
+bool sources_note_archived(Stream *stream, Slice json);

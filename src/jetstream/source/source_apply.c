@@ -85,6 +85,13 @@ static void add_position(Sources *sources, uint64_t key) {
     source_positions_add(positions, key);
 }
 
+static void set_position(Sources *sources, SourceEntry entry) {
+    if (entry.is_mirror)
+        entry.key = MIRROR_POSITION_KEY;
+    add_position(sources, entry.key);
+    source_positions_set(&sources->positions, &entry);
+}
+
 static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
                 const StoreMsg *store, const ProposalContext *context) {
     if (entry->is_mirror && verdict != SOURCE_REFUSE && entry->before > stream->state.last_seq) {
@@ -99,6 +106,8 @@ static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
         stream_store_and_notify(stream, store, context);
     if (!entry->is_mirror && verdict != SOURCE_REFUSE)
         source_positions_set(&stream->sources->positions, entry);
+    else if (verdict != SOURCE_REFUSE && entry->time_ns)
+        set_position(stream->sources, *entry);
 }
 
 static void come_back(SourceOrigin *source, SourceVerdict verdict) {
@@ -127,6 +136,12 @@ void source_apply(Stream *stream, const Entry *applied) {
     if (!source) {
         if (context && record->flags & RECORD_COUNTED)
             counters_completed(stream, &message);
+        return;
+    }
+    if (entry.before == SOURCE_BEFORE_ANY) {
+        set_position(stream->sources, entry);
+        if (context)
+            come_back(source, SOURCE_PASS);
         return;
     }
     if (message.headers.len) {

@@ -242,8 +242,9 @@ static void on_data(SourceOrigin *source, const Message *message) {
     source->heard_ns = source_home(source)->now_ns;
     end_stall(source);
     /* An origin that has lost its last deliveries in a crash repeats them. If it has removed a
-     * message meanwhile, a known number comes with a new message. */
-    if (delivered.dseq <= source->dseq && delivered.sseq <= source->taken_seq)
+     * message meanwhile, a known number comes with a new message. So it does after a restore. */
+    if (delivered.dseq <= source->dseq && delivered.sseq <= source->taken_seq &&
+        !source_contradicts_copies(source, delivered.sseq, delivered.time_ns))
         return;
     if (delivered.dseq != source->dseq + 1) {
         source_origin_restart(source);
@@ -251,6 +252,9 @@ static void on_data(SourceOrigin *source, const Message *message) {
     }
     source->dseq = delivered.dseq;
     source->lag = delivered.pending;
+    if (source->history != SOURCE_HISTORY_CONTINUED &&
+        !source_check_delivery(source, delivered.sseq, delivered.time_ns))
+        return;
     if (delivered.sseq <= source->taken_seq) /* delivered once more */
         return;
     if (api_failed(stream_check_server(source_stream(source), NULL))) {
@@ -302,8 +306,11 @@ static void on_question(SourceOrigin *source, Slice reply) {
 static void on_heartbeat(SourceOrigin *source, const Message *message) {
     Slice text;
     uint64_t dseq;
+    /* Fewer deliveries than have come: a durable consumer went back with its stream. The source
+     * must not acknowledge sequences that the origin may have used again. */
     if (header_get(message->headers, LIT("Nats-Last-Consumer"), &text) &&
-        slice_parse_u64(text, &dseq) == OK && dseq > source->dseq) {
+        slice_parse_u64(text, &dseq) == OK &&
+        (source->acks_by_flow ? dseq != source->dseq : dseq > source->dseq)) {
         source_origin_restart(source);
         return;
     }

@@ -238,6 +238,8 @@ void source_origin_start(SourceOrigin *source, size_t ahead) {
 static uint64_t backoff_ns(const SourceOrigin *source) {
     if (source->error_code == JSStreamNotFoundErr)
         return retry_ns;
+    if (source_has_diverged(source))
+        return retry_max_ns;
     bool is_starting = source->error_code == JSClusterNotAvailErr && is_near(source);
     uint64_t wait_ns = (is_starting || source->has_missed ? retry_soon_ns : retry_ns)
                        << (source->failures < 10 ? source->failures : 10);

@@ -31,6 +31,16 @@ typedef enum SourceLevel {
     SOURCE_LEVEL_IDENTITY = 5, /* it also tells its incarnations apart, which sources need */
 } SourceLevel;
 
+/* Whether the running consumer is known to continue what was copied. */
+typedef enum SourceHistory {
+    SOURCE_HISTORY_UNCHECKED,
+    SOURCE_HISTORY_CONFIRMED, /* the origin has compared */
+    SOURCE_HISTORY_CONTINUED, /* a new message has come */
+} SourceHistory;
+
+/* SourceEntry.before of an entry that only sets the position, whatever it was. */
+#define SOURCE_BEFORE_ANY UINT64_MAX
+
 /* Entries are applied first, then the origin's question is answered. */
 typedef struct SourceFlow {
     Buf reply; /* empty = none waits */
@@ -58,6 +68,7 @@ struct SourceOrigin {
 
     SourceState state;
     SourceLevel level; /* of the last request */
+    SourceHistory history;
     Timer timer;
     Sub *reply_sub, *deliver_sub;
     Buf consumer; /* as the origin has named it; given up with the next try, as that is no moment
@@ -74,10 +85,9 @@ struct SourceOrigin {
     uint64_t lag;
     uint64_t dseq; /* of the last delivery */
     char identity[SOURCE_IDENTITY_LEN];
-    uint64_t taken_seq;    /* position with what is in flight */
-    uint64_t stalled_seq;  /* the last message that the log has named as one it cannot store */
-    uint64_t restored_seq; /* while the stream is restored: the newest that its archive tells */
-    char restored_identity[SOURCE_IDENTITY_LEN];
+    uint64_t taken_seq;      /* position with what is in flight */
+    uint64_t stalled_seq;    /* the last message that the log has named as one it cannot store */
+    SourcePosition restored; /* while the stream is restored: the newest that its archive tells */
     uint64_t in_flight, appended, applied;
     uint64_t entry_index; /* of its last entry that was applied */
     bool was_refused;     /* that entry did not move the position */
@@ -160,6 +170,23 @@ void source_origin_stop(SourceOrigin *source);
 /* Something in flight came back. */
 void source_origin_settled(SourceOrigin *source);
 
+/* source_history.c */
+/* Of the applied state; zeros: none. */
+SourcePosition source_last_copied(const SourceOrigin *source);
+/* Appends the header that names it, if there is one. */
+void source_write_last_copied(const SourceOrigin *source, Buf *headers);
+/* It is a mirror that has stopped because its origin went back. */
+bool source_has_diverged(const SourceOrigin *source);
+ApiError source_diverged_error(const SourceOrigin *source);
+/* The origin's verdicts. seq, time_ns: of the last message that both have. */
+void source_on_origin_behind(SourceOrigin *source);
+void source_on_origin_diverged(SourceOrigin *source, uint64_t seq, int64_t time_ns);
+/* Whether this message of the origin cannot belong to the history that was copied. */
+bool source_contradicts_copies(const SourceOrigin *source, uint64_t seq, int64_t time_ns);
+/* For a consumer's deliveries up to its first new message. False: it is not to be copied, and the
+ * source may have given the consumer up. */
+bool source_check_delivery(SourceOrigin *source, uint64_t seq, int64_t time_ns);
+
 /* source_link.c */
 /* Of a source with an API of its own. True: somebody is there to be asked who was not there, or not
  * all the time, since the last call. */
@@ -193,7 +220,10 @@ void source_write_name(SourceOrigin *source);
 void source_delete_former_consumers(SourceOrigin *source);
 
 /* source_restore.c */
-/* The origin told its identity for the first time: the position is one of that incarnation. */
+/* Proposes an entry without a message. before: as in SourceEntry. */
+void source_propose_position(SourceOrigin *source, const SourcePosition *position, uint64_t before);
+/* The origin told its identity for the first time, or was restored under a new one: the position is
+ * one of that incarnation. */
 void source_adopt_identity(SourceOrigin *source);
 /* The origin's consumer starts behind seq. A mirror skips to there, also if no message follows. */
 void source_adopt_start(SourceOrigin *source, uint64_t seq);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
 
@@ -54,40 +55,61 @@ void source_positions_set(SourcePositions *positions, const SourceEntry *entry) 
     if (!position)
         position = add(positions, entry->key);
     position->seq = entry->seq;
+    position->time_ns = entry->time_ns;
     memcpy(position->identity, entry->identity, SOURCE_IDENTITY_LEN);
 }
 
+static uint64_t time_key(const SourcePosition *position) {
+    return position->key ^ UINT64_C(1) << 63;
+}
+
+/* Release 0.1 may have evicted a position and kept its time. No key may be saved twice. */
+static bool saves_time(const SourcePositions *positions, const SourcePosition *position) {
+    return position->time_ns && !find(positions, time_key(position));
+}
+
 void source_positions_save(const SourcePositions *positions, Buf *out) {
-    if (!positions->len)
+    size_t rows = positions->len;
+    if (!rows)
         return;
-    packed_write_u64(out, positions->len);
+    for (size_t i = 0; i < positions->len; i++)
+        rows += saves_time(positions, &positions->at[i]);
+    packed_write_u64(out, rows);
     for (size_t i = 0; i < positions->len; i++) {
         const SourcePosition *position = &positions->at[i];
-        for (int k = 0; k < 8; k++)
-            buf_append_char(out, (char)(position->key >> (8 * k)));
+        bytes_append_u64(out, position->key);
         packed_write_u64(out, position->seq);
         buf_append_bytes(out, position->identity, SOURCE_IDENTITY_LEN);
+        if (!saves_time(positions, position))
+            continue;
+        bytes_append_u64(out, time_key(position));
+        packed_write_u64(out, position->seq ^ bytes_get_u64(position->identity));
+        bytes_append_u64(out, (uint64_t)position->time_ns);
     }
 }
 
 Status source_positions_load(SourcePositions *positions, Slice bytes) {
+    SourcePosition *last = NULL;
     uint64_t count, seq;
     source_positions_done(positions);
     if (!packed_read_u64(&bytes, &count))
         return ERR_CORRUPT;
     for (; count; count--) {
-        uint64_t key = 0;
-        if (bytes.len < sizeof key)
+        if (bytes.len < sizeof(uint64_t))
             return ERR_CORRUPT;
-        for (unsigned k = 0; k < 8; k++)
-            key |= (uint64_t)(uint8_t)bytes.ptr[k] << (8 * k);
+        const uint64_t key = bytes_get_u64(bytes.ptr);
         bytes = slice_from_at(bytes, sizeof key);
         if (!packed_read_u64(&bytes, &seq) || bytes.len < SOURCE_IDENTITY_LEN ||
             find(positions, key))
             return ERR_CORRUPT;
-        SourcePosition *position = add(positions, key);
-        position->seq = seq;
-        memcpy(position->identity, bytes.ptr, SOURCE_IDENTITY_LEN);
+        if (!last || key != time_key(last)) {
+            last = add(positions, key);
+            last->seq = seq;
+            memcpy(last->identity, bytes.ptr, SOURCE_IDENTITY_LEN);
+        } else if (seq == (last->seq ^ bytes_get_u64(last->identity))) {
+            /* Otherwise release 0.1 has moved the position since. */
+            last->time_ns = (int64_t)bytes_get_u64(bytes.ptr);
+        }
         bytes = slice_from_at(bytes, SOURCE_IDENTITY_LEN);
     }
     return bytes.len ? ERR_CORRUPT : OK;

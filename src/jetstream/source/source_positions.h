@@ -8,9 +8,13 @@
 #include "jetstream/message/copy_entry.h"
 
 enum { SOURCE_POSITIONS_MAX = 1024 };
+/* Under this key a mirror keeps the last message that it has copied. */
+enum { MIRROR_POSITION_KEY = 1 };
 
 typedef struct SourcePosition {
     uint64_t key, seq; /* last sequence of the origin that was copied or passed over */
+    /* Of that message in the origin; 0 = not known. With seq 0 the source resumes after it. */
+    int64_t time_ns;
     char identity[SOURCE_IDENTITY_LEN];
 } SourcePosition;
 
@@ -32,6 +36,7 @@ void source_positions_remove(SourcePositions *positions, size_t index);
 void source_positions_set(SourcePositions *positions, const SourceEntry *entry);
 
 /* Number, then key (8 bytes, little endian), packed seq and identity of each. Nothing when empty.
- */
+ * A time follows its position as a row of its own, which release 0.1 keeps as the position of an
+ * unknown source. */
 void source_positions_save(const SourcePositions *positions, Buf *out);
 MUST_CHECK Status source_positions_load(SourcePositions *positions, Slice bytes);

@@ -65,12 +65,17 @@ static void write_start(const SourceOrigin *source, Buf *out) {
     const SourceConfig *config = source->config;
     uint64_t position = source_position(source);
     uint64_t seq = position ? position + 1 : config->opt_start_seq;
+    const SourcePosition last = source_last_copied(source);
+    const bool origin_compares = source_origin_account(source) &&
+                                 jetstream_has_level(source_stream(source)->js, OPERATIONS_LEVEL);
+    if (last.time_ns && ((last.seq == position && !origin_compares) || source_has_diverged(source)))
+        seq = last.seq; /* once more, to compare it */
     if (seq) {
         buf_append_lit(out, ",\"deliver_policy\":\"by_start_sequence\",\"opt_start_seq\":");
         buf_append_u64(out, seq);
-    } else if (config->has_opt_start_time) {
+    } else if (last.time_ns || config->has_opt_start_time) {
         buf_append_lit(out, ",\"deliver_policy\":\"by_start_time\",\"opt_start_time\":\"");
-        time_write(out, config->opt_start_time_ns);
+        time_write(out, last.time_ns ? last.time_ns : config->opt_start_time_ns);
         buf_append_char(out, '"');
     } else {
         buf_append_lit(out, ",\"deliver_policy\":\"all\"");
@@ -140,10 +145,13 @@ static void write_subject(const SourceOrigin *source, Slice verb, Slice consumer
 }
 
 static void write_headers(const SourceOrigin *source, Buf *out) {
-    if (source->level == SOURCE_LEVEL_ANY || (source->is_mirror && source->config->has_consumer))
+    const bool demands_level = !source->is_mirror || !source->config->has_consumer;
+    if (source->level == SOURCE_LEVEL_ANY || (!demands_level && !source_last_copied(source).seq))
         return;
     header_begin(out, (Slice){0});
-    header_append_u64(out, LIT("Nats-Required-Api-Level"), source->level);
+    source_write_last_copied(source, out);
+    if (demands_level)
+        header_append_u64(out, LIT("Nats-Required-Api-Level"), source->level);
     if (source->level >= SOURCE_LEVEL_IDENTITY) {
         const SourcePosition *position =
             source_positions_find(&source->sources->positions, source->key);
@@ -283,6 +291,9 @@ typedef struct Answer {
     Slice text, name, ack_policy;
     bool has_config, has_delivered;
     uint64_t num_pending, delivered_dseq, delivered_sseq;
+    Slice history; /* with the next two: consumer/origin_check.h */
+    uint64_t common_seq;
+    int64_t common_time_ns;
 } Answer;
 
 static const JsonField error_rows[] = {
@@ -306,6 +317,9 @@ static const JsonField answer_rows[] = {
     JSON_OBJECT_ROW("config", &config_schema, offsetof(Answer, has_config)),
     JSON_OBJECT_ROW("delivered", &delivered_schema, offsetof(Answer, has_delivered)),
     JSON_ROW(Answer, num_pending, "num_pending", JSON_UINT),
+    JSON_ROW(Answer, history, "hw_history", JSON_STRING),
+    JSON_ROW(Answer, common_seq, "hw_seq", JSON_UINT),
+    JSON_ROW(Answer, common_time_ns, "hw_time", JSON_INT),
 };
 static const JsonSchema answer_schema = JSON_SCHEMA("JSApiConsumerCreateResponse", answer_rows);
 
@@ -326,7 +340,7 @@ static void on_error(SourceOrigin *source, const Answer *answer) {
         source_origin_start(source, 0);
         return;
     }
-    if (answer->code == JSConsumerStreamIdentityMismatchF)
+    if (answer->code == JSConsumerStreamIdentityMismatchF && !source->is_mirror)
         source->has_forgotten = true;
     else
         source_note_error(source, (uint16_t)answer->http, (uint16_t)answer->code, answer->text);
@@ -356,6 +370,17 @@ static void on_nonsense(SourceOrigin *source) {
     source_origin_restart(source);
 }
 
+/* False: the origin went back, and has made no consumer. */
+static bool take_history(SourceOrigin *source, const Answer *answer) {
+    source->history = slice_equal(answer->history, LIT("same")) ? SOURCE_HISTORY_CONFIRMED
+                                                                : SOURCE_HISTORY_UNCHECKED;
+    if (slice_equal(answer->history, LIT("behind")))
+        source_on_origin_behind(source);
+    else if (slice_equal(answer->history, LIT("diverged")))
+        source_on_origin_diverged(source, answer->common_seq, answer->common_time_ns);
+    return source->state == SOURCE_ASKING;
+}
+
 void source_on_answer(SourceOrigin *source, const Message *message) {
     Answer answer = {0};
     Slice identity;
@@ -370,6 +395,8 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
         on_error(source, &answer);
         return;
     }
+    if (!take_history(source, &answer))
+        return;
     if (!answer.name.len) {
         on_bad_answer(source, "invalid consumer create response");
         return;
@@ -395,7 +422,8 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     mirror_direct_offer(source_stream(source));
     buf_clear(&source->consumer);
     buf_append(&source->consumer, answer.name);
-    source_note_error(source, 0, 0, (Slice){0});
+    if (!source_has_diverged(source))
+        source_note_error(source, 0, 0, (Slice){0});
     /* A durable one was reset. An origin that ignores "sourcing" keeps the name, and may only have
      * updated an earlier consumer: then a gap shows. */
     const bool is_same_name = slice_equal(answer.name, source_name(source));

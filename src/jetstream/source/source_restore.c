@@ -4,14 +4,14 @@
 #include <string.h>
 
 #include "jetstream/source/source_origin.h"
+#include "proto/json.h"
 
-/* The position becomes seq. That of a source does so only if there was none, or none of an origin
- * with identity. */
-static void adopt(SourceOrigin *source, uint64_t seq, const char identity[SOURCE_IDENTITY_LEN]) {
+void source_propose_position(SourceOrigin *source, const SourcePosition *position,
+                             uint64_t before) {
     Sources *sources = source->sources;
     SourceEntry entry = {
-        .seq = seq, .before = source->is_mirror ? source_position(source) : 0, .key = source->key};
-    memcpy(entry.identity, identity, SOURCE_IDENTITY_LEN);
+        .seq = position->seq, .before = before, .key = source->key, .time_ns = position->time_ns};
+    memcpy(entry.identity, position->identity, SOURCE_IDENTITY_LEN);
     buf_clear(&sources->payload);
     source_entry_write(&sources->payload, &entry);
     ProposalContext context = {.kind = PROPOSED_COPY};
@@ -26,27 +26,90 @@ static void adopt(SourceOrigin *source, uint64_t seq, const char identity[SOURCE
                   &context);
 }
 
+/* A source takes the position only if it had none, or one under another identity. */
+static void adopt(SourceOrigin *source, const SourcePosition *position) {
+    source_propose_position(source, position, source->is_mirror ? source_position(source) : 0);
+}
+
 void source_adopt_identity(SourceOrigin *source) {
-    const SourcePosition *position =
-        source_positions_find(&source->sources->positions, source->key);
-    if (!source->is_mirror && position && position->seq && !position->identity[0] &&
-        source->identity[0] && !source->has_forgotten)
-        adopt(source, position->seq, source->identity);
+    SourcePosition position = source_last_copied(source);
+    if (source->is_mirror || !position.seq || !source->identity[0] ||
+        memcmp(position.identity, source->identity, SOURCE_IDENTITY_LEN) == 0 ||
+        (position.identity[0] && source->history != SOURCE_HISTORY_CONFIRMED))
+        return;
+    memcpy(position.identity, source->identity, SOURCE_IDENTITY_LEN);
+    adopt(source, &position);
 }
 
 void source_adopt_start(SourceOrigin *source, uint64_t seq) {
     if (!source->is_mirror || seq <= source->taken_seq || seq == UINT64_MAX ||
-        source_stream(source)->config->sealed)
+        source_stream(source)->config->sealed || source_has_diverged(source))
         return;
     source->taken_seq = seq;
-    adopt(source, seq, source->identity);
+    adopt(source, &(SourcePosition){.seq = seq});
 }
 
 static void note(SourceOrigin *source, uint64_t seq, Slice identity) {
-    source->restored_seq = seq;
-    memset(source->restored_identity, 0, SOURCE_IDENTITY_LEN);
+    if (source->restored.time_ns) /* the archive's state has told, which knows more than a header */
+        return;
+    source->restored = (SourcePosition){.seq = seq};
     if (identity.len == SOURCE_IDENTITY_LEN)
-        memcpy(source->restored_identity, identity.ptr, SOURCE_IDENTITY_LEN);
+        memcpy(source->restored.identity, identity.ptr, SOURCE_IDENTITY_LEN);
+}
+
+void sources_write_archived(const Stream *stream, Buf *out) {
+    const Sources *sources = stream->sources;
+    size_t count = 0;
+
+    for (size_t i = 0; sources && stream->config->source_count && i < sources->positions.len; i++) {
+        const SourcePosition *position = &sources->positions.at[i];
+        buf_append(out, count++ ? LIT(",") : LIT(",\"hw_sources\":{"));
+        buf_printf(out, "\"%llu\":{\"seq\":%llu,\"time\":%lld,\"identity\":",
+                   (unsigned long long)position->key, (unsigned long long)position->seq,
+                   (long long)position->time_ns);
+        json_write_string(
+            out, slice_from(position->identity, strnlen(position->identity, SOURCE_IDENTITY_LEN)));
+        buf_append_char(out, '}');
+    }
+    if (count)
+        buf_append_char(out, '}');
+}
+
+typedef struct Archived {
+    uint64_t seq;
+    int64_t time_ns;
+    Slice identity;
+} Archived;
+
+static const JsonField archived_rows[] = {
+    JSON_ROW(Archived, seq, "seq", JSON_UINT),
+    JSON_ROW(Archived, time_ns, "time", JSON_INT),
+    JSON_ROW(Archived, identity, "identity", JSON_STRING),
+};
+static const JsonSchema archived_schema = JSON_SCHEMA("SourcePosition", archived_rows);
+
+bool sources_note_archived(Stream *stream, Slice json) {
+    Slice name, value;
+
+    if (!json.len || !stream->config->source_count)
+        return true;
+    if (json.ptr[0] != '{')
+        return false;
+    sources_finish_change(stream);
+    for (size_t at = 0; json_next_member(json, &at, &name, &value);) {
+        Archived read = {0};
+        uint64_t key;
+        if (slice_parse_u64(name, &key) ||
+            json_read(value, &archived_schema, JSON_LOOSE, stream->group.home->turn, &read, NULL) ||
+            read.seq == UINT64_MAX)
+            return false;
+        SourceOrigin *source = map64_get(&stream->sources->by_key, key);
+        for (; source && read.seq; source = source->twin) {
+            note(source, read.seq, read.identity);
+            source->restored.time_ns = read.time_ns;
+        }
+    }
+    return true;
 }
 
 void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice identity) {
@@ -120,13 +183,13 @@ bool source_adopt_mirrored(SourceOrigin *source) {
     if (!noted)
         noted = source_positions_find(positions, mirrored_key(source_origin_text(source)));
     if (noted)
-        adopt(source, noted->seq, noted->identity);
+        adopt(source, noted);
     return noted != NULL;
 }
 
 void sources_propose_noted(Stream *stream) {
     const Sources *sources = stream->sources;
     for (size_t i = 0; sources && i < sources->len; i++)
-        if (sources->at[i]->restored_seq)
-            adopt(sources->at[i], sources->at[i]->restored_seq, sources->at[i]->restored_identity);
+        if (sources->at[i]->restored.seq)
+            adopt(sources->at[i], &sources->at[i]->restored);
 }
