@@ -136,7 +136,7 @@ static void leave(Member *member) {
     review_lanes(cluster);
     members_tell_news(cluster);
     cluster->facts->on_members(cluster->facts->cookie);
-    routes_on_member_gone(cluster, member->id);
+    routes_on_member_gone(cluster, member->id, member->name);
 }
 
 void member_leave(Member *member, const char *reason) {

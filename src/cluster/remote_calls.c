@@ -236,6 +236,18 @@ static void on_down(void *cookie, PeerLink *link) {
     worker_post(calls->home, calls->home->all[0], &tell->mail);
 }
 
+static void dial_failed(Worker *here, Mail *mail) {
+    TellMail *tell = CONTAINER_OF(mail, TellMail, mail);
+    if (here->jetstream)
+        catalog_on_dial_failed(here->jetstream->catalog, slice_from(tell->bytes, tell->name_len),
+                               tell->kind != 0);
+    mem_free(tell);
+}
+
+void remote_calls_note_failed_dial(Worker *main, Slice server, bool is_refused) {
+    worker_post(main, main->all[0], &new_tell(server, is_refused, (Slice){0}, dial_failed)->mail);
+}
+
 RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
                               ClusterClock *clock) {
     RemoteCalls *calls = mem_zalloc(sizeof *calls);

@@ -26,3 +26,6 @@ void remote_calls_free(RemoteCalls *calls); /* NULL-safe */
 void remote_calls_send_pulse(PeerLink *link);
 /* For JetStream.remote_ops; lives as long as calls. */
 const RemoteOps *remote_calls_ops(const RemoteCalls *calls);
+
+/* For catalog_on_dial_failed. */
+void remote_calls_note_failed_dial(Worker *main, Slice server, bool is_refused);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/cluster_private.h"
+#include "cluster/remote_calls.h"
 
 enum {
     REPORT_EVERY = 3600, /* attempts that fail for the same reason */
@@ -29,6 +30,7 @@ struct Route {
     bool is_under_way;   /* looked up, dialled or being greeted */
     bool is_gone;        /* freed when nothing is under way */
     char *leads_to;      /* owned: id of the server that was there; NULL: not known */
+    char *lost_name;     /* owned: of that server, after its link has ended; may be NULL */
     char *failure;       /* owned: the last one that was logged */
     unsigned attempts;   /* since it worked */
     DialAddress dialled; /* last */
@@ -48,6 +50,7 @@ static void free_route(Route *route) {
     timer_cancel(route->main->home, &route->timer);
     arena_free(route->arena);
     mem_free(route->leads_to);
+    mem_free(route->lost_name);
     mem_free(route->failure);
     mem_free(route);
 }
@@ -186,12 +189,14 @@ void cluster_each_configured(const Cluster *main, void (*each)(void *cookie, Sli
     }
 }
 
-void routes_on_member_gone(Cluster *main, Slice id) {
+void routes_on_member_gone(Cluster *main, Slice id, Slice name) {
     for (size_t i = 0; i < main->main->routes.len; i++) {
         Route *route = main->main->routes.at[i];
-        if (route->leads_to && slice_equal(slice_of_text(route->leads_to), id))
-            dial_in(route,
-                    CLUSTER_RETRY_NS / 4 + rand_below(&main->home->rand, CLUSTER_RETRY_NS / 4));
+        if (!route->leads_to || !slice_equal(slice_of_text(route->leads_to), id))
+            continue;
+        mem_free(route->lost_name);
+        route->lost_name = slice_to_text(name);
+        dial_in(route, CLUSTER_RETRY_NS / 4 + rand_below(&main->home->rand, CLUSTER_RETRY_NS / 4));
     }
 }
 
@@ -257,12 +262,25 @@ static bool is_route_error(const char *reason) {
     return slice_starts_with(slice_of_text(reason), LIT("Route Error"));
 }
 
+/* JetStream has to tell a server that has stopped from one that is cut off. */
+static void tell_of_failure(const Route *route, const char *reason) {
+    const DialAddress *now = &route->dialled, *then = &route->reached;
+    char refused[128];
+
+    if (route->lost_name && (then->len == 0 || (now->len == then->len &&
+                                                memcmp(now->bytes, then->bytes, now->len) == 0)))
+        remote_calls_note_failed_dial(route->main->home, slice_of_text(route->lost_name),
+                                      strcmp(reason, cluster_os_error(ECONNREFUSED, refused)) == 0);
+}
+
 static void attempt_ended(Route *route, const char *reason) {
     const ClusterMain *main = route->main->main;
     bool was_refused = reason && is_route_error(reason);
     route->is_under_way = false;
-    if (reason && !route->is_gone)
+    if (reason && !route->is_gone) {
         report(route, reason);
+        tell_of_failure(route, reason);
+    }
     int64_t tries = main->options.connect_retries + 1;
     bool is_kept = route->is_configured || route->named_by;
     if (route->is_gone || (reason && !is_kept && (int64_t)route->attempts >= tries)) {

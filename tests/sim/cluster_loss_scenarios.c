@@ -197,7 +197,7 @@ static void member_loses_most_files(void) {
     harm_all_files(harm_most);
 }
 
-/* Nothing tells the server that the name is another stream's, until it hears the meta leader. */
+/* The stream serves until its server hears the meta leader, so its name stays taken. */
 static void deleted_stream_is_cut_off(void) {
     begin(3);
     Book *old = cluster_make_book(BOOK_LOG, 1);
@@ -205,11 +205,12 @@ static void deleted_stream_is_cut_off(void) {
     fault_isolate(home);
     world_run(ELECTIONS_MS);
     must(client_delete(other, old), "a delete");
-    must(client_create(other, book = client_new_book(BOOK_LOG, 1)), "a create");
-    publish(other, book, 20);
-    (void)client_wait(client_read(home, book));
+    if (client_wait(client_create(other, book = client_new_book(BOOK_LOG, 1))))
+        seed_fail("two streams have one name");
     fault_heal_all();
     watch_until_settled(SETTLE_MS);
+    must(client_create(other, book), "a create");
+    publish(other, book, 20);
     must(client_read(home, book), "a read");
     cluster_finish();
 }

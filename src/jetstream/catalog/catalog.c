@@ -9,6 +9,7 @@
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/remote_ask.h"
+#include "jetstream/catalog/tombstones.h"
 #include "jetstream/extension/txn.h"
 #include "journal/replica.h"
 
@@ -123,6 +124,7 @@ void catalog_free(Catalog *catalog) {
     remote_asks_drop(catalog);
     catalog_drop_held(catalog);
     catalog_leave_cluster(catalog);
+    tombstones_free(catalog);
     txns_free(catalog->txns);
     catalog_free_accounts(catalog);
     catalog_free_loads(catalog);

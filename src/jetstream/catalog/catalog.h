@@ -59,6 +59,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
 /* The link to that server is new, so it may have missed earlier messages. */
 void catalog_on_linked(Catalog *catalog, Slice server);
 void catalog_on_unlinked(Catalog *catalog, Slice server);
+/* At the address where that server was. is_refused: nothing listens there. */
+void catalog_on_dial_failed(Catalog *catalog, Slice server, bool is_refused);
 
 /* True: it has taken call, and runs it (api_run) when the entries in flight that concern it are
  * applied. */

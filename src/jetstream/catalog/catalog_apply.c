@@ -8,13 +8,9 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/tombstones.h"
 
 enum { DELETE_BYTES = 4 };
-
-static void remove_asset(Catalog *catalog, Asset *asset) {
-    catalog_erase(catalog, asset);
-    asset_free(asset);
-}
 
 typedef struct Applied {
     Catalog *catalog;
@@ -196,6 +192,12 @@ static void apply_delete(const Applied *applied) {
 
     if (applied->record->payload.len == DELETE_BYTES)
         memcpy(&group, applied->record->payload.ptr, sizeof group);
+    if (group == 0) {
+        tombstones_apply_release(catalog, applied->record->subject);
+        if (applied->call)
+            api_reply_success(applied->call);
+        return;
+    }
     if (!asset || asset->group != group) {
         if (catalog_apply_drop_hidden(catalog, group, applied->call))
             return;
@@ -215,7 +217,11 @@ static void apply_delete(const Applied *applied) {
         if (stream)
             stream_delete(stream);
     }
-    remove_asset(catalog, asset);
+    catalog_erase(catalog, asset);
+    if (catalog->members)
+        tombstones_add(catalog, asset, applied->record->index);
+    else
+        asset_free(asset);
     if (goes_on)
         catalog_on_account_purge(applied->call);
 }

@@ -3,11 +3,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/call/preparse.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/tiers.h"
+#include "jetstream/catalog/tombstones.h"
 #include "jetstream/stream/roster.h"
 #include "proto/timefmt.h"
 
@@ -246,7 +248,7 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
         return error;
     return catalog_overlaps(call->js->catalog, account_name(call->account), config)
                ? api_error(JSStreamSubjectOverlapErr)
-               : API_OK;
+               : tombstones_check(call, config);
 }
 
 void catalog_on_stream_create(ApiCall *call) {
@@ -293,7 +295,10 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     /* A replica that is born later numbers the first messages of the log by it. */
     if (assignment_is_replicated(&asset->assignment))
         config->first_seq = asset->config->first_seq;
-    return catalog_check_limits(call, config, asset->config);
+    if (!slice_list_equal(config->subjects, config->subject_count, asset->config->subjects,
+                          asset->config->subject_count))
+        error = tombstones_check(call, config);
+    return api_failed(error) ? error : catalog_check_limits(call, config, asset->config);
 }
 
 void catalog_on_stream_update(ApiCall *call) {

@@ -10,6 +10,7 @@
 #include "jetstream/catalog/server_summary.h"
 #include "jetstream/catalog/start_wait.h"
 #include "jetstream/catalog/survey.h"
+#include "jetstream/catalog/tombstones.h"
 
 /* Between two reports to the others. */
 #define REPORT_NS ((uint64_t)1 * NS_PER_S)
@@ -29,6 +30,7 @@ static void on_timer(Timer *timer) {
         server_summary_share(cluster->catalog);
         diagnosis_log_tick(cluster->catalog);
         restore_report_tick(cluster->catalog);
+        tombstones_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);
     unfit_tick(cluster->catalog, &cluster->disk);
@@ -70,6 +72,15 @@ void catalog_on_linked(Catalog *catalog, Slice server) {
 void catalog_on_unlinked(Catalog *catalog, Slice server) {
     if (catalog->members)
         members_note_lost(catalog->members, server);
+}
+
+void catalog_on_dial_failed(Catalog *catalog, Slice server, bool is_refused) {
+    Member *member = catalog->members ? members_find_peer(catalog->members, server) : NULL;
+
+    if (!member)
+        return;
+    member->is_stopped = is_refused && !catalog_is_online(catalog, member->server->number);
+    catalog_release_for_servers(catalog, NULL);
 }
 
 void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body) {

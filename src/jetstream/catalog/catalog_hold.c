@@ -116,9 +116,11 @@ void catalog_hold(Catalog *catalog, ApiCall *call) {
 
 bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error) {
     bool is_over = call->held_until_ns && call->held_until_ns <= catalog->js->home->now_ns;
+    bool may_pass =
+        error.code == api_error(JSClusterNotAvailErr).code ||
+        (error.code == api_error(JSClusterNoPeersErrF).code && catalog_expects_servers(catalog));
 
-    if (error.code != api_error(JSClusterNoPeersErrF).code || is_over ||
-        !catalog_expects_servers(catalog))
+    if (is_over || !may_pass)
         return false;
     catalog_hold(catalog, call);
     CONTAINER_OF(catalog->held.prev, Held, link)->lacks_servers = true;

@@ -115,6 +115,7 @@ struct Catalog {
     List unsettled;          /* Asset: its replicas change, or should */
     struct Reconciler *reconciler; /* with cluster */
     struct StartWait *start_wait;  /* likewise */
+    struct Tombstones *tombstones; /* NULL before the first */
     MetaSeat seat;
     bool has_seen_repairs_end; /* since it started, or lost a replica (health.h) */
     bool has_changed_members;  /* its state needs a release of level 2 */
@@ -256,7 +257,7 @@ void catalog_apply_member(Catalog *catalog, const Record *record);
 bool catalog_is_founding(const Catalog *catalog);
 /* Part of the saved state. */
 void catalog_save_promise(const Catalog *catalog, Buf *out);
-MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice from);
+MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice *from);
 /* The log refused RECORD_CLUSTER: the server tries again. */
 void catalog_refuse_promise(Catalog *catalog);
 /* RECORD_CLUSTER is durable. */
@@ -336,8 +337,9 @@ void catalog_limit_wait(const Catalog *catalog, ApiCall *call);
  * quorum has confirmed its lead. True: the call names a stream that is missing, and waits for that.
  */
 bool catalog_confirm_absence(Catalog *catalog, ApiCall *call);
-/* True: it has taken call, which failed with error for lack of servers that are expected. It runs
- * the call again with each report, and answers with error after four seconds. */
+/* True: it has taken call, which failed with error for lack of servers that are expected, or of
+ * their reports. It runs the call again with each report, and answers with error after four
+ * seconds. */
 bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);
 /* Runs the calls that wait for servers, and those that could not be sent to reporter, which has
  * just reported and may be NULL. */

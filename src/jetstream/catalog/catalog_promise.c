@@ -233,22 +233,22 @@ void promise_judge(CatalogCluster *cluster) {
     }
 }
 
-Status catalog_load_promise(Catalog *catalog, Slice from) {
+Status catalog_load_promise(Catalog *catalog, Slice *from) {
     uint64_t store;
     InviteHead head;
 
     memcpy(&store, log_store_id(journal_log(catalog->js->journal)), sizeof store);
-    if (from.len < sizeof head)
+    if (from->len < sizeof head)
         return ERR_CORRUPT;
-    memcpy(&head, from.ptr, sizeof head);
-    from = slice_from_at(from, sizeof head);
+    memcpy(&head, from->ptr, sizeof head);
+    *from = slice_from_at(*from, sizeof head);
     if (catalog->members) { /* more of them: pointers to those that are known are about */
-        Status status = members_load(catalog->members, &from);
+        Status status = members_load(catalog->members, from);
         catalog_tell_servers(catalog);
         return status;
     }
     Members *members = members_new(head.cluster, catalog->js->options->server_name, store);
-    if (members_load(members, &from) != OK) {
+    if (members_load(members, from) != OK) {
         members_free(members);
         return ERR_CORRUPT;
     }
@@ -274,7 +274,8 @@ void catalog_apply_promise(Catalog *catalog, const Record *record) {
         return;
     if (catalog->members) /* in recovery: the promise before was given up */
         give_up_promise(catalog);
-    if (catalog_load_promise(catalog, record->payload) != OK) {
+    Slice promise = record->payload;
+    if (catalog_load_promise(catalog, &promise) != OK) {
         LOG_ERR("promise to a cluster not understood", "index=%llu",
                 (unsigned long long)record->index);
     } else if (catalog->cluster) {

@@ -10,6 +10,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
+#include "jetstream/catalog/tombstones.h"
 
 enum {
     RESTORES_MAX = 64, /* at a time: over it, 10023 */
@@ -97,6 +98,8 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     if (catalog->hidden.len + count_coming(catalog) >= RESTORES_MAX)
         return api_error(JSInsufficientResourcesErr);
     error = catalog_check_limits(call, config, NULL);
+    if (!api_failed(error))
+        error = tombstones_check(call, config);
     return api_failed(error) ? error : catalog_assign(call, config, &(AssetFacts){0});
 }
 

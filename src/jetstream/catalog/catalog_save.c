@@ -1,11 +1,14 @@
 /* The catalog's state, as checkpoints and snapshots have it. Little endian:
  *   u32 version | u32 group_last | u32 count | count x (u32 key_len | u32 facts_len | key | facts)
  * Version 1 has no hidden streams. Version 3 is of a cluster: members_save follows. In version 4
- * replicas or members have changed. */
+ * replicas or members have changed. After the members come the tombstones, up to the end:
+ *   u64 index | u32 key_len | u32 facts_len | key | facts
+ * A release without them stops reading before, so they need no version. */
 #include <string.h>
 
 #include "base/bytes.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/tombstones.h"
 #include "store/log/blob_table.h"
 
 enum {
@@ -34,6 +37,16 @@ static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, B
     buf_append(out, buf_slice(facts));
 }
 
+static void save_tombstones(const Catalog *catalog, Buf *facts, Buf *out) {
+    const Asset *asset;
+    uint64_t index;
+
+    for (size_t i = 0; (asset = tombstones_at(catalog, i, &index)) != NULL; i++) {
+        bytes_append_u64(out, index);
+        save_asset(catalog, asset, facts, out);
+    }
+}
+
 static uint32_t lowest_version(const Catalog *catalog) {
     if (catalog->members)
         return catalog->has_changed_members ? 4 : 3;
@@ -59,13 +72,15 @@ static bool save_body(const Catalog *catalog, size_t *at, size_t bytes_max, Buf 
     bool is_whole = out->len - start < bytes_max;
     for (size_t i = 0; is_whole && map64_next(&catalog->hidden, &i, &hidden, &value);)
         save_asset(catalog, value, &facts, out);
-    if (is_whole && catalog->members)
+    if (is_whole && catalog->members) {
         catalog_save_promise(catalog, out);
+        save_tombstones(catalog, &facts, out);
+    }
     buf_done(&facts);
     return is_whole;
 }
 
-/* The state that is equal on all servers: a checkpoint and a snapshot have it alike. */
+/* The state that a checkpoint and a snapshot have alike. */
 void catalog_give(JournalGroup *group, Buf *out) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
 
@@ -177,6 +192,26 @@ static bool cut_asset(Slice *from, Slice *out_key, Slice *out_json) {
     return true;
 }
 
+static Status load_tombstone(Catalog *catalog, Slice *from, Arena *arena) {
+    AssetFacts facts;
+    StreamConfig *config;
+    Slice key, json;
+
+    if (from->len < sizeof(uint64_t))
+        return ERR_CORRUPT;
+    const uint64_t index = bytes_get_u64(from->ptr);
+    *from = slice_from_at(*from, sizeof index);
+    if (!cut_asset(from, &key, &json) || asset_facts_read(json, arena, &facts) != OK ||
+        stream_config_parse_stored(facts.config, &config) != OK)
+        return ERR_CORRUPT;
+    if (!asset_key_fits(key, config)) {
+        stream_config_free(config);
+        return ERR_CORRUPT;
+    }
+    tombstones_add(catalog, asset_new(catalog, key, &facts, config), index);
+    return OK;
+}
+
 static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     uint32_t version, count, group_last;
     Slice key, json;
@@ -191,10 +226,15 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     for (uint32_t i = 0; i < count; i++)
         if (!cut_asset(&members, &key, &json))
             return ERR_CORRUPT;
-    Status status = version >= 3 ? catalog_load_promise(catalog, members) : OK;
+    Status status = version >= 3 ? catalog_load_promise(catalog, &members) : OK;
     Arena *arena = arena_new();
     for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
         status = load_asset(catalog, key, json, arena, kept);
+        arena_reset(arena);
+    }
+    tombstones_free(catalog);
+    while (status == OK && version >= 3 && members.len) {
+        status = load_tombstone(catalog, &members, arena);
         arena_reset(arena);
     }
     arena_free(arena);

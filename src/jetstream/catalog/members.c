@@ -191,6 +191,7 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
     }
     member->tag_count = report->tag_count;
     member->index_last = report->index_last;
+    member->is_stopped = false;
     member->index_applied = report->index_applied;
     member->max_file = report->max_file;
     member->max_memory = report->max_memory;

@@ -46,6 +46,7 @@ typedef struct Member {
     uint32_t seat;    /* the incarnation of its replica of the meta group */
     uint64_t seat_request; /* the request that gave it this seat */
     uint64_t awaited_ns;   /* since when this server expects its reports; 0: not yet */
+    bool is_stopped;       /* its address refuses connections, so it is not merely cut off */
 
     /* Of its last report. */
     MemberStatus status;

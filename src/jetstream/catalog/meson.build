@@ -58,6 +58,7 @@ jetstream_sources += files(
   'step_down.c',
   'survey.c',
   'tiers.c',
+  'tombstones.c',
   'unfit.c',
 )
 jetstream_tests += files(

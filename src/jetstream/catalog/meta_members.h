@@ -20,6 +20,7 @@ typedef enum ServerChangeKind {
     SERVER_REPLACE = 5, /* a server with another store has its name now */
     SERVER_UNSEAT = 6,  /* a rescue goes on without it. value 1: an operator has given it up */
     SERVER_SEAT = 7,    /* it is back, and gets a new seat. value: its request */
+    SERVER_GIVE_UP = 8, /* replicated streams stop waiting for its replaced store. Level 7 */
 } ServerChangeKind;
 
 /* The payload of RECORD_SERVER, little-endian. SERVER_LEVEL is a RECORD_MEMBER, which releases of
@@ -33,6 +34,9 @@ typedef struct __attribute__((packed)) ServerChange {
 /* server_change.c. Each takes call, which may be NULL. */
 void server_change_propose(Catalog *catalog, ServerChange change, ApiCall *call);
 void server_change_apply(Catalog *catalog, const Record *record, ApiCall *call);
+/* Whether a replicated stream has no leader and waits for a store that was replaced. The meta
+ * leader also proposes to give these stores up. name: of their server; empty: any. */
+bool server_change_give_up_stores(Catalog *catalog, Slice name);
 /* Error 10036 while a member other than `but` has a release that cannot change members. */
 ApiError catalog_check_level(const Catalog *catalog, uint32_t but);
 

@@ -147,12 +147,14 @@ static const JsonField request_rows[] = {
 };
 static const JsonSchema request_schema = JSON_SCHEMA("JSApiMetaRescueRequest", request_rows);
 
-/* Empty: nothing stands against it. */
-static Slice objection(const Catalog *catalog, int64_t asked, size_t quorum) {
+/* Returns what stands against the rescue; empty: nothing. Under a meta leader only streams can be
+ * in need of one, and it begins at once. */
+static Slice try_rescue(Catalog *catalog, int64_t asked, size_t quorum) {
     if (asked < 1 || (uint64_t)asked > quorum)
         return LIT("raft: rescue quorum must be between 1 and current quorum");
     if (journal_leader(&catalog->group))
-        return LIT("raft: leader is known");
+        return server_change_give_up_stores(catalog, (Slice){0}) ? (Slice){0}
+                                                                 : LIT("raft: leader is known");
     if (journal_is_stopped(&catalog->group))
         return LIT("raft: not a voting member");
     return journal_last_entry(&catalog->group).index ? (Slice){0} : LIT("raft: log is empty");
@@ -167,7 +169,7 @@ static void answer(ApiCall *call) {
     if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
         return;
     size_t quorum = count_voters(js->catalog).all / 2 + 1;
-    Slice why = objection(js->catalog, request.quorum, quorum);
+    Slice why = try_rescue(js->catalog, request.quorum, quorum);
     json_add_text(&fields, "server", js->options->server_name);
     json_add_text(&fields, "server_id", js->options->server_id);
     if (json_is_empty_object(call->body)) {
@@ -177,7 +179,8 @@ static void answer(ApiCall *call) {
                              buf_slice(&fields));
     } else {
         seat->rescue_quorum = (size_t)request.quorum;
-        seat->rescue_until_ns = js->home->now_ns + REQUEST_NS;
+        seat->rescue_until_ns =
+            journal_leader(&js->catalog->group) ? 0 : js->home->now_ns + REQUEST_NS;
         if (js->catalog->cluster) /* the last report may still show a leader */
             neighbours_tell_report(js->catalog->cluster);
         reconciler_wake(js->catalog, NULL);

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/tombstones.h"
 
 /* ACCOUNT.STREAM.MOVE and its cancel have the account before the stream. */
 static bool names_account(const ApiCall *call) {
@@ -251,8 +252,11 @@ static const Member *find_peer(const Catalog *catalog, const Assignment *assignm
 static void replace_peer(ApiCall *call, bool gives_up) {
     const Catalog *catalog = call->js->catalog;
     Slice peer;
-    const Asset *asset = catalog_read_peer(call, &peer) ? requested_asset(call) : NULL;
 
+    if (!catalog_read_peer(call, &peer) ||
+        (gives_up && !asset_of_call(call) && tombstones_release(call, peer)))
+        return;
+    const Asset *asset = requested_asset(call);
     if (!asset)
         return;
     const Member *member = find_peer(catalog, &asset->assignment, peer);

@@ -72,6 +72,10 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         member->is_given_up = false;
         set_state(catalog, member, MEMBER_ACTIVE, "back");
     }
+    if (change.kind == SERVER_GIVE_UP && member->state == MEMBER_REPLACED) {
+        member->is_given_up = true;
+        change_assignments(catalog, member, now_ns);
+    }
     if (member_is_gone(member))
         return;
     switch (change.kind) {
@@ -135,6 +139,35 @@ ApiError catalog_check_level(const Catalog *catalog, uint32_t but) {
     return error;
 }
 
+static bool is_awaited(const Catalog *catalog, const Member *member) {
+    LIST_FOR_EACH(link, &catalog->unsettled) {
+        const Asset *asset = CONTAINER_OF(link, Asset, unsettled);
+        int at = assignment_find(&asset->assignment, member->server->number);
+        if (at >= 0 && !(asset->assignment.marks[at] & MARK_ABANDONED) &&
+            asset->config->num_replicas > 1 && !catalog_is_led(catalog, asset))
+            return true;
+    }
+    return false;
+}
+
+bool server_change_give_up_stores(Catalog *catalog, Slice name) {
+    const Member *member;
+    bool has_found = false;
+
+    if (!jetstream_has_level(catalog->js, OPERATIONS_LEVEL))
+        return false;
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
+        if (member->state != MEMBER_REPLACED ||
+            (name.len && !slice_equal(member_name(member), name)) || !is_awaited(catalog, member))
+            continue;
+        has_found = true;
+        if (catalog_is_leading(catalog))
+            server_change_propose(catalog,
+                                  (ServerChange){member->server->number, SERVER_GIVE_UP, 0}, NULL);
+    }
+    return has_found;
+}
+
 typedef struct ServerRequest {
     Slice name, id;
 } ServerRequest;
@@ -162,10 +195,13 @@ static void request_change(ApiCall *call, const Member *member, ServerChangeKind
     uint32_t number = member->server->number;
     ApiError error = catalog_check_level(call->js->catalog, kind == SERVER_REMOVE ? number : 0);
 
-    if (api_failed(error))
+    if (api_failed(error)) {
         api_reply_error(call, error);
-    else
-        server_change_propose(call->js->catalog, (ServerChange){number, (uint8_t)kind, 0}, call);
+        return;
+    }
+    if (kind == SERVER_LEAVE) /* its replicas cannot move while they wait for its former store */
+        (void)server_change_give_up_stores(call->js->catalog, member_name(member));
+    server_change_propose(call->js->catalog, (ServerChange){number, (uint8_t)kind, 0}, call);
 }
 
 static bool is_last(const Members *members, const Member *member) {
