@@ -109,7 +109,7 @@ static void copy_within(uint8_t *to, size_t offset, size_t len) {
 
 static Status decode_elements(Decoder *decoder, uint8_t *to, size_t want) {
     size_t have = 0;
-    Element element;
+    Element element = {0};
     while (decoder->at < decoder->end) {
         uint8_t tag = *decoder->at++;
         if ((tag & 3) == TAG_LITERAL ? !next_literal(decoder, tag, &element)
