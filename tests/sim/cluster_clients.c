@@ -7,12 +7,15 @@
 #include <string.h>
 
 #include "base/vec.h"
+#include "cluster_watch.h"
+#include "cluster_watchers.h"
 #include "io/clock.h"
 #include "jetstream_sim.h"
+#include "journal/replica.h"
 #include "proto/archive.h"
 #include "proto/s2.h"
 
-enum { REQUESTS_MAX = 8192, WAIT_MS = 5000, TEXT_BYTES = 512, MIXED_CONSUMERS = 6 };
+enum { REQUESTS_MAX = 16384, WAIT_MS = 5000, TEXT_BYTES = 512 };
 
 typedef struct Answer {
     const char *headers, *payload;
@@ -23,10 +26,13 @@ struct Request {
     Book *book;
     void (*on_answer)(const Request *request, const Answer *answer); /* may be NULL */
     Value *value;
-    unsigned key;
+    unsigned key; /* or the number of a consumer */
+    unsigned via;
+    uint64_t term; /* of a plain get: see term_at */
     uint64_t number;
     Certainty *confirms; /* MAYBE when it is sent, YES by a success; may be NULL */
     const char *control; /* NULL, or the end of its reply subject */
+    bool is_change;      /* see Book.unanswered_changes */
     bool was_live;       /* its stream, when it was sent */
     bool had_receiver;   /* as far as its server knew */
     bool is_success;
@@ -34,15 +40,20 @@ struct Request {
     uint64_t error;
 };
 
-typedef struct Delivery {
+typedef struct Unacked {
     Book *book;
-    Value *value; /* NULL: of a BOOK_MIXED, whose acks the ledger does not follow */
+    Value *value;
     char *ack_subject;
-} Delivery;
+} Unacked;
 
 static Request requests[REQUESTS_MAX];
-static unsigned request_count;
-static VEC(Delivery) unacked;
+static unsigned request_count, forgotten_count;
+/* The last write of each key that was acknowledged through a server, and in which of its starts. */
+static struct {
+    uint64_t seq;
+    unsigned start;
+} written[SERVERS_MAX][BOOKS_MAX][KEYS];
+static VEC(Unacked) unacked;
 static bool is_draining;
 
 /* Valid for the next few calls. */
@@ -57,6 +68,11 @@ __attribute__((format(printf, 1, 2))) static const char *text(const char *format
     return to;
 }
 
+static bool changes_by_name(const char *subject) {
+    return subject[0] == '$' && !strstr(subject, ".GET.") && !strstr(subject, ".INFO.") &&
+           !strstr(subject, ".MSG.NEXT.");
+}
+
 static Request *ask(unsigned via, Request draft, const char *subject, const char *header,
                     const char *payload) {
     ASSERT(request_count < REQUESTS_MAX);
@@ -67,7 +83,11 @@ static Request *ask(unsigned via, Request draft, const char *subject, const char
         .headers = slice_of_text(header[0] ? text("NATS/1.0\r\n%s\r\n\r\n", header) : ""),
         .payload = slice_of_text(payload)};
     draft.was_live = draft.book && book_is_live(draft.book);
+    draft.is_change = draft.book && server_is_running(via) && changes_by_name(subject);
+    draft.via = via;
     requests[number] = draft;
+    if (draft.is_change)
+        draft.book->unanswered_changes++;
     if (draft.book)
         draft.book->unanswered++;
     if (draft.confirms && *draft.confirms == NO)
@@ -111,11 +131,11 @@ unsigned client_answer_count(const Request *request) {
 
 /* ---- streams ---- */
 
-/* No request that is still under way could reach a new stream of that name. */
+/* No request that is still under way could change a new stream of that name. */
 static bool is_name_free(const char *name) {
     for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
         if (strcmp(book->name, name) == 0 &&
-            (book->deleted != YES || book->unanswered || book->is_origin))
+            (book->deleted != YES || book->unanswered_changes || book->is_origin))
             return false;
     return true;
 }
@@ -285,17 +305,29 @@ Request *client_move(unsigned via, Book *book) {
 
 /* ---- messages ---- */
 
-static void on_published(const Request *request, const Answer *answer) {
+/* After a failed write, the entry may be on the disk all the same. */
+static bool is_refusal(const Answer *answer) {
+    return !answer->is_success && !strstr(answer->payload, "write error on the log");
+}
+
+static void on_committed(const Request *request, const Answer *answer) {
     Value *value = request->value;
-    uint64_t last = number_after(answer->payload, "wrong last sequence: ");
-    if (answer->is_success)
-        ledger_note_stored(value, number_after(answer->payload, "\"seq\":"));
-    if (strstr(answer->headers, "NATS/1.0 503") && !value->has_id) /* one with an id is retried */
+    if (is_refusal(answer))
         ledger_note_refused(value);
-    if (last == UINT64_MAX)
+    if (!answer->is_success)
         return;
-    ledger_note_refused(value);
-    ledger_note_read(value->book, value->key, value->expected, last);
+    ledger_note_stored(value, number_after(answer->payload, "\"seq\":"));
+    written[request->via][value->book->number][value->key].seq = value->seq;
+    written[request->via][value->book->number][value->key].start =
+        world.servers[request->via].starts;
+}
+
+static void on_published(const Request *request, const Answer *answer) {
+    const Value *value = request->value;
+    uint64_t last = number_after(answer->payload, "wrong last sequence: ");
+    on_committed(request, answer);
+    if (last != UINT64_MAX)
+        ledger_note_read(value->book, value->key, value->expected, last);
 }
 
 static Request *send_value(unsigned via, Value *value) {
@@ -320,7 +352,9 @@ Request *client_publish(unsigned via, Book *book) {
     if (book->kind == BOOK_COUNTER)
         return ask(via, (Request){book, on_counted}, text("s%u.0", book->number), "Nats-Incr: +1",
                    "");
-    return send_value(via, new_value(book));
+    Value *value = new_value(book);
+    value->is_large = world.has_large_payloads && pick(8) == 0;
+    return send_value(via, value);
 }
 
 static void count_in_a_batch(unsigned via, Book *book) {
@@ -336,11 +370,6 @@ static void compare_and_swap(unsigned via, Book *book) {
     value->is_conditional = true;
     value->expected = book->last_of_key[value->key];
     (void)send_value(via, value);
-}
-
-static void on_committed(const Request *request, const Answer *answer) {
-    if (answer->is_success)
-        ledger_note_stored(request->value, number_after(answer->payload, "\"seq\":"));
 }
 
 static void publish_batch(unsigned via, Book *book) {
@@ -384,6 +413,7 @@ static void publish_fast(unsigned via, Book *book) {
 static void retry(unsigned via, const Book *book) {
     for (unsigned i = ledger.value_count; i-- > 0;)
         if (ledger.values[i].book == book && ledger.values[i].has_id && pick(3) == 0) {
+            ledger.values[i].retries++;
             (void)send_value(via, &ledger.values[i]);
             return;
         }
@@ -392,7 +422,8 @@ static void retry(unsigned via, const Book *book) {
 static void on_read(const Request *request, const Answer *answer) {
     uint64_t seq = number_after(answer->headers, "Nats-Sequence: ");
     if (seq != UINT64_MAX) {
-        ledger_note_stored(ledger_value_of(slice_of_text(answer->payload)), seq);
+        if (answer->payload[0] || request->book->kind != BOOK_MIXED) /* else the server made it */
+            ledger_note_stored(ledger_value_of(slice_of_text(answer->payload)), seq);
         ledger_note_read(request->book, request->key, request->number, seq);
     } else if (strstr(answer->headers, "404 Message Not Found")) {
         ledger_note_read(request->book, request->key, request->number, 0);
@@ -401,17 +432,12 @@ static void on_read(const Request *request, const Answer *answer) {
 
 /* The least sequence that a read may give. A server that has missed the deletion of an earlier
  * stream of that name answers from that one (docs/CLUSTER.md). */
-static uint64_t read_floor(const Book *book, unsigned key) {
-    for (unsigned n = 0; n < world.count; n++) {
-        const Stream *stream = server_stream(n, book->name);
-        if (stream && ledger_book_of(stream) < book)
-            return 0;
-    }
-    return book->last_of_key[key];
+static uint64_t read_floor(unsigned via, const Book *book, unsigned key) {
+    return server_group_of(via, book->name) < book->group ? 0 : book->last_of_key[key];
 }
 
 static Request *get(unsigned via, Book *book, unsigned key, const char *header) {
-    return ask(via, (Request){book, on_read, .key = key, .number = read_floor(book, key)},
+    return ask(via, (Request){book, on_read, .key = key, .number = read_floor(via, book, key)},
                text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key), header, "");
 }
 
@@ -427,12 +453,37 @@ static void on_read_by_api(const Request *request, const Answer *answer) {
 
 static void read_by_api(unsigned via, Book *book) {
     unsigned key = pick(KEYS);
-    (void)call(via, (Request){book, on_read_by_api, .key = key, .number = read_floor(book, key)},
+    (void)call(via,
+               (Request){book, on_read_by_api, .key = key, .number = read_floor(via, book, key)},
                "STREAM.MSG.GET", text("{\"last_by_subj\":\"s%u.%u\"}", book->number, key));
 }
 
 Request *client_get(unsigned via, Book *book, unsigned key) {
     return get(via, book, key, "");
+}
+
+/* Of the replica on that server; 0: it has none, or knows no leader. */
+static uint64_t term_at(unsigned n, const Book *book) {
+    const Stream *stream = server_stream(n, book->name);
+    return stream && ledger_book_of(stream) == book && journal_leader(&stream->group)
+               ? journal_term(&stream->group)
+               : 0;
+}
+
+static void on_plain_get(const Request *request, const Answer *answer) {
+    Request judged = *request;
+    if (!request->term || request->term != term_at(request->via, request->book))
+        judged.number = 0;
+    on_read(&judged, answer);
+}
+
+/* While its server has a leader, it shows what was acknowledged through that server. */
+static void get_plainly(unsigned via, Book *book) {
+    Request draft = {book, on_plain_get, .key = pick(KEYS), .term = term_at(via, book)};
+    if (written[via][book->number][draft.key].start == world.servers[via].starts)
+        draft.number = written[via][book->number][draft.key].seq;
+    (void)ask(via, draft, text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, draft.key),
+              "", "");
 }
 
 static void on_purged(const Request *request, const Answer *answer) {
@@ -442,7 +493,8 @@ static void on_purged(const Request *request, const Answer *answer) {
 
 Request *client_purge(unsigned via, Book *book) {
     uint64_t below = 1 + book->last_seq / 2;
-    book->purge_asked = below;
+    if (below > book->purge_asked)
+        book->purge_asked = below;
     return call(via, (Request){book, on_purged, .number = below}, "STREAM.PURGE",
                 text("{\"seq\":%" PRIu64 "}", below));
 }
@@ -467,15 +519,38 @@ Request *client_pull(unsigned via, Book *book, unsigned batch) {
                text("{\"batch\":%u,\"expires\":500000000}", batch));
 }
 
+static void on_mixed_ack(const Request *request, const Answer *answer) {
+    if (answer->is_success)
+        request->value->acked_in[request->key] = (unsigned)request->number;
+}
+
+/* The delivery may be of an earlier life of the consumer. Its ack counts if this one waits for it.
+ */
+static void ack_mixed(unsigned via, const Unacked *one) {
+    const char *kind =
+        ANY_OF("+ACK", "+ACK", "-NAK", "-NAK {\"delay\":300000000}", "+TERM", "+WPI");
+    const char *name = strstr(one->ack_subject, ".D");
+    unsigned leader = watch_leader_of(one->book);
+    Request draft = {one->book, .value = one->value,
+                     .key = name ? (unsigned)(name[2] - '0') : MIXED_CONSUMERS};
+    if (draft.key < MIXED_CONSUMERS && leader != NOBODY && strcmp(kind, "+ACK") == 0) {
+        const Consumer *consumer =
+            ledger_mixed_consumer(server_stream(leader, one->book->name), draft.key);
+        draft.number = one->book->consumers[draft.key].life;
+        if (consumer && consumer->acks && pending_find(&consumer->acks->pending, one->value->seq) &&
+            !one->book->consumers[draft.key].undecided)
+            draft.on_answer = on_mixed_ack;
+    }
+    (void)ask(via, draft, one->ack_subject, "", kind);
+}
+
 static void ack_some(unsigned via) {
     while (unacked.len && pick(8)) {
         size_t at = pick_wide(unacked.len);
-        Delivery one = unacked.at[at];
+        Unacked one = unacked.at[at];
         vec_remove_unordered(&unacked, at);
-        if (!one.value)
-            (void)ask(
-                via, (Request){one.book}, one.ack_subject, "",
-                ANY_OF("+ACK", "+ACK", "-NAK", "-NAK {\"delay\":300000000}", "+TERM", "+WPI"));
+        if (one.book->deleted == NO && one.book->kind == BOOK_MIXED)
+            ack_mixed(via, &one);
         else if (one.book->deleted == NO)
             (void)ask(via, (Request){one.book, .confirms = &one.value->acked}, one.ack_subject, "",
                       "+ACK");
@@ -483,7 +558,7 @@ static void ack_some(unsigned via) {
     }
 }
 
-static uint64_t token_of(Slice subject, unsigned at) {
+uint64_t client_token(Slice subject, unsigned at) {
     Slice token = {0};
     uint64_t number;
     for (unsigned i = 0; i <= at; i++)
@@ -498,20 +573,27 @@ static void on_delivery(const Message *message) {
     if (message->payload.len == 0) /* the server has made it */
         return;
     Value *value = ledger_value_of(message->payload);
-    if (!value->book->is_written_off)
-        ledger_note_stored(value, token_of(message->reply, 5));
+    if (value->book->is_written_off)
+        return;
+    ledger_note_stored(value, client_token(message->reply, 5));
     if (is_draining && value->acked == YES)
         seed_fail("%s delivers %" PRIu64 " after its ack", value->book->name, value->seq);
     value->is_drained = is_draining;
-    vec_push(&unacked, ((Delivery){value->book, value->book->kind == BOOK_MIXED ? NULL : value,
-                                   slice_to_text(message->reply)}));
+    vec_push(&unacked, ((Unacked){value->book, value, slice_to_text(message->reply)}));
+}
+
+void clients_forget(void) {
+    forgotten_count = request_count;
+    memset(written, 0, sizeof written);
+    while (unacked.len)
+        mem_free(unacked.at[--unacked.len].ack_subject);
 }
 
 void clients_begin_drain(void) {
     is_draining = true;
 }
 
-/* ---- BOOK_MIXED: the ledger knows little of it, but its replicas must agree ---- */
+/* ---- BOOK_MIXED ---- */
 
 static void on_new(const Request *request, const Answer *answer) {
     if (!strstr(answer->payload, "\"duplicate\"")) /* the id was that of another value */
@@ -556,16 +638,25 @@ static const char *any_consumer(const Book *book, unsigned number) {
                 ANY_OF("*", "*", "0"));
 }
 
+static void on_consumer_changed(const Request *request, const Answer *answer) {
+    if (answer->is_success || strstr(answer->payload, "consumer not found"))
+        request->book->consumers[request->key].undecided--;
+}
+
+static void change_consumer(unsigned via, Book *book, unsigned number, const char *endpoint,
+                            const char *payload) {
+    book->consumers[number].life++;
+    book->consumers[number].undecided += server_is_running(via);
+    (void)ask(via, (Request){book, on_consumer_changed, .key = number},
+              text("$JS.API.CONSUMER.%s.%s.D%u", endpoint, book->name, number), "", payload);
+}
+
 static void use_features(unsigned via, Book *book) {
     unsigned what = pick(24), consumer = pick(MIXED_CONSUMERS);
-    const char *endpoint = ANY_OF("DELETE", "RESET");
     if (what < 3)
-        (void)ask(via, (Request){book},
-                  text("$JS.API.CONSUMER.CREATE.%s.D%u", book->name, consumer), "",
-                  any_consumer(book, consumer));
+        change_consumer(via, book, consumer, "CREATE", any_consumer(book, consumer));
     else if (what < 4)
-        (void)ask(via, (Request){book},
-                  text("$JS.API.CONSUMER.%s.%s.D%u", endpoint, book->name, consumer), "", "");
+        change_consumer(via, book, consumer, ANY_OF("DELETE", "RESET"), "");
     else if (what < 7)
         (void)ask(via, (Request){book},
                   text("$JS.API.CONSUMER.MSG.NEXT.%s.D%u", book->name, consumer), "",
@@ -627,6 +718,18 @@ void client_do_anything(unsigned via, Book *book) {
         (void)client_publish(via, book);
 }
 
+void client_look(unsigned via, Book *book) {
+    if (pick(8) == 0)
+        watchers_add(via, book);
+    else if (!book->origin && book->kind != BOOK_COUNTER)
+        get_plainly(via, book);
+}
+
+static bool is_single_publish(const Request *request) {
+    return request->on_answer == on_published || request->on_answer == on_committed ||
+           request->on_answer == on_new || request->on_answer == on_counted;
+}
+
 static void note_answer(const Request *request, const Answer *answer) {
     if (request->confirms && answer->is_success)
         *request->confirms = YES;
@@ -642,7 +745,7 @@ void clients_on_message(const Message *message) {
         on_delivery(message);
         return;
     }
-    Request *request = &requests[token_of(message->subject, 2)];
+    Request *request = &requests[client_token(message->subject, 2)];
     char *headers = slice_to_text(message->headers), *payload = slice_to_text(message->payload);
     const char *error = strstr(payload, "\"error\"");
     const Answer answer = {headers, payload, !error && !strstr(headers, "NATS/1.0 ")};
@@ -650,10 +753,13 @@ void clients_on_message(const Message *message) {
               error ? error : payload);
     if (request->book && request->answer_count == 0)
         request->book->unanswered--;
-    request->answer_count++;
+    if (request->is_change && request->answer_count == 0)
+        request->book->unanswered_changes--;
+    if (request->answer_count++ && is_single_publish(request))
+        seed_fail("publish #%td gets two answers", request - requests);
     request->is_success = answer.is_success;
     request->error = number_after(payload, "\"err_code\":");
-    if (!request->book || !request->book->is_written_off)
+    if (request >= requests + forgotten_count && (!request->book || !request->book->is_written_off))
         note_answer(request, &answer);
     mem_free(headers);
     mem_free(payload);

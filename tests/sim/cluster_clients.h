@@ -40,6 +40,8 @@ Request *client_ask_with(unsigned via, Book *book, const char *subject, const ch
                          const char *payload);
 /* A publish, a batch, a retry, a read, a removal, a pull or acks. */
 void client_do_anything(unsigned via, Book *book);
+/* A plain get, or a new watcher. */
+void client_look(unsigned via, Book *book);
 
 /* Runs the world until the answer comes. False: none within 5 s, or an error. */
 bool client_wait(const Request *request);
@@ -50,5 +52,10 @@ bool client_had_receiver(const Request *request);
 unsigned client_answer_count(const Request *request);
 /* The faults are over: no message whose ack was confirmed may come again. */
 void clients_begin_drain(void);
+
+/* The ledger learns nothing more from the requests and deliveries so far. */
+void clients_forget(void);
+/* The number that is this token of the subject, counted from 0. */
+uint64_t client_token(Slice subject, unsigned at);
 
 void clients_on_message(const Message *message);

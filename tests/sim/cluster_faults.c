@@ -63,6 +63,13 @@ void fault_isolate(unsigned n) {
     }
 }
 
+void fault_move_away(unsigned n, unsigned round_trip_ms) {
+    const LinkPath path = {round_trip_ms / 2, 1250u << pick(4), 5 * round_trip_ms};
+    seed_tell("n%u is %u ms away, at %u kB/s\n", n, round_trip_ms, path.bytes_per_ms);
+    for (unsigned i = 0; i < SERVERS_MAX; i++)
+        link_sim_set_path(n, i, path);
+}
+
 static void cut_pair(unsigned n) {
     unsigned other = other_than(n), way = pick(3);
     seed_tell("cut: n%u %s n%u\n", n, (const char *[]){"from", "to", "and"}[way], other);

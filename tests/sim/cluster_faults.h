@@ -5,6 +5,8 @@
 
 /* Nothing comes from server n or reaches it; its links stay up. */
 void fault_isolate(unsigned n);
+/* Server n is so far from all others, for good. A handshake takes five round trips, as with TLS. */
+void fault_move_away(unsigned n, unsigned round_trip_ms);
 /* Its time of day jumps by so much. */
 void fault_set_clock(unsigned n, int64_t seconds);
 /* Its files are copied, all at one moment. */

@@ -21,12 +21,18 @@ static uint64_t leading_number(Slice text) {
 }
 
 Book *ledger_book_of(const Stream *stream) {
-    return &ledger.books[leading_number(stream->config->description)];
+    uint64_t number = leading_number(stream->config->description);
+    if (number >= ledger.book_count)
+        return NULL;
+    ledger.books[number].group = stream->group.id;
+    return &ledger.books[number];
 }
 
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]) {
-    enum { LARGE_BYTES = PAYLOAD_BYTES_MAX - 16 };
-    unsigned number = number_of(value), more = number % 13 == 0 ? LARGE_BYTES : number % 40;
+    enum { MEDIUM_BYTES = 4984, LARGE_BYTES_MIN = 30 * 1000 };
+    unsigned number = number_of(value), more = number % 13 == 0 ? MEDIUM_BYTES : number % 40;
+    if (value->is_large)
+        more = LARGE_BYTES_MIN + number % 70 * 1000;
     int len = snprintf(text, PAYLOAD_BYTES_MAX, "%u.", number);
     if (ledger.has_marks) {
         mark_write(number, text + len);
@@ -52,10 +58,14 @@ static void fail_for_two_outcomes(const Value *value) {
               number_of(value));
 }
 
+static bool is_refused(const Value *value) {
+    return value->refusals > value->retries;
+}
+
 void ledger_note_refused(Value *value) {
-    if (value->seq)
+    value->refusals++;
+    if (value->seq && is_refused(value))
         fail_for_two_outcomes(value);
-    value->is_refused = true;
 }
 
 void ledger_note_total(Book *book, uint64_t seq, Slice text) {
@@ -67,16 +77,73 @@ void ledger_note_total(Book *book, uint64_t seq, Slice text) {
         book->last_seq = seq;
 }
 
-void ledger_forget(Book *book) {
-    memset(book->at, 0, sizeof book->at);
+static void forget_above(Book *book, uint64_t last) {
+    memset(book->at + last + 1, 0, (VALUES_MAX - last - 1) * sizeof(Value *));
+    memset(book->fates + last + 1, 0, (VALUES_MAX - last - 1) * sizeof(Fate));
     memset(book->last_of_key, 0, sizeof book->last_of_key);
-    book->last_seq = 0;
+    book->last_seq = book->last_applied = last;
+    for (uint64_t seq = 1; seq <= last; seq++)
+        if (book->at[seq])
+            book->last_of_key[book->at[seq]->key] = seq;
+    for (unsigned i = 0; i < MIXED_CONSUMERS; i++)
+        book->consumers[i].life++;
+}
+
+void ledger_forget(Book *book) {
+    forget_above(book, 0);
+}
+
+void ledger_write_off(Book *book) {
+    seed_tell("%s is written off\n", book->name);
+    ledger_forget(book);
+    book->is_written_off = true;
+    book->created = book->deleted = MAYBE;
+}
+
+bool ledger_is_unacked(const Consumer *consumer, uint64_t seq) {
+    return (seq > consumer->delivered.sseq && seq >= consumer->next_seq) ||
+           (consumer->acks && pending_find(&consumer->acks->pending, seq));
+}
+
+const Consumer *ledger_mixed_consumer(const Stream *stream, unsigned number) {
+    const char name[] = {'D', (char)('0' + number)};
+    return consumer_set_find(stream->consumers, slice_from(name, sizeof name));
+}
+
+static void doubt(Certainty *certainty) {
+    if (*certainty == YES)
+        *certainty = MAYBE;
+}
+
+/* What lies in its log and is not applied may come back. */
+void ledger_go_back_to(Book *book, const Stream *survivor) {
+    const Consumer *consumer = consumer_set_find(survivor->consumers, LIT("C"));
+    uint64_t last = survivor->state.last_seq;
+    seed_tell("%s goes back to %" PRIu64 "\n", book->name, last);
+    forget_above(book, last);
+    doubt(&book->deleted);
+    if (!consumer)
+        doubt(&book->has_consumer);
+    if (book->purge_confirmed > survivor->state.first_seq)
+        book->purge_confirmed = survivor->state.first_seq;
+    for (Value *value = ledger.values; value < ledger.values + ledger.value_count; value++) {
+        if (value->book != book)
+            continue;
+        if (!value->seq || value->seq > last) {
+            value->seq = 0;
+            value->is_confirmed = value->is_conditional = false;
+        }
+        if (!value->seq || msg_index_get(survivor->index, value->seq))
+            doubt(&value->removed);
+        if (!value->seq || !consumer || ledger_is_unacked(consumer, value->seq))
+            doubt(&value->acked);
+    }
 }
 
 static void note_one_stored(Value *value, uint64_t seq) {
     Book *book = value->book;
     ASSERT(seq < VALUES_MAX);
-    if (value->is_refused || (value->seq && value->seq != seq))
+    if (is_refused(value) || (value->seq && value->seq != seq))
         fail_for_two_outcomes(value);
     if (book->at[seq] && book->at[seq] != value)
         seed_fail("%s has values %u and %u at %" PRIu64, book->name, number_of(book->at[seq]),
@@ -106,8 +173,8 @@ static Certainty is_removed(const Book *book, uint64_t seq) {
     Certainty asked = book->kind == BOOK_QUEUE ? value->acked : value->removed;
     if (seq < book->purge_confirmed || asked == YES)
         return YES;
-    return seq < book->purge_asked || book->kind == BOOK_AGING || book->kind == BOOK_MIXED ? MAYBE
-                                                                                           : asked;
+    bool has_limits = book->kind == BOOK_AGING || book->kind == BOOK_MIXED;
+    return seq < book->purge_asked || (has_limits && book->fates[seq].may_be_gone) ? MAYBE : asked;
 }
 
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq) {
@@ -126,6 +193,16 @@ static bool is_displaced(const Book *book, Stream *stream, uint64_t seq) {
     return state.count == HISTORY && state.first_seq > seq;
 }
 
+static void check_mixed_acks(const Value *value, const Stream *stream) {
+    for (unsigned i = 0; i < MIXED_CONSUMERS; i++) {
+        if (!value->acked_in[i] || value->acked_in[i] != value->book->consumers[i].life)
+            continue;
+        const Consumer *consumer = ledger_mixed_consumer(stream, i);
+        if (consumer && ledger_is_unacked(consumer, value->seq))
+            seed_fail("D%u of %s has lost the ack of %" PRIu64, i, value->book->name, value->seq);
+    }
+}
+
 void ledger_check_stream(const Book *book, Stream *stream) {
     Slice server = stream->js->options->server_name;
     if (stream->state.last_seq < book->last_seq)
@@ -135,6 +212,8 @@ void ledger_check_stream(const Book *book, Stream *stream) {
         if (!book->at[seq])
             continue;
         bool is_there = stream_next_of_all(stream, seq) == seq;
+        if (is_there)
+            check_mixed_acks(book->at[seq], stream);
         if (is_there && is_removed(book, seq) == YES)
             seed_fail("%s on %.*s has %" PRIu64 ", which was removed", book->name,
                       SLICE_ARG(server), seq);

@@ -4,8 +4,10 @@
 #pragma once
 
 #include "cluster_world.h"
+#include "jetstream/consumer/consumer.h"
 
-enum { KEYS = 3, VALUES_MAX = 4096, BOOKS_MAX = 32, HISTORY = 2, PAYLOAD_BYTES_MAX = 5000 };
+enum { KEYS = 3, VALUES_MAX = 4096, BOOKS_MAX = 32, HISTORY = 2, MIXED_CONSUMERS = 6 };
+enum { PAYLOAD_BYTES_MAX = 100 * 1000 };
 
 typedef enum BookKind {
     BOOK_LOG,     /* keeps everything; purges and deletes */
@@ -22,17 +24,31 @@ typedef enum Certainty { NO, MAYBE, YES } Certainty;
 typedef struct Value {
     struct Book *book;
     unsigned key;
-    bool is_conditional, has_id;
-    bool follows;      /* the value before it, in one atomic batch */
-    unsigned fast_seq; /* in its fast batch, which fails at a gap; 0: it has none */
-    bool is_confirmed; /* by its fast batch, which does not tell the sequence */
-    uint64_t least;    /* of a fast batch: no lower sequence can be its own */
-    uint64_t expected; /* last sequence of the key, if is_conditional */
-    uint64_t seq;      /* 0: not known */
-    bool is_refused;
+    bool is_conditional, has_id, is_large;
+    bool follows;               /* the value before it, in one atomic batch */
+    unsigned fast_seq;          /* in its fast batch, which fails at a gap; 0: it has none */
+    bool is_confirmed;          /* by its fast batch, which does not tell the sequence */
+    uint64_t least;             /* of a fast batch: no lower sequence can be its own */
+    uint64_t expected;          /* last sequence of the key, if is_conditional */
+    uint64_t seq;               /* 0: not known */
+    unsigned retries, refusals; /* it is refused when each attempt was */
     Certainty removed, acked;
-    bool is_drained; /* delivered after the last fault */
+    bool is_drained;                    /* delivered after the last fault */
+    unsigned acked_in[MIXED_CONSUMERS]; /* the MixedConsumer.life that has confirmed an ack */
 } Value;
+
+/* What the entries of a stream have done to one sequence (cluster_retention.h). */
+typedef struct Fate {
+    int64_t expires_ns; /* by its own time to live. 0: it has none; INT64_MAX: never */
+    bool may_be_gone;
+    bool is_superseded; /* by a later message of its key in a BOOK_BUCKET */
+} Fate;
+
+/* Each request to create or reset it begins a life, in which earlier acks do not count. */
+typedef struct MixedConsumer {
+    unsigned life;
+    unsigned undecided; /* such requests that may yet take effect */
+} MixedConsumer;
 
 /* One life of a stream. */
 typedef struct Book {
@@ -46,6 +62,11 @@ typedef struct Book {
     bool is_written_off; /* a majority has lost it, and what it answered counts for nothing */
     Certainty created, deleted, has_consumer;
     unsigned unanswered;
+    unsigned unanswered_changes; /* those that could change another stream of its name */
+    uint32_t group;              /* 0: not seen yet */
+    MixedConsumer consumers[MIXED_CONSUMERS];
+    Fate fates[VALUES_MAX];
+    uint64_t last_applied; /* the highest sequence on any replica */
     Value *at[VALUES_MAX]; /* by sequence */
     uint64_t last_seq, last_of_key[KEYS];
     uint64_t purge_asked, purge_confirmed; /* sequences below these */
@@ -63,6 +84,7 @@ extern Ledger ledger;
 static inline bool book_is_live(const Book *book) {
     return book->created == YES && book->deleted == NO;
 }
+/* NULL: a scenario has made it without one. */
 Book *ledger_book_of(const Stream *stream);
 /* Returns text. */
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);
@@ -73,9 +95,18 @@ void ledger_note_total(Book *book, uint64_t seq, Slice text);
 void ledger_note_refused(Value *value);
 /* What was confirmed so far may be lost. */
 void ledger_forget(Book *book);
+/* No copy of the stream is left. The ledger knows nothing of it any more, nor does it learn from
+ * answers that are still under way. */
+void ledger_write_off(Book *book);
+/* Only this replica is left. What it has applied is still required. */
+void ledger_go_back_to(Book *book, const Stream *survivor);
 void ledger_note_stored(Value *value, uint64_t seq);
 /* A linearizable read found seq (0: nothing) as the last of its key; floor was when it began. */
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq);
+/* The consumer has yet to deliver that message, or waits for its ack. */
+bool ledger_is_unacked(const Consumer *consumer, uint64_t seq);
+/* D0 to D5 of a BOOK_MIXED, as the entries tell; or NULL. */
+const Consumer *ledger_mixed_consumer(const Stream *stream, unsigned number);
 /* The stream has all that was confirmed so far, and nothing whose removal was. */
 void ledger_check_stream(const Book *book, Stream *stream);
 /* Each fast batch is stored from its beginning without a gap, at least as far as it was confirmed.

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "cluster/pulses.h"
+#include "cluster_retention.h"
 #include "cluster_world.h"
 #include "io/clock.h"
+#include "jetstream/stream/puback.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/replica_private.h"
@@ -33,6 +35,10 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [WITNESS_FORGETS] = {"forget the blocks of peers at a restart", "only_witness_is_slow"},
     [TRUST_OWN_CLOCK] = {"go by the server's own clock"},
     [TRUST_LATE_READINGS] = {"believe a clock that is read late", "paused_server_keeps_the_time"},
+    [EXPIRE_EARLY] = {"expire messages early on all replicas"},
+    [TRIM_TOO_MUCH] = {"keep a message less than max_msgs"},
+    [WATCHER_MISSES_A_MESSAGE] = {"hide a new message from watchers"},
+    [ANSWER_TWICE] = {"acknowledge a publish twice"},
 };
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
@@ -178,4 +184,61 @@ void mutant_cluster_clock_hear(ClusterClock *clock, Slice server, ClockReading r
         reading.asked_ns = clock_mono_ns();
     if (world.now_ms >= world.clocks_unheard_until_ms)
         real_cluster_clock_hear(clock, server, reading);
+}
+
+WRAP(stream_expire);
+bool mutant_stream_expire(Stream *stream, int64_t now_ns, uint64_t max, bool is_live) {
+    if (cluster_mutation == EXPIRE_EARLY)
+        now_ns += 100 * NS_PER_MS;
+    return real_stream_expire(stream, now_ns, max, is_live);
+}
+
+WRAP(stream_enforce_limits);
+void mutant_stream_enforce_limits(Stream *stream, SubjectId just_stored) {
+    real_stream_enforce_limits(stream, just_stored);
+    if (cluster_mutation == TRIM_TOO_MUCH &&
+        (int64_t)stream->state.messages == stream->config->max_msgs)
+        stream_drop(stream, stream->state.first_seq, true);
+}
+
+WRAP(consumer_set_on_stored);
+void mutant_consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg) {
+    if (cluster_mutation != WATCHER_MISSES_A_MESSAGE || msg->seq % 16 || set->all.len != 1 ||
+        consumer_name(set->all.at[0]).ptr[0] != 'W')
+        real_consumer_set_on_stored(set, msg);
+}
+
+WRAP(puback_send);
+void mutant_puback_send(Stream *stream, Slice reply, uint64_t seq, bool is_duplicate) {
+    real_puback_send(stream, reply, seq, is_duplicate);
+    if (cluster_mutation == ANSWER_TWICE)
+        real_puback_send(stream, reply, seq, is_duplicate);
+}
+
+/* ---- no mutations: what cluster_retention.c has to see ---- */
+
+WRAP(retained_on_removed);
+void mutant_retained_on_removed(Stream *stream, uint64_t seq, uint64_t first_of_subject,
+                                bool is_by_subject_limit) {
+    retention_on_removal(stream, seq);
+    real_retained_on_removed(stream, seq, first_of_subject, is_by_subject_limit);
+}
+
+extern const GroupOps real_stream_ops __asm__("__real_stream_group_ops");
+GroupOps observed_stream_ops __asm__("__wrap_stream_group_ops");
+
+static void apply_observed(JournalGroup *group, const Record *record, LogPosition place,
+                           Shared *owner, const ProposalContext *context) {
+    Stream *stream = CONTAINER_OF(group, Stream, group);
+    bool is_entry = !record_is_note(record);
+    if (is_entry)
+        retention_begin_entry(stream, record);
+    real_stream_ops.apply(group, record, place, owner, context);
+    if (is_entry)
+        retention_end_entry(stream);
+}
+
+void cluster_mutants_init(void) {
+    observed_stream_ops = real_stream_ops;
+    observed_stream_ops.apply = apply_observed;
 }

@@ -22,6 +22,10 @@ typedef enum ClusterMutation {
     WITNESS_FORGETS,
     TRUST_OWN_CLOCK,
     TRUST_LATE_READINGS,
+    EXPIRE_EARLY,
+    TRIM_TOO_MUCH,
+    WATCHER_MISSES_A_MESSAGE,
+    ANSWER_TWICE,
     CLUSTER_MUTATIONS
 } ClusterMutation;
 
@@ -33,3 +37,6 @@ typedef struct ClusterMutant {
 extern const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS];
 /* The one in force. */
 extern ClusterMutation cluster_mutation;
+
+/* Before the first stream is made. */
+void cluster_mutants_init(void);

@@ -11,12 +11,15 @@
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_faults.h"
+#include "cluster_operator.h"
 #include "cluster_watch.h"
+#include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
-#include "journal/replica.h"
+#include "journal/replica_private.h"
 
 enum {
     STEPS = 200,
+    OPERATOR_SEEDS_ONE_IN = 9,
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
     HEAR_MS = 1500, /* until all servers have heard of each other's logs */
@@ -124,6 +127,8 @@ static void use(unsigned via, Book *book) {
         (void)client_publish(via, origin);
     else
         client_do_anything(via, book);
+    if (pick(4) == 0)
+        client_look(pick(world.count), book);
 }
 
 static void join_anew(void) {
@@ -262,17 +267,37 @@ static bool is_meta_member(unsigned n) {
            journal_leader(catalog_group(world.servers[n].all[0]->jetstream->catalog));
 }
 
-/* Of the streams so far the ledger knows nothing any more, nor does it learn from answers that are
- * still under way. Their replicas must agree all the same. */
-static void write_off_books(void) {
-    for (Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
-        ledger_forget(book);
-        book->is_written_off = true;
-        book->created = book->deleted = MAYBE;
-        book->purge_confirmed = 0;
+/* NULL: the survivor has no replica of it, or is in the middle of a fill. */
+static const Stream *surviving_replica(unsigned survivor, const Book *book) {
+    const Stream *stream = server_stream(survivor, book->name);
+    return stream && ledger_book_of(stream) == book && !stream->group.fill_index &&
+                   !book->is_written_off
+               ? stream
+               : NULL;
+}
+
+static bool loses_messages(unsigned survivor, const Book *book) {
+    const Stream *stream = surviving_replica(survivor, book);
+    return !stream || stream->state.last_seq < book->last_applied;
+}
+
+/* The other servers are gone. A follower may have messages whose sequences its origin will use
+ * again, or lack some that a queue has removed for it. */
+static void go_back_to(unsigned survivor) {
+    enum { REQUESTS_END_MS = 4500 }; /* they name sequences, too */
+    world_run(REQUESTS_END_MS);
+    for (unsigned i = ledger.book_count; i-- > 0;) { /* followers before their origins */
+        Book *book = &ledger.books[i], *origin = book->origin;
+        const Stream *stream = surviving_replica(survivor, book);
+        if (loses_messages(survivor, book))
+            watchers_stop(book);
+        if (!stream || (origin && (loses_messages(survivor, origin) ||
+                                   (origin->kind == BOOK_QUEUE && loses_messages(survivor, book)))))
+            ledger_write_off(book);
+        else
+            ledger_go_back_to(book, stream);
     }
-    for (Value *value = ledger.values; value < ledger.values + ledger.value_count; value++)
-        value->removed = value->acked = MAYBE;
+    clients_forget();
     watch_forget();
 }
 
@@ -284,15 +309,15 @@ static void rescue(void) {
     unsigned survivor = pick(world.count);
     bool is_sudden = pick(2);
     fault_heal_all();
-    if (is_sudden)
-        write_off_books();
-    else
+    if (!is_sudden)
         watch_until_settled(REPAIR_MS);
     for (unsigned n = 0; n < world.count; n++)
         if (n != survivor) {
             server_end(n, END_KILL);
             fault_wipe(n);
         }
+    if (is_sudden)
+        go_back_to(survivor);
     is_rescuing = true;
     for (unsigned n = survivor, asked = 0; asked < REPAIR_MS / ASK_MS; asked++) {
         for (Book *book; (book = any_book()) != NULL && pick(3);)
@@ -327,9 +352,30 @@ static void run_steps(void) {
     }
 }
 
+/* One server is far from the others, or all are from each other. */
+static void spread_servers(void) {
+    static const unsigned round_trips_ms[] = {10, 80, 250};
+    for (unsigned n = pick(2) ? 0 : pick(3), end = pick(2) ? n + 1 : SERVERS_MAX; n < end; n++)
+        fault_move_away(n, round_trips_ms[pick(3)]);
+}
+
 static uint64_t seed_now;
 
-void cluster_run_random(void) {
+static void choose_world(void) {
+    world.has_large_payloads = pick(6) == 0;
+    if (pick(3) == 0)
+        spread_servers();
+}
+
+void cluster_run_operator(void) {
+    choose_world();
+    world_begin(3 + pick(2) * pick(3));
+    watch_until_settled(SETTLE_MS);
+    operator_run(use_any);
+    cluster_finish();
+}
+
+static void run_faults(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
     theme.has_wrong_clock = seed_now % 5 == 0 && !theme.is_founding && !theme.has_rescue;
@@ -338,6 +384,7 @@ void cluster_run_random(void) {
         world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
         world.keeps_unsynced = true;
     }
+    choose_world();
     bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
     world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));
     if (!theme.is_founding) {
@@ -364,6 +411,13 @@ void cluster_run_random(void) {
     if (theme.has_removal)
         finish_removal();
     cluster_finish();
+}
+
+void cluster_run_random(void) {
+    if (seed_now % OPERATOR_SEEDS_ONE_IN == 0)
+        cluster_run_operator();
+    else
+        run_faults();
 }
 
 bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_problem,

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "cluster_clients.h"
+#include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -357,11 +358,25 @@ static void audit_follower(unsigned n, const Book *book) {
     }
 }
 
-static void audit_deliveries(const Book *book) {
+/* 0: none. */
+static uint64_t first_undelivered(const Book *book) {
     const Stream *stream = replica_on(watch_leader_of(book), book);
-    for (uint64_t seq = 1; (seq = stream_next_of_all(stream, seq)) != 0; seq++)
-        if (book->at[seq]->acked == NO && !book->at[seq]->is_drained)
+    uint64_t seq = 1;
+    while ((seq = stream_next_of_all(stream, seq)) != 0 &&
+           (book->at[seq]->acked != NO || book->at[seq]->is_drained))
+        seq++;
+    return seq;
+}
+
+/* A pull may expire while the messages come from the disk. */
+static void audit_deliveries(Book *book) {
+    for (uint64_t before = 0, seq;; before = seq) {
+        (void)client_wait(client_pull(pick(world.count), book, VALUES_MAX));
+        if ((seq = first_undelivered(book)) == 0)
+            return;
+        if (seq == before)
             seed_fail("%s does not deliver %" PRIu64, book->name, seq);
+    }
 }
 
 static void audit_book(Book *book) {
@@ -375,10 +390,8 @@ static void audit_book(Book *book) {
         if (!client_wait(client_info(n, book)))
             seed_fail("%s gives no info through n%u", book->name, n);
     }
-    if (book->has_consumer != YES)
-        return;
-    (void)client_wait(client_pull(pick(world.count), book, VALUES_MAX));
-    audit_deliveries(book);
+    if (book->has_consumer == YES)
+        audit_deliveries(book);
 }
 
 void watch_audit(void) {
@@ -386,6 +399,7 @@ void watch_audit(void) {
     for (unsigned i = 0; i < ledger.book_count; i++)
         if (book_is_live(&ledger.books[i]) && !ledger.books[i].origin)
             audit_book(&ledger.books[i]);
+    watchers_audit();
     for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
         if (!book_is_live(book) || !book->origin)
             continue;

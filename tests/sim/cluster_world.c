@@ -11,7 +11,9 @@
 #include "cluster_ambush.h"
 #include "cluster_clients.h"
 #include "cluster_faults.h"
+#include "cluster_mutants.h"
 #include "cluster_watch.h"
+#include "cluster_watchers.h"
 #include "disk_sim.h"
 #include "io/loop.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -21,7 +23,7 @@
 #include "machine_sim.h"
 #include "offload_sim.h"
 
-enum { ACCOUNTS = 2, SEGMENT_BYTES = 64 * 1024, CACHE_BYTES_SMALL = 4096 };
+enum { ACCOUNTS = 2, SEGMENT_BYTES = 64 * 1024, CACHE_BYTES_SMALL = 4096, BLOB_BYTES_MIN = 2500 };
 
 World world;
 
@@ -31,7 +33,7 @@ size_t cluster_named_count(const Cluster *main) {
 }
 
 ClusterDials cluster_dials(const Cluster *main) {
-    ClusterDials dials = {0};
+    ClusterDials dials = {.is_connecting = link_sim_is_connecting()};
     for (unsigned n = 0; n < world.count; n++)
         dials.failed += !world.servers[n].is_up;
     return dials;
@@ -42,6 +44,11 @@ ClusterDials cluster_dials(const Cluster *main) {
 static void on_message(Port *port, Sub *sub, const Message *message) {
     if (!disk_sim_is_stopped()) /* else the process is dead already */
         clients_on_message(message);
+}
+
+static void on_watched(Port *port, Sub *sub, const Message *message) {
+    if (!disk_sim_is_stopped())
+        watchers_on_message(sub, message);
 }
 
 static void on_unheard(Port *port, Slice subject, Slice reply) {
@@ -56,7 +63,8 @@ static void set_options(SimServer *server) {
         .is_stepped = true,
         .journal = {.log = {.dir = "/sim",
                             .sync_interval_ns = world.sync_interval_ns,
-                            .segment_bytes = SEGMENT_BYTES,
+                            .segment_bytes =
+                                world.has_large_payloads ? 4 * SEGMENT_BYTES : SEGMENT_BYTES,
                             .offload = server->offload},
                     .checkpoint_bytes = world.checkpoint_bytes,
                     .cache_bytes = pick(3) || world.has_large_caches ? 0 : CACHE_BYTES_SMALL,
@@ -64,7 +72,7 @@ static void set_options(SimServer *server) {
                     .is_cleaned = !world.is_never_cleaned},
         .parsers = server->offload,
         .is_deduplicated = true,
-        .blob_bytes_min = PAYLOAD_BYTES_MAX / 2,
+        .blob_bytes_min = BLOB_BYTES_MIN,
         .max_memory = -1,
         .max_file = -1,
         .server_name = slice_of_text(server->name),
@@ -85,6 +93,7 @@ void server_start(unsigned n) {
     static const Slice accounts[ACCOUNTS] = {LIT("$G"), LIT("$SYS")};
     static const PortOps port_ops = {
         .kind = PORT_CLIENT, .deliver = on_message, .on_unheard = on_unheard};
+    static const PortOps watch_ops = {.kind = PORT_CLIENT, .deliver = on_watched};
     static const PeerFacts facts;
     SimServer *server = &world.servers[n];
     unsigned workers = 1 + pick(3);
@@ -116,6 +125,7 @@ void server_start(unsigned n) {
     for (unsigned i = 0; is_crowded && i < workers; i++)
         all[i]->journal->ticks.window = 1;
     server->port = (Port){.ops = &port_ops, .home = all[pick(workers)], .id = 1};
+    server->watch_port = (Port){.ops = &watch_ops, .home = server->port.home, .id = 2};
     (void)snprintf(inbox, sizeof inbox, "r.%u.>", n);
     for (unsigned i = 0; i < ACCOUNTS; i++)
         (void)sub_add(bus_account(server->port.home->bus, i), &server->port, slice_of_text(inbox),
@@ -127,6 +137,7 @@ void server_start(unsigned n) {
         loop_post_mail(all[i]->loop); /* as workers_start does */
     link_sim_begin();
     server->is_up = true;
+    server->starts++;
     server->due = UINT32_MAX;
     server->sync_one_in = 1u << pick(4);
 }
@@ -142,6 +153,7 @@ void server_end(unsigned n, ServerEnd how) {
     server->is_up = server->is_paused = server->is_disk_stalled = server->is_checkpointing = false;
     server->are_jobs_stalled = false;
     link_sim_silence();
+    watchers_on_server_end(n);
     if (how != END_STOP)
         disk_sim_stop_now();
     offload_stop(server->offload);
@@ -193,6 +205,33 @@ bool server_publish(unsigned n, bool is_system, const Message *message) {
     prepare_input(server, server->port.home);
     return bus_publish(bus_account(server->port.home->bus, is_system), message->subject, message,
                        &server->port) > 0;
+}
+
+Sub *server_subscribe(unsigned n, const char *subject) {
+    Port *port = &world.servers[n].watch_port;
+    machine_enter(n);
+    prepare_input(&world.servers[n], port->home);
+    return sub_add(bus_account(port->home->bus, 0), port, slice_of_text(subject), (Slice){0},
+                   (Slice){0}, false);
+}
+
+void server_unsubscribe(unsigned n, Sub *sub) {
+    machine_enter(n);
+    prepare_input(&world.servers[n], world.servers[n].watch_port.home);
+    sub_remove(sub);
+}
+
+uint32_t server_group_of(unsigned n, const char *name) {
+    const SimServer *server = &world.servers[n];
+    uint32_t group = UINT32_MAX;
+    for (unsigned i = 0; server->is_up && i < server->all[0]->count; i++) {
+        Worker *worker = server->all[i];
+        const StreamRef *ref =
+            jetstream_find(worker->jetstream, bus_account(worker->bus, 0), slice_of_text(name));
+        if (ref && ref->group < group)
+            group = ref->group;
+    }
+    return group;
 }
 
 bool server_has_promised(unsigned n) {
@@ -294,16 +333,18 @@ static bool run_server(unsigned n) {
     return is_busy;
 }
 
-static bool is_running(unsigned n) {
+bool server_is_running(unsigned n) {
     return world.servers[n].is_up && !world.servers[n].is_paused;
 }
 
 /* Until the next timer, rounded up so that timers fire together. */
 static uint64_t idle_ms(uint64_t ms_max) {
     enum { SLACK_MS = 20 };
+    if (link_sim_next_ms() - world.now_ms < ms_max)
+        ms_max = link_sim_next_ms() - world.now_ms;
     for (unsigned n = 0; n < world.count; n++) {
         machine_enter(n);
-        for (unsigned i = 0; is_running(n) && i <= world.servers[n].all[0]->count; i++) {
+        for (unsigned i = 0; server_is_running(n) && i <= world.servers[n].all[0]->count; i++) {
             uint64_t due_ns = timer_heap_next_ns(&world.servers[n].all[i]->loop->timers);
             uint64_t ms = (due_ns - clock_mono_ns()) / NS_PER_MS + SLACK_MS;
             ms_max = ms < ms_max ? ms : ms_max;
@@ -314,11 +355,13 @@ static uint64_t idle_ms(uint64_t ms_max) {
 
 void world_step(uint64_t ms_max) {
     bool is_busy = false;
+    watchers_tick();
     for (unsigned i = 0, first = pick(world.count); i < world.count && !ambush_is_due(); i++)
-        if (is_running((first + i) % world.count))
+        if (server_is_running((first + i) % world.count))
             is_busy |= run_server((first + i) % world.count);
     uint64_t ms = is_busy ? 1 : idle_ms(ms_max);
     world.now_ms += ms;
+    link_sim_set_time(world.now_ms);
     for (unsigned n = 0; n < world.count; n++) {
         machine_enter(n);
         clock_sim_move(ms * world.servers[n].clock_per_1000 * (NS_PER_MS / 1000));
@@ -340,6 +383,21 @@ static void on_log_line(LogLevel level, const char *event, const char *facts) {
         seed_fail("n%u: %s", machine_entered(), event);
 }
 
+static void install(unsigned n) {
+    SimServer *server = &world.servers[n];
+    (void)snprintf(server->name, sizeof server->name, "n%u", n % 10);
+    server->clock_per_1000 = 995 + pick(11);
+    machine_enter(n);
+    clock_sim_reset();
+    clock_sim_set_wall((int64_t)(world.now_ms * NS_PER_MS) + pick(200 * NS_PER_MS));
+    disk_sim_reset(pick_wide(UINT64_MAX), 0);
+    server_start(n);
+}
+
+void world_grow(void) {
+    install(world.count++);
+}
+
 void world_begin(unsigned count) {
     world.count = count;
     world.is_encrypted = pick(8) == 0 && !world.is_never_encrypted;
@@ -347,14 +405,7 @@ void world_begin(unsigned count) {
         world.checkpoint_bytes = (uint64_t)CHECKPOINT_BYTES_MIN << 2 * pick(4);
     rand_init(&world.network, pick_wide(UINT64_MAX));
     log_init(on_log_line, LOG_INFO_LEVEL);
-    for (unsigned n = 0; n < count; n++) {
-        SimServer *server = &world.servers[n];
-        (void)snprintf(server->name, sizeof server->name, "n%u", n % 10);
-        server->clock_per_1000 = 995 + pick(11);
-        machine_enter(n);
-        clock_sim_reset();
-        clock_sim_set_wall(pick(200 * NS_PER_MS));
-        disk_sim_reset(pick_wide(UINT64_MAX), 0);
-        server_start(n);
-    }
+    cluster_mutants_init();
+    for (unsigned n = 0; n < count; n++)
+        install(n);
 }

@@ -14,6 +14,7 @@ typedef struct SimServer {
     bool are_jobs_stalled; /* the log goes on, but no read, checkpoint or other file ends */
     uint64_t disk_ms;      /* a write takes so long; 0: a few rounds */
     bool starts_without_account;
+    unsigned starts;
     Worker **all;
     LogPosition last_block_at;
     /* The rest is cluster_world.c's own. */
@@ -24,7 +25,7 @@ typedef struct SimServer {
     Offload *offload;
     struct JetStreamLinkSet *links;
     struct PeerPorts *peer_ports[3];
-    Port port;
+    Port port, watch_port;
     unsigned due;            /* workers that were given something, a bit each */
     unsigned clock_per_1000; /* its rate */
     unsigned sync_one_in;    /* rounds */
@@ -44,6 +45,7 @@ typedef struct World {
     Rand network;
     bool is_never_cleaned, sends_entries_singly;
     bool has_large_caches;    /* else some servers get one of 4 KiB */
+    bool has_large_payloads;  /* and segments that hold them */
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
     bool has_garbled;
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
@@ -54,6 +56,8 @@ extern World world;
 
 /* Starts them with empty disks. */
 void world_begin(unsigned count);
+/* Starts one more, with an empty disk. */
+void world_grow(void);
 void world_run(uint64_t ms);
 /* One round of all servers; time passes, up to ms_max when all are idle. */
 void world_step(uint64_t ms_max);
@@ -65,6 +69,13 @@ void server_end(unsigned n, ServerEnd how);
 void server_checkpoint(unsigned n);
 /* A client of server n publishes; what comes for "r.<n>.>" goes to clients_on_message. */
 bool server_publish(unsigned n, bool is_system, const Message *message);
+/* What comes for it goes to watchers_on_message. It ends with the server, which must be up. */
+Sub *server_subscribe(unsigned n, const char *subject);
+void server_unsubscribe(unsigned n, Sub *sub);
+/* It is up, and not paused. */
+bool server_is_running(unsigned n);
+/* The oldest group that one of its workers knows by that name; UINT32_MAX: none. */
+uint32_t server_group_of(unsigned n, const char *name);
 /* To a cluster (founding.h). */
 bool server_has_promised(unsigned n);
 /* From its cluster, as far as it knows. */

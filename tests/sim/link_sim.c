@@ -15,6 +15,7 @@ enum { FRAME_PING = FRAME_LINK_FIRST, FRAME_PONG };
 
 typedef struct Frame {
     uint64_t life; /* of the link that it was sent on */
+    uint64_t due_ms;
     FrameType type;
     Slice body;
     Shared *owner;
@@ -32,6 +33,7 @@ struct PeerLink {
     unsigned lane;
     uint64_t life; /* that `up` was told of; 0: it is down */
     uint64_t sent_after_ns;
+    uint64_t busy_until_us; /* with sending */
     bool is_slow;
     bool is_drain_due; /* the other side has read so much that this one is not congested any more */
     VEC(Frame) frames;
@@ -62,9 +64,19 @@ typedef struct Server {
     PeerLink links[MACHINES_MAX][LINKS];
 } Server;
 
+/* A link has news at that time. */
+typedef struct Arrival {
+    uint64_t due_ms;
+    unsigned from, to, lane;
+} Arrival;
+
 static Server servers[MACHINES_MAX];
 static uint64_t lives[MACHINES_MAX][MACHINES_MAX][LINKS]; /* the lower machine is first */
 static bool is_cut[MACHINES_MAX][MACHINES_MAX];
+static LinkPath paths[MACHINES_MAX][MACHINES_MAX];
+static uint64_t handshake_ends_ms[MACHINES_MAX][MACHINES_MAX][LINKS];
+static VEC(Arrival) arrivals;
+static uint64_t network_ms, next_arrival_ms = UINT64_MAX;
 
 static uint64_t *life_of(unsigned one, unsigned other, unsigned lane) {
     return one < other ? &lives[one][other][lane] : &lives[other][one][lane];
@@ -76,6 +88,16 @@ static void stir(unsigned from, unsigned to, unsigned lane) {
         return;
     cluster->stirred[from] |= (uint16_t)(1u << lane);
     cluster->is_stirred = true;
+}
+
+static void stir_at(uint64_t due_ms, unsigned from, unsigned to, unsigned lane) {
+    if (due_ms <= network_ms) {
+        stir(from, to, lane);
+        return;
+    }
+    vec_push(&arrivals, ((Arrival){due_ms, from, to, lane}));
+    if (due_ms < next_arrival_ms)
+        next_arrival_ms = due_ms;
 }
 
 static bool are_joined(unsigned one, unsigned other) {
@@ -158,15 +180,52 @@ bool link_sim_is_cut(unsigned from, unsigned to) {
     return is_cut[from][to];
 }
 
+static void begin_handshake(unsigned from, unsigned to, unsigned lane) {
+    handshake_ends_ms[from][to][lane] = network_ms + paths[from][to].handshake_ms;
+    servers[from].links[to][lane].busy_until_us = 0;
+    stir(from, to, lane);
+    stir_at(handshake_ends_ms[from][to][lane], from, to, lane);
+}
+
 void link_sim_break_lane(unsigned one, unsigned other, unsigned lane) {
     ++*life_of(one, other, lane);
-    stir(one, other, lane);
-    stir(other, one, lane);
+    begin_handshake(one, other, lane);
+    begin_handshake(other, one, lane);
 }
 
 void link_sim_break(unsigned one, unsigned other) {
     for (unsigned lane = 0; lane < LINKS; lane++)
         link_sim_break_lane(one, other, lane);
+}
+
+void link_sim_set_path(unsigned one, unsigned other, LinkPath path) {
+    paths[one][other] = paths[other][one] = path;
+}
+
+void link_sim_set_time(uint64_t now_ms) {
+    network_ms = now_ms;
+    if (next_arrival_ms > now_ms)
+        return;
+    size_t count = arrivals.len;
+    next_arrival_ms = UINT64_MAX;
+    vec_clear(&arrivals);
+    for (size_t i = 0; i < count; i++) { /* those that are not due go back in, at i or before */
+        const Arrival one = arrivals.at[i];
+        stir_at(one.due_ms, one.from, one.to, one.lane);
+    }
+}
+
+bool link_sim_is_connecting(void) {
+    unsigned self = machine_entered();
+    for (unsigned i = 0; i < MACHINES_MAX * LINKS; i++)
+        if (are_joined(self, i / LINKS) &&
+            handshake_ends_ms[i / LINKS][self][i % LINKS] > network_ms)
+            return true;
+    return false;
+}
+
+uint64_t link_sim_next_ms(void) {
+    return next_arrival_ms;
 }
 
 /* ---- what arrives ---- */
@@ -183,7 +242,9 @@ static void tell(PeerLink *link, bool is_up) {
 /* True: it went or came. */
 static bool follow(PeerLink *link, unsigned self) {
     unsigned other = link->peer->machine;
-    uint64_t life = are_joined(self, other) ? *life_of(self, other, link->lane) : 0;
+    bool is_up =
+        are_joined(self, other) && handshake_ends_ms[other][self][link->lane] <= network_ms;
+    uint64_t life = is_up ? *life_of(self, other, link->lane) : 0;
     if (link->life == life || is_cut[other][self])
         return false;
     if (link->life) {
@@ -231,17 +292,25 @@ static bool tell_drained(PeerLink *link) {
     return is_due;
 }
 
+/* Frames of a link that has ended do not hold up those of the next one. */
+static size_t count_arrived(const PeerLink *link) {
+    size_t count = 0;
+    while (count < link->frames.len && (link->frames.at[count].due_ms <= network_ms ||
+                                        link->frames.at[count].life != link->life))
+        count++;
+    return count;
+}
+
 static bool run_link(PeerLink *link, Rand *rand) {
     unsigned self = machine_entered(), other = link->peer->machine;
     bool has_changed = follow(link, self);
     has_changed |= tell_drained(link);
-    size_t count = link->frames.len;
     if (is_cut[other][self])
         return false;
     if (link->is_slow)
         return has_changed;
-    if (rand && count)
-        count = rand_below(rand, count + 1);
+    size_t arrived = count_arrived(link);
+    size_t count = rand && arrived ? rand_below(rand, arrived + 1) : arrived;
     for (size_t i = 0; i < count; i++)
         if (link->frames.at[i].life == link->life)
             take(link, &link->frames.at[i]);
@@ -250,7 +319,7 @@ static bool run_link(PeerLink *link, Rand *rand) {
         stir(self, other, link->lane);
     }
     drop_frames(link, count);
-    if (link->frames.len)
+    if (count < arrived)
         stir(other, self, link->lane);
     return has_changed || count > 0;
 }
@@ -288,6 +357,16 @@ void cluster_handle(Cluster *cluster, FrameType first, FrameType last, const Lin
     cluster->handled[cluster->handled_count++] = (Handled){first, last, *handler};
 }
 
+/* Returns when they arrive. */
+static uint64_t transmit(PeerLink *link, size_t bytes) {
+    const LinkPath *path = &paths[machine_entered()][link->peer->machine];
+    if (link->busy_until_us < network_ms * 1000)
+        link->busy_until_us = network_ms * 1000;
+    if (path->bytes_per_ms)
+        link->busy_until_us += bytes * 1000 / path->bytes_per_ms;
+    return link->busy_until_us / 1000 + path->delay_ms;
+}
+
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner) {
     (void)owner;
     unsigned self = machine_entered(), other = link->peer->machine;
@@ -296,7 +375,8 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
         return;
     for (size_t i = 0; i < count; i++)
         len += parts[i].len;
-    Frame frame = {.life = link->life, .type = type, .owner = shared_new(len)};
+    Frame frame = {
+        .life = link->life, .due_ms = transmit(link, len), .type = type, .owner = shared_new(len)};
     char *to = shared_bytes(frame.owner);
     frame.body = (Slice){to, len};
     for (size_t i = 0; i < count; i++) {
@@ -305,8 +385,8 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
         to += parts[i].len;
     }
     vec_push(&servers[other].links[self][link->lane].frames, frame);
-    if (!is_cut[self][other])
-        stir(self, other, link->lane);
+    if (!is_cut[self][other] || frame.due_ms > network_ms)
+        stir_at(frame.due_ms, self, other, link->lane);
 }
 
 /* Any frame may be late here. */

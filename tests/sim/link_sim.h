@@ -34,3 +34,17 @@ void link_sim_slow_lane(unsigned from, unsigned to, unsigned lane, bool is_slow)
 /* All links between the two end; they begin anew by themselves. */
 void link_sim_break(unsigned one, unsigned other);
 void link_sim_break_lane(unsigned one, unsigned other, unsigned lane);
+
+/* The network between two machines, in both directions. All zero at first: nothing takes time. */
+typedef struct LinkPath {
+    unsigned delay_ms;
+    unsigned bytes_per_ms; /* of each link; 0: no limit */
+    unsigned handshake_ms; /* until a link is up */
+} LinkPath;
+void link_sim_set_path(unsigned one, unsigned other, LinkPath path);
+/* The network's time, which is no machine's. */
+void link_sim_set_time(uint64_t now_ms);
+/* When the next frame arrives or handshake ends; UINT64_MAX: none is under way. */
+uint64_t link_sim_next_ms(void);
+/* Of the machine whose turn it is: a handshake runs. */
+bool link_sim_is_connecting(void);

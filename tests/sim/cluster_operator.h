@@ -1,0 +1,8 @@
+/* An operator who replaces, restarts, restores, adds and removes servers while clients write, and
+ * who goes on the moment that /healthz would answer 200 (catalog/health.h). */
+#pragma once
+
+#include "cluster_ledger.h"
+
+/* In a settled cluster. use sends some requests of clients through that server. */
+void operator_run(void (*use)(unsigned via));

@@ -1,0 +1,165 @@
+#include "cluster_watchers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster_clients.h"
+#include "proto/headers.h"
+
+enum { WATCHERS_MAX = 3, HEARTBEAT_MS = 1000, SILENCE_MS = 2500, CATCH_UP_MS = 10 * 1000 };
+
+typedef struct Watcher {
+    Book *book; /* NULL: unused */
+    unsigned via;
+    Sub *inbox;            /* NULL: it has no connection */
+    uint64_t resume_ms;    /* when it gives its consumer up; 0: it has */
+    uint64_t consumer_seq; /* of the last message from this consumer */
+    uint64_t stream_seq;
+    /* Up to here it wants only the last value of each key. UINT64_MAX until the first one comes. */
+    uint64_t initial_upto;
+    char flow_reply[128]; /* empty: none is due */
+} Watcher;
+
+static Watcher watchers[WATCHERS_MAX];
+static unsigned consumer_count;
+
+void watchers_add(unsigned via, Book *book) {
+    if (book->origin || book->kind == BOOK_QUEUE || book->kind == BOOK_COUNTER)
+        return;
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        if (one->book)
+            continue;
+        bool wants_history = book->kind != BOOK_BUCKET || pick(2);
+        *one = (Watcher){book, via, .initial_upto = wants_history ? 0 : UINT64_MAX};
+        return;
+    }
+}
+
+static void unsubscribe(Watcher *watcher) {
+    if (watcher->inbox)
+        server_unsubscribe(watcher->via, watcher->inbox);
+    watcher->inbox = NULL;
+}
+
+void watchers_stop(const Book *book) {
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        if (one->book != book)
+            continue;
+        unsubscribe(one);
+        one->book = NULL;
+    }
+}
+
+void watchers_on_server_end(unsigned n) {
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        if (one->via != n)
+            continue;
+        one->inbox = NULL;
+        one->resume_ms = 0;
+    }
+}
+
+static void resume(Watcher *watcher) {
+    char inbox[32], subject[96], start[64], config[512];
+    Book *book = watcher->book;
+    unsubscribe(watcher);
+    if (!world.servers[watcher->via].is_up)
+        watcher->via = pick(world.count);
+    if (!server_is_running(watcher->via))
+        return;
+    int replicas = book->kind == BOOK_MIXED ? 0 : 1; /* interest retention refuses 1 */
+    unsigned number = consumer_count++;
+    (void)snprintf(inbox, sizeof inbox, "watch.%u", number);
+    (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.%s.W%u", book->name, number);
+    if (watcher->stream_seq)
+        (void)snprintf(start, sizeof start, "\"by_start_sequence\",\"opt_start_seq\":%" PRIu64,
+                       watcher->stream_seq + 1);
+    else
+        (void)snprintf(start, sizeof start, "\"%s\"",
+                       watcher->initial_upto ? "last_per_subject" : "all");
+    (void)snprintf(config, sizeof config,
+                   "{\"config\":{\"deliver_policy\":%s,\"name\":\"W%u\",\"deliver_subject\":\"%s\","
+                   "\"filter_subject\":\"s%u.*\",\"ack_policy\":\"none\",\"max_deliver\":1,"
+                   "\"flow_control\":true,\"idle_heartbeat\":%d000000,\"mem_storage\":true,"
+                   "\"num_replicas\":%d,\"inactive_threshold\":2000000000},\"stream_name\":\"%s\"}",
+                   start, number, inbox, book->number, HEARTBEAT_MS, replicas, book->name);
+    watcher->inbox = server_subscribe(watcher->via, inbox);
+    watcher->consumer_seq = 0;
+    watcher->resume_ms = world.now_ms + SILENCE_MS;
+    (void)client_ask(watcher->via, book, subject, config);
+}
+
+void watchers_tick(void) {
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        if (!one->book || world.servers[one->via].is_paused)
+            continue;
+        if (one->flow_reply[0])
+            server_publish(one->via, false, &(Message){.subject = slice_of_text(one->flow_reply)});
+        one->flow_reply[0] = '\0';
+        if (!book_is_live(one->book))
+            watchers_stop(one->book);
+        else if (one->resume_ms <= world.now_ms)
+            resume(one);
+    }
+}
+
+/* The next message that it must not miss. It may be yet to come. */
+static uint64_t next_due(const Watcher *watcher) {
+    const Fate *fates = watcher->book->fates;
+    uint64_t seq = watcher->stream_seq + 1;
+    while (fates[seq].may_be_gone || (fates[seq].is_superseded && seq < watcher->initial_upto))
+        seq++;
+    return seq;
+}
+
+static void on_delivery(Watcher *watcher, const Message *message) {
+    const Book *book = watcher->book;
+    uint64_t seq = client_token(message->reply, 5);
+    seed_tell("  watched: %.*s\n", SLICE_ARG(message->reply));
+    if (client_token(message->reply, 6) != ++watcher->consumer_seq) {
+        watcher->resume_ms = 0;
+        return;
+    }
+    if (watcher->initial_upto == UINT64_MAX)
+        watcher->initial_upto = book->last_applied;
+    if (seq <= watcher->stream_seq || seq > next_due(watcher))
+        seed_fail("a watcher of %s gets %" PRIu64 " after %" PRIu64 ", and not %" PRIu64,
+                  book->name, seq, watcher->stream_seq, next_due(watcher));
+    watcher->stream_seq = seq;
+    if (message->payload.len)
+        ledger_note_stored(ledger_value_of(message->payload), seq);
+}
+
+/* A heartbeat, or flow control. */
+static void on_status(Watcher *watcher, const Message *message) {
+    Slice text, reply = message->reply;
+    uint64_t sent;
+    if (header_get(message->headers, LIT("Nats-Last-Consumer"), &text) &&
+        slice_parse_u64(text, &sent) == OK && sent != watcher->consumer_seq)
+        watcher->resume_ms = 0;
+    if (reply.len || header_get(message->headers, LIT("Nats-Consumer-Stalled"), &reply))
+        (void)snprintf(watcher->flow_reply, sizeof watcher->flow_reply, "%.*s", SLICE_ARG(reply));
+}
+
+void watchers_on_message(const Sub *sub, const Message *message) {
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        if (one->inbox != sub || !one->resume_ms || one->book->is_written_off)
+            continue;
+        one->resume_ms = world.now_ms + SILENCE_MS;
+        if (slice_starts_with(message->reply, LIT("$JS.ACK.")))
+            on_delivery(one, message);
+        else
+            on_status(one, message);
+    }
+}
+
+void watchers_audit(void) {
+    uint64_t until_ms = world.now_ms + CATCH_UP_MS;
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        while (one->book && next_due(one) <= one->book->last_applied) {
+            if (world.now_ms > until_ms)
+                seed_fail("a watcher of %s does not get %" PRIu64, one->book->name, next_due(one));
+            world_step(HEARTBEAT_MS);
+        }
+    }
+}
