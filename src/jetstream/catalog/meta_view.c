@@ -37,6 +37,8 @@ static void add_members(const Catalog *catalog, MetaView *view) {
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
          i++) {
         view->is_replacing = view->is_replacing || is_replacing(catalog, &view->group, member);
+        view->is_shrinking |=
+            member->state == MEMBER_REMOVED && has_vote(&view->group, member->server->number);
         if (member->state != MEMBER_UNSEATED)
             continue;
         view->is_rescued = view->is_rescued || member->is_given_up;
@@ -93,6 +95,8 @@ const char *meta_view_trouble(const MetaView *view) {
         return NO_META_LEADER;
     if (view->is_replacing)
         return "JetStream is waiting for the replicas of its former store";
+    if (view->is_shrinking)
+        return "JetStream is waiting for a removed server to lose its vote in the meta group";
     if (view->awaits_vote)
         return "JetStream has no vote in the meta group yet";
     if (!view->group.status.keeps_up || view->group.status.is_damaged || view->holds_streams)

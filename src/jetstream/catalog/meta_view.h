@@ -9,6 +9,7 @@ typedef struct MetaView {
     char join_trouble[META_TROUBLE_BYTES]; /* catalog_write_join_trouble; empty: none */
     bool is_clustered;                     /* else the rest is zero: the server decides alone */
     bool is_removed;                       /* from the cluster: its JetStream is disabled */
+    bool is_shrinking;                     /* a server that was removed still has its vote */
     bool is_replacing;    /* it has a new store, and the meta group still counts on the old one */
     bool awaits_vote;     /* in the meta group */
     bool holds_streams;   /* it has just started: start_wait_holds_streams */
