@@ -124,6 +124,22 @@ static bool loses_redundancy(const Stream *stream) {
            wanted < (size_t)stream->config->num_replicas;
 }
 
+/* The former voters commit a change of members. Until a majority of the new ones has that entry,
+ * the leader may be the only one of them with the latest messages. */
+static bool has_majority_caught_up(const Stream *stream, const ConsensusProgress *members,
+                                   size_t count) {
+    size_t voters = 0, caught_up = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].is_learner)
+            continue;
+        voters++;
+        caught_up += members[i].replica == stream->assigned->own ||
+                     members[i].durable >= stream->group.index_applied;
+    }
+    return caught_up * 2 > voters;
+}
+
 /* What fails here is tried again with the next probe. */
 static void lead_change(Stream *stream, Probe *probe) {
     StreamAssignment *assigned = stream->assigned;
@@ -139,6 +155,8 @@ static void lead_change(Stream *stream, Probe *probe) {
     if (stream->js->home->now_ns - assigned->caught_up_ns >= CAUGHT_UP_NS)
         mark_caught_up(stream);
     assigned->lacks_quorum = step.action == MEMBERSHIP_QUORUM;
+    if (!has_majority_caught_up(stream, members, count))
+        return;
     for (size_t i = 0; i < assignment->count; i++)
         if (assignment->marks[i] & MARK_LEAVING &&
             !membership_find(members, count, assignment->replicas[i]))
