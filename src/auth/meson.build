@@ -6,12 +6,12 @@ auth_sources = files(
   'claims_exports.c',
   'credentials.c',
   'export.c',
+  'grant.c',
   'hash_checks.c',
   'hours.c',
   'networks.c',
   'nonce.c',
   'permissions.c',
-  'reads.c',
   'responses.c',
   'secret.c',
   'template.c',
@@ -27,7 +27,6 @@ auth_tests = [
   'hours_test',
   'networks_test',
   'permissions_test',
-  'reads_test',
   'responses_test',
 ]
 foreach name : auth_tests

@@ -211,17 +211,6 @@ bool permissions_may_publish_as(Permissions *permissions, Slice subject, Slice a
     return !covers_plainly(rules->deny, rules->deny_count, by_subject ? alias : subject);
 }
 
-bool permissions_may_publish_all(const Permissions *permissions, Slice pattern) {
-    const Rules *rules = &permissions->publish;
-    bool is_allowed = !rules->has_allow;
-    for (size_t i = 0; i < rules->deny_count; i++)
-        if (subject_overlaps(rules->deny[i].subject, pattern))
-            return false;
-    for (size_t i = 0; i < rules->allow_count && !is_allowed; i++)
-        is_allowed = subject_is_subset(pattern, rules->allow[i].subject);
-    return is_allowed;
-}
-
 Shared *permissions_denials(const Permissions *permissions) {
     return permissions->denials;
 }

@@ -48,9 +48,6 @@ bool permissions_may_publish(Permissions *permissions, Slice subject);
 /* Of a subject that has two names: neither is denied, and one is allowed. */
 bool permissions_may_publish_as(Permissions *permissions, Slice subject, Slice alias);
 
-/* permissions_may_publish of all that pattern covers. Not cached. */
-bool permissions_may_publish_all(const Permissions *permissions, Slice pattern);
-
 /* subject may have wildcards, queue may be empty. What the subscription covers may still be denied
  * in part: permissions_denials. */
 bool permissions_may_subscribe(const Permissions *permissions, Slice subject, Slice queue);

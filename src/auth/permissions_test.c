@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "auth/grant.h"
 #include "bus/denials.h"
 
 static Permissions *make(const PermissionsOptions *options) {
@@ -52,7 +53,9 @@ static void all_of_a_pattern_may_be_published_only_when_nothing_of_it_is_denied(
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         Permissions *permissions = make(&cases[i].options);
-        assert_int_equal(permissions_may_publish_all(permissions, LIT("get.*")), cases[i].want);
+        const Grant grant =
+            grant_of_rules(&permissions_options(permissions)->publish, LIT("get.*"));
+        assert_int_equal(grant >= GRANT_ALLOWED, cases[i].want);
         permissions_free(permissions);
     }
 }

@@ -260,6 +260,14 @@ void sub_remove(Sub *sub) {
     interest_remove(&account->interest, sub);
 }
 
+void sub_remove_lost(Sub *sub) {
+    Bus *bus = sub_account(sub)->bus;
+
+    bus->is_losing = true;
+    sub_remove(sub);
+    bus->is_losing = false;
+}
+
 bool port_may_leave_at_once(const Port *port, size_t sub_count) {
     return sub_count <= (worker_is_spent(port->home) ? SUBS_FEW : SUBS_PER_TURN);
 }

@@ -22,6 +22,7 @@
 typedef struct Bus Bus;
 typedef struct Account Account;
 typedef struct Port Port;
+typedef struct Rights Rights;
 typedef struct Sub Sub;
 typedef struct Trace Trace;
 
@@ -110,11 +111,7 @@ typedef struct PortOps {
     /* Optional. Appends a subject that has a subscriber from the end of this turn until the port's
      * client disconnects. */
     void (*presence)(Port *port, Buf *out);
-    /* Optional. True: the port's client has permissions that restrict its publishes. */
-    bool (*is_restricted)(Port *port);
-    /* Together with is_restricted: whether the client may publish to subject itself. Asked when a
-     * request writes in its name. With is_told a client that may not gets the -ERR. */
-    bool (*may_publish)(Port *port, Slice subject, bool is_told);
+    const Rights *rights; /* rights.h; NULL: the port may do everything */
     /* Asked while Port.has_new_rights: whether the client may still have sub, and get a message of
      * that subject through it. subject is empty when the bus does not know it yet. */
     bool (*may_receive)(Port *port, const Sub *sub, Slice subject);
@@ -234,6 +231,12 @@ void sub_set_members(Sub *sub, uint32_t members);
 void sub_set_withdrawn(Sub *sub, bool is_withdrawn);
 /* Frees sub; inside deliver too: nothing is delivered to it any more. */
 void sub_remove(Sub *sub);
+/* The same when a link between servers is lost: the subscriber may still be there. */
+void sub_remove_lost(Sub *sub);
+/* For taps: the change that they hear of is such a removal. */
+bool account_is_losing(const Account *account);
+/* Worker.now_ns of the last such removal, on any worker; 0: there was none. */
+uint64_t account_lost_ns(const Account *account);
 /* Whether a port that closes removes so many subscriptions in this turn, or else in steps: many
  * ports may close at once. */
 bool port_may_leave_at_once(const Port *port, size_t sub_count);
@@ -292,6 +295,7 @@ typedef struct InterestWatch InterestWatch;
 struct InterestWatch {
     Slice subject, queue; /* borrowed from the owner while it is added */
     uint64_t count;       /* now; read-only for the owner */
+    uint64_t lost;        /* likewise: removed by sub_remove_lost, and not back yet */
     void (*changed)(InterestWatch *watch);
     bool tells_of_newcomers;        /* changed also runs when the count has risen */
     bool has_newcomer;              /* private */

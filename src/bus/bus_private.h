@@ -21,6 +21,7 @@ struct Account {
     Interest interest;
     Map watches; /* subject -> first InterestWatch */
     InterestTap *taps;
+    uint64_t lost_ns; /* see account_lost_ns */
     Mapping **mappings;
     size_t mapping_count;
     Map literal_mappings; /* from -> the first Mapping */
@@ -45,6 +46,8 @@ struct Bus {
     Buf mapped;                 /* what account_map_subject returned last */
     uint64_t last_broadcast_id; /* Message.broadcast_id */
     unsigned leaving_ports;     /* see port_begin_leaving */
+    bool is_losing;             /* see account_is_losing; also for the shadows in other accounts */
+    Slice api_domain;           /* see extensions_set_domain */
     Imports imports;
 };
 

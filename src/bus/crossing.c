@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "bus/bus_private.h"
+#include "bus/rights.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
@@ -18,36 +19,72 @@ static uint64_t rtt_ns(Port *port) {
     return port_rtt_ns(CONTAINER_OF(port, Crossing, port)->first->from);
 }
 
-static bool is_restricted(Port *port) {
-    (void)port;
-    return true;
+/* An importer cannot name an extension for itself under an export such as "$JS.API.*.*.S". */
+static Grant grant_through(const Import *import, Grant of_sender) {
+    const Slice export = import->spec.export;
+    if (of_sender < GRANT_ALLOWED)
+        return of_sender;
+    if (!rule_names_extensions(export) && !slice_ends_with(export, LIT(">")))
+        return GRANT_ALLOWED;
+    return of_sender == GRANT_ALLOWED && rule_names_extensions(import->spec.remote) ? GRANT_IMPORTED
+                                                                                    : of_sender;
 }
 
-/* The sender may write where an import would take its own publish. */
-static bool may_publish(Port *port, Slice subject, bool is_told) {
+static bool covers(const Crossing *crossing, const Import *import, Slice pattern) {
+    return import->exporter == crossing->target && subject_is_subset(pattern, import->spec.remote);
+}
+
+/* The sender may publish where an import would take its own publish. */
+static Grant grant(Port *port, Slice pattern) {
     const Crossing *crossing = CONTAINER_OF(port, Crossing, port);
     const AccountImports *imports = &crossing->source->imports;
-    Port *from = crossing->from;
-    bool is_free = !from || !from->ops->is_restricted || !from->ops->is_restricted(from);
+    const Rights *rights = port_rights(crossing->from);
+    Grant best = GRANT_UNLISTED;
+    bool is_denied = false;
+    Buf room = {0};
+    for (size_t i = 0; i < imports->services.len; i++) {
+        const Import *import = imports->services.at[i];
+        if (!covers(crossing, import, pattern))
+            continue;
+        const Slice local = renaming_to_local(import->renaming, pattern, &room);
+        const Grant one =
+            grant_through(import, rights ? rights->grant(crossing->from, local) : GRANT_ALLOWED);
+        is_denied |= one == GRANT_DENIED;
+        best = one > best ? one : best;
+    }
+    buf_done(&room);
+    return best == GRANT_UNLISTED && is_denied ? GRANT_DENIED : best;
+}
+
+static bool may_subscribe(Port *port, Slice subject) {
+    const Crossing *crossing = CONTAINER_OF(port, Crossing, port);
+    const AccountImports *imports = &crossing->source->imports;
+    const Rights *rights = port_rights(crossing->from);
     bool may = false;
     Buf room = {0};
-    (void)is_told;
-    for (size_t i = 0; i < imports->services.len && !may; i++) {
-        const Import *import = imports->services.at[i];
-        may = import->exporter == crossing->target &&
-              subject_is_subset(subject, import->spec.remote) &&
-              (is_free || from->ops->may_publish(
-                              from, renaming_to_local(import->renaming, subject, &room), false));
+    for (size_t i = 0; i < imports->streams.len && !may; i++) {
+        const Import *import = imports->streams.at[i];
+        may = covers(crossing, import, subject) &&
+              (!rights || rights->may_subscribe(
+                              crossing->from, renaming_to_local(import->renaming, subject, &room)));
     }
     buf_done(&room);
     return may;
 }
 
-const PortOps CROSSING_OPS = {.kind = PORT_IMPORT,
-                              .identify = identify,
-                              .rtt_ns = rtt_ns,
-                              .is_restricted = is_restricted,
-                              .may_publish = may_publish};
+/* Another server does not know how this one's imports rename subjects. */
+static bool is_unchecked(Port *port, Slice subject) {
+    Port *from = CONTAINER_OF(port, Crossing, port)->first->from;
+    const Rights *rights = port_rights(from);
+    (void)subject;
+    return rights && rights->is_unchecked && rights->is_unchecked(from, (Slice){0});
+}
+
+static const Rights crossing_rights = {
+    .grant = grant, .may_subscribe = may_subscribe, .is_unchecked = is_unchecked};
+
+const PortOps CROSSING_OPS = {
+    .kind = PORT_IMPORT, .identify = identify, .rtt_ns = rtt_ns, .rights = &crossing_rights};
 
 static const Crossing *crossing_of(Port *port) {
     return port_is_crossing(port) ? CONTAINER_OF(port, Crossing, port) : NULL;

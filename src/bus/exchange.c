@@ -31,7 +31,8 @@ typedef struct InterestItem {
     int64_t delta;
     Shared *denials; /* owned; NULL = none */
     uint16_t subject_len, queue_len;
-    char text[]; /* subject, queue */
+    bool is_lost; /* see sub_remove_lost */
+    char text[];  /* subject, queue */
 } InterestItem;
 
 typedef struct MessageItem {
@@ -225,6 +226,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         InterestItem *item = add_item(
             bus, i, offsetof(InterestItem, text) + subject.len + queue.len, ITEM_INTEREST, account);
         item->delta = delta;
+        item->is_lost = bus->is_losing;
         item->item.flag = is_unrouted;
         item->denials = denials ? shared_ref(denials) : NULL;
         item->subject_len = (uint16_t)subject.len;
@@ -391,7 +393,9 @@ static void on_interest(Account *account, unsigned from, const InterestItem *ite
     shared_unref(item->denials);
     if (item->item.flag)
         account_count_unrouted(account, subject, queue, item->delta);
+    account->bus->is_losing = item->is_lost;
     watches_tell_of_worker(account, subject, queue, item->delta);
+    account->bus->is_losing = false;
     account->bus->exchange.peers[from].uncredited.changes++;
     note_processed(account->bus, from, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "bus/bus_private.h"
 #include "bus/delivery.h"
+#include "bus/extensions.h"
 #include "bus/forwards.h"
 #include "bus/group_parts.h"
 #include "bus/latency.h"
@@ -320,6 +321,16 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
                       const Directions *directions, Matched *matched) {
     Bus *bus = account->bus;
     Message anew;
+    /* Other workers and servers do not know the sender. This server's API checks for itself. */
+    if (__builtin_expect(slice_starts_with(to, LIT("$JS.")), 0)) {
+        busy_enter(bus);
+        message = extensions_check_request(account, to, message);
+        busy_leave(bus);
+        if (!message) {
+            matched_done(matched);
+            return 1;
+        }
+    }
     /* A receiver publishes the message again, and may have changed it. */
     if (__builtin_expect(message->broadcast_id != 0, 0)) {
         anew = *message;

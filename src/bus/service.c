@@ -2,12 +2,13 @@
 
 #include "bus/bus_private.h"
 #include "bus/crossing.h"
+#include "bus/extensions.h"
 #include "bus/latency.h"
 #include "bus/response.h"
 #include "bus/trace_report.h"
 #include "proto/headers.h"
 
-static const Slice request_info = LIT("Nats-Request-Info"), want_current = LIT("HW-Want-Current");
+static const Slice request_info = LIT("Nats-Request-Info");
 
 /* What drained may be another receiver: then the next message reports the congestion again. */
 static void on_drained(DrainWait *wait) {
@@ -111,27 +112,14 @@ static bool publish(Crossing *crossing, Slice target, Message *next, Response *r
 
 /* ---- requests ---- */
 
-typedef struct HeaderFilter {
-    Port *sender;
-    bool is_current_withheld;
-} HeaderFilter;
-
-/* A refused publish shows the current message only to those who may read it (auth/reads.h). */
-static bool is_replaced(Slice name, void *cookie) {
-    HeaderFilter *filter = cookie;
-    if (!slice_equal(name, want_current))
-        return slice_equal_ignoring_case(slice_trim(name), request_info); /* clients trim names */
-    filter->is_current_withheld =
-        !filter->sender->ops->may_publish(filter->sender, LIT("$JS.API.STREAM.MSG.GET.*"), false);
-    return filter->is_current_withheld;
+static bool is_request_info(Slice name, void *cookie) {
+    (void)cookie;
+    return slice_equal_ignoring_case(slice_trim(name), request_info); /* clients trim names */
 }
 
 /* Whatever the sender claims about itself, the exporter reads what this server knows. */
 static Slice write_headers(Crossing *crossing, Slice headers, Buf *out) {
-    HeaderFilter filter = {.sender = &crossing->port};
-    header_copy_with_status(out, headers, is_replaced, &filter);
-    if (filter.is_current_withheld)
-        header_append(out, want_current, LIT("1"));
+    header_copy_with_status(out, headers, is_request_info, NULL);
     buf_append(out, request_info);
     buf_append_lit(out, ": ");
     crossing_write_info(crossing, out);
@@ -203,6 +191,7 @@ static __attribute__((noinline)) bool pass_request(Import *import, Slice to,
     Slice target = map_subject(import->exporter, renaming_to_remote(import->renaming, to, &name));
     Message next = crossed(&crossing, request, to, target);
     next.headers = request_headers(&crossing, request->headers, &headers);
+    next.headers = extensions_check_headers(&crossing.port, target, next.headers);
     bool is_delivered =
         (!next.trace ||
          cross_with_trace(&crossing, import->spec.allows_trace, to, target, &next)) &&

@@ -22,16 +22,30 @@ void watches_init(Bus *bus) {
     task_init(&bus->watch_task, tell_due);
 }
 
+bool account_is_losing(const Account *account) {
+    return account->bus->is_losing;
+}
+
+uint64_t account_lost_ns(const Account *account) {
+    return account->lost_ns;
+}
+
 static void tell_watches(Account *account, Slice subject, Slice queue, int64_t delta) {
+    Bus *bus = account->bus;
+    if (bus->is_losing)
+        account->lost_ns = bus->home->now_ns;
     if (account->watches.len == 0)
         return;
-    Bus *bus = account->bus;
     queue = queue_name(queue);
     for (InterestWatch *watch = map_get(&account->watches, subject); watch; watch = watch->next) {
         if (!slice_equal(watch->queue, queue))
             continue;
         uint64_t before = watch->count;
         watch->count = delta < 0 && before < (uint64_t)-delta ? 0 : before + (uint64_t)delta;
+        if (bus->is_losing)
+            watch->lost++;
+        else if (delta > 0 && watch->lost)
+            watch->lost--;
         watch->has_newcomer |= delta > 0 && watch->tells_of_newcomers;
         if (((before == 0) == (watch->count == 0) && !watch->has_newcomer) ||
             link_is_listed(&watch->due))
@@ -89,6 +103,7 @@ void watches_tell_of_stream(Account *account) {
 void interest_watch_add(Account *account, InterestWatch *watch) {
     ASSERT_HOME(account->bus);
     watch->account = account;
+    watch->lost = 0;
     watch->count = interest_count(&account->interest, watch->subject, watch->queue);
     if (watch->queue.len) {
         Buf room = {0};

@@ -40,8 +40,14 @@ static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint6
     link_commit(peer->lane->link, (size_t)(interest_frame_write(to, &frame) - to));
 }
 
+/* No members in this queue group, ahead of the end of plain interest, means sub_remove_lost. An
+ * older release finds no such group, and ignores the frame. */
+static const Slice lost_queue = LIT("$HW.LOST");
+
 static void tell_change(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t before,
                         uint64_t after) {
+    if (!queue.len && before && !after && account_is_losing(peer->account->account))
+        tell(peer, subject, lost_queue, origin, 0);
     if (queue.len ? before != after : (before > 0) != (after > 0))
         tell(peer, subject, queue, origin, queue.len ? after : after > 0);
 }
@@ -210,8 +216,12 @@ void peer_on_interest(PeerPort *peer, const InterestFrame *frame) {
     Account *account = peer->account->account;
     Sub *sub = peer_find_sub(peer, frame);
     if (frame->members == 0) {
+        const bool is_lost = !sub && slice_equal(frame->queue, lost_queue);
+        if (is_lost)
+            sub = peer_find_sub(
+                peer, &(InterestFrame){.subject = frame->subject, .origin = frame->origin});
         if (sub)
-            sub_remove(sub);
+            (is_lost ? sub_remove_lost : sub_remove)(sub);
         peer->lane->counts->subscriptions -= sub != NULL;
     } else if (sub) {
         sub_set_withdrawn(sub, false);

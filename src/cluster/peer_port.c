@@ -215,7 +215,7 @@ static void remove_one(PeerPort *peer) {
     size_t i = rand_below(&peer->port.home->rand, peer->left.len);
     Sub *sub = peer->left.at[i];
     vec_remove_unordered(&peer->left, i);
-    sub_remove(sub);
+    sub_remove_lost(sub);
 }
 
 /* Each worker learns of each removal, and would take all that has piled up in one turn. A few

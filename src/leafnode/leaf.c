@@ -124,6 +124,7 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     leaf->is_isolated = admission->is_isolated;
     leaf->is_websocket = admission->is_websocket;
     leaf->has_headers = admission->has_headers;
+    leaf->extensions = admission->extensions;
     leaf->has_traces = admission->has_traces;
     uint64_t id = leaf->id;
     bool is_open = leaf_open_conn(leaf, admission->fd, admission->codec,

@@ -14,7 +14,7 @@ struct LeafGuests {
     Slice min_version, advertised, ip;
     LeafUrls of_cluster; /* in url_arena */
     Arena *url_arena;
-    bool is_isolated, retries_writes;
+    bool is_isolated, allows_extensions, retries_writes;
     LeafCompression compression;
     uint64_t auth_timeout_ns, write_deadline_ns;
     TlsOptions tls; /* only what has no texts; with a reference of its context */

@@ -192,6 +192,7 @@ Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
     guests->min_version = arena_copy(guests->arena, options->min_version);
     guests->ip = address_of(guests, options);
     guests->advertised = options->no_advertise ? (Slice){0} : guests->ip;
+    guests->allows_extensions = options->allows_extensions;
     guests->is_isolated = options->is_isolated;
     guests->retries_writes = options->retries_writes;
     recheck_links(guests, options);

@@ -143,6 +143,7 @@ static LeafAdmission *make_admission(LeafGuest *guest, const AuthUser *user) {
     admission->is_isolated = guests->is_isolated || hello->isolate;
     admission->is_websocket = guest->way == AUTH_LEAFNODE_WEBSOCKET;
     admission->has_headers = hello->headers && !guests->main->facts->no_header_support;
+    admission->extensions = leaf_extensions(guests->allows_extensions, guests->main->facts, hello);
     admission->has_traces = hello->protocol >= LEAF_PROTO_TRACES;
     admission->write_deadline_ns = guests->write_deadline_ns;
     admission->info = keep(guest->arena, buf_slice(&info));

@@ -1,6 +1,7 @@
 /* Sends messages over a leafnode connection, and publishes those that arrive on it. */
-#include "auth/reads.h"
+#include "auth/grant.h"
 #include "bus/exchange.h"
+#include "bus/extensions.h"
 #include "bus/trace_report.h"
 #include "leafnode/leaf_private.h"
 #include "proto/json.h"
@@ -10,18 +11,22 @@ static void forward(Port *port, const Forwarding *forwarding);
 static void send(LeafConn *leaf, const Forwarding *forwarding, const Message *message);
 static const char *objection(Port *port, Slice to, const Message *message, const Port *from);
 static bool is_congested(Port *port);
-static bool is_restricted(Port *port);
-static bool may_publish(Port *port, Slice subject, bool is_told);
+static Grant grant(Port *port, Slice pattern);
+static bool may_subscribe(Port *port, Slice subject);
+static bool is_unchecked(Port *port, Slice subject);
 static void describe(Port *port, Buf *out);
 static void identify(Port *port, Buf *out);
 static Slice origin_of(const Port *port);
 static uint64_t rtt_ns(Port *port);
 
+static const Rights rights = {
+    .grant = grant, .may_subscribe = may_subscribe, .is_unchecked = is_unchecked};
+
 #define OPS_OF(side)                                                                               \
     {                                                                                              \
         .kind = (side), .is_congested = is_congested, .describe = describe, .identify = identify,  \
-        .is_restricted = is_restricted, .may_publish = may_publish, .forward = forward,            \
-        .objection = objection, .origin = origin_of, .rtt_ns = rtt_ns                              \
+        .rights = &rights, .forward = forward, .objection = objection, .origin = origin_of,        \
+        .rtt_ns = rtt_ns                                                                           \
     }
 
 const PortOps LEAF_PORT_OPS = OPS_OF(PORT_LEAF), LEAF_HUB_PORT_OPS = OPS_OF(PORT_HUB);
@@ -179,14 +184,27 @@ static bool is_permitted_response(LeafConn *leaf, Slice subject) {
            responses_use(leaf->rules.responses, subject, leaf->port.home->now_ns);
 }
 
-static bool is_restricted(Port *port) {
+static Grant grant(Port *port, Slice pattern) {
     const LeafConn *leaf = leaf_of(port);
-    return leaf->is_spoke || leaf->rules.accept != NULL;
+    /* Not GRANT_DENIED: a spoke denies the plain names of an API that it serves by its domain. */
+    if (leaf->is_spoke &&
+        grant_of_rules(&permissions_options(leaf->rules.send)->subscribe, pattern) < GRANT_ALLOWED)
+        return GRANT_UNLISTED;
+    return leaf->rules.accept
+               ? grant_of_rules(&permissions_options(leaf->rules.accept)->publish, pattern)
+               : GRANT_ALLOWED;
 }
 
-/* The other side knows its permissions: it is not told. */
-static bool may_publish(Port *port, Slice subject, bool is_told) {
-    return is_accepted(leaf_of(port), subject);
+static bool may_subscribe(Port *port, Slice subject) {
+    return permissions_may_publish(leaf_of(port)->rules.send, subject);
+}
+
+/* The other side's check is of the subject that it sent, before any mapping here. */
+static bool is_unchecked(Port *port, Slice subject) {
+    const LeafConn *leaf = leaf_of(port);
+    if (leaf->extensions == LEAF_EXTENSIONS_ALLOWED || grant(port, leaf->arriving) == GRANT_NAMED)
+        return false;
+    return leaf->extensions != LEAF_EXTENSIONS_CHECKED || !slice_equal(subject, leaf->arriving);
 }
 
 /* Only a hub reports a message that it refuses: a spoke was told its permissions, a hub was not. */
@@ -329,8 +347,10 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
         .from = &leaf->port,
         .sent_after_ns = leaf->sent_after_ns,
     };
-    if (op->header.len && leaf->rules.accept)
-        message.headers = reads_withhold(leaf->rules.accept, op->header, leaf->port.home->turn);
+    leaf->arriving = op->subject;
+    /* Answers and the messages of consumers keep the headers that they were stored with. */
+    if (op->header.len && op->reply.len && !slice_starts_with(op->reply, LIT("$JS.ACK.")))
+        message.headers = extensions_check_headers(&leaf->port, op->subject, op->header);
     if (op->header.len && !begin_trace(leaf, op, &message))
         return;
     while (leaf_cut_queue(&rest, &name))

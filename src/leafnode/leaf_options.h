@@ -55,6 +55,7 @@ typedef struct LeafRemoteOptions {
     bool ignores_discovered; /* urls that the other side tells of */
     bool is_isolated;        /* it does not hear of the interest of other leafs */
     bool asks_isolation;     /* we do not want to hear of that */
+    bool allows_extensions;  /* to its clients, even if it does not check their permissions */
     bool migrates;           /* without this remote, others lead the account's streams */
     int64_t migrate_delay_ns;
     int64_t dial_timeout_ns, first_info_timeout_ns; /* 0 = default */
@@ -69,6 +70,7 @@ typedef struct LeafOptions {
     Slice host, advertise;
     int64_t port; /* 0 = no listener, -1 = any */
     bool no_advertise, is_isolated;
+    bool allows_extensions; /* as of a remote, for those that connect */
     /* Who may connect; none of it: as clients may. */
     Slice user, password;
     Slice key;          /* public; in place of user */

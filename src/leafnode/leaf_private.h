@@ -99,6 +99,13 @@ static inline const LeafUrl *leaf_target_first_hop(const LeafTarget *target) {
                                                                     : &options->urls[0];
 }
 
+/* Whether clients on the other side may use extensions (bus/extensions.h). */
+typedef enum LeafExtensions {
+    LEAF_EXTENSIONS_UNCHECKED, /* only those that the permissions of the link name */
+    LEAF_EXTENSIONS_CHECKED,   /* that server checks their permissions */
+    LEAF_EXTENSIONS_ALLOWED,   /* allow_extensions */
+} LeafExtensions;
+
 /* The limits in a user's JWT, without its account's. UINT64_MAX = none. */
 typedef struct LeafUserLimits {
     uint64_t subs, payload;
@@ -113,6 +120,7 @@ typedef struct LeafAdmission {
     uint64_t id;
     size_t account;
     LeafRules rules;
+    LeafExtensions extensions;
     LeafUserLimits user_limits;
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
@@ -167,8 +175,11 @@ struct LeafConn {
     LeafTarget *target; /* NULL: the other side connected */
     Arena *arena;       /* texts */
     LeafRules rules;
+    LeafExtensions extensions;
     LeafUserLimits user_limits;
     size_t searched;
+    Slice arriving;          /* the subject of the message that is being published */
+    size_t loop_subjects;    /* how many the other side has ever subscribed to */
     Map subs;                /* key -> LeafSub */
     Map barred;              /* the subs that are not on the bus */
     size_t implied_subs;     /* of subs */
@@ -391,6 +402,7 @@ void leaf_account_remove(LeafAccount *account, LeafConn *leaf);
 /* leaf_texts.c: INFO and CONNECT. */
 typedef struct LeafHello { /* the fields of an INFO or a CONNECT that this server uses */
     bool headers, jetstream, is_hub, isolate, connect_info, info_on_connect, tls_required;
+    bool hw_checks_extensions;
     int64_t proto, protocol; /* of an INFO; of a CONNECT */
     uint64_t client_id;
     Slice server_id, server_name, name, version, cluster, domain, remote_account, compression;
@@ -429,3 +441,13 @@ void leaf_account_tell_count(const LeafAccount *account);
 LeafUserLimits leaf_user_limits(const AuthUser *user);
 uint64_t leaf_max_subs(const LeafConn *leaf);
 uint64_t leaf_max_payload(const LeafConn *leaf);
+
+/* The result of a check may travel in a header. */
+static inline LeafExtensions leaf_extensions(bool are_allowed, const LeafFacts *facts,
+                                             const LeafHello *hello) {
+    if (are_allowed)
+        return LEAF_EXTENSIONS_ALLOWED;
+    return hello->hw_checks_extensions && hello->headers && !facts->no_header_support
+               ? LEAF_EXTENSIONS_CHECKED
+               : LEAF_EXTENSIONS_UNCHECKED;
+}

@@ -84,6 +84,7 @@ static void print_options(Buf *out, const LeafRemoteOptions *options) {
     buf_append_bytes(out, options->compression.thresholds_ns,
                      sizeof options->compression.thresholds_ns);
     buf_printf(out, "%d,%lld,", options->migrates, (long long)options->migrate_delay_ns);
+    buf_printf(out, "%d,", options->allows_extensions);
     print_list(out, options->deny_imports, options->deny_import_count);
     print_list(out, options->deny_exports, options->deny_export_count);
     buf_printf(out, "%zu,%d%d%d%d%d,%lld,%lld", options->account, options->is_hub,

@@ -186,6 +186,8 @@ static bool begin_codec(LeafConn *leaf, const LeafHello *hello, Slice json, Slic
 
 static void on_first_info(LeafConn *leaf, const LeafHello *hello) {
     leaf->has_headers = !leaf->leafnodes->facts->no_header_support && hello->headers;
+    leaf->extensions =
+        leaf_extensions(leaf->target->options.allows_extensions, leaf->leafnodes->facts, hello);
     leaf->has_traces = hello->proto >= LEAF_PROTO_TRACES;
     leaf->is_websocket = leaf->target->options.urls[0].is_websocket;
     leaf->name = keep(leaf, hello->server_name.len ? hello->server_name : hello->server_id);

@@ -65,6 +65,7 @@ static LeafSub *add(LeafConn *leaf, const LeafOp *op, Slice key, bool may_match)
     sub->key_len = (uint16_t)key.len;
     memcpy(sub->key, key.ptr, key.len);
     (void)map_put(&leaf->subs, slice_from(sub->key, sub->key_len), sub);
+    leaf->loop_subjects += slice_starts_with(op->subject, LEAF_LOOP_PREFIX);
     Account *account = leaf->account->account;
     if (may_match && op->queue.len)
         sub->sub =
@@ -107,12 +108,18 @@ void leaf_on_sub(LeafConn *leaf, const LeafOp *op) {
     buf_done(&room);
 }
 
+/* A server with further links also unsubscribes when it loses one of them. Each server behind it
+ * shows by its subject for loop detection. */
+static bool may_have_lost_link(const LeafConn *leaf) {
+    return leaf->loop_subjects > 1 || (leaf->is_spoke && leaf->cluster.len);
+}
+
 /* Others hear of it when it is gone. */
-static void drop(LeafConn *leaf, Map *subs, LeafSub *sub) {
+static void drop(LeafConn *leaf, Map *subs, LeafSub *sub, bool is_lost) {
     (void)map_remove(subs, slice_from(sub->key, sub->key_len));
     leaf->implied_subs -= sub->is_implied;
     if (sub->sub) {
-        sub_remove(sub->sub);
+        (is_lost ? sub_remove_lost : sub_remove)(sub->sub);
         leaf_tell_change(leaf, leaf_sub_subject(sub), leaf_sub_queue(sub), sub->members, 0);
     } else {
         (void)map_remove(&leaf->barred, slice_from(sub->key, sub->key_len));
@@ -124,7 +131,7 @@ static void drop(LeafConn *leaf, Map *subs, LeafSub *sub) {
 void leaf_on_unsub(LeafConn *leaf, const LeafOp *op) {
     LeafSub *sub = leaf_find_sub(leaf, op->subject, op->queue);
     if (sub)
-        drop(leaf, &leaf->subs, sub);
+        drop(leaf, &leaf->subs, sub, may_have_lost_link(leaf));
 }
 
 void leaf_imply_sub(LeafConn *leaf, Slice subject) {
@@ -140,7 +147,7 @@ void leaf_imply_sub(LeafConn *leaf, Slice subject) {
 void leaf_drop_implied_sub(LeafConn *leaf, Slice subject) {
     LeafSub *sub = map_get(&leaf->subs, subject);
     if (sub && sub->is_implied)
-        drop(leaf, &leaf->subs, sub);
+        drop(leaf, &leaf->subs, sub, false);
 }
 
 typedef struct LeafLeave {
@@ -156,7 +163,7 @@ static bool drop_some(LeafConn *leaf, Map *subs, size_t *at) {
     Slice key;
     void *sub;
     for (unsigned i = 0; i < LEAF_SUBS_PER_TURN && map_next(subs, at, &key, &sub); i++)
-        drop(leaf, subs, sub);
+        drop(leaf, subs, sub, true);
     return subs->len == 0;
 }
 

@@ -30,6 +30,7 @@ static const JsonField hello_fields[] = {
     FLAG(connect_info),
     FLAG(info_on_connect),
     FLAG(tls_required),
+    FLAG(hw_checks_extensions),
     JSON_ROW(LeafHello, proto, "proto", JSON_INT),
     JSON_ROW(LeafHello, protocol, "protocol", JSON_INT),
     JSON_ROW(LeafHello, client_id, "client_id", JSON_UINT),
@@ -112,6 +113,7 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
         export.has_allow &= !parts->permissions->has_responses; /* an empty list would stop them */
         add_rules(out, "export", &export);
     }
+    json_add_bool(out, "hw_checks_extensions", true);
     json_add_bool(out, "info_on_connect", true);
     /* Also when it is empty: by this list nats-server knows a port for leafnodes. */
     json_add_list(out, "leafnode_urls", parts->urls.tcp, parts->urls.tcp_count);
@@ -176,6 +178,7 @@ Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *ta
     json_add_true_if(out, "isolate", options->asks_isolation);
     json_add_text(out, "compress_mode", leaf_compression_name(compression));
     json_add_text_unless_empty(out, "remote_account", account);
+    json_add_bool(out, "hw_checks_extensions", true);
     json_add_u64(out, "protocol", LEAF_PROTO_TRACES);
     buf_append_lit(out, "}\r\n");
     return OK;

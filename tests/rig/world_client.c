@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "bus/rights.h"
 #include "proto/subject.h"
 
 enum { SILENT_STEPS = 250 };
@@ -26,26 +27,34 @@ static void on_message(Port *port, Sub *sub, const Message *message) {
     };
 }
 
-static bool is_restricted(Port *port) {
+static bool is_unrestricted(Port *port) {
     (void)port;
-    return world.denied != NULL;
+    return world.denied == NULL;
 }
 
-static bool may_publish(Port *port, Slice subject, bool is_told) {
+static bool is_listed(Port *port, Slice subject) {
     (void)port;
     Slice all = slice_of_text(world.denied), pattern;
     bool may = true;
     while (slice_cut(&all, ' ', &pattern))
-        may = may && !subject_matches(pattern, subject);
-    if (!may && is_told)
-        (void)snprintf(world.refused, sizeof world.refused, "%.*s", SLICE_ARG(subject));
+        may = may && !subject_overlaps(pattern, subject);
     return may;
 }
 
-static const PortOps port_ops = {.kind = PORT_CLIENT,
-                                 .deliver = on_message,
-                                 .is_restricted = is_restricted,
-                                 .may_publish = may_publish};
+static Grant grant(Port *port, Slice pattern) {
+    return is_listed(port, pattern) ? GRANT_ALLOWED : GRANT_UNLISTED;
+}
+
+static void on_refused(Port *port, Slice subject) {
+    (void)port;
+    (void)snprintf(world.refused, sizeof world.refused, "%.*s", SLICE_ARG(subject));
+}
+
+static const Rights rights = {.is_unrestricted = is_unrestricted,
+                              .grant = grant,
+                              .may_subscribe = is_listed,
+                              .on_refused = on_refused};
+static const PortOps port_ops = {.kind = PORT_CLIENT, .deliver = on_message, .rights = &rights};
 
 void world_client_connect(void) {
     world.port = (Port){.ops = &port_ops, .home = world.all[0]};

@@ -59,7 +59,7 @@ void client_stall_if_congested(Client *client, Slice subject, size_t payload_len
 void client_describe(Port *port, Buf *out);
 void client_identify(Port *port, Buf *out);
 Slice client_jwt(Port *port);
-bool client_is_restricted(Port *port);
+extern const Rights CLIENT_RIGHTS;
 bool client_may_publish(Port *port, Slice subject, bool is_told);
 bool client_may_receive(Port *port, const Sub *sub, Slice subject);
 

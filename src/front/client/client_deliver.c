@@ -28,8 +28,7 @@ const PortOps CLIENT_PORT_OPS = {
     .rtt_ns = client_rtt_ns,
     .jwt = client_jwt,
     .presence = client_presence,
-    .is_restricted = client_is_restricted,
-    .may_publish = client_may_publish,
+    .rights = &CLIENT_RIGHTS,
     .on_unheard = on_unheard,
     .may_receive = client_may_receive,
 };

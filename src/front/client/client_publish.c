@@ -1,6 +1,7 @@
 /* PUB and HPUB: permissions and limits, then the bus. */
-#include "auth/reads.h"
+#include "auth/grant.h"
 #include "base/log.h"
+#include "bus/extensions.h"
 #include "bus/trace.h"
 #include "front/client/client_private.h"
 #include "proto/subject.h"
@@ -58,8 +59,7 @@ void client_publish(Client *client, const NatsOp *op) {
     else if (__builtin_expect(trace_request.is_off, 0))
         message.headers = trace_switch_off(op->header, clients->home->turn);
     if (__builtin_expect(op->header.len && client->user->permissions, 0))
-        message.headers =
-            reads_withhold(client->user->permissions, message.headers, clients->home->turn);
+        message.headers = extensions_check_headers(&client->port, to, message.headers);
     size_t receivers = bus_publish(client->account, to, &message, &client->port);
     if (__builtin_expect(message.trace != NULL, 0))
         trace_release(message.trace);
@@ -148,21 +148,41 @@ static bool may_publish(Client *client, Slice subject) {
             responses_use(client->responses, subject, client->clients->home->now_ns));
 }
 
-bool client_is_restricted(Port *port) {
-    return CONTAINER_OF(port, Client, port)->user->permissions != NULL;
+static void report_violation(Port *port, Slice subject) {
+    Client *client = CONTAINER_OF(port, Client, port);
+    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(subject));
+    client_send_error(client, "Permissions Violation for Publish to %s",
+                      client_quote(client, subject));
 }
 
 bool client_may_publish(Port *port, Slice subject, bool is_told) {
-    Client *client = CONTAINER_OF(port, Client, port);
-    if (may_always_publish(client, subject))
+    if (may_always_publish(CONTAINER_OF(port, Client, port), subject))
         return true;
-    if (is_told) {
-        CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(subject));
-        client_send_error(client, "Permissions Violation for Publish to %s",
-                          client_quote(client, subject));
-    }
+    if (is_told)
+        report_violation(port, subject);
     return false;
 }
+
+static bool is_unrestricted(Port *port) {
+    return CONTAINER_OF(port, Client, port)->user->permissions == NULL;
+}
+
+static Grant grant(Port *port, Slice pattern) {
+    const Client *client = CONTAINER_OF(port, Client, port);
+    if (is_reserved_subject(client, pattern))
+        return GRANT_DENIED;
+    return grant_of_rules(&permissions_options(client->user->permissions)->publish, pattern);
+}
+
+static bool may_subscribe(Port *port, Slice subject) {
+    return permissions_may_subscribe(CONTAINER_OF(port, Client, port)->user->permissions, subject,
+                                     (Slice){0});
+}
+
+const Rights CLIENT_RIGHTS = {.is_unrestricted = is_unrestricted,
+                              .grant = grant,
+                              .may_subscribe = may_subscribe,
+                              .on_refused = report_violation};
 
 /* To the client, and to whoever traces it. with: "" or " with Reply of". */
 static void refuse(Client *client, const NatsOp *op, Slice to, const TraceRequest *trace_request,

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "bus/extensions.h"
 #include "bus/import.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/consumer_route.h"
@@ -95,6 +96,7 @@ Api *api_new(JetStream *js) {
     api->direct_get = direct_get_answer;
     if (js->options->domain.len)
         buf_printf(&api->domain, "$JS.%.*s.API.", SLICE_ARG(js->options->domain));
+    extensions_set_domain(js->home->bus, buf_slice(&api->domain));
     ports->direct = direct_queue_new(js->home);
     api_on_accounts(api);
     return api;
@@ -112,6 +114,7 @@ void api_free(Api *api) {
                 sub_remove(ports->at[i]->subs[k]);
         mem_free(ports->at[i]);
     }
+    extensions_set_domain(api->js->home->bus, (Slice){0});
     buf_done(&api->domain);
     buf_done(&api->headers);
     mem_free(ports->at);
@@ -136,6 +139,15 @@ static bool is_left_to_leafnodes(const ApiPort *port, const Message *message) {
            bus_has_other_interest(port->account, message->subject, &port->port);
 }
 
+/* NULL: it is refused. A direct get without headers uses no extension, and pays for no check. */
+static inline const Message *check_rights(const ApiPort *port, size_t prefix_len,
+                                          const Message *message) {
+    if (!message->headers.len && message->subject.len > prefix_len &&
+        message->subject.ptr[prefix_len] == 'D')
+        return message;
+    return extensions_check_request(port->account, message->subject, message);
+}
+
 static void enter(ApiPort *port, uint16_t door, const Message *message) {
     Message plain;
 
@@ -149,13 +161,17 @@ static void enter(ApiPort *port, uint16_t door, const Message *message) {
     case ON_API:
         if (!port->is_enabled && is_left_to_leafnodes(port, message))
             break;
-        if (port->is_enabled || !is_left_to_imports(port, message->subject))
-            on_api(port, message, NULL);
-        else
+        if (!port->is_enabled && is_left_to_imports(port, message->subject)) {
             api_send_no_responders(port->api, port->account, message);
+            break;
+        }
+        message = check_rights(port, API_PREFIX.len, message);
+        if (message)
+            on_api(port, message, NULL);
         break;
     default:
-        if (domain_plain_request(port, message, &plain))
+        message = check_rights(port, port->api->domain.len, message);
+        if (message && domain_plain_request(port, message, &plain))
             on_api(port, &plain, NULL);
         break;
     }
@@ -403,8 +419,13 @@ static void run_call(ApiPort *port, const Message *message) {
         api_reply_error(call, error);
         return;
     }
-    if (call->endpoint->flags & API_WRITES && !api_is_permitted(call, message->from))
+    if (call->endpoint->flags & API_WRITES && message->from &&
+        message->from->ops->kind == PORT_PEER) {
+        error = api_error(JSClusterUnSupportFeatureErr); /* an older release has not checked it */
+        error.text = LIT("this request needs a connection to a server with JetStream");
+        api_reply_error(call, error);
         return;
+    }
     route(call);
 }
 

@@ -43,10 +43,6 @@ ApiCall *api_call_new(ApiPort *port, const Message *message);
 const ApiEndpoint *api_find_endpoint(Slice tail, Slice *out_stream, Slice *out_consumer,
                                      Slice *out_rest);
 
-/* api_permit.c: of a call with API_WRITES, on the worker of whoever asks (NULL: a part of the
- * server itself, which may everything). False: answered, call is gone. */
-MUST_CHECK bool api_is_permitted(ApiCall *call, Port *from);
-
 /* Handlers; each takes call. */
 void api_on_stream_info(ApiCall *call);
 void api_on_stream_purge(ApiCall *call);

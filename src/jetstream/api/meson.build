@@ -4,7 +4,6 @@ jetstream_sources += files(
   'api.c',
   'api_consumer.c',
   'api_msg_get.c',
-  'api_permit.c',
   'api_step_down.c',
   'api_stream.c',
   'api_table.c',

@@ -3,6 +3,7 @@
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
+#include "jetstream/message/stream_subjects.h"
 #include "jetstream/stream/pub_headers.h"
 #include "proto/subject.h"
 
@@ -23,13 +24,14 @@ static const JsonField refresh_rows[] = {
 };
 static const JsonSchema refresh_schema = JSON_SCHEMA("TouchRequest", refresh_rows);
 
-Slice api_refreshed_subject(ApiCall *call) {
-    RefreshBody body = {0};
-    Buf why = {0};
-    Status status =
-        json_read(call->body, &refresh_schema, JSON_LOOSE, api_arena(call), &body, &why);
-    buf_done(&why);
-    return status ? (Slice){0} : body.subject;
+/* Whether a publish to the subject could remove or end its last message too. */
+static bool is_replaceable(Stream *stream, Slice subject) {
+    const StreamConfig *config = stream->config;
+    const uint64_t seq = stream_last_of(stream, subject);
+    return stream_takes_subject(stream, subject) &&
+           (stream_is_bucket(stream) || config->allow_rollup_hdrs ||
+            (config->max_msgs_per_subject > 0 && !config->discard_new_per_subject) ||
+            (seq && lease_find(stream, seq)));
 }
 
 void api_on_hw_touch(ApiCall *call) {
@@ -53,6 +55,10 @@ void api_on_hw_touch(ApiCall *call) {
     if (body.subject.len > UINT16_MAX || !subject_is_literal(body.subject) ||
         body.bind.len > LEASE_BIND_BYTES_MAX || (body.bind.len && !subject_is_valid(body.bind))) {
         api_reply_error(call, api_error(JSBadRequestErr));
+        return;
+    }
+    if (hw_call_is_limited(call) && !is_replaceable(stream, body.subject)) {
+        hw_refuse_limited(call, "STREAM.MSG.DELETE");
         return;
     }
     request = (RefreshRequest){.subject = body.subject, .bind = body.bind, .seq = body.seq};

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "bus/extensions.h"
 #include "io/clock.h"
 #include "jetstream/extension/stream_refresh.h"
 #include "jetstream/index/packed.h"
@@ -120,9 +121,17 @@ static void on_timer(Timer *timer) {
 
 /* ---- who listens ---- */
 
+/* How much of the lease's time is left since a link was lost, behind which its holder may be. */
+static int64_t grace_after_loss(const Lease *lease) {
+    const uint64_t lost_ns = account_lost_ns(lease->stream->account);
+    const int64_t since_ns = (int64_t)(lease->stream->group.home->now_ns - lost_ns);
+    return lost_ns && since_ns < lease->ttl_ns ? lease->ttl_ns - since_ns : 0;
+}
+
 static void on_interest(InterestWatch *watch) {
     Lease *lease = CONTAINER_OF(watch, Lease, watch);
-    lease->unbound_ns = watch->count ? INT64_MAX : stream_clock(lease->stream);
+    const int64_t grace_ns = watch->lost ? grace_after_loss(lease) : 0;
+    lease->unbound_ns = watch->count ? INT64_MAX : after(stream_clock(lease->stream), grace_ns);
     queue(lease->stream, lease->seq, lease->unbound_ns);
 }
 
@@ -181,7 +190,7 @@ static void tend(Lease *lease) {
     if (!stream_is_served(lease->stream))
         return;
     if (lease->bind.len)
-        watch_bind(lease, 0);
+        watch_bind(lease, grace_after_loss(lease));
     else
         queue(lease->stream, lease->seq, lease->due_ns);
 }
@@ -237,6 +246,8 @@ static ApiError check(const PubCase *pub, uint64_t *out_current) {
         return check_end(pub);
     if (parse_ttl(ask->lease, &ttl_ns))
         return invalid(pub, "a duration of a second or more is expected");
+    if (slice_equal(ask->lease_bind, EXTENSION_BIND_REFUSED))
+        return invalid(pub, "no permission to subscribe to the subject that it is bound to");
     if (ask->lease_bind.len > LEASE_BIND_BYTES_MAX ||
         (ask->lease_bind.len && !subject_is_valid(ask->lease_bind)))
         return invalid(pub, "what it is bound to is no subject");

@@ -4,7 +4,8 @@
  * Which leases there are, their time and what they are bound to follows from the entries alone. The
  * end of one is an ordinary publish of a delete marker that the server makes, on the condition that
  * the lease is still what it was: a refresh that came before it wins. Whether somebody listens is
- * looked at by the home; after a start who was bound has its time to come back. */
+ * looked at by the home; after a start or the loss of a link the holder has the lease's time to
+ * come back. */
 #pragma once
 
 #include "bus/bus.h"
