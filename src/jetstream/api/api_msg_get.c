@@ -9,6 +9,9 @@
 #include "jetstream/message/messages.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/stream_wait.h"
+#include "jetstream/stream/expired.h"
+#include "jetstream/stream/stream_write.h"
+#include "proto/subject.h"
 
 /* The call while its message comes from the disk, or while it waits for a turn. */
 typedef struct GetWait {
@@ -46,6 +49,20 @@ static GetWait *wait_new(ApiCall *call, Stream *stream, uint64_t seq, bool no_hd
     return waiting;
 }
 
+/* The leader is late with a removal, as on a full disk. Unless the request means that one message,
+ * the answer is known only afterwards. */
+static void answer_expired(ApiCall *call, const Stream *stream) {
+    MsgQuery request = {0};
+
+    if (!api_read_body(call, &MSG_QUERY_SCHEMA, JSON_STRICT, &request))
+        return;
+    bool is_only = request.last_by_subj.len
+                       ? !stream->config->allow_msg_ttl ||
+                             (stream_is_bucket(stream) && subject_is_literal(request.last_by_subj))
+                       : !request.next_by_subj.len && !request.has_start_time;
+    api_reply_error(call, api_error(is_only ? JSNoMessageFoundErr : JSClusterNotAvailErr));
+}
+
 /* Answers call now, or when the message was read; waiting is the earlier wait, or NULL. */
 static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWait *waiting) {
     if ((!waiting || waiting->tries == 0) && !msg_answer_takes_turn(call, stream, seq)) {
@@ -54,7 +71,7 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
         return;
     }
     StoredMsg msg;
-    Status status = stream_read(stream, seq, &msg);
+    Status status = stream_read_unexpired(stream, seq, &msg);
 
     if (status == ERR_AGAIN && (!waiting || waiting->tries < FETCH_TRIES_MAX)) {
         waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
@@ -65,6 +82,8 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
     mem_free(waiting);
     if (status == OK) {
         msg_answer_send(call, stream, &msg, no_hdr);
+    } else if (status == ERR_NOT_FOUND && msg_index_get(stream->index, seq)) {
+        answer_expired(call, stream);
     } else if (status == ERR_NOT_FOUND) {
         api_reply_error(call, api_error(JSNoMessageFoundErr));
     } else {
@@ -90,9 +109,13 @@ static void answer_now(ApiCall *call, Stream *stream, const MsgQuery *request,
                        const GetOptions *options) {
     uint64_t seq = msg_query_find(request, stream);
 
+    if (seq && (request->next_by_subj.len || request->has_start_time) && stream_has_expired(stream))
+        seq = stream_next(stream, &(Filters){&request->next_by_subj, request->next_by_subj.len > 0},
+                          stream_skip_aged(stream, seq));
     if (seq == 0)
         api_reply_error(call, api_error(JSNoMessageFoundErr));
-    else if (options->has_if_not_seq && options->if_not_seq == seq)
+    else if (options->has_if_not_seq && options->if_not_seq == seq &&
+             stream_is_expired(stream, seq) == EXPIRED_NO)
         api_reply_error(call, api_error_with_u64(api_arena(call), HWNotModifiedF, seq));
     else
         get(call, stream, seq, request->no_hdr, NULL);

@@ -5,6 +5,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
 #include "jetstream/call/remote_pulls.h"
+#include "jetstream/catalog/stream_route.h"
 #include "jetstream/consumer/consumer_set.h"
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
@@ -50,26 +51,40 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
                                void (*route)(ApiPort *port, const Message *message)) {
     StreamRef *ref = jetstream_find(port->api->js, port->account, stream);
 
-    if (!ref && may_wait(message) && plain_call_after_catalog(port, &waiting, message))
+    if (!ref) {
+        if (!may_wait(message) || !plain_call_after_catalog(port, &waiting, message))
+            send_unknown(port, message);
         return NULL;
-    if (ref && ref->home != port->port.home) {
+    }
+    /* The link to a leader elsewhere is on ref->home too. */
+    switch (ref->home == port->port.home ? stream_route(port->api->js, ref, NEED_CONSUMERS)
+                                         : ROUTE_OTHER_WORKER) {
+    case ROUTE_HERE: {
+        Consumer *found = consumer_set_find(ref->stream->serving, consumer);
+        if (found)
+            return found;
+        break;
+    }
+    case ROUTE_OTHER_WORKER:
         forward_to(port, ref->home, message, route);
         return NULL;
-    }
-    if (ref && ref->remote) {
+    case ROUTE_OTHER_SERVER:
         send_far(port, ref, stream, message);
         return NULL;
+    case ROUTE_AWAIT_LEADER:
+    case ROUTE_LEADER_CHANGED:
+        if (await_leader(port, stream, message))
+            return NULL;
+        break;
+    case ROUTE_AWAIT_CATALOG:
+        if (may_wait(message) && plain_call_after_doubt(port, &waiting, stream, message))
+            return NULL;
+        break;
+    case ROUTE_NO_STREAM:
+        break;
     }
-    bool is_in_doubt = ref && ref->stream && ref->stream->is_in_doubt;
-    if (is_in_doubt && may_wait(message) && plain_call_after_doubt(port, &waiting, stream, message))
-        return NULL;
-    bool is_served = ref && ref->stream && ref->stream->is_started && !is_in_doubt;
-    Consumer *found = is_served ? consumer_set_find(ref->stream->serving, consumer) : NULL;
-    bool is_unled =
-        ref && !is_served && (ref->is_unled || (ref->stream && ref->stream->group.replica));
-    if (!found && !(is_unled && await_leader(port, stream, message)))
-        send_unknown(port, message);
-    return found;
+    send_unknown(port, message);
+    return NULL;
 }
 
 /* Cuts up to max tokens; more than max make max + 1. */

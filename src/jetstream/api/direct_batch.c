@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_message.h"
+#include "jetstream/stream/expired.h"
 #include "proto/headers.h"
 
 enum {
@@ -90,7 +91,7 @@ static void step_over(DirectBatch *batch, uint64_t seq) {
 }
 
 static Progress send_slice(DirectBatch *batch) {
-    uint64_t sent = batch->sent, bytes = batch->sent_bytes, seq;
+    uint64_t visits = 0, bytes = batch->sent_bytes, seq;
 
     while (!is_full(batch)) {
         StoredMsg msg;
@@ -98,7 +99,7 @@ static Progress send_slice(DirectBatch *batch) {
             return BATCH_SEARCHES;
         if (seq == 0)
             break;
-        Status status = stream_read(batch->stream, seq, &msg);
+        Status status = stream_read_unexpired(batch->stream, seq, &msg);
         if (status == ERR_AGAIN && batch->tries < FETCH_TRIES_MAX) {
             batch->next = batch->is_multi ? batch->next : seq;
             return BATCH_WAITS;
@@ -109,11 +110,12 @@ static Progress send_slice(DirectBatch *batch) {
         } else if (status == ERR_NOT_FOUND || status == ERR_CORRUPT ||
                    stream_is_damaged(batch->stream, seq)) {
             batch->pending -= batch->pending > 0;
+            batch->has_missed |= status == ERR_NOT_FOUND;
         } else {
             return BATCH_FAILS; /* the disk may give it later, so it is not skipped */
         }
         step_over(batch, seq);
-        if (batch->sent - sent >= BATCH_MESSAGES_PER_TURN ||
+        if (++visits >= BATCH_MESSAGES_PER_TURN ||
             batch->sent_bytes - bytes >= BATCH_BYTES_PER_TURN)
             return BATCH_MORE;
     }
@@ -173,7 +175,12 @@ static void go_on(DirectBatch *batch) {
     search_free(batch->search);
     batch->search = NULL;
     if (progress == BATCH_DONE || progress == BATCH_FAILS) {
-        if (progress == BATCH_DONE)
+        if (progress == BATCH_DONE && batch->has_missed && !batch->sent &&
+            stream_has_expired(batch->stream))
+            direct_send_absent(batch->api, batch->stream, batch->reply,
+                               batch->is_multi ? LIT("404 No Results")
+                                               : LIT("404 Message Not Found"));
+        else if (progress == BATCH_DONE)
             send_end(batch);
         else
             direct_send_unread(batch->api, batch->stream, batch->reply);

@@ -27,6 +27,7 @@ typedef struct DirectBatch {
     DrainWait drain;
     Search *search; /* for its next message; NULL = none */
     bool has_searched, is_on_heap;
+    bool has_missed; /* a message was gone, or had expired */
     size_t seq_at;
     uint64_t last_sent;
     uint64_t sent, sent_bytes;

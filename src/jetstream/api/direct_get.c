@@ -10,6 +10,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
 #include "jetstream/call/preparse.h"
+#include "jetstream/catalog/stream_route.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/source/mirror_direct.h"
@@ -155,28 +156,15 @@ static bool is_behind_its_origin(const Stream *stream) {
            !stream_has_state(stream, (StateWanted){.is_settling = true});
 }
 
-/* After a crash it may lack messages that it has shown, until a leader commits them again. So may
- * a copy that is in doubt. */
-static bool has_gone_back(const Stream *stream) {
-    return stream &&
-           (stream->is_started ? stream->is_in_doubt : journal_is_reapplying(&stream->group));
-}
-
 /* NULL unless it lives here and may be asked. */
 static Stream *stream_here(const DirectGet *get) {
     Stream *stream = get->ref ? get->ref->stream : NULL;
 
-    if (has_gone_back(stream))
+    if (!stream || !stream->config->allow_direct)
         return NULL;
-    if (stream && get->ref->remote) {
+    if (get->ref->remote)
         journal_note_reader(&stream->group);
-        /* The leader answers for a replica that may lack what this client has just written, or
-         * whose disk hangs. */
-        if (journal_is_behind(&stream->group, get->ref->remote->number) ||
-            stream_has_slow_fetch(stream))
-            return NULL;
-    }
-    return stream && stream->config->allow_direct && !stream->group.fill_index ? stream : NULL;
+    return stream_route(stream->js, get->ref, NEED_REPLICA) == ROUTE_HERE ? stream : NULL;
 }
 
 /* Finds what can be answered at once. */
@@ -249,13 +237,16 @@ static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name
 static bool await_stream(ApiPort *port, const StreamRef *ref, Slice name, const Message *message) {
     const ApiEndpoint *endpoint = endpoint_of(port, message);
 
-    if (!ref)
-        return plain_call_after_catalog(port, endpoint, message);
-    if (ref->stream && ref->stream->is_in_doubt &&
-        plain_call_after_doubt(port, endpoint, name, message))
-        return true;
-    return (ref->is_unled || has_gone_back(ref->stream)) &&
-           plain_call_to_leader(port, endpoint, name, message);
+    switch (stream_route(port->api->js, ref, NEED_LEADER)) {
+    case ROUTE_AWAIT_CATALOG:
+        return ref ? plain_call_after_doubt(port, endpoint, name, message)
+                   : plain_call_after_catalog(port, endpoint, message);
+    case ROUTE_AWAIT_LEADER:
+    case ROUTE_LEADER_CHANGED:
+        return plain_call_to_leader(port, endpoint, name, message);
+    default: /* there is no such stream, or it allows no direct gets */
+        return false;
+    }
 }
 
 /* No replica on this server can answer. */

@@ -4,12 +4,37 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_get.h"
+#include "jetstream/message/stream_wait.h"
+#include "jetstream/stream/expired.h"
+#include "jetstream/stream/stream_write.h"
 #include "proto/headers.h"
+#include "proto/subject.h"
 #include "proto/timefmt.h"
 
 static const Slice not_found = LIT("404 Message Not Found"), damaged = LIT("500 Message Damaged");
 
-enum { FETCH_TRIES_MAX = 8 };
+enum {
+    FETCH_TRIES_MAX = 8,
+    EXPIRED_SKIPS_MAX = 4096, /* by one get, each in a turn of its own; then it gets a 503 */
+};
+
+/* There may be newer messages elsewhere. */
+static void write_no_leader(Buf *out, const Stream *stream) {
+    buf_append_lit(out, "HW-No-Leader-Since: ");
+    time_write(out, stream->unled_ns);
+    buf_append_lit(out, "\r\n");
+}
+
+void direct_send_absent(Api *api, const Stream *stream, Slice reply, Slice status) {
+    Buf *headers = &api->headers;
+
+    buf_clear(headers);
+    header_begin(headers, status);
+    if (stream->unled_ns)
+        write_no_leader(headers, stream);
+    header_end(headers);
+    api_send(api, stream->account, reply, buf_slice(headers), (Slice){0});
+}
 
 void direct_write_headers(Buf *out, const Stream *stream, const StoredMsg *msg) {
     buf_clear(out);
@@ -27,11 +52,8 @@ void direct_write_headers(Buf *out, const Stream *stream, const StoredMsg *msg) 
     buf_append_lit(out, "\r\nNats-Time-Stamp: ");
     time_write(out, msg->time_ns);
     buf_append_lit(out, "\r\n");
-    if (__builtin_expect(stream->unled_ns != 0, 0)) { /* there may be newer ones elsewhere */
-        buf_append_lit(out, "HW-No-Leader-Since: ");
-        time_write(out, stream->unled_ns);
-        buf_append_lit(out, "\r\n");
-    }
+    if (__builtin_expect(stream->unled_ns != 0, 0))
+        write_no_leader(out, stream);
 }
 
 void direct_write_as_of(Buf *headers, AsOf as_of) {
@@ -89,31 +111,66 @@ typedef struct SingleWait {
     Wait wait;
     Stream *stream;
     DirectPick pick;
-    unsigned tries;
+    unsigned tries, skips;
     char bytes[];
 } SingleWait;
 
 static void single_ready(Wait *wait, WaitEnd end);
 
+static SingleWait *keep(Stream *stream, const DirectPick *pick, SingleWait *waiting) {
+    if (!waiting) {
+        waiting = mem_alloc(sizeof *waiting + pick->reply.len + pick->filter.len);
+        *waiting = (SingleWait){.wait.done = single_ready, .stream = stream};
+        waiting->pick = direct_pick_copy(pick, waiting->bytes);
+    }
+    return waiting;
+}
+
+/* What the rule picks when its message has expired; 0: nothing. An older message can outlive a
+ * newer one only by a time to live, and never as the value of the same key. */
+static uint64_t pick_instead(Stream *stream, const DirectPick *pick) {
+    const Filters filters = {&pick->filter, pick->filter.len > 0};
+
+    if (pick->rule == PICK_NEXT)
+        return stream_next(stream, &filters, stream_skip_aged(stream, pick->seq + 1));
+    if (pick->rule != PICK_LAST || !stream->config->allow_msg_ttl || pick->seq == 1 ||
+        (stream_is_bucket(stream) && subject_is_literal(pick->filter)))
+        return 0;
+    return stream_last(stream, &filters, pick->seq - 1);
+}
+
+static void answer_missing(Api *api, Stream *stream, const DirectPick *pick, SingleWait *waiting) {
+    const uint64_t seq = pick->seq ? pick_instead(stream, pick) : 0;
+
+    if (!seq || (waiting && waiting->skips == EXPIRED_SKIPS_MAX)) {
+        direct_send_absent(api, stream, pick->reply, seq ? LIT("503") : not_found);
+        mem_free(waiting);
+        return;
+    }
+    waiting = keep(stream, pick, waiting);
+    waiting->pick.seq = seq;
+    waiting->tries = 0;
+    waiting->skips++;
+    stream_wait_for_turn(stream, &waiting->wait);
+}
+
 static void answer(Api *api, Stream *stream, const DirectPick *pick, SingleWait *waiting) {
     StoredMsg msg;
-    Status status = pick->seq ? stream_read(stream, pick->seq, &msg) : ERR_NOT_FOUND;
+    Status status = pick->seq ? stream_read_unexpired(stream, pick->seq, &msg) : ERR_NOT_FOUND;
 
     if (status == OK) {
         send_message(api, stream, pick->reply, &msg, pick->no_hdr, pick->as_of);
         stored_msg_done(&msg);
+    } else if (status == ERR_NOT_FOUND) {
+        answer_missing(api, stream, pick, waiting);
+        return;
     } else if (status == ERR_AGAIN && (!waiting || waiting->tries < FETCH_TRIES_MAX)) {
-        if (!waiting) {
-            waiting = mem_alloc(sizeof *waiting + pick->reply.len + pick->filter.len);
-            *waiting = (SingleWait){.wait.done = single_ready, .stream = stream};
-            waiting->pick = direct_pick_copy(pick, waiting->bytes);
-        }
+        waiting = keep(stream, pick, waiting);
         waiting->tries++;
         stream_fetch(stream, pick->seq, &waiting->wait);
         return;
     } else if (status != ERR_IO || !direct_get_ask_leader(api, stream, pick)) {
-        api_send_status(api, stream->account, pick->reply,
-                        status == ERR_NOT_FOUND ? not_found : damaged);
+        direct_send_unread(api, stream, pick->reply);
     }
     mem_free(waiting);
 }

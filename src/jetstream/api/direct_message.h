@@ -29,6 +29,9 @@ void direct_pick_renew(DirectPick *pick, Stream *stream);
 /* Sends the message, now or when it was read from the disk; or 404. */
 void direct_message_send(Api *api, Stream *stream, const DirectPick *pick);
 
+/* Sends that status, with HW-No-Leader-Since if the replica has no leader. */
+void direct_send_absent(Api *api, const Stream *stream, Slice reply, Slice status);
+
 /* Answers a get whose wait has ended with WAIT_GONE or WAIT_ABANDONED. */
 void direct_send_interrupted(const Stream *stream, Slice reply, WaitEnd end);
 

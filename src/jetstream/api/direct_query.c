@@ -9,6 +9,7 @@
 #include "jetstream/call/preparse.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/retained.h"
+#include "jetstream/stream/expired.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 
@@ -36,7 +37,7 @@ static void get_multi(Api *api, Stream *stream, const MsgQuery *request, Slice r
     while (skip < count && seqs[skip] < from)
         skip++;
     if (count == 0)
-        api_send_status(api, stream->account, reply, no_results);
+        direct_send_absent(api, stream, reply, no_results);
     else if (count - skip > MULTI_LAST_MAX)
         api_send_status(api, stream->account, reply, too_many);
     else {
@@ -56,10 +57,11 @@ static void get_multi(Api *api, Stream *stream, const MsgQuery *request, Slice r
 
 static void get_batch(Api *api, Stream *stream, const MsgQuery *request, Slice reply) {
     Filters filters = {&request->next_by_subj, request->next_by_subj.len > 0};
-    uint64_t first = stream_next(stream, &filters, msg_query_start(request, stream));
+    uint64_t first =
+        stream_next(stream, &filters, stream_skip_aged(stream, msg_query_start(request, stream)));
 
     if (first == 0) {
-        api_send_status(api, stream->account, reply, not_found);
+        direct_send_absent(api, stream, reply, not_found);
         return;
     }
     DirectBatch batch = {
@@ -106,7 +108,8 @@ static void send_not_modified(Api *api, Stream *stream, Slice reply, uint64_t se
 
 /* The single message, unless the client has it. */
 static void get_one(Api *api, Stream *stream, const DirectPick *pick, const GetOptions *options) {
-    if (pick->seq && options->has_if_not_seq && options->if_not_seq == pick->seq)
+    if (pick->seq && options->has_if_not_seq && options->if_not_seq == pick->seq &&
+        stream_is_expired(stream, pick->seq) == EXPIRED_NO)
         send_not_modified(api, stream, pick->reply, pick->seq);
     else
         direct_share_send(api, stream, pick);

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/source/mirror_direct.h"
+#include "jetstream/stream/expired.h"
 
 typedef struct SharedGet {
     Mail mail;
@@ -25,9 +26,9 @@ static void on_returned(Worker *here, Mail *mail) {
             direct_mirrors_remove(origin, get->mirror);
         direct_pick_renew(&get->pick, origin);
         direct_message_send(js->api, origin, &get->pick);
-    } else {
+    } else { /* in a cluster only this replica may be gone */
         api_send_status(js->api, bus_account(here->bus, get->account), get->pick.reply,
-                        LIT("404 Message Not Found"));
+                        jetstream_is_clustered(js) ? LIT("503") : LIT("404 Message Not Found"));
     }
     mem_free(get);
 }
@@ -42,7 +43,7 @@ static Status read_same(Stream *mirror, const SharedGet *get) {
     StoredMsg msg;
     if (!slot || slot->time_ns != get->time_ns)
         return ERR_NOT_FOUND;
-    Status status = stream_read(mirror, get->pick.seq, &msg);
+    Status status = stream_read_unexpired(mirror, get->pick.seq, &msg);
     if (status == OK)
         stored_msg_done(&msg);
     return status;
@@ -93,7 +94,7 @@ void direct_share_send(Api *api, Stream *origin, const DirectPick *pick) {
     /* An origin without a leader says so in its own answer. */
     uint32_t mirror = origin->direct_mirrors && !origin->unled_ns ? direct_mirrors_next(origin) : 0;
     const MsgSlot *slot = mirror ? msg_index_get(origin->index, pick->seq) : NULL;
-    if (!slot) {
+    if (!slot || stream_is_expired(origin, pick->seq) != EXPIRED_NO) {
         direct_message_send(api, origin, pick);
         return;
     }

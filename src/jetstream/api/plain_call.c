@@ -4,6 +4,7 @@
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/preparse.h"
 #include "jetstream/catalog/call_route.h"
+#include "jetstream/catalog/stream_route.h"
 #include "jetstream/message/stream_read.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
@@ -95,9 +96,10 @@ bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const 
 /* Other servers may have got the same message, so only a stream that serves here takes it. */
 static void on_catalog_if_served(Wait *wait, WaitEnd end) {
     ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
-    const Stream *stream = end == WAIT_READY ? api_call_stream(call) : NULL;
 
-    if (stream && stream->is_started && !stream->is_in_doubt)
+    if (end == WAIT_READY &&
+        stream_route(call->js, jetstream_find(call->js, call->account, call->stream),
+                     NEED_CONSUMERS) == ROUTE_HERE)
         call->endpoint->run(call);
     else
         api_drop(call);

@@ -1,5 +1,6 @@
 #include "jetstream/api/shared_request.h"
 
+#include "jetstream/catalog/stream_route.h"
 #include "proto/subject.h"
 
 Slice shared_request_stream(const ApiPort *port, Slice tail) {
@@ -27,7 +28,9 @@ bool shared_request_is_ours(const ApiPort *port, Slice stream) {
     if (!jetstream_is_clustered(js))
         return true;
     const StreamRef *ref = jetstream_find(js, port->account, stream);
-    if (ref) /* nobody stands in for a leader: two might act, and clients ask again */
-        return !ref->remote && !ref->is_unled;
-    return atomic_count_get(&js->home->all[0]->jetstream->leads_catalog);
+    if (!ref)
+        return atomic_count_get(&js->home->all[0]->jetstream->leads_catalog);
+    /* Nobody stands in for a leader: two might act, and clients ask again. */
+    const Route route = stream_route(js, ref, NEED_LEADER);
+    return route != ROUTE_OTHER_SERVER && route != ROUTE_AWAIT_LEADER;
 }

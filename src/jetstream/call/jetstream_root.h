@@ -60,8 +60,10 @@ struct JetStream {
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */
     bool is_starting;          /* no meta leader has confirmed its catalog; for seconds at most */
-    List catalog_waits;        /* they end with is_starting */
-    List preparses;            /* preparse.h */
+    bool
+        awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */
+    List catalog_waits;               /* they end with is_starting */
+    List preparses;                   /* preparse.h */
     struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */

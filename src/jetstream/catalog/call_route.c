@@ -1,25 +1,18 @@
 #include "jetstream/catalog/call_route.h"
 
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/stream_route.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_subscriptions.h"
 
-/* On the catalog's home: calls for what is on its way, streams that have just come included.
- * True: call was taken. */
+/* On the catalog's home: its own calls, and those for a stream that may be on its way. True: call
+ * was taken. */
 static bool is_for_catalog(ApiCall *call) {
     Catalog *catalog = call->js->catalog;
     uint8_t scope = call->endpoint->scope;
 
     if (!catalog || (scope != API_CATALOG && scope != API_STREAM))
-        return false;
-    StreamRef *ref =
-        scope == API_STREAM ? jetstream_find(call->js, call->account, call->stream) : NULL;
-    if (ref && ref->home != call->home) {
-        api_move(call, ref->home);
-        return true;
-    }
-    if (ref)
         return false;
     if (catalog_route(catalog, call) || catalog_defer(catalog, call) ||
         catalog_confirm_absence(catalog, call))
@@ -32,24 +25,6 @@ static bool is_for_catalog(ApiCall *call) {
 
 static void wait_for_leader(ApiCall *call) {
     catalog_wait_for_leader(call->js->catalog, call);
-}
-
-/* Another server leads its stream, or none does. True: call was taken. */
-static bool is_for_remote(ApiCall *call) {
-    const StreamRef *ref = call->endpoint->scope == API_STREAM
-                               ? jetstream_find(call->js, call->account, call->stream)
-                               : NULL;
-    if (ref && !ref->remote && ref->home != call->home) { /* the lead came here while call moved */
-        api_move(call, ref->home);
-        return true;
-    }
-    if (!ref || (!ref->remote && !ref->is_unled))
-        return false;
-    if (ref->remote)
-        api_pass_on(call, ref->remote);
-    else
-        api_continue(call, call->home->all[0], wait_for_leader);
-    return true;
 }
 
 /* A server that is behind learns late of a delete. If the name has another stream by now, the call
@@ -81,45 +56,76 @@ void api_run_after_wait(Wait *wait, WaitEnd end) {
         api_drop(call);
 }
 
-/* After a start a stream may be in doubt (reconciler.c). A new one may lack subscriptions, and
- * clients would take any answer for the sign that they can publish. True: call was taken. */
-static bool waits_for_start(Stream *stream, ApiCall *call) {
+/* A new stream may lack subscriptions, and clients would take any answer for the sign that they can
+ * publish. Reads of messages do not wait for the disk of a memory stream's roster; infos and lists
+ * do. */
+static void run_on_stream(Stream *stream, ApiCall *call) {
     call->wait.done = api_run_after_wait;
-    if (!stream->is_in_doubt)
-        return stream_wait_for_subscriptions(stream, &call->wait);
-    if (call->js->is_starting)
-        wait_add(&call->js->catalog_waits, &call->wait);
-    else
-        api_reply_error(call, api_error(JSClusterNotAvailErr));
-    return true;
-}
-
-/* Reads of messages do not wait for the disk of a memory stream's roster; infos and lists do. */
-static void run_settled(Stream *stream, ApiCall *call) {
-    if (call->endpoint->flags & API_QUIET || !roster_delays(stream, call))
+    if (stream_wait_for_subscriptions(stream, &call->wait))
+        return;
+    if (!(call->endpoint->flags & API_SETTLED))
+        call->endpoint->run(call);
+    else if (call->endpoint->flags & API_QUIET || !roster_delays(stream, call))
         stream_run_settled(stream, call);
 }
 
-void api_run(ApiCall *call) {
-    if (call->stage == API_ORPHANED) {
-        answer_orphaned(call);
+static void run_without_stream(ApiCall *call) {
+    if (!is_for_catalog(call))
+        call->endpoint->run(call);
+}
+
+static void await_catalog(ApiCall *call, const StreamRef *ref) {
+    call->wait.done = api_run_after_wait;
+    if (!ref && !call->js->catalog)
+        api_move(call, call->home->all[0]);
+    else if (!ref)
+        run_without_stream(call);
+    else if (call->js->is_starting)
+        wait_add(&call->js->catalog_waits, &call->wait);
+    else
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
+}
+
+static void route_to_stream(ApiCall *call) {
+    const StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
+
+    /* All calls take the same way, so that they stay in order. */
+    if (ref && ref->home != call->home) {
+        api_move(call, ref->home);
         return;
     }
-    if (is_for_catalog(call) || is_for_remote(call))
-        return;
-    Stream *stream = call->endpoint->scope == API_STREAM ? api_call_stream(call) : NULL;
-    bool has_left = !stream && call->endpoint->scope == API_STREAM &&
-                    jetstream_is_clustered(call->js) &&
-                    jetstream_find(call->js, call->account, call->stream);
-
-    if (has_left || (stream && !stream->is_started)) /* another server leads it, or none yet */
+    switch (stream_route(call->js, ref, NEED_LEADER)) {
+    case ROUTE_HERE:
+        ASSERT(ref);
+        run_on_stream(ref->stream, call);
+        break;
+    case ROUTE_OTHER_SERVER:
+        ASSERT(ref);
+        api_pass_on(call, ref->remote);
+        break;
+    case ROUTE_AWAIT_LEADER:
+        api_continue(call, call->home->all[0], wait_for_leader);
+        break;
+    case ROUTE_OTHER_WORKER:
+    case ROUTE_LEADER_CHANGED:
         api_retry(call);
-    else if (stream && waits_for_start(stream, call))
-        return;
-    else if (stream && call->endpoint->flags & API_SETTLED)
-        run_settled(stream, call);
+        break;
+    case ROUTE_AWAIT_CATALOG:
+        await_catalog(call, ref);
+        break;
+    case ROUTE_NO_STREAM:
+        (ref ? call->endpoint->run : run_without_stream)(call);
+        break;
+    }
+}
+
+void api_run(ApiCall *call) {
+    if (call->stage == API_ORPHANED)
+        answer_orphaned(call);
+    else if (call->endpoint->scope == API_STREAM)
+        route_to_stream(call);
     else
-        call->endpoint->run(call);
+        run_without_stream(call);
 }
 
 void api_move(ApiCall *call, Worker *to) {

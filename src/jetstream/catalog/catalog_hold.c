@@ -5,6 +5,8 @@
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/stream_route.h"
+#include "jetstream/consumer/consumer_set.h"
 #include "journal/replica.h"
 #include "journal/replica_status.h"
 
@@ -43,7 +45,8 @@ static void set_timer(Catalog *catalog) {
 
 /* The stream whose leader runs the call; NULL: the meta leader does. */
 static const Asset *stream_for(const Catalog *catalog, const ApiCall *call) {
-    return catalog->members && call->endpoint->scope == API_STREAM ? asset_of_call(call) : NULL;
+    bool is_for_stream = call->endpoint->scope == API_STREAM || call->stage == API_DECIDED;
+    return catalog->members && is_for_stream ? asset_of_call(call) : NULL;
 }
 
 /* The call is for a stream whose servers are all offline. */
@@ -154,8 +157,19 @@ bool catalog_confirm_absence(Catalog *catalog, ApiCall *call) {
     return true;
 }
 
+/* Only a leader can say that a consumer does not exist. A stream's info shows that it has none, and
+ * tools need it for a repair. */
 static void run_here(ApiCall *call) {
-    call->endpoint->run(call);
+    const StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
+    bool knows = ref && ref->stream;
+
+    if (knows && !slice_equal(call->endpoint->verb, LIT("STREAM.INFO")))
+        knows = stream_route(call->js, ref, NEED_REPLICA) == ROUTE_HERE &&
+                (!call->consumer.len || consumer_set_find(ref->stream->serving, call->consumer));
+    if (knows)
+        call->endpoint->run(call);
+    else
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
 }
 
 /* The stream has no leader: its replica here, or on another server, answers with the last state

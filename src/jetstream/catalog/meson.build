@@ -56,6 +56,7 @@ jetstream_sources += files(
   'server_summary.c',
   'start_wait.c',
   'step_down.c',
+  'stream_route.c',
   'survey.c',
   'tiers.c',
   'tombstones.c',
@@ -70,4 +71,9 @@ jetstream_tests += files(
 world_tests += files(
   'catalog_test.c',
   'listings_test.c',
+)
+test(
+  'stream_route_test',
+  executable('stream_route_test', 'stream_route_test.c', 'stream_route.c', dependencies: [base_dep, cmocka]),
+  suite: 'unit',
 )

@@ -5,14 +5,16 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/stream/stream_write.h"
 #include "journal/replica.h"
 
 /* Longer than an election takes. */
 #define START_WAIT_NS ((uint64_t)3 * NS_PER_S)
 
 typedef enum StartPhase {
-    START_WAITING,     /* unreplicated streams are in doubt, and requests wait */
-    START_DAMAGED,     /* the doubt lasts, and requests fail */
+    START_WAITING,  /* unreplicated streams are in doubt, and requests wait */
+    START_NO_CLOCK, /* the same; the catalog is confirmed, but no other server's clock is heard */
+    START_DAMAGED,  /* the doubt lasts, and requests fail */
     START_UNCONFIRMED, /* the streams have waited in vain, and serve; no meta leader has come */
     START_OVER,
 } StartPhase;
@@ -35,11 +37,26 @@ static void end_start(Worker *here, Mail *mail) {
     waits_end(&js->catalog_waits, WAIT_READY);
 }
 
+static void end_clock_wait(JetStream *js) {
+    uint64_t group;
+    void *value;
+
+    if (!js || !js->awaits_clock)
+        return;
+    js->awaits_clock = false;
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
+        Stream *stream = value;
+        if (stream->is_started && !stream->is_replicated && !stream->group.in_flight)
+            stream_expire_overdue(stream);
+    }
+}
+
 static void end_doubts(Worker *here, Mail *mail) {
     JetStream *js = here->jetstream;
     uint64_t group;
     void *value;
 
+    end_clock_wait(js);
     for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
         Stream *stream = value;
         if (stream->is_in_doubt && !stream_is_outdated(stream))
@@ -73,7 +90,8 @@ static void run_on_workers(const Catalog *catalog, void (*run)(Worker *here, Mai
 }
 
 static bool is_doubting(const StartWait *wait) {
-    return wait && (wait->phase == START_WAITING || wait->phase == START_DAMAGED);
+    return wait && (wait->phase == START_WAITING || wait->phase == START_NO_CLOCK ||
+                    wait->phase == START_DAMAGED);
 }
 
 static void serve_streams(StartWait *wait, StartPhase phase) {
@@ -82,8 +100,18 @@ static void serve_streams(StartWait *wait, StartPhase phase) {
     run_on_workers(wait->catalog, end_doubts);
 }
 
+static void serve_if_clock_is_known(StartWait *wait) {
+    const JetStream *js = wait->catalog->js;
+
+    if (wait->has_streams && jetstream_is_clustered(js) && cluster_clock_is_awaited(js->clock) &&
+        js->home->now_ns < wait->until_ns)
+        wait->phase = START_NO_CLOCK;
+    else
+        serve_streams(wait, START_OVER);
+}
+
 static void on_confirmed(JournalRead *read) {
-    serve_streams(CONTAINER_OF(read, StartWait, read), START_OVER);
+    serve_if_clock_is_known(CONTAINER_OF(read, StartWait, read));
 }
 
 static void doubt_until_healed(StartWait *wait) {
@@ -118,6 +146,8 @@ void start_wait_tick(Catalog *catalog) {
 
     if (wait->until_ns == 0)
         wait->until_ns = now_ns + START_WAIT_NS;
+    if (wait->phase == START_NO_CLOCK)
+        serve_if_clock_is_known(wait);
     if (is_doubting(wait) && now_ns >= wait->until_ns)
         give_up(wait);
     if (wait->phase == START_UNCONFIRMED && journal_is_damaged(&catalog->group))
@@ -162,6 +192,8 @@ void start_wait_new(Catalog *catalog) {
         if (stream && stream->is_started)
             start_wait_hold(catalog, stream);
     }
+    for (unsigned i = 0; !wait->has_streams && i < home->count; i++)
+        end_clock_wait(home->all[i]->jetstream);
 }
 
 void start_wait_free(Catalog *catalog) {

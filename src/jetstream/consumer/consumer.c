@@ -404,7 +404,7 @@ void consumer_settle_pending(Consumer *consumer) {
     Slice subject;
     bool has_pending_outside_filters = false;
     uint64_t now_ns = clock_mono_ns(); /* home has that of before the recovery */
-    int64_t wall_ns = stream_clock(stream);
+    int64_t wall_ns = stream_delay_clock(stream);
     for (PendingEntry *entry = pending_above(&acks->pending, 0); entry;) {
         uint64_t sseq = entry->sseq;
         bool is_there = stream_subject_of(stream, sseq, &subject) == OK;

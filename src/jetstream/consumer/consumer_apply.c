@@ -61,7 +61,7 @@ static void retell_one(DeltaWriter *writer, const Consumer *consumer, uint64_t s
 
 static void tell_all(DeltaWriter *writer, const Consumer *consumer) {
     Acks *acks = consumer->acks;
-    int64_t wall_ns = stream_clock(consumer_stream(consumer));
+    int64_t wall_ns = stream_delay_clock(consumer_stream(consumer));
     const MaxDelivered *given_up = acks ? max_delivered_above(&acks->max_delivered, 0) : NULL;
     for (PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry || given_up;) {
         if (entry && (!given_up || entry->sseq < given_up->sseq)) {

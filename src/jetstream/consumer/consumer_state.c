@@ -72,7 +72,7 @@ static void save_delayed(const Consumer *consumer, int64_t wall_ns, Buf *out) {
 static void save_numbers(const Consumer *consumer, Buf *out) {
     const Acks *acks = consumer->acks;
     SeqPair floor = consumer_tracks_acks(consumer) ? consumer->floor : consumer->delivered;
-    int64_t wall_ns = stream_clock(consumer_stream(consumer));
+    int64_t wall_ns = stream_delay_clock(consumer_stream(consumer));
     buf_append_char(out, consumer->is_initial ? FLAG_INITIAL : FLAG_INITIAL_OVER);
     varint_write(out, consumer->delivered.dseq);
     varint_write(out, consumer->delivered.sseq);

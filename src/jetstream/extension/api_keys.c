@@ -9,6 +9,7 @@
 #include "jetstream/message/messages.h"
 #include "jetstream/message/retained.h"
 #include "jetstream/message/stream_wait.h"
+#include "jetstream/stream/expired.h"
 #include "jetstream/stream/stream_keys.h"
 #include "proto/base64.h"
 #include "proto/subject.h"
@@ -170,18 +171,22 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     StoredMsg msg;
     Status status = ERR_NOT_FOUND;
 
-    if (walk->body.values) {
+    if (walk->body.values || stream_is_expired(walk->stream, seq) == EXPIRED_MAYBE) {
         worker_spend(walk->stream->group.home, UNITS_PER_VALUE);
-        status = stream_read(walk->stream, seq, &msg);
+        status = stream_read_unexpired(walk->stream, seq, &msg);
         if (status == ERR_AGAIN && walk->tries++ < FETCH_TRIES_MAX) {
             stream_fetch(walk->stream, seq, &walk->wait);
             return STEP_WAITS;
+        }
+        if (status == ERR_NOT_FOUND) {
+            walk->tries = 0;
+            return STEP_NEXT;
         }
         if (status != OK && status != ERR_CORRUPT && !stream_is_damaged(walk->stream, seq))
             return STEP_FAILS; /* the disk may give it later */
         walk->tries = 0;
     }
-    write_key(walk, subject, seq, slot, status == OK ? &msg : NULL);
+    write_key(walk, subject, seq, slot, status == OK && walk->body.values ? &msg : NULL);
     if (status == OK)
         stored_msg_done(&msg);
     walk->count++;
@@ -221,7 +226,8 @@ static Step take_one(KeysWalk *walk, SubjectId id) {
         return STEP_END;
     uint64_t seq = is_match(body, subject) ? seq_of(walk, id, entry) : 0;
     const MsgSlot *slot = seq ? msg_index_get(walk->stream->index, seq) : NULL;
-    if (slot == NULL || (slot->is_tombstone && !body->deleted))
+    if (slot == NULL || (slot->is_tombstone && !body->deleted) ||
+        stream_is_expired(walk->stream, seq) == EXPIRED_YES)
         return STEP_NEXT;
     if (!body->count_only && (walk->count == body->limit || walk->list.len >= PAGE_BYTES)) {
         walk->has_more = true;
@@ -350,6 +356,10 @@ static bool find_point(KeysWalk *walk) {
 
 void api_on_hw_keys(ApiCall *call) {
     Stream *stream = api_call_stream(call);
+    if (stream && !stream->config->allow_direct && hw_call_is_limited(call)) {
+        hw_refuse_limited(call, "STREAM.MSG.GET");
+        return;
+    }
     if (stream && stream_confirm_lead(stream, call))
         return;
     KeysWalk *walk = mem_zalloc(sizeof *walk);

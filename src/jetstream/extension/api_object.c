@@ -3,10 +3,12 @@
 #include "base/utf8.h"
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/call_route.h"
+#include "jetstream/catalog/stream_route.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
+#include "jetstream/stream/expired.h"
 #include "proto/base64.h"
 #include "proto/headers.h"
 
@@ -36,18 +38,24 @@ static const JsonSchema body_schema = JSON_SCHEMA("ObjectGetRequest", body_rows)
 
 /* The part of an object's description that is needed here. */
 typedef struct ObjectMeta {
-    Slice nuid, digest, options;
+    Slice nuid, digest;
     uint64_t size, chunks;
-    bool deleted;
+    bool deleted, has_options, is_link;
+    Slice link_bucket;
 } ObjectMeta;
 
+static const JsonField link_rows[] = {JSON_ROW(ObjectMeta, link_bucket, "bucket", JSON_STRING)};
+static const JsonSchema link_schema = JSON_SCHEMA("ObjectLink", link_rows);
+static const JsonField option_rows[] = {
+    JSON_OBJECT_ROW("link", &link_schema, offsetof(ObjectMeta, is_link))};
+static const JsonSchema options_schema = JSON_SCHEMA("ObjectMetaOptions", option_rows);
 static const JsonField meta_rows[] = {
     JSON_ROW(ObjectMeta, nuid, "nuid", JSON_STRING),
     JSON_ROW(ObjectMeta, digest, "digest", JSON_STRING),
     JSON_ROW(ObjectMeta, size, "size", JSON_UINT),
     JSON_ROW(ObjectMeta, chunks, "chunks", JSON_UINT),
     JSON_ROW(ObjectMeta, deleted, "deleted", JSON_BOOL),
-    JSON_ROW(ObjectMeta, options, "options", JSON_RAW),
+    JSON_OBJECT_ROW("options", &options_schema, offsetof(ObjectMeta, has_options)),
 };
 static const JsonSchema meta_schema = JSON_SCHEMA("ObjectInfo", meta_rows);
 
@@ -73,7 +81,7 @@ static const Slice not_found = LIT("404 Object Not Found"), is_link = LIT("409 O
                    changed = LIT("410 Object Changed"), bad_request = LIT("400 Bad Request"),
                    bad_range = LIT("416 Range Not Satisfiable"), no_bucket = LIT("404 No Bucket"),
                    damaged = LIT("500 Object Damaged"), no_leader = LIT("503"),
-                   done = LIT("204 EOB");
+                   forbidden = LIT("403 Forbidden"), done = LIT("204 EOB");
 
 static void go_on(ObjectRead *read);
 
@@ -120,7 +128,7 @@ static Step take_meta(ObjectRead *read, Slice text) {
         return over(read, damaged);
     if (meta.deleted)
         return over(read, not_found);
-    if (slice_find_slice(meta.options, LIT("\"link\"")) < meta.options.len)
+    if (meta.is_link)
         return over(read, is_link);
     read->size = meta.size;
     buf_append(&read->digest, meta.digest);
@@ -141,7 +149,7 @@ static Step take_meta(ObjectRead *read, Slice text) {
 
 static Step read_meta(ObjectRead *read) {
     StoredMsg msg;
-    Status status = stream_read(read->stream, read->meta_seq, &msg);
+    Status status = stream_read_unexpired(read->stream, read->meta_seq, &msg);
 
     if (status == ERR_AGAIN && read->tries < FETCH_TRIES_MAX)
         return wait_for(read, read->meta_seq);
@@ -179,12 +187,12 @@ static void send_piece(ObjectRead *read, Slice piece, Shared *owner) {
 static Step send_chunk(ObjectRead *read, const MsgSlot *slot) {
     uint64_t next = subject_chain_next(read->stream->index, read->seq, slot);
     StoredMsg msg;
-    Status status = stream_read(read->stream, read->seq, &msg);
+    Status status = stream_read_unexpired(read->stream, read->seq, &msg);
 
     if (status == ERR_AGAIN && read->tries < FETCH_TRIES_MAX)
         return wait_for(read, read->seq);
     if (status)
-        return over(read, damaged);
+        return over(read, status == ERR_NOT_FOUND ? changed : damaged);
     read->tries = 0;
     uint64_t len = msg.payload.len;
     if (read->offset < read->at + len) {
@@ -309,8 +317,8 @@ static void answer(ApiCall *call, Stream *stream) {
     bool is_good =
         json_read(call->body, &body_schema, JSON_LOOSE, api_arena(call), &body, NULL) == OK &&
         body.name.len > 0 && body.name.len <= OBJECT_NAME_MAX;
-    if (!stream || !is_good) {
-        Slice status = is_good ? no_bucket : bad_request;
+    if (!stream || !is_good || (!stream->config->allow_direct && hw_call_is_limited(call))) {
+        Slice status = !is_good ? bad_request : stream ? forbidden : no_bucket;
         api_send_status(call->js->api, call->account, call->reply, status);
         api_drop(call);
         return;
@@ -329,6 +337,8 @@ static void send_to_leader(ApiCall *call, Slice name) {
     ApiCall *next = api_call_make(call->js->api, call->account, &led, call->subject, name,
                                   call->reply, call->body);
     next->hops = call->hops;
+    if (hw_call_is_limited(call))
+        next->headers = LIT("NATS/1.0\r\n" EXTENSION_IF_STANDARD ": 1\r\n\r\n");
     api_drop(call);
     api_move(next, next->home->all[0]);
 }
@@ -340,15 +350,15 @@ void api_on_hw_object_get(ApiCall *call) {
     buf_append_lit(&name, "OBJ_");
     buf_append(&name, call->stream);
     StreamRef *ref = jetstream_find(call->js, call->account, buf_slice(&name));
-    const Stream *stream = ref && ref->home == call->home ? ref->stream : NULL;
-    bool is_whole = stream && !stream->group.fill_index && !stream->is_in_doubt;
-    bool may_be_elsewhere = jetstream_is_clustered(call->js) || jetstream_is_yet_to_join(call->js);
+    Route route = stream_route(call->js, ref, NEED_LEADER);
 
-    if (ref && ref->home != call->home)
+    if (route == ROUTE_AWAIT_LEADER)
+        route = stream_route(call->js, ref, NEED_REPLICA);
+    if (ref && route == ROUTE_OTHER_WORKER)
         api_move(call, ref->home);
-    else if (ref ? ref->remote || !is_whole : may_be_elsewhere)
-        send_to_leader(call, buf_slice(&name));
-    else
+    else if (route == ROUTE_HERE || route == ROUTE_NO_STREAM)
         answer(call, ref ? ref->stream : NULL);
+    else
+        send_to_leader(call, buf_slice(&name));
     buf_done(&name);
 }

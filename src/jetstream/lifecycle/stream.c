@@ -17,6 +17,7 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/piece_sweep.h"
+#include "jetstream/stream/republish.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_job.h"
@@ -146,6 +147,7 @@ void stream_start(Stream *stream) {
     stream_subscribe(stream);
     if (stream->leases)
         stream->js->leases->start(stream);
+    republish_start(stream);
     piece_sweep_start(stream);
     stream_reread_damaged(stream);
     stream_arm(stream);

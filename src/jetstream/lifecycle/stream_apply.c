@@ -14,6 +14,7 @@
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/republish.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_batch.h"
@@ -226,6 +227,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
             stream_move_completed(stream, OK);
         break;
     case RECORD_EXPIRE:
+        republish_apply_position(stream, record->payload);
         stream_expire_completed(stream);
         break;
     case RECORD_DELETE:

@@ -13,6 +13,7 @@
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/republish.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_repair.h"
@@ -46,6 +47,7 @@ static const Section sections[] = {
     {21, stream_dues_save, stream_dues_load},
     {22, leases_save, leases_load},
     {23, clock_step_save, clock_step_load},
+    {24, republish_save, republish_load},
     {30, stream_txn_save, stream_txn_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},

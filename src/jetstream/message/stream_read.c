@@ -67,7 +67,16 @@ void stored_msg_done(StoredMsg *msg) {
     *msg = (StoredMsg){0};
 }
 
+int64_t stream_delay_clock(Stream *stream) {
+    const int64_t clock_ns = stream_clock(stream);
+    const int64_t now_ns = stream->js->awaits_clock ? jetstream_now_ns(stream->js) : clock_ns;
+    return now_ns > clock_ns ? now_ns : clock_ns;
+}
+
 int64_t stream_clock(Stream *stream) {
+    if (__builtin_expect(stream->js->awaits_clock, 0) && !stream->is_replicated &&
+        cluster_clock_is_awaited(stream->js->clock))
+        return stream->clock_ns;
     int64_t now_ns = jetstream_now_ns(stream->js);
     int64_t last_ns = stream->clock_ns > stream->applied_ns ? stream->clock_ns : stream->applied_ns;
     if (__builtin_expect(last_ns - now_ns > CLOCK_STEP_NS_MIN, 0) && stream->is_started &&

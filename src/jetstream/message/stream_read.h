@@ -168,6 +168,8 @@ typedef struct SubjectState {
 void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state);
 /* Now, but never before an entry's time: the time that the next entry gets at the earliest. */
 int64_t stream_clock(Stream *stream);
+/* The same for the delays of redeliveries. It does not stand still for JetStream.awaits_clock. */
+int64_t stream_delay_clock(Stream *stream);
 /* Subject of a live message without reading it; borrowed until the stream changes, or 128 more
  * were asked for. ERR_NOT_FOUND. */
 MUST_CHECK Status stream_subject_of(Stream *stream, uint64_t seq, Slice *out_subject);

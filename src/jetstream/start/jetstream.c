@@ -144,6 +144,7 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalR
         if (options->links) {
             all[i]->jetstream->remote_ops = options->links[i].calls;
             all[i]->jetstream->clock = options->links[i].clock;
+            all[i]->jetstream->awaits_clock = options->links[i].calls != NULL;
             journal_set_wire(all[i]->journal, options->links[i].replicas);
         }
     }

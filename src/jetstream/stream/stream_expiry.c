@@ -168,12 +168,12 @@ static bool has_ttls(const Stream *stream) {
 }
 
 /* A sealed stream takes no marker. */
-static bool never_expires(const Stream *stream) {
+bool stream_never_expires(const Stream *stream) {
     return stream->config->sealed && stream_has_markers(stream);
 }
 
-static int64_t first_due(Stream *stream) {
-    if (never_expires(stream))
+int64_t stream_first_due(Stream *stream) {
+    if (stream_never_expires(stream))
         return INT64_MAX;
     StreamParts *parts = stream->parts;
     const MsgSlot *slot;
@@ -202,7 +202,7 @@ void stream_expiry_arm(Stream *stream) {
     if (parts->expiry.due_ns != INT64_MAX &&
         (!has_ttls(stream) || parts->expiry.ttls.heap[0].due_ns >= parts->expiry.due_ns))
         return;
-    int64_t due_ns = first_due(stream);
+    int64_t due_ns = stream_first_due(stream);
     if (due_ns >= parts->expiry.due_ns)
         return;
 
@@ -217,12 +217,15 @@ void stream_expiry_arm(Stream *stream) {
 }
 
 static void propose_expire(Stream *stream, int64_t now_ns) {
-    Record draft = {.type = RECORD_EXPIRE, .time_ns = now_ns};
+    Buf position = {0};
+    republish_write_position(stream, &position);
+    Record draft = {.type = RECORD_EXPIRE, .time_ns = now_ns, .payload = buf_slice(&position)};
     if (stream->is_replicated && jetstream_has_level(stream->js, KEEPS_TIMES_LEVEL))
         draft.flags = RECORD_KEEPS_TIMES;
     ProposalContext context = {.kind = PROPOSED_EXPIRE};
     stream->parts->expiry.is_in_flight = true;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
+    buf_done(&position);
 }
 
 /* What expired by the wrong time is gone: replay shall see that too. Then an entry says which time
@@ -255,7 +258,7 @@ void stream_expire_overdue(Stream *stream) {
     int64_t now_ns = stream_clock(stream);
     if (!stream_expires_by_entry(stream))
         stream_expire(stream, now_ns, UINT64_MAX, true);
-    else if (first_due(stream) <= now_ns)
+    else if (stream_first_due(stream) <= now_ns)
         propose_expire(stream, now_ns);
 }
 
@@ -266,9 +269,9 @@ static void on_timer(Timer *timer) {
 
     parts->expiry.due_ns = INT64_MAX;
     if (stream_expires_by_entry(stream)) {
-        if (!parts->expiry.is_in_flight && first_due(stream) <= now_ns)
+        if (!parts->expiry.is_in_flight && stream_first_due(stream) <= now_ns)
             propose_expire(stream, now_ns);
-    } else if (!stream->is_searched || first_due(stream) < now_ns - SEARCH_HOLDS_NS_MAX) {
+    } else if (!stream->is_searched || stream_first_due(stream) < now_ns - SEARCH_HOLDS_NS_MAX) {
         stream_expire_quietly(stream, now_ns);
     }
     stream_expiry_arm(stream);

@@ -19,8 +19,8 @@ static void make_transforms(Stream *stream) {
     StreamParts *parts = stream->parts;
     const StreamConfig *config = stream->config;
     transform_free(parts->intake.transform);
-    transform_free(parts->republish);
-    parts->intake.transform = parts->republish = NULL;
+    transform_free(parts->republish.transform);
+    parts->intake.transform = parts->republish.transform = NULL;
 
     /* Both were checked with the config; a failure here means "unchanged". */
     if (config->has_subject_transform &&
@@ -29,8 +29,8 @@ static void make_transforms(Stream *stream) {
         parts->intake.transform = NULL;
     if (config->has_republish && config->republish.dest.len &&
         transform_new(config->republish.src, config->republish.dest, false, NULL,
-                      &parts->republish))
-        parts->republish = NULL;
+                      &parts->republish.transform))
+        parts->republish.transform = NULL;
 }
 
 void stream_parts_new(Stream *stream) {
@@ -47,6 +47,7 @@ void stream_parts_new(Stream *stream) {
     stream_keys_init(stream);
     list_init(&parts->remains);
     stream_expiry_init(stream);
+    republish_init(stream);
     config_retry_init(stream);
     piece_sweep_init(stream);
     make_transforms(stream);
@@ -55,6 +56,10 @@ void stream_parts_new(Stream *stream) {
 void stream_parts_configure(Stream *stream) {
     StreamParts *parts = stream->parts;
     make_transforms(stream);
+    if (!parts->republish.transform) {
+        republish_stop(stream);
+        parts->republish.logged = 0;
+    }
     if (stream->config->duplicate_window_ns <= 0)
         dup_window_done(&parts->duplicates);
     parts->expiry.age_seq = 0;
@@ -67,6 +72,8 @@ void stream_parts_configure(Stream *stream) {
 
 void stream_arm(Stream *stream) {
     stream_expiry_arm(stream);
+    if (stream->parts->republish.transform)
+        republish_arm(stream);
     if (stream->parts->schedules)
         schedules_arm(stream);
 }
@@ -77,6 +84,7 @@ void stream_stop_schedules(Stream *stream) {
 
 void stream_parts_stop(Stream *stream) {
     stream->is_started = false;
+    republish_stop(stream);
     update_race_stop(stream);
     publish_queue_close(stream);
     timer_cancel(stream->group.home, &stream->parts->expiry.timer);
@@ -141,7 +149,7 @@ void stream_parts_free(Stream *stream) {
     ttl_queue_done(&parts->clock_step.dues);
     map64_done(&parts->expiry.given);
     transform_free(parts->intake.transform);
-    transform_free(parts->republish);
+    transform_free(parts->republish.transform);
     buf_done(&parts->last_msg_id);
     for (unsigned i = 0; i < DROP_AGES; i++)
         mem_free(parts->drops[i].at);

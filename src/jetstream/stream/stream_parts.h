@@ -12,6 +12,7 @@
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/piece_sweep.h"
+#include "jetstream/stream/republish.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_build.h"
 #include "jetstream/stream/stream_group.h"
@@ -115,7 +116,7 @@ struct StreamParts {
     ClockStep clock_step;
     DupWindow duplicates;
     Buf last_msg_id; /* of the last stored message */
-    Transform *republish;
+    Republish republish;
     char *ack_prefix; /* puback.c */
     size_t ack_prefix_len;
     size_t current_count;        /* puback_current.c */
@@ -153,6 +154,12 @@ void stream_link(Stream *stream, SubjectId subject, uint64_t seq, MsgSlot *slot)
 void stream_await_ttl(Stream *stream, uint64_t seq, int64_t due_ns);
 /* Sets what is counted, without looking at messages. */
 void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes);
+
+/* ---- stream_expiry.c ---- */
+
+bool stream_never_expires(const Stream *stream);
+/* No message is due before it. INT64_MAX: none ever is. */
+int64_t stream_first_due(Stream *stream);
 
 /* ---- stream_due.c ---- */
 

@@ -8,7 +8,6 @@
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
-#include "proto/headers.h"
 #include "proto/subject.h"
 
 void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq, int64_t time_ns) {
@@ -138,56 +137,6 @@ void stream_pass_by(Stream *stream, const StoreMsg *msg) {
         roll_up(stream, msg, stream->state.last_seq);
 }
 
-/* Messages lie under the subjects that they were published to: republished there, those of a copy
- * would come back to the origin for ever. */
-static bool keeps_subjects(const StreamConfig *config) {
-    if (config->has_subject_transform || config->mirror.transform_count)
-        return false;
-    for (size_t i = 0; i < config->source_count; i++)
-        if (config->sources[i].transform_count)
-            return false;
-    return true;
-}
-
-static void republish(Stream *stream, const StoredMsg *msg, uint64_t last_seq) {
-    StreamParts *parts = stream->parts;
-    Buf to = {0}, headers = {0}, time = {0};
-    if (!transform_apply(parts->republish, msg->subject, &stream->group.home->rand, &to) ||
-        to.len == 0 || to.len > TRANSFORM_BYTES_MAX ||
-        (slice_equal(buf_slice(&to), msg->subject) && keeps_subjects(stream->config))) {
-        buf_done(&to);
-        return;
-    }
-    if (msg->headers.len)
-        buf_append(&headers, slice_first(msg->headers, msg->headers.len - 2));
-    else
-        header_begin(&headers, (Slice){0});
-    time_write(&time, msg->time_ns);
-    header_append(&headers, LIT("Nats-Stream"), stream_name(stream));
-    header_append(&headers, LIT("Nats-Subject"), msg->subject);
-    header_append_u64(&headers, LIT("Nats-Sequence"), msg->seq);
-    header_append(&headers, LIT("Nats-Time-Stamp"), buf_slice(&time));
-    header_append_u64(&headers, LIT("Nats-Last-Sequence"), last_seq);
-    Slice payload = msg->payload;
-    if (stream->config->republish_headers_only) {
-        header_append_u64(&headers, LIT("Nats-Msg-Size"), payload.len);
-        payload = (Slice){0};
-    }
-    header_end(&headers);
-    /* The config changed while it was on its way as a blob. */
-    StoredMsg whole = {0};
-    if (is_unread(payload) && stream_read_now(stream, msg->seq, &whole) == OK)
-        payload = whole.payload;
-    Message message = {
-        .subject = buf_slice(&to), .headers = buf_slice(&headers), .payload = payload};
-    if (!is_unread(payload))
-        bus_publish(stream->account, message.subject, &message, NULL);
-    stored_msg_done(&whole);
-    buf_done(&to);
-    buf_done(&headers);
-    buf_done(&time);
-}
-
 /* Nats-Schedule-Next: purge. */
 static void end_schedule(Stream *stream, const PubHeaders *ask) {
     if (slice_equal(ask->schedule_next, LIT("purge")))
@@ -200,7 +149,7 @@ static void notify(Stream *stream, const StoreMsg *store, const StoredMsg *msg, 
                    const ProposalContext *context) {
     uint64_t seq = stream->state.last_seq;
     Slice reply = stream->jobs ? (Slice){0} : context->data; /* a rollup is answered at its end */
-    if (stream->parts->republish && !store->is_unwanted) {
+    if (stream->parts->republish.transform && !store->is_unwanted) {
         StoredMsg gone = {.seq = seq, /* the bytes of the entry, as a copy of it may be gone */
                           .time_ns = store->time_ns,
                           .subject = store->subject,
@@ -208,7 +157,7 @@ static void notify(Stream *stream, const StoreMsg *store, const StoredMsg *msg, 
                           .payload = store->payload,
                           .owner = store->owner,
                           .is_unread = is_unread(store->payload)};
-        republish(stream, msg ? msg : &gone, before);
+        republish_stored(stream, msg ? msg : &gone, before);
     }
     if (context->kind == PROPOSED_PUBLISH && stream->config->allow_msg_counter &&
         !store->is_unwanted)
@@ -225,7 +174,7 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *store,
     const PubHeaders *ask = store->ask;
     bool has_leases =
         !store->is_copy && !store->is_unwanted && (stream->leases || (ask && ask->lease.len));
-    bool needs_before = has_leases || (context && stream->parts->republish);
+    bool needs_before = has_leases || (context && stream->parts->republish.transform);
     uint64_t before = needs_before ? stream_last_of(stream, store->subject) : 0;
     uint64_t seq = stream->state.last_seq + 1;
     bool is_live = false;

@@ -1,0 +1,57 @@
+#include "jetstream/stream/expired.h"
+
+#include "jetstream/stream/stream_parts.h"
+
+/* The regular removal comes first, with its markers, and so does a touch that is in flight. */
+static const int64_t REMOVAL_NS = 250ll * NS_PER_MS;
+
+static int64_t deadline_of(const Stream *stream) {
+    return jetstream_now_ns(stream->js) - REMOVAL_NS;
+}
+
+bool stream_has_expired(Stream *stream) {
+    return stream_may_expire(stream) && stream_first_due(stream) <= deadline_of(stream);
+}
+
+Expired stream_is_expired(const Stream *stream, uint64_t seq) {
+    const StreamConfig *config = stream->config;
+    const Expiry *expiry = &stream->parts->expiry;
+    const MsgSlot *slot = stream_may_expire(stream) ? msg_index_get(stream->index, seq) : NULL;
+    const uint32_t flags = slot && config->allow_msg_ttl ? slot->size : 0;
+
+    if (!slot || flags & MSG_NEVER || (config->max_age_ns <= 0 && !(flags & MSG_HAS_TTL)) ||
+        stream_never_expires(stream))
+        return EXPIRED_NO;
+    const int64_t deadline_ns = deadline_of(stream);
+    if (config->max_age_ns > 0 && slot->time_ns <= deadline_ns - config->max_age_ns)
+        return EXPIRED_YES;
+    if (!(flags & MSG_HAS_TTL) || !expiry->ttls.len || expiry->ttls.heap[0].due_ns > deadline_ns)
+        return EXPIRED_NO;
+    const int64_t given_ns = stream_given_due(stream, seq, 0, &(uint32_t){0});
+    return !given_ns ? EXPIRED_MAYBE : given_ns <= deadline_ns ? EXPIRED_YES : EXPIRED_NO;
+}
+
+uint64_t stream_skip_aged(Stream *stream, uint64_t seq) {
+    const StreamConfig *config = stream->config;
+
+    /* With times to live, an old message may be one that never expires. */
+    if (config->max_age_ns <= 0 || config->allow_msg_ttl || !stream_has_expired(stream))
+        return seq;
+    const uint64_t first = stream_seq_at_time(stream, deadline_of(stream) - config->max_age_ns);
+    return first > seq ? first : seq;
+}
+
+Status stream_read_checking_expiry(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
+    const Expired expired = stream_is_expired(stream, seq);
+    const Status status =
+        expired == EXPIRED_YES ? ERR_NOT_FOUND : stream_read(stream, seq, out_msg);
+    PubHeaders headers;
+
+    if (status != OK || expired == EXPIRED_NO)
+        return status;
+    pub_headers_parse(out_msg->headers, &headers);
+    if (stream_ttl_flags(&headers, out_msg->time_ns, &(uint32_t){0}) > deadline_of(stream))
+        return OK;
+    stored_msg_done(out_msg);
+    return ERR_NOT_FOUND;
+}
