@@ -23,8 +23,8 @@ static void read_signed(Slice claims, Arena *arena) {
     for (size_t i = 0; i < 3; i++) {
         buf_clear(&text);
         buf_clear(&token);
-        buf_printf(&text, "{\"iss\":\"%s\",\"sub\":\"%s\",\"nats\":{\"type\":\"%s\",", key, key,
-                   types[i]);
+        buf_printf(&text, "{\"iss\":\"%s\",\"sub\":\"%s\",\"nats\":{\"version\":2,\"type\":\"%s\",",
+                   key, key, types[i]);
         buf_append(&text, claims);
         buf_append_lit(&text, "}}");
         status = jwt_write(&token, buf_slice(&text), seed);

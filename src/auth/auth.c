@@ -259,7 +259,8 @@ static size_t find_account(const CalloutOptions *callout, Slice name) {
 }
 
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
-                             const AuthClaim *claim, Slice user_key, Buf *out_why) {
+                             const AuthClaim *claim, Slice user_key, Slice *out_missing,
+                             Buf *out_why) {
     const TokenClaim shown = {.token = claim->user_jwt,
                               .address = claim->address,
                               .way = claim->way,
@@ -267,10 +268,12 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
                               .now_s = clock_wall_ns() / NS_PER_S,
                               .is_vouched = true};
     JwtUser *user = NULL;
-    Slice account;
+    Slice account = {0};
     Status status = credentials->trust ? jwt_user_new(credentials->trust, &shown, claim->arena,
                                                       out_why, &account, &user)
                                        : jwt_user_vouched(&shown, callout->issuer, out_why, &user);
+    if (status == ERR_NOT_FOUND && callout_may_assign(callout, account))
+        *out_missing = account;
     if (status != OK)
         return NULL;
     const char *why = NULL;
@@ -323,8 +326,8 @@ static AuthVerdict check_token(const Credentials *credentials, const AuthClaim *
                                        : AUTH_DENIED;
 }
 
-AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
-                       const AuthUser **out_user, Slice *out_secret, Buf *out_why) {
+static AuthVerdict decide(const Credentials *credentials, const AuthClaim *claim,
+                          const AuthUser **out_user, Slice *out_secret, Buf *out_why) {
     if (credentials->trust)
         return check_token(credentials, claim, out_user, out_secret, out_why);
     if (!auth_is_required(credentials, claim->way)) {
@@ -347,6 +350,31 @@ AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
     }
     *out_secret = callout->issuer;
     return AUTH_ASK_CALLOUT;
+}
+
+/* Why a claim is denied that has no JWT to blame. */
+static const char *explain(const Credentials *credentials, const AuthClaim *claim) {
+    if (!claim->user.len && !claim->password.len && !claim->token.len && !claim->key.len &&
+        !claim->user_jwt.len)
+        return "no credentials were given";
+    if (credentials->trust)
+        return "no user JWT was given, which an operator requires";
+    const AuthUser *user = find_claimed(credentials, claim);
+    if (!user)
+        return claim->user.len || claim->key.len ? "no such user" : "no user name was given";
+    if (user->has_key)
+        return "the signature is missing or wrong";
+    if (user->needs_certificate && !claim->is_certified)
+        return "the user needs its certificate";
+    return user->name.len ? "wrong password" : "wrong token";
+}
+
+AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
+                       const AuthUser **out_user, Slice *out_secret, Buf *out_why) {
+    const AuthVerdict verdict = decide(credentials, claim, out_user, out_secret, out_why);
+    if (verdict == AUTH_DENIED && out_why && out_why->len == 0)
+        buf_append(out_why, slice_of_text(explain(credentials, claim)));
+    return verdict;
 }
 
 void auth_release(const AuthUser *user) {

@@ -156,7 +156,7 @@ bool auth_trusts_proxy(const Credentials *credentials, Slice key);
 bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim);
 
 /* out_user is set when granted or to be checked; borrowed from credentials unless it has a token.
- * out_why (may be NULL) may say why it is denied, for the log. out_secret (borrowed from claim) is
+ * out_why (may be NULL) says why it is denied, for the log. out_secret (borrowed from claim) is
  * what must fit the hash. Plain secrets are compared in constant time. Checking a signature takes
  * about 0.1 ms. */
 AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
@@ -170,9 +170,10 @@ bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *
 AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim);
 /* Checks the callout's answer. claim has the user's JWT, whose key must be user_key, beside the
  * name that the client gave. A result other than NULL is as that of auth_check with AUTH_GRANTED.
- */
+ * out_missing is set to the key of an allowed account that the resolver has to find first. */
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
-                             const AuthClaim *claim, Slice user_key, Buf *out_why);
+                             const AuthClaim *claim, Slice user_key, Slice *out_missing,
+                             Buf *out_why);
 /* Frees a user that came with a JWT; others belong to the table. NULL-safe. */
 void auth_release(const AuthUser *user);
 

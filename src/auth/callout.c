@@ -236,6 +236,9 @@ Status callout_read(const CalloutOptions *callout, const ServerKeys *keys, Slice
         return deny(out_why, "Auth callout violation: auth callout response is not for server");
     if (jwt.expires_s && jwt.expires_s < clock_wall_ns() / NS_PER_S)
         return deny(out_why, "Authorization response had validation errors: claim is expired");
+    if (jwt.not_before_s > clock_wall_ns() / NS_PER_S)
+        return deny(out_why,
+                    "Authorization response had validation errors: claim is not yet valid");
     if (said.error.len || said.jwt.len == 0) {
         buf_printf(out_why, "Auth callout service returned an error: %.*s",
                    SLICE_ARG(slice_first(said.error, 256)));

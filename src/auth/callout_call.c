@@ -23,6 +23,7 @@ struct CalloutCall {
     uint64_t timeout_ns, until_ns;
     unsigned way, asks;
     bool is_proxied, is_sealed, is_heard, is_answered;
+    unsigned readings; /* of the response */
     char user_key[NKEY_TEXT_LEN + 1];
     Buf user, key; /* who the client says it is */
     bool has_secret_token;
@@ -127,8 +128,8 @@ void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cooki
     publish_request(call);
 }
 
-const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
-                                  const Credentials *credentials, Buf *out_why) {
+const AuthUser *callout_call_user(CalloutCall *call, Worker *here, const Credentials *credentials,
+                                  Slice *out_missing, Buf *out_why) {
     Bus *bus = here->bus ? here->bus : here->all[0]->bus; /* the table of accounts is immutable */
     const Slice user_key = slice_of_text(call->user_key);
     AuthClaim claim = {.user = buf_slice(&call->user),
@@ -139,6 +140,9 @@ const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
                        .way = call->way,
                        .arena = here->turn};
     CalloutOptions callout;
+    Slice still_missing;
+    if (call->readings++ > 0)
+        out_missing = &still_missing;
     if (!call->is_heard)
         buf_append_lit(out_why, "the auth callout service could not be asked");
     else if (!call->is_answered)
@@ -150,7 +154,7 @@ const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
         buf_append_lit(out_why, "The auth callout was removed");
     else if (callout_read(&callout, call->keys, buf_slice(&call->response), user_key, claim.arena,
                           out_why, &claim.user_jwt) == OK)
-        return auth_vouched(credentials, &callout, &claim, user_key, out_why);
+        return auth_vouched(credentials, &callout, &claim, user_key, out_missing, out_why);
     return NULL;
 }
 

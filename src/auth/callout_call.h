@@ -14,9 +14,10 @@ CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slic
  * has listened for half a second, or at the timeout. */
 void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cookie), void *cookie);
 /* After done: the user that the service granted, as by auth_check with AUTH_GRANTED. NULL: out_why
- * says why there is none. */
-const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
-                                  const Credentials *credentials, Buf *out_why);
+ * says why there is none. Then the first call may set out_missing, for this turn: the caller has
+ * the resolver find that account, and calls again. */
+const AuthUser *callout_call_user(CalloutCall *call, Worker *here, const Credentials *credentials,
+                                  Slice *out_missing, Buf *out_why);
 /* Index of the account in which the service is asked. */
 size_t callout_call_account(const CalloutCall *call);
 /* At any time; done does not run afterwards. NULL-safe. */

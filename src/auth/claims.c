@@ -78,6 +78,23 @@ Status claims_fail(Buf *error, const char *format, ...) {
     return ERR_SYNTAX;
 }
 
+void claims_note(Slice *note, Arena *arena, const char *format, ...) {
+    Buf text = {0};
+    va_list args;
+    if (note->len)
+        return;
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    *note = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+}
+
+bool claims_matches_nothing(Slice subject) {
+    return slice_starts_with(subject, LIT(">.")) ||
+           slice_find_slice(subject, LIT(".>.")) < subject.len;
+}
+
 /* "14:05:09", "8:00:00" */
 static bool read_time(Slice text, int *out) {
     static const int least[] = {24, 60, 60};
@@ -136,16 +153,35 @@ static Status check_subjects(const Slice *list, size_t count, Buf *error) {
     return OK;
 }
 
-/* What was read becomes what is asked for. */
-static Status settle_permissions(PermissionsOptions *permissions, bool has_templates, Buf *error) {
+static void drop_unmatchable(const Slice **list, size_t *count, Arena *arena, Slice *out_dropped) {
+    if (*count == 0)
+        return;
+    Slice *kept = arena_alloc(arena, *count * sizeof *kept);
+    size_t kept_count = 0;
+    for (size_t i = 0; i < *count; i++)
+        if (claims_matches_nothing((*list)[i]))
+            *out_dropped = slice_first((*list)[i], 256);
+        else
+            kept[kept_count++] = (*list)[i];
+    *list = kept;
+    *count = kept_count;
+}
+
+/* What was read becomes what is asked for. An allow list that loses all entries allows nothing. */
+static Status settle_permissions(UserGrant *grant, bool has_templates, Arena *arena, Buf *error) {
+    PermissionsOptions *permissions = &grant->permissions;
     SubjectRules *publish = &permissions->publish, *subscribe = &permissions->subscribe;
     publish->has_allow = publish->allow_count > 0;
     subscribe->has_allow = subscribe->allow_count > 0;
     permissions->is_set = publish->allow_count || publish->deny_count || subscribe->allow_count ||
                           subscribe->deny_count || permissions->has_responses;
+    SubjectRules *both[] = {publish, subscribe};
+    for (size_t i = 0; i < 2; i++) {
+        drop_unmatchable(&both[i]->allow, &both[i]->allow_count, arena, &grant->ignored);
+        drop_unmatchable(&both[i]->deny, &both[i]->deny_count, arena, &grant->ignored);
+    }
     if (has_templates) /* subjects once they are filled in */
         return OK;
-    const SubjectRules *both[] = {publish, subscribe};
     for (size_t i = 0; i < 2; i++)
         if (check_subjects(both[i]->allow, both[i]->allow_count, error) != OK ||
             check_subjects(both[i]->deny, both[i]->deny_count, error) != OK)
@@ -159,9 +195,7 @@ static Status read_grant(Slice json, int64_t limit, bool has_templates, Arena *a
     GrantParts parts = {.grant.limits = {limit, limit, limit}};
     Status status = json_read(json, &grant_schema, JSON_LOOSE, arena, &parts, error);
     if (status == OK)
-        status = settle_permissions(&parts.grant.permissions, has_templates, error);
-    if (status == OK)
-        status = read_hours(&parts.grant, error);
+        status = settle_permissions(&parts.grant, has_templates, arena, error);
     if (status == OK)
         status = read_sources(parts.sources, arena, &parts.grant.sources, error);
     for (size_t i = 0; i < parts.type_count; i++) /* one that is not known opens no door */
@@ -206,6 +240,8 @@ static Status read_user(const Jwt *jwt, Arena *arena, Buf *out_error, UserClaims
     if (status == OK)
         status = read_grant(claims.jwt.nats, claims.jwt.version == 1 ? -1 : 0, false, arena,
                             out_error, &claims.grant);
+    if (status == OK)
+        status = read_hours(&claims.grant, out_error);
     if (status != OK)
         return status;
     claims.issuer_account = rest.issuer_account;
@@ -231,6 +267,7 @@ Status claims_read_user_again(Slice token, Arena *arena, Buf *out_error, UserCla
 typedef struct AccountParts {
     AccountClaims claims;
     Slice keys, revocations, defaults, mappings, tiers;
+    Slice description, info_url, cluster_traffic;
 } AccountParts;
 
 #define LIMIT(field, name) JSON_ROW(AccountParts, claims.field, name, JSON_INT)
@@ -281,6 +318,9 @@ static const JsonField account_fields[] = {
     JSON_ROW(AccountParts, revocations, "revocations", JSON_RAW),
     JSON_ROW(AccountParts, defaults, "default_permissions", JSON_RAW),
     JSON_ROW(AccountParts, mappings, "mappings", JSON_RAW),
+    JSON_ROW(AccountParts, description, "description", JSON_STRING),
+    JSON_ROW(AccountParts, info_url, "info_url", JSON_STRING),
+    JSON_ROW(AccountParts, cluster_traffic, "cluster_traffic", JSON_STRING),
     JSON_OBJECT_ROW("trace", &trace_schema, JSON_NONE),
     JSON_OBJECT_ROW("authorization", &authorization_schema, JSON_NONE),
     JSON_LIST_ROW(AccountParts, claims.tags.at, claims.tags.count, "tags", JSON_STRINGS),
@@ -337,10 +377,19 @@ static Status read_signing_key(Slice json, Arena *arena, Buf *error, SigningKey 
         status = read_grant(out->scope_text, -1, true, arena, error, &out->scope);
         if (status != OK)
             return status;
+        out->has_bad_hours = read_hours(&out->scope, NULL) != OK;
+        if (out->scope.hour_count == 0) /* unlike a user, a scope may name any zone then */
+            out->scope.time_zone = (Slice){0};
     }
     return nkey_is_public(out->key, NKEY_ACCOUNT)
                ? OK
                : claims_fail(error, "a signing key is no account key");
+}
+
+static void note_ignored(AccountClaims *claims, const UserGrant *grant, Arena *arena) {
+    if (grant->ignored.len)
+        claims_note(&claims->ignored, arena, "the permission \"%.*s\" is no valid subject",
+                    SLICE_ARG(grant->ignored));
 }
 
 static Status read_signing_keys(Slice json, Arena *arena, Buf *error, AccountClaims *out) {
@@ -349,12 +398,18 @@ static Status read_signing_keys(Slice json, Arena *arena, Buf *error, AccountCla
     out->keys = arena_zalloc(arena, room * sizeof *out->keys);
     out->plain_keys.at = arena_alloc(arena, room * sizeof *out->plain_keys.at);
     for (size_t at = 0; json.len && json_next_element(json, &at, &value);) {
-        Status status = read_signing_key(value, arena, error, &out->keys[out->key_count]);
+        SigningKey *key = &out->keys[out->key_count++];
+        Status status = read_signing_key(value, arena, error, key);
         if (status != OK)
             return status;
-        if (!out->keys[out->key_count].has_scope)
-            out->plain_keys.at[out->plain_keys.count++] = out->keys[out->key_count].key;
-        out->key_count++;
+        if (!key->has_scope)
+            out->plain_keys.at[out->plain_keys.count++] = key->key;
+        if (key->has_bad_hours)
+            claims_note(
+                &out->ignored, arena,
+                "the times of signing key %.*s are not like \"08:00:00\", so its users are refused",
+                SLICE_ARG(key->key));
+        note_ignored(out, &key->scope, arena);
     }
     return OK;
 }
@@ -427,15 +482,16 @@ static Status read_tiers(Slice json, Arena *arena, Buf *error, AccountClaims *ou
     return status;
 }
 
-static Status read_defaults(Slice json, Arena *arena, Buf *error, PermissionsOptions *out) {
+static Status read_defaults(Slice json, Arena *arena, Buf *error, AccountClaims *out) {
     GrantParts parts = {0};
     if (json.len == 0)
         return OK;
     Status status = json_read(json, &permission_schema, JSON_LOOSE, arena, &parts, error);
     if (status == OK)
-        status = settle_permissions(&parts.grant.permissions, false, error);
+        status = settle_permissions(&parts.grant, false, arena, error);
     if (status == OK)
-        *out = parts.grant.permissions;
+        out->default_permissions = parts.grant.permissions;
+    note_ignored(out, &parts.grant, arena);
     return status;
 }
 
@@ -445,6 +501,47 @@ static Status check_trace(const AccountClaims *claims, Buf *error) {
     if (claims->trace_percent < 0 || claims->trace_percent > 100)
         return claims_fail(error, "the account Trace.Sampling should be in the range [1..100]");
     return OK;
+}
+
+static Status check_callout(AccountClaims *claims, Arena *arena, Buf *error) {
+    const ClaimList *users = &claims->auth_users, *accounts = &claims->allowed_accounts;
+    if (accounts->count > 0 && users->count == 0) /* its users would come in without the callout */
+        return claims_fail(error, "external authorization has allowed_accounts but no auth_users");
+    for (size_t i = 0; i < users->count; i++)
+        if (!nkey_is_public(users->at[i], NKEY_USER))
+            claims_note(&claims->flaw, arena, "an entry of auth_users is no public user key");
+    for (size_t i = 0; i < accounts->count; i++)
+        if (!nkey_is_public(accounts->at[i], NKEY_ACCOUNT) &&
+            !(accounts->count == 1 && slice_equal(accounts->at[i], LIT("*"))))
+            claims_note(&claims->flaw, arena,
+                        "allowed_accounts takes public account keys, or \"*\" alone");
+    if (claims->xkey.len && !nkey_is_public(claims->xkey, NKEY_CURVE))
+        claims_note(&claims->flaw, arena, "xkey is no public curve key");
+    return OK;
+}
+
+static bool has_scheme_and_host(Slice url) {
+    const size_t scheme_len = slice_find_slice(url, LIT("://"));
+    const Slice rest = slice_from_at(url, scheme_len + 3);
+    const Slice head = slice_first(url, scheme_len + 3 + slice_find(rest, '/'));
+    return scheme_len > 0 && rest.len > 0 && !strchr("/?#:", rest.ptr[0]) &&
+           slice_find(head, ' ') == head.len;
+}
+
+void claims_check_info(AccountClaims *claims, Slice description, Slice url, Arena *arena) {
+    enum { INFO_BYTES_MAX = 8 * 1024 };
+    if (description.len > INFO_BYTES_MAX || url.len > INFO_BYTES_MAX)
+        claims_note(&claims->flaw, arena, "a description or info_url has more than 8 KiB");
+    if (url.len && !has_scheme_and_host(url))
+        claims_note(&claims->flaw, arena, "info_url is no URL with a scheme and a host");
+}
+
+static void check_texts(AccountParts *parts, Arena *arena) {
+    const Slice traffic = parts->cluster_traffic;
+    claims_check_info(&parts->claims, parts->description, parts->info_url, arena);
+    if (traffic.len && !slice_equal(traffic, LIT("system")) && !slice_equal(traffic, LIT("owner")))
+        claims_note(&parts->claims.flaw, arena,
+                    "cluster_traffic is neither \"system\" nor \"owner\"");
 }
 
 Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountClaims *out) {
@@ -468,9 +565,13 @@ Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountCla
     if (status == OK)
         status = read_tiers(parts.tiers, arena, out_error, claims);
     if (status == OK)
-        status = read_defaults(parts.defaults, arena, out_error, &claims->default_permissions);
+        status = read_defaults(parts.defaults, arena, out_error, claims);
     if (status == OK)
         status = check_trace(claims, out_error);
+    if (status == OK)
+        status = check_callout(claims, arena, out_error);
+    if (status == OK)
+        check_texts(&parts, arena);
     if (status == OK)
         status = claims_read_exports(claims, arena, out_error);
     if (status == OK)

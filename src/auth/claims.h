@@ -40,6 +40,7 @@ typedef struct UserGrant {
     bool is_bearer;  /* whoever shows the JWT need not sign */
     bool needs_proxy;
     unsigned connections; /* AuthConnection; 0 = all */
+    Slice ignored;        /* an entry of the permissions that matches nothing, and was left out */
 } UserGrant;
 
 typedef struct UserClaims {
@@ -52,9 +53,10 @@ typedef struct UserClaims {
 /* A key of an account or operator that signs in its name. */
 typedef struct SigningKey {
     Slice key, role;
-    bool has_scope;   /* users that it issues get the template, and no rights of their own */
-    Slice scope_text; /* as it stands in the JWT */
-    UserGrant scope;  /* texts may have {{functions}}: template.h */
+    bool has_scope;     /* users that it issues get the template, and no rights of their own */
+    Slice scope_text;   /* as it stands in the JWT */
+    UserGrant scope;    /* texts may have {{functions}}: template.h */
+    bool has_bad_hours; /* in its scope: its users are refused */
 } SigningKey;
 
 typedef struct ClaimMapping {
@@ -94,6 +96,9 @@ typedef struct AccountClaims {
     Slice xkey;
     ExportList exports;
     ImportList imports;
+    /* Each tells of the first such part, or is empty. */
+    Slice ignored; /* a part that cannot work; the rest does */
+    Slice flaw;    /* nats-server refuses the JWT for it, but it lets nobody in */
 } AccountClaims;
 
 typedef struct OperatorClaims {

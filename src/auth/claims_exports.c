@@ -10,7 +10,7 @@
 
 typedef struct ExportParts {
     ExportOptions options;
-    Slice type, revocations, response_type, sampling;
+    Slice type, revocations, response_type, sampling, description, info_url;
     bool has_latency;
 } ExportParts;
 
@@ -22,6 +22,8 @@ static const JsonSchema latency_schema = JSON_SCHEMA("ServiceLatency", latency_f
 
 static const JsonField export_fields[] = {
     JSON_ROW(ExportParts, options.subject, "subject", JSON_STRING),
+    JSON_ROW(ExportParts, description, "description", JSON_STRING),
+    JSON_ROW(ExportParts, info_url, "info_url", JSON_STRING),
     JSON_ROW(ExportParts, type, "type", JSON_STRING),
     JSON_ROW(ExportParts, options.needs_activation, "token_req", JSON_BOOL),
     JSON_ROW(ExportParts, revocations, "revocations", JSON_RAW),
@@ -147,6 +149,39 @@ static Status read_export(const ExportParts *parts, Arena *arena, Buf *error, Ex
                                    &out->revocation_count);
 }
 
+/* Whoever may import outer also gets inner, without what inner asks for. */
+static bool undermines(const ExportOptions *outer, const ExportOptions *inner) {
+    if (inner->account_position > 0)
+        return !outer->needs_activation && outer->account_position != inner->account_position;
+    return inner->needs_activation && !outer->needs_activation;
+}
+
+static Status check_nesting(AccountClaims *claims, Arena *arena, Buf *error) {
+    const ExportList *all = &claims->exports;
+    SubjectTree subjects = {0};
+    Status status = OK;
+    for (size_t i = 0; i < all->count; i++)
+        subject_tree_add(&subjects, all->at[i].subject, i);
+    for (size_t i = 0; i < all->count && status == OK; i++) {
+        const ExportOptions *inner = &all->at[i];
+        Positions covering = subject_tree_covering(&subjects, inner->subject);
+        for (size_t k = 0; k < covering.len && status == OK; k++) {
+            const ExportOptions *outer = &all->at[covering.at[k]];
+            if (outer == inner || outer->is_service != inner->is_service)
+                continue;
+            claims_note(&claims->flaw, arena, "export subject \"%.*s\" already exports \"%.*s\"",
+                        SHOWN(outer->subject), SHOWN(inner->subject));
+            if (undermines(outer, inner))
+                status = claims_fail(
+                    error, "export subject \"%.*s\" already exports \"%.*s\", which is private",
+                    SHOWN(outer->subject), SHOWN(inner->subject));
+        }
+        vec_done(&covering);
+    }
+    subject_tree_done(&subjects);
+    return status;
+}
+
 /* ---- imports ---- */
 
 static bool decode_activation(Slice token, Arena *arena, Jwt *jwt, ActivationParts *parts) {
@@ -217,7 +252,39 @@ static Status read_import(const ImportParts *parts, Slice importer, Arena *arena
                                             : status;
 }
 
+/* Stars, and with takes_references also "$1". */
+static size_t count_stars(Slice subject, bool takes_references) {
+    size_t count = 0;
+    uint64_t number;
+    for (Slice token; slice_cut(&subject, '.', &token);)
+        count += slice_equal(token, LIT("*")) ||
+                 (takes_references && slice_starts_with(token, LIT("$")) &&
+                  slice_parse_u64(slice_from_at(token, 1), &number) == OK);
+    return count;
+}
+
+static bool has_tail(Slice subject) {
+    return slice_equal(subject, LIT(">")) || slice_ends_with(subject, LIT(".>"));
+}
+
+static void check_local_subject(AccountClaims *claims, const ImportOptions *import, Arena *arena) {
+    if (import->local.len &&
+        (has_tail(import->local) != has_tail(import->remote) ||
+         count_stars(import->local, true) != count_stars(import->remote, false)))
+        claims_note(&claims->flaw, arena,
+                    "local_subject \"%.*s\" does not have the wildcards of \"%.*s\"",
+                    SHOWN(import->local), SHOWN(import->remote));
+}
+
 /* ---- all of them ---- */
+
+static bool is_ignored(AccountClaims *claims, const char *kind, Slice subject, Arena *arena) {
+    if (!claims_matches_nothing(subject))
+        return false;
+    claims_note(&claims->ignored, arena, "the %s \"%.*s\" is no valid subject", kind,
+                SHOWN(subject));
+    return true;
+}
 
 static Status check_limits(const Lists *lists, Buf *error) {
     if (lists->imports_max >= 0 && lists->import_count > (uint64_t)lists->imports_max)
@@ -241,14 +308,22 @@ Status claims_read_exports(AccountClaims *claims, Arena *arena, Buf *out_error) 
         status = check_limits(&lists, out_error);
     if (status != OK)
         return status;
-    claims->exports = (ExportList){
-        arena_alloc(arena, lists.export_count * sizeof(ExportOptions) + 1), lists.export_count};
-    claims->imports = (ImportList){
-        arena_alloc(arena, lists.import_count * sizeof(ImportOptions) + 1), lists.import_count};
-    for (size_t i = 0; status == OK && i < lists.export_count; i++)
-        status = read_export(&lists.exports[i], arena, out_error, &claims->exports.at[i]);
-    for (size_t i = 0; status == OK && i < lists.import_count; i++)
-        status = read_import(&lists.imports[i], claims->jwt.subject, arena, out_error,
-                             &claims->imports.at[i]);
-    return status;
+    ExportList *exports = &claims->exports;
+    ImportList *imports = &claims->imports;
+    *exports = (ExportList){arena_alloc(arena, lists.export_count * sizeof(ExportOptions) + 1), 0};
+    *imports = (ImportList){arena_alloc(arena, lists.import_count * sizeof(ImportOptions) + 1), 0};
+    for (size_t i = 0; status == OK && i < lists.export_count; i++) {
+        const ExportParts *one = &lists.exports[i];
+        claims_check_info(claims, one->description, one->info_url, arena);
+        if (!is_ignored(claims, "export", one->options.subject, arena))
+            status = read_export(one, arena, out_error, &exports->at[exports->count++]);
+    }
+    for (size_t i = 0; status == OK && i < lists.import_count; i++) {
+        const ImportParts *one = &lists.imports[i];
+        check_local_subject(claims, &one->options, arena);
+        if (!is_ignored(claims, "import", one->options.remote, arena))
+            status = read_import(one, claims->jwt.subject, arena, out_error,
+                                 &imports->at[imports->count++]);
+    }
+    return status == OK ? check_nesting(claims, arena, out_error) : status;
 }

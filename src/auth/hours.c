@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "io/disk.h"
+#include "io/process.h"
 #include "proto/time_zone.h"
 
 enum { DAY_S = 24 * 60 * 60, ZONE_NAME_BYTES_MAX = 255, ZONE_FILE_BYTES_MAX = 256 * 1024 };
@@ -17,42 +18,42 @@ static bool is_zone_name(Slice name) {
     return name.len > 0 && name.len <= ZONE_NAME_BYTES_MAX;
 }
 
-/* Empty: the server's own. *out_zone NULL: UTC. */
-static Status read_zone(Slice name, TimeZone **out_zone) {
+/* Of the zone from UTC. An empty name: the server's own zone, which TZ may set. */
+static Status read_offset(Slice name, int64_t now_s, int64_t *out_offset_s) {
     Buf path = {0};
     char *text = NULL;
     size_t len;
+    TimeZone *zone = NULL;
 
-    *out_zone = NULL;
-    if (slice_equal(name, LIT("UTC")))
+    if (name.len == 0 || slice_equal(name, LIT("Local")) || slice_equal(name, LIT("UTC"))) {
+        LocalTime local;
+        process_local_time(now_s, slice_equal(name, LIT("UTC")), &local);
+        *out_offset_s = local.utc_offset_s;
         return OK;
-    bool is_local = name.len == 0 || slice_equal(name, LIT("Local"));
-    if (!is_local && !is_zone_name(name))
-        return ERR_DENIED;
-    if (is_local)
-        buf_append_lit(&path, "/etc/localtime");
-    else
-        buf_printf(&path, "/usr/share/zoneinfo/%.*s", SLICE_ARG(name));
+    }
+    if (!is_zone_name(name))
+        return ERR_SYNTAX;
+    buf_printf(&path, "/usr/share/zoneinfo/%.*s", SLICE_ARG(name));
     Status status = disk_read_file(buf_text(&path), ZONE_FILE_BYTES_MAX, &text, &len);
     if (status == OK)
-        status = time_zone_parse(slice_from(text, len), out_zone);
+        status = time_zone_parse(slice_from(text, len), &zone);
+    if (status == OK)
+        *out_offset_s = time_zone_offset(zone, now_s);
+    time_zone_free(zone);
     mem_free(text);
     buf_done(&path);
-    if (status != OK && is_local) /* a system without one runs on UTC */
-        return OK;
-    return status == OK ? OK : ERR_DENIED;
+    return status;
 }
 
 Status hours_check(const UserGrant *grant, int64_t now_s, int64_t *out_left_s) {
-    TimeZone *zone;
+    int64_t offset_s = 0;
     *out_left_s = INT64_MAX;
+    if ((grant->hour_count || grant->time_zone.len) &&
+        read_offset(grant->time_zone, now_s, &offset_s) != OK)
+        return ERR_NOT_FOUND;
     if (grant->hour_count == 0)
         return OK;
-    Status status = read_zone(grant->time_zone, &zone);
-    if (status != OK)
-        return status;
-    int64_t local = (now_s + time_zone_offset(zone, now_s)) % DAY_S;
-    time_zone_free(zone);
+    int64_t local = (now_s + offset_s) % DAY_S;
     int64_t left = -1;
     for (size_t i = 0; i < grant->hour_count; i++) {
         const ClaimHours *hours = &grant->hours[i];

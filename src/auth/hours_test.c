@@ -35,7 +35,7 @@ static void a_zone_is_a_name_of_the_system(void **state) {
     for (size_t i = 0; i < sizeof zones / sizeof zones[0]; i++) {
         const UserGrant grant = {
             .hours = &hours, .hour_count = 1, .time_zone = slice_of_text(zones[i])};
-        assert_int_equal(hours_check(&grant, 1000, &left), ERR_DENIED);
+        assert_int_equal(hours_check(&grant, 1000, &left), ERR_NOT_FOUND);
     }
     const UserGrant none = {0};
     assert_int_equal(hours_check(&none, 1000, &left), OK);

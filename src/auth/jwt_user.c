@@ -5,7 +5,9 @@
 #include "auth/networks.h"
 #include "auth/nonce.h"
 #include "auth/template.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 
 static Status deny(Buf *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static Status deny(Buf *why, const char *format, ...) {
@@ -47,6 +49,9 @@ static bool has_own_grant(const UserGrant *grant) {
 static Status apply_scope(const SigningKey *key, const AccountClaims *account, JwtUser *user,
                           Buf *why) {
     UserGrant grant = key->scope;
+    grant.ignored = (Slice){0}; /* logged once, for the account */
+    if (key->has_bad_hours)
+        return deny(why, "The scope of the signing key has times that are not like \"08:00:00\"");
     if (has_own_grant(&user->claims.grant))
         return deny(why,
                     "User JWT is not valid: scoped users require no permissions or limits set");
@@ -79,6 +84,10 @@ static Status check_signature(const TokenClaim *claim, const UserClaims *user, B
 
 static Status check_source(const ClaimList *sources, Slice address, Buf *why) {
     for (size_t i = 0; i < sources->count; i++)
+        if (!network_is_valid(sources->at[i]))
+            return deny(why, "User JWT is not valid: src \"%.*s\" is no network like 10.0.0.0/8",
+                        SLICE_ARG(slice_first(sources->at[i], 64)));
+    for (size_t i = 0; i < sources->count; i++)
         if (network_has(sources->at[i], address))
             return OK;
     return sources->count == 0 ? OK : deny(why, "Bad src Ip %.*s", SLICE_ARG(address));
@@ -98,8 +107,16 @@ static Status check_coming(const TokenClaim *claim, const UserClaims *user, int6
         return ERR_DENIED;
     if (check_source(&grant->sources, claim->address, why) != OK)
         return ERR_DENIED;
-    if (hours_check(grant, claim->now_s, out_left_s) != OK)
+    Status status = hours_check(grant, claim->now_s, out_left_s);
+    if (status == ERR_NOT_FOUND)
+        return deny(why, "User JWT is not valid: times_location \"%.*s\" is no known time zone",
+                    SLICE_ARG(slice_first(grant->time_zone, 64)));
+    if (status != OK)
         return deny(why, "Outside connect times");
+    if (grant->ignored.len)
+        LOG_WARNING("Part of a user JWT has no effect:",
+                    "user=%.*s: the permission \"%.*s\" is no valid subject",
+                    SLICE_ARG(user->jwt.subject), SLICE_ARG(grant->ignored));
     return OK;
 }
 
@@ -149,6 +166,10 @@ static Status read_claims(const TokenClaim *claim, JwtUser *user, Buf *why) {
     return claims_read_user(user->text, user->arena, why, &user->claims);
 }
 
+static Slice account_key(const UserClaims *claims) {
+    return claims->issuer_account.len ? claims->issuer_account : claims->jwt.issuer;
+}
+
 /* In steps, each of which may refuse. */
 static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Buf *why,
                    Slice *out_account, JwtUser *user) {
@@ -158,7 +179,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     if (status != OK)
         return status;
     const UserClaims *claims = &user->claims;
-    Slice key = claims->issuer_account.len ? claims->issuer_account : claims->jwt.issuer;
+    Slice key = account_key(claims);
     if (!nkey_is_public(key, NKEY_ACCOUNT))
         return deny(why, "User JWT was issued by no account");
     const AccountJwt *account = trust_find_account(trust, key, &index);
@@ -167,7 +188,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     if (!account || check_time(&account->claims.jwt, true, claim->now_s, why) != OK) {
         *out_account = arena_copy(arena, key);
         if (!account)
-            buf_printf(why, "Account %.*s is not known", SLICE_ARG(key));
+            buf_append_lit(why, "Account is not known: push its JWT, or check the resolver");
         return ERR_NOT_FOUND;
     }
     if (!trust_has_issuer(trust, account->claims.jwt.issuer))
@@ -251,7 +272,13 @@ static Status give(Status status, JwtUser *user, JwtUser **out_user) {
 Status jwt_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena, Buf *out_why,
                     Slice *out_account, JwtUser **out_user) {
     JwtUser *user = user_of(claim);
-    return give(make(trust, claim, arena, out_why, out_account, user), user, out_user);
+    const Status status = make(trust, claim, arena, out_why, out_account, user);
+    const UserClaims *claims = &user->claims;
+    if (status != OK && out_why->len && nkey_is_public(account_key(claims), NKEY_ACCOUNT))
+        buf_printf(out_why, " (user \"%.*s\" %.*s, account %.*s)",
+                   SLICE_ARG(slice_first(claims->jwt.name, 64)), SLICE_ARG(claims->jwt.subject),
+                   SLICE_ARG(account_key(claims)));
+    return give(status, user, out_user);
 }
 
 Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why, JwtUser **out_user) {
@@ -269,6 +296,17 @@ void jwt_user_vouch(JwtUser *user, Slice claimed, bool is_beside_callout) {
     user->user.has_key = false;
     if (is_beside_callout)
         callout_guard(&user->user.permissions, true);
+}
+
+uint64_t jwt_user_wait_ns(const JwtUser *user) {
+    enum { LOOK_AGAIN_S = 3600 };
+    const int64_t now_ns = clock_wall_ns(), left_s = user->until_s - now_ns / NS_PER_S;
+    if (left_s <= 0)
+        return 0;
+    if (left_s > LOOK_AGAIN_S)
+        return (uint64_t)LOOK_AGAIN_S * NS_PER_S;
+    return (uint64_t)(left_s * NS_PER_S -
+                      (user->until_s == user->hours_end_s ? now_ns % NS_PER_S : 0));
 }
 
 void jwt_user_free(JwtUser *user) {

@@ -47,5 +47,9 @@ MUST_CHECK Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_
 /* A callout has answered with this JWT. The user goes by the JWT's name, else by the one that
  * it claimed. In the callout's own account it can neither ask nor listen. */
 void jwt_user_vouch(JwtUser *user, Slice claimed, bool is_beside_callout);
+/* When to compare until_s with the clock again, which may be set meanwhile. Its hours end on time.
+ * For an expiry it counts whole seconds, as nats-server does, so that clients with the same one do
+ * not all come back at one instant. */
+uint64_t jwt_user_wait_ns(const JwtUser *user);
 /* NULL-safe. */
 void jwt_user_free(JwtUser *user);

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "auth/token_rig.h"
+#include "io/clock.h"
 #include "proto/base64.h"
 
 #define NONCE LIT("abcdefghijklmno")
@@ -175,8 +176,18 @@ static void limits_of_time_address_and_way_hold(void **state) {
     }
 }
 
+static void hours_end_on_time_and_an_expiry_within_its_second(void **state) {
+    const int64_t before_ns = clock_wall_ns();
+    JwtUser ending = {.until_s = before_ns / NS_PER_S + 3000};
+    assert_int_equal(jwt_user_wait_ns(&ending) % NS_PER_S, 0);
+    ending.hours_end_s = ending.until_s;
+    const int64_t from_ns = ending.until_s * NS_PER_S - (int64_t)jwt_user_wait_ns(&ending);
+    assert_in_range(from_ns, before_ns, clock_wall_ns());
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(hours_end_on_time_and_an_expiry_within_its_second),
         cmocka_unit_test(a_chain_of_signatures_lets_in),
         cmocka_unit_test(a_scope_gives_all_rights_there_are),
         cmocka_unit_test(limits_of_time_address_and_way_hold),

@@ -21,16 +21,29 @@ static bool read_address(Slice text, unsigned char out[16], unsigned *out_bits) 
     return inet_pton(AF_INET6, copy, out) == 1;
 }
 
+/* out_bits: of the prefix, in the 16 bytes. */
+static bool read_network(Slice text, unsigned char out[16], unsigned *out_bits) {
+    unsigned width;
+    uint64_t bits;
+    size_t slash = slice_find(text, '/');
+    if (slash == text.len || !read_address(slice_first(text, slash), out, &width) ||
+        slice_parse_u64(slice_from_at(text, slash + 1), &bits) != OK || bits > width)
+        return false;
+    *out_bits = (unsigned)bits + (width == 32 ? MAPPED_BITS : 0);
+    return true;
+}
+
+bool network_is_valid(Slice network) {
+    unsigned char prefix[16];
+    unsigned bits;
+    return read_network(network, prefix, &bits);
+}
+
 bool network_has(Slice network, Slice address) {
     unsigned char want[16], have[16];
-    unsigned width, have_width;
-    uint64_t bits;
-    size_t slash = slice_find(network, '/');
-    if (slash == network.len || !read_address(slice_first(network, slash), want, &width) ||
-        !read_address(address, have, &have_width) ||
-        slice_parse_u64(slice_from_at(network, slash + 1), &bits) != OK || bits > width)
+    unsigned equal, have_width;
+    if (!read_network(network, want, &equal) || !read_address(address, have, &have_width))
         return false;
-    unsigned equal = (unsigned)bits + (width == 32 ? MAPPED_BITS : 0);
     if (have_width == 32 && equal < MAPPED_BITS) /* "::/0" has no address of IPv4 */
         return false;
     if (memcmp(want, have, equal / 8) != 0)

@@ -7,3 +7,4 @@
 
 /* Whether the address lies in that network; false when one of them is no such text. */
 bool network_has(Slice network, Slice address);
+bool network_is_valid(Slice network);

@@ -11,9 +11,12 @@ typedef struct CalloutMail {
 static void response_arrives(Worker *main, Mail *mail) {
     CalloutMail *callout = CONTAINER_OF(mail, CalloutMail, mail);
     LeafGuest *guest = map64_get(&main->leafnodes->main->guests->waiting, callout->guest);
-    if (guest && !guest->is_closed)
-        leaf_login_on_callout(guest, callout->call);
-    callout_call_free(callout->call);
+    if (guest && !guest->is_closed) {
+        guest->callout = callout->call;
+        leaf_login_on_callout(guest);
+    } else {
+        callout_call_free(callout->call);
+    }
     mem_free(callout);
 }
 

@@ -15,6 +15,7 @@ static const ConnOps CONN_OPS = {on_data, on_drained, on_closed, on_hung_up, on_
 
 void leaf_guest_free(LeafGuest *guest) {
     hash_check_drop(guest->check);
+    callout_call_free(guest->callout);
     arena_free(guest->arena);
     mem_free(guest);
 }

@@ -32,12 +32,13 @@ typedef struct LeafGuest {
     Slice early;
     size_t searched;
     bool is_closed, has_asked;
-    bool is_opening;   /* with TLS: the handshake is not done */
-    bool is_info_due;  /* until it is */
-    bool is_certified; /* hello.user is who its certificate says */
-    bool is_unmapped;  /* that names no user */
-    HashCheck *check;  /* of its password, while it waits for that */
-    int64_t start_ns;  /* wall */
+    bool is_opening;      /* with TLS: the handshake is not done */
+    bool is_info_due;     /* until it is */
+    bool is_certified;    /* hello.user is who its certificate says */
+    bool is_unmapped;     /* that names no user */
+    HashCheck *check;     /* of its password, while it waits for that */
+    CalloutCall *callout; /* owned, once it has ended */
+    int64_t start_ns;     /* wall */
     uint16_t port;
     char ip[46];
     char nonce[NONCE_LEN];
@@ -61,7 +62,7 @@ void leaf_guest_free(LeafGuest *guest);
 
 /* leaf_login.c: its CONNECT is in guest->hello. */
 void leaf_login(LeafGuest *guest);
-void leaf_login_on_callout(LeafGuest *guest, const CalloutCall *call);
+void leaf_login_on_callout(LeafGuest *guest);
 
 /* leaf_callout.c: takes call; leaf_login_on_callout follows unless the guest has gone. */
 void leaf_send_callout(const LeafGuest *guest, CalloutCall *call);

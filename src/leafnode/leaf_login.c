@@ -67,15 +67,15 @@ void leaf_login(LeafGuest *guest) {
         authenticate(guest);
 }
 
-static void refuse_for(LeafGuest *guest, const char *reason) {
+static void refuse_for(LeafGuest *guest, const char *reason, const char *why) {
     const Leafnodes *main = guest->guests->main;
     const LeafHello *hello = &guest->hello;
     bool has_key = hello->nkey.len && !nkey_looks_secret(hello->nkey);
     /* A remote sends the token in its URL as a user too. */
     const bool is_token = hello->user.len && slice_equal(hello->user, hello->auth_token);
     const Slice user = is_token ? LIT("[REDACTED]") : hello->user;
-    GUEST_LOG(guest, LOG_ERROR, "authentication error - %s \"%.*s\"", has_key ? "Nkey" : "User",
-              SLICE_ARG(has_key ? hello->nkey : user));
+    GUEST_LOG(guest, LOG_ERROR, "authentication error - %s \"%.*s\": %s", has_key ? "Nkey" : "User",
+              SLICE_ARG(has_key ? hello->nkey : user), why);
     if (main->events.on_refuse) {
         const LeafInfo info = {.id = guest->id,
                                .name = hello->name,
@@ -89,8 +89,8 @@ static void refuse_for(LeafGuest *guest, const char *reason) {
     leaf_guest_close(guest, reason, "Authorization Violation");
 }
 
-static void refuse(LeafGuest *guest) {
-    refuse_for(guest, "Authentication Failure");
+static void refuse(LeafGuest *guest, const char *why) {
+    refuse_for(guest, "Authentication Failure", why);
 }
 
 static Slice keep(Arena *arena, Slice text) {
@@ -166,7 +166,7 @@ static bool let_in(LeafGuest *guest, const AuthUser *user) {
         return false;
     }
     if (user->connections && !(user->connections & guest->way)) {
-        refuse(guest);
+        refuse(guest, "connection type not allowed");
         return false;
     }
     if (guests->min_version.len && !is_at_least(guest->hello.version, guests->min_version)) {
@@ -230,7 +230,7 @@ static void on_hash_checked(void *asker, const HashQuestion *question, bool matc
         slice_equal(user->password, question->hash))
         admit(guest, user);
     else
-        refuse(guest);
+        refuse(guest, "wrong password or token");
 }
 
 static void ask_for_hash(LeafGuest *guest, Slice hash, Slice secret) {
@@ -260,7 +260,11 @@ static bool ask_for_account(LeafGuest *guest, Slice account) {
 
 void leaf_guests_retry(LeafGuests *guests, uint64_t id) {
     LeafGuest *guest = map64_get(&guests->waiting, id);
-    if (guest && !guest->is_closed && guest->has_asked)
+    if (!guest || guest->is_closed)
+        return;
+    if (guest->callout)
+        leaf_login_on_callout(guest);
+    else if (guest->has_asked)
         authenticate(guest);
 }
 
@@ -310,16 +314,18 @@ static bool ask_callout(LeafGuest *guest, const AuthClaim *claim, Slice issuer) 
     return true;
 }
 
-void leaf_login_on_callout(LeafGuest *guest, const CalloutCall *call) {
+void leaf_login_on_callout(LeafGuest *guest) {
+    const LeafFacts *facts = guest->guests->main->facts;
     Buf why = {0};
-    const AuthUser *user =
-        callout_call_user(call, guest->conn.home, guest->guests->credentials, &why);
-    if (user) {
+    Slice missing = {0};
+    const AuthUser *user = callout_call_user(guest->callout, guest->conn.home,
+                                             guest->guests->credentials, &missing, &why);
+    if (user)
         admit(guest, user);
-    } else {
-        GUEST_LOG(guest, LOG_ERROR, "%s", buf_text(&why));
-        refuse(guest);
-    }
+    else if (missing.len && facts->find_account)
+        facts->find_account(facts->cookie, missing, guest->id);
+    else
+        refuse(guest, buf_text(&why));
     buf_done(&why);
 }
 
@@ -330,12 +336,12 @@ static void authenticate(LeafGuest *guest) {
     Buf why = {0};
     if (auth_find_proxy(credentials, slice_from(guest->nonce, sizeof guest->nonce),
                         guest->hello.proxy_sig, &proxy) != OK) {
-        refuse_for(guest, "Proxy Not Trusted");
+        refuse_for(guest, "Proxy Not Trusted", "proxy is not trusted");
         return;
     }
     guest->proxy = keep(guest->arena, proxy);
     if (!map_certificate(guest)) {
-        refuse(guest);
+        refuse(guest, "the certificate names no user");
         return;
     }
     AuthClaim claim = claim_of(guest);
@@ -347,11 +353,9 @@ static void authenticate(LeafGuest *guest) {
     } else if (verdict == AUTH_CHECK_HASH) {
         ask_for_hash(guest, user->password, secret);
     } else if (verdict == AUTH_PROXY_REQUIRED) {
-        refuse_for(guest, "Proxy Required");
+        refuse_for(guest, "Proxy Required", "proxy connection required");
     } else if (!is_waiting) {
-        if (why.len)
-            GUEST_LOG(guest, LOG_DEBUG_LEVEL, "%s", buf_text(&why));
-        refuse(guest);
+        refuse(guest, why.len ? buf_text(&why) : "the auth callout cannot be asked");
     }
     buf_done(&why);
 }

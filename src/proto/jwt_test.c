@@ -74,7 +74,7 @@ static void the_first_version_is_read(void **state) {
 static void a_changed_byte_is_noticed(void **state) {
     Buf token = {0};
     Jwt jwt;
-    write(&token, "\"sub\":\"x\",\"nats\":{\"type\":\"user\"}");
+    write(&token, "\"sub\":\"x\",\"nats\":{\"type\":\"user\",\"version\":2}");
     for (size_t i = 0; i < token.len; i += 7) {
         char was = token.ptr[i];
         token.ptr[i] = was == 'A' ? 'B' : 'A';

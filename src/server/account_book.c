@@ -161,6 +161,13 @@ bool account_book_put(AccountBook *book, AccountJwt *token) {
     if (token->claims.data > 0)
         LOG_WARNING("Limit has no effect, as in nats-server:", "account=%s data=%lld", entry->key,
                     (long long)token->claims.data);
+    if (token->claims.flaw.len)
+        LOG_WARNING("Account JWT is not valid:",
+                    "account=%s: %.*s. It stays in use; correct it before the next push",
+                    entry->key, SLICE_ARG(token->claims.flaw));
+    if (token->claims.ignored.len)
+        LOG_WARNING("Part of an account JWT has no effect:", "account=%s: %.*s", entry->key,
+                    SLICE_ARG(token->claims.ignored));
     entry->token = token;
     entry->refused = 0;
     return true;

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/thread.h"
 #include "server/account_folder.h"
 #include "server/http_client.h"
 
@@ -140,12 +141,31 @@ Status account_fetch(const char *url, const TlsContext *tls, Buf *out_text, Buf 
     return http_fetch(&request, out_text, out_why);
 }
 
-static Status fetch(const OperatorOptions *operators, Slice key, Buf *out_text, Buf *why) {
+typedef struct Fetch {
+    const OperatorOptions *operators;
+    Slice key;
+    Buf *text, *why;
+    Status status;
+} Fetch;
+
+static void run_fetch(void *cookie) {
+    Fetch *job = cookie;
     Buf url = {0};
-    account_url_write(operators, key, &url);
-    Status status = account_fetch(buf_text(&url), operators->tls.context, out_text, why);
+    account_url_write(job->operators, job->key, &url);
+    job->status = account_fetch(buf_text(&url), job->operators->tls.context, job->text, job->why);
     buf_done(&url);
-    return status;
+}
+
+/* At the start. libcurl may leave a thread behind that waits for DNS. That must not inherit the
+ * open signals of the main thread, or a later SIGHUP or SIGTERM would kill the process. */
+static Status fetch(const OperatorOptions *operators, Slice key, Buf *out_text, Buf *why) {
+    Fetch job = {operators, key, out_text, why, ERR_IO};
+    Thread *thread;
+    if (thread_start("fetch", run_fetch, &job, &thread) == OK)
+        thread_join(thread);
+    else
+        buf_append_lit(why, "the system refused a thread");
+    return job.status;
 }
 
 void account_keep(const char *keep_dir, Slice key, Slice text) {

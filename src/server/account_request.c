@@ -314,6 +314,9 @@ static void update(AccountDirectory *directory, Slice token, Slice subject, bool
     int64_t limit = operators->resolver.limit;
     if (status != OK) {
         refuse_request(request, buf_text(&why));
+    } else if (is_pushed && read->claims.flaw.len) { /* one that is in use already is only logged */
+        refuse_request(request, read->claims.flaw.ptr);
+        account_jwt_unref(read);
     } else if (!account_book_has_room(directory->book, key) ||
                (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
                 !account_book_find(directory->book, key) &&

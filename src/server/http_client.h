@@ -18,9 +18,9 @@ typedef struct HttpFetch {
 /* Any thread. ERR_UNSUPPORTED: out_error says what to install. */
 MUST_CHECK Status http_client_load(Buf *out_error);
 
-/* Blocks: on a pool's thread, or at a start. Follows redirects, and appends the body of a response
- * with status 200. ERR_IO, and ERR_NOT_FOUND for status 404: out_error gets the cause and the URL
- * without user and password. */
+/* Blocks: on a thread whose signals are blocked. Follows redirects, and appends the body of a
+ * response with status 200. ERR_IO, and ERR_NOT_FOUND for status 404: out_error gets the cause and
+ * the URL without user and password. */
 MUST_CHECK Status http_fetch(const HttpFetch *request, Buf *out_body, Buf *out_error);
 
 /* The process ends: running requests fail within a second, and later ones at once. */

@@ -5,7 +5,8 @@
 
 /* A start begins with it. */
 MUST_CHECK Status server_check_start(const Options *options, Buf *out_error);
-/* For -t: also builds the logins and accounts, as a start does later, and throws them away. */
+/* For -t: also builds the logins and accounts, as a start does later, and throws them away.
+ * From here on, the warnings of the log go to stderr. */
 MUST_CHECK Status server_check_all(const Options *options, Buf *out_error);
 
 /* Parts of server_check_start, in server_websocket.c and server_cluster.c. */

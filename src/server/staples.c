@@ -230,14 +230,10 @@ static void add(Staples *staples, const Options *all, const TlsSection *section,
     vec_push(&staples->all, staple);
 }
 
-static bool is_wanted(const OcspOptions *options, const TlsOwnCert *own) {
-    return options->mode == OCSP_ALWAYS || (own->must_staple && options->mode != OCSP_NEVER);
-}
-
 bool staples_are_wanted(const OcspOptions *options, const TlsContext *context) {
     TlsOwnCert own;
     for (size_t i = 0; context && tls_own_cert(context, i, &own); i++)
-        if (is_wanted(options, &own))
+        if (options_want_staple(options, own.must_staple))
             return true;
     return false;
 }
@@ -248,7 +244,7 @@ static void add_all(Staples *staples, const Options *options) {
     for (size_t i = 0; options_tls_at(options, i, &section); i++) {
         const TlsContext *context = section.accepts ? section.tls->context : NULL;
         for (size_t k = 0; context && tls_own_cert(context, k, &own); k++)
-            if (is_wanted(&options->ocsp, &own))
+            if (options_want_staple(&options->ocsp, own.must_staple))
                 add(staples, options, &section, k, &own);
             else if (own.must_staple)
                 LOG_WARNING("Certificate has MustStaple but OCSP is disabled:", "%s", own.file);

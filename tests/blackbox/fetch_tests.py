@@ -6,6 +6,9 @@ import http.server
 import pathlib
 import socket
 import ssl
+import subprocess
+import sys
+import tempfile
 import threading
 
 from certificate_tests import admits, authority
@@ -158,6 +161,33 @@ def a_resolver_fetches_many_accounts_at_a_time(context):
 def a_start_warns_of_a_resolver_that_does_not_answer(context):
     with Accounts(context).server(f"http://127.0.0.1:{free_port()}/") as server:
         assert "Could not fetch the account resolver's URL" in server.log_text()
+
+
+# Runs a program in namespaces whose only name server is a socket that nobody reads.
+WITH_SILENT_DNS = """
+import os, socket, subprocess, sys
+subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+subprocess.run(["mount", "--bind", sys.argv[1], "/etc/resolv.conf"], check=True)
+silent = socket.socket(type=socket.SOCK_DGRAM)
+silent.bind(("127.0.0.1", 53))
+silent.set_inheritable(True)
+os.execvp(sys.argv[2], sys.argv[2:])
+"""
+
+
+@test(heavy=True)
+def a_server_starts_and_stops_in_order_while_dns_is_silent(context):
+    with tempfile.TemporaryDirectory() as folder:
+        names, conf = pathlib.Path(folder, "resolv.conf"), pathlib.Path(folder, "server.conf")
+        names.write_text("nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
+        conf.write_text(f'operator: {Key("O").operator()}\nresolver: URL("http://silent.test/")')
+        apart = ["unshare", "--net", "--mount", sys.executable, "-c", WITH_SILENT_DNS, names]
+        if subprocess.run([*apart, "true"], capture_output=True, check=False).returncode:
+            raise Skip("no namespaces")
+        with subprocess.Popen([*apart, context.binary, "-c", conf], stderr=subprocess.PIPE, text=True) as server:
+            assert any("Server is ready" in line for line in server.stderr)
+            server.terminate()
+            assert server.wait(HANG_S) == 0
 
 
 @test()

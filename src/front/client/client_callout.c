@@ -2,20 +2,21 @@
 #include "auth/callout_call.h"
 #include "front/client/client_private.h"
 
-static void on_done(void *cookie) {
-    Client *client = cookie;
+void client_finish_callout(Client *client) {
     Clients *clients = client->clients;
     Buf why = {0};
+    Slice missing = {0};
     const AuthUser *user =
-        callout_call_user(client->callout, clients->home, clients->credentials, &why);
-    client->is_waiting = false;
-    if (user) {
+        callout_call_user(client->callout, clients->home, clients->credentials, &missing, &why);
+    client->is_waiting = missing.len > 0 && clients->directory.ask;
+    if (client->is_waiting) {
+        clients->directory.ask(clients->directory.cookie, clients->home, client->cid, missing);
+    } else if (user) {
         callout_call_free(client->callout);
         client->callout = NULL;
         client_connect_as(client, user);
     } else {
-        CLIENT_LOG(client, LOG_ERROR, "%s", buf_text(&why));
-        client_log_refusal(client);
+        client_log_refusal(client, buf_text(&why));
         client_report_refusal(client, CLOSE_AUTH_FAILURE, callout_call_account(client->callout),
                               buf_text(&why));
         client_close(client, CLOSE_AUTH_FAILURE, "Authorization Violation");
@@ -23,6 +24,10 @@ static void on_done(void *cookie) {
     buf_done(&why);
     if (client_is_open(client) && !client->is_waiting)
         conn_resume_reading(&client->conn);
+}
+
+static void on_done(void *cookie) {
+    client_finish_callout(cookie);
 }
 
 bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer) {

@@ -153,14 +153,14 @@ void client_connect(Client *client, Slice json) {
         client_refuse(client);
 }
 
-void client_log_refusal(const Client *client) {
+void client_log_refusal(const Client *client, const char *why) {
     Slice user = client_user_name(client);
     bool has_key = nkey_is_public(user, NKEY_USER);
     if (user.len)
-        CLIENT_LOG(client, LOG_ERROR, "authentication error - %s \"%.*s\"",
-                   has_key ? "Nkey" : "User", SLICE_ARG(user));
+        CLIENT_LOG(client, LOG_ERROR, "authentication error - %s \"%.*s\": %s",
+                   has_key ? "Nkey" : "User", SLICE_ARG(user), why);
     else
-        CLIENT_LOG(client, LOG_ERROR, "authentication error");
+        CLIENT_LOG(client, LOG_ERROR, "authentication error: %s", why);
 }
 
 /* json: the CONNECT, to be looked at again when that is needed. */
@@ -189,9 +189,7 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
     case AUTH_ASK_ACCOUNT:
     case AUTH_ASK_CALLOUT:
     case AUTH_DENIED:
-        if (why.len)
-            CLIENT_LOG(client, LOG_DEBUG_LEVEL, "%s", buf_text(&why));
-        client_log_refusal(client);
+        client_log_refusal(client, why.len ? buf_text(&why) : "the auth callout cannot be asked");
         client_refuse(client);
         break;
     }
@@ -205,7 +203,7 @@ bool client_connect_anonymously(Client *client) {
                        .arena = client->clients->home->turn};
     if (!auth_anonymous(credentials, claim.way) &&
         !auth_asks_about_anonymous(credentials, claim.way)) {
-        CLIENT_LOG(client, LOG_ERROR, "authentication error");
+        client_log_refusal(client, "no credentials were given");
         client_refuse(client);
     } else if (client_map_certificate(client, &claim)) {
         authenticate(client, (Slice){0}, &claim);
@@ -254,7 +252,8 @@ static void on_hash_checked(void *asker, const HashQuestion *question, bool matc
         slice_equal(user->password, question->hash)) {
         client_connect_as(client, user);
     } else {
-        CLIENT_LOG(client, LOG_ERROR, "authentication error - User \"%.*s\"",
+        CLIENT_LOG(client, LOG_ERROR,
+                   "authentication error - User \"%.*s\": wrong password or token",
                    SLICE_ARG(question->user));
         client_refuse(client);
     }
@@ -376,7 +375,8 @@ void client_connect_as(Client *client, const AuthUser *user) {
     const ClientOptions *options = clients->options;
 
     if (!client_may_be(client, user)) {
-        CLIENT_LOG(client, LOG_ERROR, "authentication error - User \"%.*s\"",
+        CLIENT_LOG(client, LOG_ERROR,
+                   "authentication error - User \"%.*s\": connection type not allowed",
                    SLICE_ARG(user->name));
         auth_release(user);
         client_refuse(client);

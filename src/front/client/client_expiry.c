@@ -3,20 +3,14 @@
 #include "base/mem.h"
 #include "front/client/client_private.h"
 
-/* The clock may be set meanwhile. */
-enum { LOOK_AGAIN_S = 3600 };
-
 struct ClientExpiry {
     Timer timer;
     Client *client;
 };
 
-/* Counts whole seconds, as nats-server does. So the connection ends during the second of the
- * expiry, and clients with the same expiry do not all come back at one instant. */
 static void arm(ClientExpiry *expiry) {
-    int64_t left_s = expiry->client->user->token->until_s - clock_wall_ns() / NS_PER_S;
-    uint64_t delay_s = left_s < 0 ? 0 : left_s < LOOK_AGAIN_S ? (uint64_t)left_s : LOOK_AGAIN_S;
-    timer_set(expiry->client->clients->home, &expiry->timer, clock_mono_ns() + delay_s * NS_PER_S);
+    timer_set(expiry->client->clients->home, &expiry->timer,
+              clock_mono_ns() + jwt_user_wait_ns(expiry->client->user->token));
 }
 
 static void on_timer(Timer *timer) {

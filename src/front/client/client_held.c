@@ -31,7 +31,13 @@ bool client_hold_for_account(Client *client, Slice json, Slice account) {
 
 void clients_retry(Clients *clients, uint64_t cid) {
     Client *client = map64_get(&clients->by_cid, cid);
-    if (!client || !client_is_open(client) || !client->held || client->held->was_retried)
+    if (!client || !client_is_open(client))
+        return;
+    if (client->callout) {
+        client_finish_callout(client);
+        return;
+    }
+    if (!client->held || client->held->was_retried)
         return;
     /* A copy, as a refusal frees client->held. */
     Slice json = arena_copy(clients->home->turn, slice_from(client->held->json, client->held->len));

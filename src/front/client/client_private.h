@@ -31,6 +31,7 @@ enum {
     CLOSED_SUBS_MAX = 16,
     CLOSED_SUBS_BYTES_MAX = 1024,
     CLOSED_TEXT_BYTES_MAX = 256,
+    CLOSED_JWT_BYTES_MAX = 16 * 1024, /* a longer one is left out */
 };
 
 /* Opaque outside their own files. */
@@ -244,11 +245,13 @@ void client_report_refusal(Client *client, CloseReason reason, size_t account, c
 /* Takes user, if it came with a JWT. */
 void client_connect_as(Client *client, const AuthUser *user);
 /* Logs the identity that the client claimed. */
-void client_log_refusal(const Client *client);
+void client_log_refusal(const Client *client, const char *why);
 /* The main worker's answer about the account's connections. */
 void client_on_account_verdict(Clients *clients, uint64_t cid, bool is_admitted);
 
 /* client_held.c */
+/* The callout has ended, or the search for the account that it named. */
+void client_finish_callout(Client *client);
 /* Holds the CONNECT until clients_retry, which gives json to client_connect again. False: it was
  * held before, or no resolver can be asked. */
 bool client_hold_for_account(Client *client, Slice json, Slice account);

@@ -47,9 +47,11 @@ static unsigned choose_subs(const Client *client, Sub **out_subs, size_t *out_by
 
 /* bytes: room for subscriptions. */
 static ClosedClient *copy_info(const ClientInfo *info, size_t bytes) {
-    bytes += info->ip.len + info->proxy.len + cut_len(info->name) + cut_len(info->mqtt_id) +
-             cut_len(info->lang) + cut_len(info->version) + cut_len(info->user) +
-             cut_len(info->account) + cut_len(info->issuer) + cut_len(info->account_name);
+    const Slice jwt = info->jwt.len <= CLOSED_JWT_BYTES_MAX ? info->jwt : (Slice){0};
+    bytes += jwt.len + info->ip.len + info->proxy.len + cut_len(info->name) +
+             cut_len(info->mqtt_id) + cut_len(info->lang) + cut_len(info->version) +
+             cut_len(info->user) + cut_len(info->account) + cut_len(info->issuer) +
+             cut_len(info->account_name);
     ClosedClient *closed = mem_zalloc(sizeof *closed + bytes);
     closed->info = *info;
     closed->info.stop_ns = clock_wall_ns();
@@ -63,7 +65,7 @@ static ClosedClient *copy_info(const ClientInfo *info, size_t bytes) {
     closed->info.account = keep(closed, info->account, CLOSED_TEXT_BYTES_MAX);
     closed->info.issuer = keep(closed, info->issuer, CLOSED_TEXT_BYTES_MAX);
     closed->info.account_name = keep(closed, info->account_name, CLOSED_TEXT_BYTES_MAX);
-    closed->info.jwt = (Slice){0}; /* long, and of no use any more */
+    closed->info.jwt = keep(closed, jwt, jwt.len);
     closed->info.tag_count = 0;
     return closed;
 }

@@ -568,6 +568,9 @@ static void acks_name_domain_and_account_where_that_is_wanted(void **state) {
 static void limits_of_server_and_account_are_kept(void **state) {
     (void)state;
     static const Case cases[] = {
+        {API "STREAM.CREATE.b", "{\"name\":\"b\",\"max_bytes\":800}",
+         TYPE("stream_create_response")
+             ERROR(400, 10122, "stream max bytes exceeds account limit max stream bytes") "}"},
         {API "STREAM.CREATE.a", "{\"name\":\"a\",\"max_bytes\":600}", NULL},
         {API "STREAM.CREATE.b", "{\"name\":\"b\",\"max_bytes\":600}",
          TYPE("stream_create_response")
@@ -575,9 +578,6 @@ static void limits_of_server_and_account_are_kept(void **state) {
         {API "STREAM.CREATE.b", "{\"name\":\"b\",\"max_bytes\":11,\"storage\":\"memory\"}",
          TYPE("stream_create_response")
              ERROR(500, 10028, "insufficient memory resources available") "}"},
-        {API "STREAM.CREATE.b", "{\"name\":\"b\",\"max_bytes\":800}",
-         TYPE("stream_create_response")
-             ERROR(400, 10122, "stream max bytes exceeds account limit max stream bytes") "}"},
         {API "STREAM.CREATE.b", "{\"name\":\"b\",\"max_bytes\":400}", NULL},
         {API "STREAM.UPDATE.b", "{\"name\":\"b\",\"max_bytes\":401}",
          TYPE("stream_update_response")

@@ -238,8 +238,13 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
         return api_error(JSStreamNameContainsPathSeparatorsErr);
     if (!slice_equal(config->name, call->stream))
         return api_error(JSStreamMismatchErr);
-    if (api_failed(error =
-                       stream_config_check_create(config, &limits, is_pedantic, api_arena(call))))
+    error = stream_config_check_create(config, &limits, is_pedantic, api_arena(call));
+    if (error.code == api_error(JSStreamMaxStreamBytesExceeded).code && !limits.is_clustered) {
+        /* A single nats-server names the limits of all streams before that of one. */
+        const ApiError of_all = catalog_check_limits(call, config, NULL);
+        return api_failed(of_all) ? of_all : error;
+    }
+    if (api_failed(error))
         return error;
     if (existing)
         return stream_config_equal(existing->config, config) ? API_OK

@@ -135,6 +135,11 @@ DirectiveHandler read_console, read_console_hosts;
 /* Of options_exports.c. check_exports: when all is read without errors; grants the imports. */
 DirectiveHandler read_exports, read_imports;
 void check_exports(OptionsReader *reader);
+/* Of options_callout.c, when all is read. */
+void check_allowed_accounts(OptionsReader *reader);
+/* Add to the oddities what starts, but cannot work as it is meant. */
+void options_note_odd_operator(Options *options);
+void options_note_odd_ocsp(Options *options);
 /* Of options_callout.c. */
 DirectiveHandler read_callout;
 /* Of options_logins.c. read_door_login: a door's authorization block, into a DoorLogin. */

@@ -288,11 +288,8 @@ static void resolve(Options *options) {
     }
     want_certificates(options);
     options_resolve_callout(options);
-    if (options->operators.tls.is_set &&
-        slice_equal_ignoring_case(slice_first(options->operators.resolver.url, 5), LIT("http:")))
-        buf_append_lit(&options->oddities,
-                       "resolver_tls has no effect, and accounts are fetched without TLS: the "
-                       "resolver's URL begins with http://, not https://\n");
+    options_note_odd_operator(options);
+    options_note_odd_ocsp(options);
 }
 
 static Status parse_conf(Options *options, Slice file_name, Slice text, const ConfSource *source,
@@ -326,6 +323,7 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
             directives_read(&reader, options_top_table(), conf_root(options->conf), options);
         }
         check_authorization(&reader);
+        check_allowed_accounts(&reader);
         if (errors->len == errors_before)
             check_exports(&reader);
         if (errors->len > errors_before)

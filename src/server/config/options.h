@@ -329,6 +329,9 @@ MUST_CHECK Status options_check_door_login(const Options *options, const DoorLog
 /* Part of building, when all users and accounts are known. */
 void options_resolve_callout(Options *options);
 
+/* Whether a certificate gets an OCSP staple. must_staple: it says that it comes with one. */
+bool options_want_staple(const OcspOptions *options, bool must_staple);
+
 /* Part of building, and of options_check_start: default_js_domain. */
 void options_map_domains(Options *options);
 /* Adds the account's mappings to its default domain, unless it has JetStream here. */

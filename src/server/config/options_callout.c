@@ -66,6 +66,21 @@ static ClaimList account_names(const Options *options) {
     return (ClaimList){names, options->accounts.len};
 }
 
+void check_allowed_accounts(OptionsReader *reader) {
+    Options *options = reader->options;
+    const ClaimList *names = &options->authorization.callout.allowed_accounts;
+    for (size_t i = 0; i < names->count; i++) {
+        const size_t account = options_find_account(options, names->at[i]);
+        if (account == SIZE_MAX || !is_there(options, account))
+            reader_fail(reader, NULL,
+                        "auth_callout allowed account \"%.*s\" not found in configured accounts",
+                        SLICE_ARG(names->at[i]));
+        else if (account == ACCOUNT_GLOBAL)
+            buf_append_lit(&options->oddities,
+                           "auth_callout: nats-server refuses \"$G\" in allowed_accounts\n");
+    }
+}
+
 void options_resolve_callout(Options *options) {
     CalloutOptions *callout = &options->authorization.callout;
     const ClaimList *names = &callout->allowed_accounts;
@@ -96,12 +111,5 @@ Status options_check_callout(const Options *options, Buf *out_error) {
     else if (!is_there(options, callout->account))
         buf_printf(out_error, "auth_callout account \"%.*s\" not found in configured accounts",
                    SLICE_ARG(options->accounts.at[callout->account].name));
-    for (size_t i = 0; i < callout->allowed_accounts.count && out_error->len == 0; i++) {
-        size_t account = options_find_account(options, callout->allowed_accounts.at[i]);
-        if (account == SIZE_MAX || !is_there(options, account))
-            buf_printf(out_error,
-                       "auth_callout allowed account \"%.*s\" not found in configured accounts",
-                       SLICE_ARG(callout->allowed_accounts.at[i]));
-    }
     return out_error->len > 0 ? ERR_SYNTAX : OK;
 }

@@ -1,5 +1,6 @@
 /* ocsp (staples of our certificates), ocsp_peer and ocsp_cache (those of the other side). */
 #include "server/config/directive.h"
+#include "tls/tls_staple.h"
 
 static void read_ocsp_mode(OptionsReader *reader, const ConfValue *value, void *target) {
     static const char *const modes[] = {[OCSP_AUTO] = "auto",
@@ -99,4 +100,28 @@ void read_ocsp_cache(OptionsReader *reader, const ConfValue *value, void *target
         directives_read(reader, DIRECTIVE_TABLE(cache_rows), value, options);
     else if (value_asks_nothing(value) || reader_flag(reader, value, &is_on))
         options->is_off = !is_on;
+}
+
+bool options_want_staple(const OcspOptions *options, bool must_staple) {
+    return options->mode == OCSP_ALWAYS || (must_staple && options->mode != OCSP_NEVER);
+}
+
+void options_note_odd_ocsp(Options *options) {
+    TlsSection section;
+    TlsOwnCert own;
+    for (size_t i = 0; options_tls_at(options, i, &section); i++) {
+        const TlsContext *context = section.accepts ? section.tls->context : NULL;
+        for (size_t k = 0; context && tls_own_cert(context, k, &own); k++) {
+            const char *cause = NULL;
+            if (!own.link.issuer)
+                cause = "add its issuer to that file or to ca_file";
+            else if (options->ocsp.urls.count == 0 && !tls_ocsp_has_responder(own.link.cert))
+                cause = "it names no responder, so set ocsp { url }";
+            if (cause && options_want_staple(&options->ocsp, own.must_staple))
+                buf_printf(&options->oddities,
+                           "certificate %s cannot get an OCSP staple, and clients that require one "
+                           "fail: %s\n",
+                           own.file, cause);
+        }
+    }
 }

@@ -251,6 +251,36 @@ static const char *check_sentinel(const Options *options) {
     return user.grant.is_bearer || may_be_scoped ? NULL : "default sentinel must be a bearer token";
 }
 
+static void note_leaf_accounts(Options *options) {
+    const LeafOptions *leafnodes = &options->leafnodes;
+    for (size_t i = 0; i < leafnodes->remote_count; i++)
+        if (!nkey_is_public(leafnodes->remotes[i].account_name, NKEY_ACCOUNT))
+            buf_printf(&options->oddities,
+                       "operator mode requires account nkeys in remotes: no user's messages cross "
+                       "leafnode remote %zu until its `account` is the public key of an account\n",
+                       i + 1);
+    if (leafnodes->account_name.len && !nkey_is_public(leafnodes->account_name, NKEY_ACCOUNT))
+        buf_append_lit(&options->oddities,
+                       "operator mode requires account nkeys in the authorization of leafnodes: "
+                       "set its `account` to the public key of an account\n");
+}
+
+void options_note_odd_operator(Options *options) {
+    if (options->operators.tls.is_set &&
+        slice_equal_ignoring_case(slice_first(options->operators.resolver.url, 5), LIT("http:")))
+        buf_append_lit(&options->oddities,
+                       "resolver_tls has no effect, and accounts are fetched without TLS: the "
+                       "resolver's URL begins with http://, not https://\n");
+    if (!operator_is_set(&options->operators))
+        return;
+    note_leaf_accounts(options);
+    if (options->operators.resolver.dir.len &&
+        !nkey_is_public(options->system_account, NKEY_ACCOUNT))
+        buf_append_lit(&options->oddities,
+                       "a full or cache resolver needs a system account, or nobody can push "
+                       "accounts: set system_account, here or in the operator's JWT\n");
+}
+
 Status options_check_operator(const Options *options, Buf *out_error) {
     const OperatorOptions *operators = &options->operators;
     const char *wrong_sentinel = check_sentinel(options);
@@ -270,6 +300,10 @@ Status options_check_operator(const Options *options, Buf *out_error) {
         buf_append_lit(out_error, "operators do not allow Accounts to be configured directly");
     else if (options->authorization.users.len > 0 && options->authorization.user.len == 0)
         buf_append_lit(out_error, "operators do not allow users to be configured directly");
+    else if (options->leafnodes.user_count > 0)
+        buf_append_lit(out_error,
+                       "operator mode does not allow specifying users in leafnode config: they "
+                       "would come in without a JWT. Give each leafnode a credentials file");
     else if (options->no_auth_user.len > 0)
         buf_append_lit(out_error, "no_auth_user not compatible with Trusted Operator");
     else if (operators->tokens.count == 1 && operators->system_account.len > 0 &&
