@@ -686,7 +686,7 @@ static void finish_founding(void) {
     cluster_finish();
 }
 
-/* Nobody hears of its promise, and the others found without it. */
+/* Nobody hears of its promise, and the others wait for it. */
 static void founder_is_cut_off(void) {
     world_begin(3);
     run_until_promised(0);
@@ -696,13 +696,13 @@ static void founder_is_cut_off(void) {
     finish_founding();
 }
 
-/* Three of five are founders, and two of them promise. The third founds with the other two. */
+/* Two of five founders promise, and the other three are cut off from them. */
 static void founders_are_split(void) {
     world_begin(5);
-    unplug(3);
-    unplug(4);
     run_until_promised(0);
     unplug(2);
+    unplug(3);
+    unplug(4);
     rejoin(2, 3);
     rejoin(2, 4);
     rejoin(3, 4);
