@@ -101,6 +101,8 @@ static void sync_with_jetstream(void *cookie) {
     Cluster *cluster = server->main->cluster;
     const JetStreamIdentity identity = jetstream_links_identity(server->jetstream_links);
 
+    if (server->is_stopping)
+        return;
     jetstream_links_expect_peers(server->jetstream_links, cluster_may_have_peers(cluster));
     cluster_set_jetstream_id(cluster, identity.id);
     if (identity.store_fate != STORE_IN_USE)
