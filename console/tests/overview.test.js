@@ -1,4 +1,4 @@
-import { freePort, until } from "./server.js";
+import { serveCluster, until } from "./server.js";
 
 export default {
   async "the overview charts traffic, syncs and the disk"({ start }) {
@@ -26,15 +26,7 @@ export default {
   },
 
   async "a follower shows each server of its cluster with role and lag"({ serve, browse }) {
-    const ports = [await freePort(), await freePort(), await freePort()];
-    const routes = JSON.stringify(ports.map((port) => `nats://127.0.0.1:${port}`));
-    const servers = await Promise.all(
-      ports.map((port, i) =>
-        serve({
-          conf: `console: on, server_name: n${i}, server_tags: n${i}\ncluster { name: C, listen: "127.0.0.1:${port}", routes: ${routes} }`,
-        }),
-      ),
-    );
+    const servers = await serveCluster(serve);
     const leader = await until(
       async () => (await (await fetch(`${servers[0].url}/jsz`)).json()).meta_cluster?.leader,
     );

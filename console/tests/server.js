@@ -35,6 +35,19 @@ export function freePort() {
   );
 }
 
+/** Three servers n0, n1 and n2, each with its name as a tag. */
+export async function serveCluster(serve) {
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const routes = JSON.stringify(ports.map((port) => `nats://127.0.0.1:${port}`));
+  return Promise.all(
+    ports.map((port, i) =>
+      serve({
+        conf: `console: on, server_name: n${i}, server_tags: n${i}\ncluster { name: C, listen: "127.0.0.1:${port}", routes: ${routes} }`,
+      }),
+    ),
+  );
+}
+
 export class Server {
   dir = mkdtempSync(`${tmpdir()}/hw-console-`);
 

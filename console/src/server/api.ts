@@ -10,9 +10,11 @@ import {
 import { size } from "../lib/format";
 import { LastingError } from "../lib/load";
 import { isLiteral } from "../lib/subject";
+import { diagnosis } from "./cluster";
 import { connection } from "./session";
 
 export const TIMEOUT_MS = 30_000;
+const UNAVAILABLE = 10008;
 export const NO_MESSAGE = 10037;
 export const WRONG_LAST_SEQUENCE = 10071;
 
@@ -23,7 +25,11 @@ export class ApiError extends Error {
     readonly code: number,
     description: string,
   ) {
-    super(`The server says: ${description}.`);
+    super(
+      code === UNAVAILABLE && diagnosis.value?.status === "outage"
+        ? "The cluster cannot answer this during the outage. The notice at the top says what to do."
+        : `The server says: ${description}.`,
+    );
   }
 }
 
@@ -77,15 +83,22 @@ export function api<T>(call: string, body?: object): Promise<T> {
   return request(`$JS.API.${call}`, body ? JSON.stringify(body) : "", []);
 }
 
-/** All pages of a list. */
-export async function apiList<T>(call: string, field: "streams" | "consumers"): Promise<T[]> {
-  const all: T[] = [];
-  for (;;) {
-    const answer = await api<Record<typeof field, T[] | null> & { total: number }>(call, {
-      offset: all.length,
-    });
-    all.push(...(answer[field] ?? []));
-    if (!answer[field]?.length || all.length >= answer.total) return all;
+/** All pages of a list. `missing` names those of which no server has told. */
+export async function apiList<T>(call: string, field: "streams" | "consumers") {
+  type Page = Record<typeof field, T[] | null> & {
+    total: number;
+    limit: number;
+    missing?: string[];
+  };
+  const all = { items: [] as T[], missing: [] as string[] };
+  for (let offset = 0; ;) {
+    const page = await api<Page>(call, { offset });
+    const [items, missing] = [page[field] ?? [], page.missing ?? []];
+    all.items.push(...items);
+    all.missing.push(...missing);
+    const covered = missing.length ? page.limit : items.length;
+    offset += covered;
+    if (!covered || offset >= page.total) return all;
   }
 }
 

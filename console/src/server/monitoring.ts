@@ -1,5 +1,6 @@
 // The JSON pages of the monitoring port. They need no login.
 import type { ClusterInfo, ConsumerInfo, StreamInfo } from "@nats-io/jetstream";
+import type { Diagnosis } from "./cluster";
 
 const TIMEOUT_MS = 15_000;
 
@@ -7,6 +8,8 @@ export interface Pages {
   varz: {
     server_id: string;
     server_name: string;
+    hw_release: string;
+    hw_build: string;
     now: string;
     auth_required?: boolean;
     uptime: string;
@@ -37,7 +40,8 @@ export interface Pages {
       sync_ns: number;
     };
   };
-  routez: { routes?: { remote_name: string; rtt?: string }[] };
+  clusterz: { cluster?: Diagnosis };
+  routez: { routes?: { remote_name: string; ip: string; rtt?: string }[] };
   jsz: {
     disabled?: boolean;
     streams: number;

@@ -1,7 +1,9 @@
 // Streams and consumers: by the API with the user's rights, or from monitoring without a login.
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "@nats-io/jetstream";
 import { api, apiList } from "./api";
+import { diagnosis, isDown, type Trouble } from "./cluster";
 import { page } from "./monitoring";
+import { samples } from "./samples";
 import { session } from "./session";
 
 const LISTS_AT_ONCE = 16;
@@ -10,25 +12,57 @@ const LISTS_AT_ONCE = 16;
 export type Stream = StreamInfo & { account?: string };
 export type Consumer = ConsumerInfo & { account?: string };
 
+/** Without info if no server has told of it. */
+export type Listed = { name: string; account?: string; info?: Stream };
+
+const shownAccount = (name: string) => (name === "$G" ? undefined : name);
+
 export const isOpen = (): boolean => session.value.state === "open";
+
+/** Monitoring has the figures of this server's replica, which may be the one that is behind. */
+export function hasFigures(trouble?: Trouble): boolean {
+  const own = samples.value.at(-1)?.varz.server_name;
+  return !isDown(trouble) && (isOpen() || !trouble?.waits_for.some(({ name }) => name === own));
+}
 
 async function monitored(query: string) {
   const jsz = await page("jsz", `?streams=1&config=1${query}`);
   if (jsz.disabled) throw new Error("JetStream is off. Start the server with --jetstream.");
   return (jsz.account_details ?? []).flatMap(({ name, stream_detail = [] }) =>
-    stream_detail.map((stream) => ({ ...stream, account: name === "$G" ? undefined : name })),
+    stream_detail.map((stream) => ({ ...stream, account: shownAccount(name) })),
   );
 }
 
-export function listStreams(): Promise<Stream[]> {
-  return isOpen() ? apiList("STREAM.LIST", "streams") : monitored("");
+export const idOf = ({ account, name }: Listed): string => `${account} ${name}`;
+
+function merge(infos: Stream[], others: Listed[]): Listed[] {
+  const known = infos.map((info) => ({ name: info.config.name, account: info.account, info }));
+  const ids = new Set(known.map(idOf));
+  return [...known, ...others.filter((other) => !ids.has(idOf(other)))];
+}
+
+export async function listStreams(): Promise<Listed[]> {
+  if (isOpen()) {
+    const { items, missing } = await apiList<Stream>("STREAM.LIST", "streams");
+    return merge(
+      items,
+      missing.map((name) => ({ name })),
+    );
+  }
+  const here = await monitored("");
+  const degraded = diagnosis.value?.streams ?? [];
+  return merge(
+    here,
+    degraded.map(({ name, account }) => ({ name, account: shownAccount(account) })),
+  );
 }
 
 export async function getStream(name: string, account?: string): Promise<Stream> {
   if (isOpen()) return api(`STREAM.INFO.${name}`);
   const all = await monitored(account ? `&acc=${encodeURIComponent(account)}` : "");
   const stream = all.find(({ config }) => config.name === name);
-  if (!stream) throw new Error(`This server has no stream ${name}.`);
+  if (!stream)
+    throw new Error(`This server has no ${diagnosis.value ? "replica of" : "stream"} ${name}.`);
   return stream;
 }
 
@@ -58,14 +92,16 @@ export async function listConsumers(only?: string): Promise<Consumer[]> {
   const names = only
     ? [only]
     : (await listStreams())
-        .filter(({ state }) => state.consumer_count)
-        .map(({ config }) => config.name);
+        .filter(({ info }) => info?.state.consumer_count)
+        .map(({ name }) => name);
   const lists: Consumer[][] = [];
   while (names.length) {
     const some = names.splice(0, LISTS_AT_ONCE);
     lists.push(
       ...(await Promise.all(
-        some.map((name) => apiList<Consumer>(`CONSUMER.LIST.${name}`, "consumers")),
+        some.map(
+          async (name) => (await apiList<Consumer>(`CONSUMER.LIST.${name}`, "consumers")).items,
+        ),
       )),
     );
   }

@@ -1,5 +1,6 @@
 const PATHS = {
   overview: "M3 12h4l3-8 4 16 3-8h4",
+  cluster: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
   buckets: "M12 12l8-8m-3 3l3 3M13 15.5a4.5 4.5 0 1 1-9 0 4.5 4.5 0 0 1 9 0",
   objects: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   streams: "M3 6q4.5-3 9 0t9 0M3 12q4.5-3 9 0t9 0M3 18q4.5-3 9 0t9 0",

@@ -11,6 +11,13 @@ export function Badge({ tone = "plain", children }: { tone?: Tone; children: Com
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 
+/** Text of the server, which puts commands between backticks. */
+export function Prose({ text }: { text: string }) {
+  // A name in single quotes may hold a backtick of its own.
+  const parts = text.split(/`((?:'[^']*'|\\'|[^`'\\])*)`/);
+  return <>{parts.map((part, i) => (i % 2 ? <code>{part}</code> : part))}</>;
+}
+
 export function Time({ of }: { of: string }) {
   return (
     <time dateTime={of} title={of}>

@@ -4,8 +4,15 @@ import { useState } from "preact/hooks";
 
 export const PAGE_ROWS = 50;
 
-/** `look`: classes of styles/table.css. */
-export type Column<T> = [title: string, cell: (row: T) => ComponentChildren, look?: string];
+/** `look`: classes of styles/table.css. A PagedTable can be sorted by the columns that have a `key`. */
+export type Column<T> = [
+  title: string,
+  cell: (row: T) => ComponentChildren,
+  look?: string,
+  key?: (row: T) => string | number,
+];
+
+type Order = { title: string; direction: "ascending" | "descending" };
 
 interface TableProps<T> {
   label: string;
@@ -15,6 +22,7 @@ interface TableProps<T> {
   /** Makes the whole row a link. */
   link?: (row: T) => string;
   isChosen?: (row: T) => boolean;
+  sorting?: { order?: Order; toggle: (title: string) => void };
 }
 
 function moveFocus(event: KeyboardEvent): void {
@@ -27,14 +35,23 @@ function moveFocus(event: KeyboardEvent): void {
   next.querySelector<HTMLElement>("a, button")?.focus();
 }
 
-export function Table<T>({ label, rows, columns, id, link, isChosen }: TableProps<T>) {
+export function Table<T>({ label, rows, columns, id, link, isChosen, sorting }: TableProps<T>) {
   return (
     <div class="table">
       <table aria-label={label} onKeyDown={moveFocus}>
         <thead>
           <tr>
-            {columns.map(([title, , look]) => (
-              <th class={look}>{title}</th>
+            {columns.map(([title, , look, key]) => (
+              <th
+                class={look}
+                aria-sort={sorting?.order?.title === title ? sorting.order.direction : undefined}
+              >
+                {sorting && key ? (
+                  <button onClick={() => sorting.toggle(title)}>{title}</button>
+                ) : (
+                  title
+                )}
+              </th>
             ))}
           </tr>
         </thead>
@@ -90,13 +107,29 @@ export function Pager<T>({
   );
 }
 
+function sorted<T>({ rows, columns }: TableProps<T>, order?: Order): T[] {
+  const key = columns.find(([title]) => title === order?.title)?.[3];
+  if (!key) return rows;
+  const sign = order?.direction === "ascending" ? 1 : -1;
+  return [...rows].sort((a, b) => sign * (Number(key(a) > key(b)) - Number(key(a) < key(b))));
+}
+
 /** For rows that are all in memory. */
 export function PagedTable<T>(props: TableProps<T>) {
-  const pages = usePages<number>([]);
+  const [order, setOrder] = useState<Order>();
+  const toggle = (title: string) => {
+    const isReversed = order?.title === title && order.direction === "ascending";
+    setOrder({ title, direction: isReversed ? "descending" : "ascending" });
+  };
+  const pages = usePages<number>([order]);
   const end = (pages.start ?? 0) + PAGE_ROWS;
   return (
     <>
-      <Table {...props} rows={props.rows.slice(pages.start, end)} />
+      <Table
+        {...props}
+        rows={sorted(props, order).slice(pages.start, end)}
+        sorting={{ order, toggle }}
+      />
       <Pager pages={pages} next={end < props.rows.length ? end : undefined} />
     </>
   );

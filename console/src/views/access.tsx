@@ -4,7 +4,7 @@ import { samples } from "../server/samples";
 import { session, signOut } from "../server/session";
 import { show } from "../ui/dialog";
 import { Icon } from "../ui/icon";
-import { Badge } from "../ui/parts";
+import { Badge, Prose } from "../ui/parts";
 import { SignIn } from "./sign-in";
 
 export function SessionStatus() {
@@ -51,8 +51,7 @@ export function ReadOnlyNotice() {
     <div class="notice">
       <Icon name="lock" />
       <p>
-        <b>You see monitoring figures only.</b>{" "}
-        {reason.split("`").map((part, i) => (i % 2 ? <code>{part}</code> : part))}
+        <b>You see monitoring figures only.</b> <Prose text={reason} />
       </p>
       {now.state === "signed-out" && (
         <button class="primary" onClick={() => show(<SignIn url={now.url} />)}>

@@ -2,6 +2,7 @@
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { useCell } from "../lib/cell";
 import { href, type Route, route } from "../lib/route";
+import { diagnosis } from "../server/cluster";
 import { isReachable } from "../server/samples";
 import { session } from "../server/session";
 import { DialogHost } from "../ui/dialog";
@@ -11,6 +12,8 @@ import { ThemeButton } from "../ui/theme";
 import { Toast } from "../ui/toast";
 import { SessionStatus } from "./access";
 import { buckets } from "./buckets/buckets";
+import { Cluster } from "./cluster/cluster";
+import { ClusterBanner } from "./cluster/trouble";
 import { Consumers } from "./consumers/consumers";
 import { KindList } from "./kind-list";
 import { KindPage } from "./kind-page";
@@ -21,6 +24,7 @@ import { streams } from "./streams/streams";
 
 const VIEWS = [
   ["overview", "Overview"],
+  ["cluster", "Cluster"],
   ["buckets", "Buckets"],
   ["objects", "Objects"],
   ["streams", "Streams"],
@@ -33,6 +37,7 @@ function View({ at }: { at: Route }) {
   const kind = [buckets, objects, streams].find(({ view }) => view === at.view);
   if (error) return <Failure error={error} />;
   if (at.view === "overview") return <Overview />;
+  if (at.view === "cluster") return <Cluster />;
   if (session.value.state === "starting") return <Loading />;
   if (at.view === "consumers") return <Consumers at={at} />;
   if (!kind) return <Empty title="There is no such page" />;
@@ -53,6 +58,7 @@ export function App() {
   const at = useCell(route);
   const now = useCell(session);
   const isOffline = !useCell(isReachable) || (now.state === "open" && !now.connection);
+  const isClustered = useCell(diagnosis) !== undefined;
   const main = useRef<HTMLElement>(null);
   const viewer = now.state === "open" && `as ${now.login?.name}`;
 
@@ -71,7 +77,7 @@ export function App() {
           Holdwater
         </a>
         <nav aria-label="Views">
-          {VIEWS.map(([view, title]) => (
+          {VIEWS.filter(([view]) => isClustered || view !== "cluster").map(([view, title]) => (
             <a href={href({ view })} aria-current={view === at.view ? "page" : undefined}>
               <Icon name={view} />
               {title}
@@ -87,9 +93,10 @@ export function App() {
         {isOffline && (
           <p class="notice warn" role="alert">
             The connection to the server is lost. The console shows what it last saw and keeps
-            trying.
+            trying. {isClustered && <a href={href({ view: "cluster" })}>Open another server</a>}
           </p>
         )}
+        <ClusterBanner hasLink={at.view !== "cluster"} />
         <View key={JSON.stringify([at.view, at.name, viewer])} at={at} />
       </main>
       <div class="corner stack tight">

@@ -1,15 +1,26 @@
 // All buckets, object stores or streams, and the form for a new one.
+import { useCell } from "../lib/cell";
 import { size } from "../lib/format";
 import { LastingError, useLoad } from "../lib/load";
 import { amend, go, href, type Route } from "../lib/route";
+import { diagnosis, STATES, type Trouble, troubleOf } from "../server/cluster";
 import { samples } from "../server/samples";
-import { createStream, isOpen, listStreams, type Stream } from "../server/streams";
+import {
+  createStream,
+  hasFigures,
+  idOf,
+  isOpen,
+  type Listed,
+  listStreams,
+  type Stream,
+} from "../server/streams";
 import { Dialog, type Fields, show } from "../ui/dialog";
 import { Field, Input } from "../ui/inputs";
 import { Badge, Heading, Meter, Time } from "../ui/parts";
 import { Await, Empty } from "../ui/states";
-import { PagedTable } from "../ui/table";
+import { type Column, PagedTable } from "../ui/table";
 import { ReadOnlyNotice } from "./access";
+import { TroubleBadge } from "./cluster/trouble";
 import type { Kind } from "./kind";
 
 function Create({ kind }: { kind: Kind }) {
@@ -47,14 +58,56 @@ function fullness({ config, state }: Stream) {
   return shares.length ? <Meter label="Full" share={Math.max(...shares)} /> : "no limit";
 }
 
+type Row = Listed & { trouble?: Trouble };
+
+function rowOf(listed: Listed): Row {
+  const trouble = troubleOf(listed.name, listed.info, listed.account);
+  return {
+    ...listed,
+    trouble: trouble ?? (listed.info ? undefined : { state: "no_quorum", waits_for: [] }),
+  };
+}
+
+const rankOf = ({ trouble }: Row) => (trouble ? STATES.indexOf(trouble.state) : STATES.length);
+
+/** A stream that is down shows a dash: the server's zeros would say that it is empty. */
+function whileUp([title, cell, look, key]: Column<Stream>): Column<Row> {
+  const or =
+    <T,>(of: (info: Stream) => T, otherwise: T) =>
+    ({ info, trouble }: Row) =>
+      info && hasFigures(trouble) ? of(info) : otherwise;
+  return [title, or(cell, "–"), look, key && or(key, "")];
+}
+
+const FIGURES: Column<Stream>[] = [
+  ["Size", ({ state }) => size(state.bytes), "number", ({ state }) => state.bytes],
+  ["Full", fullness, "wide muted"],
+  [
+    "Last write",
+    ({ state }) => (state.last_seq ? <Time of={state.last_ts} /> : "never"),
+    "wide muted",
+    ({ state }) => state.last_ts,
+  ],
+];
+
+const replicasOf = ({ info }: Row) => info?.config.num_replicas ?? 0;
+const leaderOf = ({ cluster }: Stream) => cluster?.leader ?? "–";
+const PLACEMENT: Column<Row>[] = [
+  ["Replicas", (row) => replicasOf(row) || "–", "number wider", replicasOf],
+  whileUp(["Leader", leaderOf, "wider", leaderOf]),
+];
+
 export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route }) {
   const loaded = useLoad(listStreams, [], { everyMs: 2000 });
-  const nameOf = ({ config }: Stream) => config.name.slice(kind.prefix.length);
+  const isClustered = useCell(diagnosis) !== undefined;
+  const nameOf = ({ name }: Listed) => name.slice(kind.prefix.length);
   const all =
-    loaded.data?.filter(
-      ({ config }) => (/^(KV|OBJ)_(?=.)/.exec(config.name)?.[0] ?? "") === kind.prefix,
-    ) ?? [];
-  const rows = all.filter((stream) => nameOf(stream).toLowerCase().includes(filter.toLowerCase()));
+    loaded.data?.filter(({ name }) => (/^(KV|OBJ)_(?=.)/.exec(name)?.[0] ?? "") === kind.prefix) ??
+    [];
+  const rows = all
+    .filter((stream) => nameOf(stream).toLowerCase().includes(filter.toLowerCase()))
+    .map(rowOf)
+    .sort((a, b) => rankOf(a) - rankOf(b));
   return (
     <>
       <Heading
@@ -81,7 +134,7 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                 key={filter}
                 label={kind.title}
                 rows={rows}
-                id={({ account, config }) => `${account} ${config.name}`}
+                id={idOf}
                 link={(stream) =>
                   href({ view: kind.view, name: nameOf(stream), account: stream.account })
                 }
@@ -90,19 +143,15 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                     "Name",
                     (stream) => (
                       <>
-                        {nameOf(stream)} {stream.account && <Badge>{stream.account}</Badge>}
+                        {nameOf(stream)} {stream.account && <Badge>{stream.account}</Badge>}{" "}
+                        {stream.trouble && <TroubleBadge of={stream.trouble} />}
                       </>
                     ),
                     "grow",
+                    nameOf,
                   ],
-                  ...kind.columns,
-                  ["Size", ({ state }) => size(state.bytes), "number"],
-                  ["Full", fullness, "wide muted"],
-                  [
-                    "Last write",
-                    ({ state }) => (state.last_seq ? <Time of={state.last_ts} /> : "never"),
-                    "wide muted",
-                  ],
+                  ...[...kind.columns, ...FIGURES].map(whileUp),
+                  ...(isClustered ? PLACEMENT : []),
                 ]}
               />
             ) : all.length ? (

@@ -1,12 +1,15 @@
 // One bucket, object store or stream: its heading and its tabs.
+import { useCell } from "../lib/cell";
 import { useLoad } from "../lib/load";
 import { go, href, type Route } from "../lib/route";
-import { deleteStream, getStream, isOpen } from "../server/streams";
+import { diagnosis, troubleOf } from "../server/cluster";
+import { deleteStream, getStream, hasFigures, isOpen } from "../server/streams";
 import { Dialog, type Fields, show } from "../ui/dialog";
 import { Field } from "../ui/inputs";
 import { Heading } from "../ui/parts";
 import { Await } from "../ui/states";
 import { ReadOnlyNotice } from "./access";
+import { TroubleNotice } from "./cluster/trouble";
 import type { Kind } from "./kind";
 import { Details } from "./streams/details";
 
@@ -32,6 +35,9 @@ export function KindPage({ kind, name, at }: { kind: Kind; name: string; at: Rou
     everyMs: 1000,
   });
   const stream = loaded.data;
+  useCell(diagnosis);
+  const trouble =
+    stream || loaded.error ? troubleOf(kind.prefix + name, stream, at.account) : undefined;
   const tabs = Object.entries({ ...(isOpen() && kind.tabs), Details });
   const [tab, Tab] = tabs.find(([title]) => title === at.tab) ?? tabs[0]!;
   return (
@@ -41,8 +47,9 @@ export function KindPage({ kind, name, at }: { kind: Kind; name: string; at: Rou
         parent={<a href={href({ view: kind.view })}>{kind.title}</a>}
         actions={stream && isOpen() && <kind.Actions stream={stream} name={name} at={at} />}
       >
-        {stream && kind.summary(stream)}
+        {stream && hasFigures(trouble) && kind.summary(stream)}
       </Heading>
+      {trouble && <TroubleNotice of={trouble} />}
       <ReadOnlyNotice />
       {isOpen() && (
         <nav class="tabs" aria-label="Tabs">

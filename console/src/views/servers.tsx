@@ -4,9 +4,10 @@ import { count, duration } from "../lib/format";
 import { Badge } from "../ui/parts";
 import { Table } from "../ui/table";
 
-function stateOf(peer?: PeerInfo) {
+function stateOf(peer?: PeerInfo, leader?: string) {
   if (!peer) return <Badge tone="good">online</Badge>;
   if (peer.offline) return <Badge tone="bad">offline</Badge>;
+  if (!leader) return <Badge tone="warn">no leader</Badge>;
   return peer.current ? <Badge tone="good">current</Badge> : <Badge tone="warn">behind</Badge>;
 }
 
@@ -32,8 +33,8 @@ export function Servers({
           "Role",
           ({ name, peer }) => (name === leader ? <b>leader</b> : peer ? "follower" : "member"),
         ],
-        ["State", ({ peer }) => stateOf(peer)],
-        ["Lag", ({ peer }) => (peer ? count(peer.lag ?? 0) : "–"), "number"],
+        ["State", ({ peer }) => stateOf(peer, leader)],
+        ["Lag", ({ peer }) => (peer && leader ? count(peer.lag ?? 0) : "–"), "number"],
         [
           "Last heard",
           ({ peer }) => (peer?.active ? `${duration(peer.active)} ago` : "–"),

@@ -15,7 +15,12 @@ export const buckets: Kind = {
   purpose: "Keys and values with their history",
   prefix: "KV_",
   columns: [
-    ["Keys", ({ state }) => count(state.num_subjects ?? 0), "number"],
+    [
+      "Keys",
+      ({ state }) => count(state.num_subjects ?? 0),
+      "number",
+      ({ state }) => state.num_subjects ?? 0,
+    ],
     ["History", ({ config }) => config.max_msgs_per_subject, "number wide"],
   ],
   summary: ({ state, config }) =>

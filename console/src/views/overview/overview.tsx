@@ -2,6 +2,7 @@
 import { useCell } from "../../lib/cell";
 import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
+import { diagnosis } from "../../server/cluster";
 import { page } from "../../server/monitoring";
 import { isReachable, type Sample, samples } from "../../server/samples";
 import { Card, Facts, Heading, Meter } from "../../ui/parts";
@@ -17,15 +18,20 @@ const PAGES = [
   "subsz",
   "streamz",
   "diskz",
+  "clusterz",
   "healthz",
   "metrics",
 ];
 
 function Health({ sample: { healthz, store, varz } }: { sample: Sample }) {
+  // The banner tells of the cluster, which comes last in the warning.
+  const [warning, ofCluster] =
+    healthz.warning?.split(/(?:^|; )JetStream cluster is degraded/) ?? [];
+  const isClusterWell = (useCell(diagnosis)?.status ?? "ok") === "ok" && !ofCluster;
   const reasons = [
     healthz.error,
     ...(healthz.errors ?? []).map(({ stream, error }) => (stream ? `${stream}: ${error}` : error)),
-    healthz.warning,
+    warning,
   ].filter(Boolean);
   const [tone, title] =
     healthz.status !== "ok"
@@ -33,6 +39,7 @@ function Health({ sample: { healthz, store, varz } }: { sample: Sample }) {
       : reasons.length
         ? ["warn", "Needs attention"]
         : ["good", "Healthy"];
+  if (tone === "good" && !isClusterWell) return null;
   if (!reasons.length)
     reasons.push(
       `The server answers${store ? ", and its store takes writes and has no known damage" : ""}.`,
@@ -92,7 +99,7 @@ export function Overview() {
   return (
     <>
       <Heading title="Overview">
-        {name} · up {varz.uptime} · CPU {count(varz.cpu)}%
+        {name} · {varz.hw_release} ({varz.hw_build}) · up {varz.uptime} · CPU {count(varz.cpu)}%
       </Heading>
       {isCurrent && <Health sample={sample} />}
       <div class="grid">

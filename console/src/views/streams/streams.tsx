@@ -24,8 +24,13 @@ export const streams: Kind = {
   prefix: "",
   columns: [
     ["Subjects", inputsOf, "grow wide mono muted"],
-    ["Messages", ({ state }) => count(state.messages), "number"],
-    ["Consumers", ({ state }) => count(state.consumer_count), "number wide"],
+    ["Messages", ({ state }) => count(state.messages), "number", ({ state }) => state.messages],
+    [
+      "Consumers",
+      ({ state }) => count(state.consumer_count),
+      "number wide",
+      ({ state }) => state.consumer_count,
+    ],
   ],
   summary: (stream) =>
     `${plural(stream.state.messages, "message")} · ${size(stream.state.bytes)} · ${inputsOf(stream)}`,

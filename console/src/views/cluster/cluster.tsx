@@ -1,0 +1,115 @@
+// The degraded streams of all accounts, then the servers.
+import { useCell } from "../../lib/cell";
+import { count, plural, size } from "../../lib/format";
+import { type ClusterServer, type Diagnosis, diagnosis, STATES } from "../../server/cluster";
+import { addresses, isReachable, samples } from "../../server/samples";
+import { Badge, Card, Heading } from "../../ui/parts";
+import { Empty, Loading } from "../../ui/states";
+import { PagedTable, Table } from "../../ui/table";
+import { Explanation, TroubleBadge } from "./trouble";
+
+const FAULTS: Record<string, string> = {
+  other_store: "store replaced",
+  needs_repair: "needs repair",
+  disk: "disk trouble",
+};
+
+/** A server that listens on all addresses is linked by the address of its route. */
+function consoleOf({ name, monitor_url = "" }: ClusterServer): string | undefined {
+  if (!/^https?:\/\//.test(monitor_url) || !URL.canParse(monitor_url)) return undefined;
+  const url = new URL("#/cluster", monitor_url);
+  if (!["0.0.0.0", "[::]"].includes(url.hostname)) return url.href;
+  const address = addresses.get(name);
+  if (!address) return undefined;
+  url.hostname = address.includes(":") ? `[${address}]` : address;
+  return url.href;
+}
+
+function ServerTable({ of, own }: { of: Diagnosis; own: string }) {
+  const isCurrent = useCell(isReachable);
+  const bytes = (n?: number) => (n === undefined ? "–" : size(n));
+  function nameOf(server: ClusterServer) {
+    const link = server.name !== own && consoleOf(server);
+    return link ? <a href={link}>{server.name}</a> : server.name;
+  }
+  function stateOf({ name, state }: ClusterServer) {
+    if (!isCurrent)
+      return name === own ? <Badge tone="bad">no answer</Badge> : <Badge>unknown</Badge>;
+    return <Badge tone={state === "online" ? "good" : "bad"}>{FAULTS[state] ?? state}</Badge>;
+  }
+  return (
+    <Table
+      label="Servers"
+      rows={of.servers}
+      id={({ name }) => name}
+      columns={[
+        ["Server", nameOf, "grow"],
+        ["State", stateOf],
+        ["Role", ({ name }) => (name === of.meta_leader ? "meta leader" : ""), "wide"],
+        ["Replicas", ({ replicas }) => count(replicas), "number wide"],
+        ["On disk", ({ storage }) => bytes(storage), "number wide"],
+        ["In memory", ({ memory }) => bytes(memory), "number wider"],
+        ["Release", ({ release }) => release ?? "–"],
+        ["Build", ({ build }) => build ?? "–", "wider mono muted"],
+      ]}
+    />
+  );
+}
+
+function DegradedStreams({ of }: { of: Diagnosis }) {
+  const total = STATES.reduce((sum, state) => sum + of[state], 0);
+  return (
+    <Card title={plural(total, "degraded stream")}>
+      {total > of.streams.length && (
+        <p class="muted">
+          These are the worst {count(of.streams.length)}.{" "}
+          <a href={`clusterz?limit=${total}`}>/clusterz</a> has all.
+        </p>
+      )}
+      <PagedTable
+        label="Degraded streams"
+        rows={of.streams}
+        id={({ account, name }) => `${account} ${name}`}
+        columns={[
+          [
+            "Stream",
+            (stream) => (
+              <>
+                <b>{stream.name}</b> {stream.account !== "$G" && <Badge>{stream.account}</Badge>}{" "}
+                <TroubleBadge of={stream} />
+                <p class="muted">
+                  <Explanation of={stream} />
+                </p>
+              </>
+            ),
+            "grow wrap",
+          ],
+          ["Replicas", ({ current, replicas }) => `${current} of ${replicas}`, "number wide"],
+          ["Leader", ({ leader }) => leader ?? "none", "wide"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Cluster() {
+  const now = useCell(diagnosis);
+  const isCurrent = useCell(isReachable);
+  const varz = useCell(samples).at(-1)?.varz;
+  if (!varz) return <Loading />;
+  if (!now) return <Empty icon="cluster" title="This server has no clustered JetStream" />;
+  return (
+    <>
+      <Heading title="Cluster">
+        {varz.cluster.name} · as {varz.server_name} sees it
+      </Heading>
+      {isCurrent && now.status === "ok" && (
+        <p class="notice good">All servers are online, and all streams have their replicas.</p>
+      )}
+      {now.streams.length > 0 && <DegradedStreams of={now} />}
+      <Card title="Servers">
+        <ServerTable of={now} own={varz.server_name} />
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { serveCluster, until } from "./server.js";
+
+/** Bucket "all" on three servers with two keys, and "one" on n2 with one. */
+async function filledCluster(serve) {
+  const servers = await serveCluster(serve);
+  const create = (name, options) =>
+    until(() => servers[0].kvm.create(name, options).catch(() => null));
+  const all = await create("all", { replicas: 3 });
+  const one = await create("one", { placement: { tags: ["n2"] } });
+  await Promise.all([all.put("a", "1"), all.put("b", "2"), one.put("a", "1")]);
+  return servers;
+}
+
+export default {
+  async "an outage shows on every page, and no bucket looks empty"({ serve, browse }) {
+    const [n0, n1, n2] = await filledCluster(serve);
+    const user = await browse(n0.url);
+    const banner = user.the("region", "Cluster health");
+    await user.visit("buckets");
+    await user.seesColumn("Buckets", ["3", "1"], 7);
+    await user.seesColumn("Buckets", /^n\d\|n2$/, 8);
+    await user.press("Keys");
+    await user.seesColumn("Buckets", ["one", "all"]);
+    await user.press("Keys");
+    await user.seesColumn("Buckets", ["all", "one"]);
+    await user.follow("Overview");
+    await user.sees(/^Healthy$/);
+
+    await n2.kill();
+    await user.reads(banner, /^Outage.*n2 is offline.*2 of 3 online/);
+    assert.equal(await user.page.locator(".notice.good").count(), 0);
+    await user.follow("Buckets");
+    await user.seesColumn("Buckets", /^one +offline: n2\|all +under-replicated: n2$/);
+    await user.seesColumn("Buckets", ["–", "2"], 2);
+    await user.seesNo("never");
+    await user.visit("buckets", { name: "one" });
+    await user.reads(user.the("region", "Stream health"), /offline: n2.*Start or reconnect n2/);
+    await user.follow("Show the cluster");
+    await user.seesColumn("Degraded streams", /^KV_one.*peer-remove n2.*\|KV_all/);
+    await user.seesColumn("Servers", ["online", "online", "offline"], 2);
+
+    await n1.kill();
+    await user.reads(banner, /no majority: n1 and n2 are offline.*nats server cluster rescue/);
+    await user.follow("Overview");
+    await user.seesColumn("Servers", ["no leader", "offline", "offline"], 3);
+    await user.follow("Buckets");
+    await user.sees("cannot answer this during the outage");
+
+    await Promise.all([n1.start(), n2.start()]);
+    await user.seesColumn("Buckets", ["2", "1"], 2);
+    await banner.waitFor({ state: "detached" });
+  },
+
+  async "a read-only page lists offline buckets, and leads on when its server dies"({
+    serve,
+    browse,
+  }) {
+    const [n0, n1, n2] = await filledCluster(serve);
+    n0.reload(n0.conf.replace("console: on,", ""));
+    await until(() => n0.log.includes("Reloaded server configuration"));
+    const { hw_release } = await (await fetch(`${n1.url}/varz`)).json();
+    const user = await browse(n0.url);
+    await n2.kill();
+    await user.visit("buckets");
+    await user.sees("You see monitoring figures only");
+    await user.seesColumn("Buckets", /^one +offline: n2\|all +under-replicated: n2$/);
+    await user.follow("Cluster");
+    await user.seesColumn("Servers", [hw_release, hw_release, "–"], 7);
+    await user.follow("Overview");
+    await n0.kill();
+    await user.follow("Open another server");
+    await user.seesColumn("Servers", ["no answer", "unknown", "unknown"], 2);
+    assert.equal(await user.the("link", "n1").getAttribute("href"), `${n1.url}/#/cluster`);
+  },
+};
