@@ -9,6 +9,10 @@
 #include "journal/index_dir.h"
 #include "journal/journal_private.h"
 #include "journal/replica_private.h"
+#include "store/log/log_space.h"
+
+/* A checkpoint for the sake of space follows at least so many times its own size in log. */
+enum { LOG_PER_STATE_MIN = 4 };
 
 typedef enum Phase { PHASE_IDLE, PHASE_SAVING, PHASE_WRITING, PHASE_DISABLED } Phase;
 
@@ -166,6 +170,16 @@ static bool has_grown(const Checkpointer *checkpointer) {
                checkpointer->log_bytes / JOURNAL_CHECKPOINT_RECORD_SHARE;
 }
 
+/* A dead record keeps its space for three checkpoints. So they come sooner from half of the size
+ * that the log should stay near. */
+static bool needs_space(const Checkpointer *checkpointer) {
+    const Log *log = checkpointer->store->log;
+    if (log_bytes_used(log) < log_size_goal(log) / 2)
+        return false;
+    uint64_t grown = log_bytes_after(log, checkpointer->begun_last);
+    return grown >= log_reclaim_step(log) && grown / LOG_PER_STATE_MIN >= checkpointer->state_bytes;
+}
+
 void checkpointer_consider(Checkpointer *checkpointer) {
     if (checkpointer->phase != PHASE_IDLE)
         return;
@@ -177,7 +191,7 @@ void checkpointer_consider(Checkpointer *checkpointer) {
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
     checkpointer->considered = head;
-    if (checkpointer->is_due || has_grown(checkpointer))
+    if (checkpointer->is_due || has_grown(checkpointer) || needs_space(checkpointer))
         begin(checkpointer);
 }
 

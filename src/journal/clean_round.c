@@ -4,6 +4,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
+#include "store/log/log_space.h"
 
 enum {
     /* Of a turn: groups that have nothing there are passed quickly. */
@@ -80,8 +81,13 @@ static uint64_t count_others(const JournalStore *store, const GroupMove *move) {
     return log_records(store->log) - move->entries;
 }
 
+/* Space now counts for more than the latency of clients. */
+static bool is_urgent(const Log *log) {
+    return log_is_tight(log) || log_bytes_used(log) / 3 * 2 > log_size_goal(log);
+}
+
 static void begin_pace(const JournalStore *store, GroupMove *move, bool is_busy) {
-    uint64_t max = is_busy && !log_is_tight(store->log) ? ROUND_BUSY_PIECE_BYTES_MIN : UINT64_MAX;
+    uint64_t max = is_busy && !is_urgent(store->log) ? ROUND_BUSY_PIECE_BYTES_MIN : UINT64_MAX;
     move->piece_bytes = clamp(max, 0, move->entry_bytes);
     move->others_seen = count_others(store, move);
     move->head = log_head(store->log);
@@ -218,7 +224,7 @@ uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move) {
     bool is_busy = move->busy_ns && now_ns - move->busy_ns < NS_PER_S;
     uint64_t pause_ns = is_busy ? busy_pause_ns(store, move, piece) : piece.worked_ns / 4;
     uint64_t bytes = is_busy ? busy_piece_bytes(move, piece) : UINT64_MAX;
-    if (log_is_tight(store->log)) {
+    if (is_urgent(store->log)) {
         pause_ns = 0;
         bytes = UINT64_MAX;
     }

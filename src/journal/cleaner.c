@@ -15,6 +15,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
+#include "store/log/log_space.h"
 
 enum {
     CLEAN_INTERVAL_MS = 1000,
@@ -28,8 +29,10 @@ enum {
     CLEAN_SHRINK_LOOKS = 30,
     /* The smaller segment may take that many looks to be made. */
     CLEAN_SHRINK_TRIES = 10,
-    /* Percent that is live in a segment that is cleaned: always, at the most. */
+    /* Percent that is live in a segment that is cleaned: always, in a log beyond its size goal, at
+       the most. */
     CLEAN_LIVE_PERCENT = 50,
+    CLEAN_LIVE_PERCENT_OVER_GOAL = 75,
     CLEAN_LIVE_PERCENT_MAX = 95,
     /* Percent of the live bytes that may be wasted: when more is, down to what. */
     CLEAN_WASTE_PERCENT = 10,
@@ -331,7 +334,7 @@ static void roll(Cleaner *cleaner, uint64_t bytes) {
 /* Spare segments that only writing clients have use for. */
 static bool trim(Cleaner *cleaner) {
     Log *log = cleaner->store->log;
-    if (log_spare_bytes(log) <= 2 * log_segment_bytes(log))
+    if (log_spare_bytes(log) <= 2 * log_usual_segment_bytes(log))
         return false;
     log_trim_spares(log);
     return true;
@@ -465,15 +468,18 @@ static bool decide(Cleaner *cleaner) {
     notice_removal(cleaner, &seen);
     if (!checkpointer_is_idle(checkpointer))
         return true;
-    if (log_is_tight(log))
-        return make_room(cleaner, &seen);
+    if (log_is_tight(log)) /* it may be the spare segments that fill the disk */
+        return make_room(cleaner, &seen) ||
+               (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && trim(cleaner));
     if (erase(cleaner))
         return true;
     if (follows_removal(cleaner))
         (void)trim(cleaner);
     if (generation != cleaner->generation) {
         cleaner->generation = generation;
-        choose(cleaner, CLEAN_LIVE_PERCENT, UINT64_MAX, CLEAN_ROUND_BYTES);
+        choose(cleaner,
+               seen.used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_OVER_GOAL : CLEAN_LIVE_PERCENT,
+               UINT64_MAX, CLEAN_ROUND_BYTES);
         if (begin(cleaner))
             return true;
         cleaner->packer.is_due = true;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/replica_private.h"
+#include "store/log/log_space.h"
 
 /* A follower that has asked so often tells a leader without a quorum what is committed. */
 enum { ASKS_BEFORE_COMMIT = 10 };
@@ -278,6 +279,11 @@ static bool prefers_a_snapshot(const Replica *replica, uint64_t member) {
            !find(replica, member);
 }
 
+static bool may_retain(const JournalStore *store, LogPosition place) {
+    uint64_t bytes = log_bytes_after(store->log, place);
+    return bytes <= store->retained_bytes_max && bytes <= log_size_goal(store->log) / 2;
+}
+
 LogPosition replica_retained_floor(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     ConsensusProgress members[REPLICA_MEMBERS_MAX];
@@ -293,8 +299,7 @@ LogPosition replica_retained_floor(Replica *replica) {
         if (prefers_a_snapshot(replica, members[i].replica))
             continue;
         LogPosition place = replica_tail_find(&replica->tail, index);
-        if (place && (!floor || place < floor) &&
-            log_bytes_after(store->log, place) <= store->retained_bytes_max)
+        if (place && (!floor || place < floor) && may_retain(store, place))
             floor = place;
     }
     return floor;

@@ -13,6 +13,7 @@
 #include "io/thread.h"
 #include "server/server_private.h"
 #include "server/store_dir.h"
+#include "store/log/log_space.h"
 
 static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
 
@@ -34,6 +35,8 @@ static void derive_storage(Server *server) {
     JetStreamOptions *js = &server->jetstream_options;
     uint64_t available = 0, total = 0;
 
+    log_set_size_goal(journal_log(server->all[0]->journal),
+                      js->max_file < 0 ? UINT64_MAX : (uint64_t)js->max_file);
     if (js->max_file < 0 && disk_free_bytes(js->journal.log.dir, &available, &total) == OK)
         js->max_file = (int64_t)((available + journal_store_bytes(server->store)) / 4 * 3);
 }

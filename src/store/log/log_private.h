@@ -131,6 +131,7 @@ struct Log {
     AtomicCount records; /* read by this life's recovery and written since */
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
     AtomicCount last_block, is_end_asked;
+    AtomicCount size_goal;       /* 0: none */
     AtomicCount submitted_bytes; /* of batches that are not given back yet */
     AtomicCount small_wait_ns;
     LogCounts counts;

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
+#include "store/log/log_space.h"
 
 static void set_full(Log *log, bool is_full);
 
@@ -363,7 +364,7 @@ static void remove_spare(Log *log, size_t i) {
 
 /* Size of the segment after the head. */
 static uint64_t log_next_bytes(const Log *log) {
-    uint64_t max = log->options.segment_bytes;
+    uint64_t max = log_usual_segment_bytes(log);
     if (log->shrink_bytes)
         return log->shrink_bytes < max ? log->shrink_bytes : max;
     uint64_t last = log->segments.len ? log->segments.at[log->segments.len - 1].bytes : 0;
@@ -377,7 +378,7 @@ static uint64_t log_next_bytes(const Log *log) {
  * one is enough. */
 void log_remove_spares(Log *log, size_t max) {
     uint64_t next = log_next_bytes(log);
-    if (next < log->options.segment_bytes)
+    if (next < log_usual_segment_bytes(log))
         max = 1;
     /* What was cut at a start is too small to be of use. */
     uint64_t least = next < LOG_SEGMENT_BYTES_FIRST ? next : LOG_SEGMENT_BYTES_FIRST;
@@ -424,6 +425,10 @@ static uint64_t bytes_that_fit(const Log *log, uint64_t want, uint64_t need) {
 uint64_t log_next_spare_bytes(const Log *log, uint64_t bytes_min) {
     uint64_t want = log_next_bytes(log);
     if (want < bytes_min)
+        want = log_usual_segment_bytes(log);
+    while (want < bytes_min)
+        want *= 2;
+    if (want > log->options.segment_bytes)
         want = log->options.segment_bytes;
     return bytes_that_fit(log, want, bytes_min);
 }

@@ -1,11 +1,42 @@
 /* What takes room in the log: live and dead bytes by segment, spare segments, smaller segments
  * again. */
+#include "store/log/log_space.h"
+
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
 
+enum {
+    SIZE_GOAL_MIN = 64 * 1024 * 1024,
+    RECLAIM_STEPS = 16,
+    USUAL_SEGMENT_BYTES_MIN = 2 * LOG_BLOCK_BYTES_MAX,
+};
+
 /* --- any thread --- */
+
+void log_set_size_goal(Log *log, uint64_t bytes) {
+    atomic_count_set(&log->size_goal, bytes > SIZE_GOAL_MIN ? bytes : SIZE_GOAL_MIN);
+}
+
+uint64_t log_size_goal(const Log *log) {
+    uint64_t goal = atomic_count_get(&log->size_goal);
+    return goal ? goal : UINT64_MAX;
+}
+
+/* Replicated memory streams are in the log too, so it can be far larger than its goal. */
+uint64_t log_reclaim_step(const Log *log) {
+    uint64_t goal = log_size_goal(log), half = log_bytes_used(log) / 2;
+    return (goal > half ? goal : half) / RECLAIM_STEPS;
+}
+
+uint64_t log_usual_segment_bytes(const Log *log) {
+    uint64_t max = log->options.segment_bytes, step = log_reclaim_step(log);
+    uint64_t bytes = USUAL_SEGMENT_BYTES_MIN;
+    while (bytes < max && 2 * bytes <= step)
+        bytes *= 2;
+    return bytes < max ? bytes : max;
+}
 
 void log_add_dead(Log *log, LogPosition place, uint64_t bytes) {
     AtomicCount *dead = atomic_count_table_find(log->dead, log_position_segment(place) - log->base);

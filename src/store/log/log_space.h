@@ -1,0 +1,17 @@
+/* The size that the log's files should stay near: the server's max_file_store. Nothing is refused
+ * for it; segments get smaller, and checkpoints and cleaning come sooner. Any thread. */
+#pragma once
+
+#include <stdint.h>
+
+typedef struct Log Log;
+
+void log_set_size_goal(Log *log, uint64_t bytes);
+/* UINT64_MAX: there is none. Never so small that checkpoints would follow each other all the time.
+ */
+uint64_t log_size_goal(const Log *log);
+
+/* A sixteenth of the goal, or of half the log if that is larger: space comes back in such steps. */
+uint64_t log_reclaim_step(const Log *log);
+/* Of new segments. A block that needs more gets a larger one, up to log_segment_bytes. */
+uint64_t log_usual_segment_bytes(const Log *log);
