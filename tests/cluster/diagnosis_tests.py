@@ -5,8 +5,11 @@ import re
 import shlex
 import shutil
 import signal
+import tempfile
 import urllib.request
+from pathlib import Path
 
+from certs import Certs
 from monitor_tests import gauges, make_stream
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
@@ -19,8 +22,8 @@ def view(member, query=""):
     return member.get("/clusterz" + query)["cluster"]
 
 
-def metrics(member):
-    with urllib.request.urlopen(member.monitor + "/metrics") as page:
+def metrics(member, query=""):
+    with urllib.request.urlopen(member.monitor + "/metrics" + query) as page:
         return page.read().decode()
 
 
@@ -141,3 +144,23 @@ def streams_are_degraded_also_while_all_servers_are_online(context):
             ask(system, "SERVER.REMOVE", {"peer": "n3"})
         until_streams(n1, [("S", "under_replicated", "only 2 of 3 replicas have a server")])
         assert [server["state"] for server in view(n1)["servers"]] == ["online", "online"]
+
+
+@test(only_ours=True)
+def the_alert_rules_ask_for_metrics_and_labels_that_exist(context):
+    rules = (Path(__file__).parents[2] / "packaging/prometheus/alerts.yml").read_text()
+    names = set(re.findall(r"holdwater_\w+|\(gnatsd\|nats\)_\w+", rules))
+    labels = set(re.findall(r"\$labels\.(\w+)", rules)) - {"instance"}  # which Prometheus adds
+    states = set(re.findall(r'state="\w+"', rules))
+    assert names and labels and states
+    with tempfile.TemporaryDirectory() as folder:
+        tls = f"tls {{ {Certs(folder).make('server').block()} }}"
+        with healthy_cluster(context.binary, block=tls) as cluster, cluster["n1"].wire() as wire:
+            n1, n2, n3 = cluster
+            make_stream(wire), make_stream(wire, "Z", **ON_N3)
+            n2.kill(), n3.kill()
+            until(lambda: all(state in metrics(n1) for state in states), lambda: view(n1))
+            for page in (metrics(n1), metrics(n1, "?prefix=nats")):
+                series = {name: re.search(rf"^{name}{{.*", page, re.M) for name in names}
+                assert all(series.values()), series
+                assert labels <= set(re.findall(r'(\w+)="', "".join(each[0] for each in series.values())))

@@ -166,6 +166,11 @@ def lint(context: Context) -> None:
         command(context, "lint", f"clippy {manifest}", [*words, "--", "-Dwarnings"], target)
 
 
+def alerts(context: Context) -> None:
+    words = [str(DEPS / "promtool"), "test", "rules", "packaging/prometheus/alerts_test.yml"]
+    command(context, "alerts", "promtool", words)
+
+
 def analyse(context: Context) -> None:
     """clang-tidy on the product's files; .clang-tidy has the checks."""
     if not context.builds.release.server():
@@ -440,6 +445,7 @@ COMPUTING: dict[str, Step] = {
     "tidy": tidy,
     "format": format,
     "lint": lint,
+    "alerts": alerts,
     "analyse": analyse,
     "unit": unit,
     "sim": sim,

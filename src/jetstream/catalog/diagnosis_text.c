@@ -191,8 +191,9 @@ static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
         buf_append_char(out, '.');
         write_repairs(out, awaited);
         if (count_with(awaited, FAULT_OFFLINE) || count_with(awaited, FAULT_OTHER_STORE))
-            buf_append_lit(out, " If that data is lost for good, run `nats server cluster rescue` "
-                                "in the system account; it goes on from what is left.");
+            buf_append_lit(out,
+                           " Only if their data is lost for good, run `nats server cluster rescue` "
+                           "in the system account; it goes on from what is left.");
     }
 }
 
