@@ -8,6 +8,8 @@
 /* Between two looks. What only one of them sees, such as an election, is not logged. */
 #define LOOK_NS   ((uint64_t)1500 * NS_PER_MS)
 #define REPEAT_NS ((uint64_t)30 * NS_PER_S)
+/* A look at a degraded cluster reads all streams. While nothing changes, each adds to the wait. */
+#define WAIT_PER_STREAM_NS ((uint64_t)NS_PER_MS / 4)
 
 /* Leaves out the numbers of streams, which change all the time while a server catches up. */
 static uint64_t fingerprint(const Diagnosis *diagnosis) {
@@ -54,7 +56,8 @@ void diagnosis_log_tick(Catalog *catalog) {
 
     if (log->seen_ns == 0) /* the other servers have had no time to report */
         log->seen_ns = now_ns;
-    if (now_ns - log->seen_ns < LOOK_NS)
+    size_t streams = log->seen && log->seen == log->logged ? catalog->by_group.len : 0;
+    if (now_ns - log->seen_ns < LOOK_NS + streams * WAIT_PER_STREAM_NS)
         return;
     log->seen_ns = now_ns;
     Diagnosis *diagnosis =
