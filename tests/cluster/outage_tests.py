@@ -270,3 +270,25 @@ def what_is_committed_during_a_failover_is_republished(context):
             while last not in seen:
                 assert note()
             assert list(dict.fromkeys(seen)) == list(range(1, last + 1)), seen
+
+
+@test(only_ours=True)
+def the_republish_position_outlasts_restarts_and_step_downs(context):
+    def republished(wire, count):
+        """The sequences that come up to the last of so many new messages."""
+        last, seen = store_all(wire, [("S.x", b"", {})] * count)["seq"], []
+        while last not in seen:
+            message = wire.take(lambda op: getattr(op, "subject", "") == "again.x")
+            seen.append(int(re.search(r"Nats-Sequence: (\d+)", message.headers)[1]))
+        return seen
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        wire.sub("again.>")
+        create(cluster, "S", republish={"src": "S.>", "dest": "again.>"})
+        assert republished(wire, 50) == list(range(1, 51))
+        lead(cluster["n2"], "S")
+        assert republished(wire, 1) == [51]
+        cluster["n3"].stop(), cluster["n3"].start()
+        cluster.until_healthy()
+        lead(cluster["n3"], "S")
+        assert republished(wire, 1) == [52]

@@ -103,6 +103,13 @@ void republish_arm(Stream *stream) {
         timer_set(home, timer, home->now_ns + POSITION_INTERVAL_NS);
 }
 
+void republish_hand_over(Stream *stream) {
+    if (!has_news(stream) || stream_reach(stream) == REACH_CLUSTER)
+        return;
+    stream->parts->republish.sent = position(stream);
+    stream_log_expiry(stream);
+}
+
 static void on_timer(Timer *timer) {
     StreamParts *parts = CONTAINER_OF(timer, StreamParts, republish.timer);
     Republish *republish = &parts->republish;

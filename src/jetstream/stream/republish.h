@@ -28,6 +28,9 @@ void republish_stop(Stream *stream);
 void republish_stored(Stream *stream, const StoredMsg *msg, uint64_t last_seq);
 /* Has the position logged soon, if it has changed; at once while the leader steps down. */
 void republish_arm(Stream *stream);
+/* A step-down goes on: logs the position now, so that the next leader repeats as little as it can.
+ */
+void republish_hand_over(Stream *stream);
 
 /* The payload of a RECORD_EXPIRE; it may stay empty. */
 void republish_write_position(const Stream *stream, Buf *out);

@@ -150,7 +150,7 @@ void stream_resubscribe(Stream *stream) {
 void stream_withdraw(Stream *stream, SubReach reach) {
     Intake *intake = &stream->parts->intake;
     intake->reach = (uint8_t)reach;
-    republish_arm(stream);
+    republish_hand_over(stream);
     if (!intake->taking)
         return;
     begin_next_set(stream);
