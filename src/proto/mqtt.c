@@ -129,6 +129,8 @@ static void read_connect(Reader *reader, MqttConnect *out) {
               "when client ID is empty, clean session flag must be set to 1");
     refuse_if(reader, !is_client_id(out->client_id), MQTT_BAD_CLIENT_ID,
               "invalid character in client ID");
+    if (reader->error.code == MQTT_BAD_CLIENT_ID)
+        reader->error.client_id = out->client_id;
     if (flags & CONNECT_WILL) {
         out->will.topic = read_topic(reader);
         out->will.payload = read_string(reader);

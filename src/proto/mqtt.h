@@ -74,6 +74,7 @@ typedef struct MqttPacket {
 typedef struct MqttError {
     const char *text; /* static */
     MqttCode code;    /* of the CONNACK that refuses it; MQTT_ACCEPTED = the server just closes */
+    Slice client_id;  /* the one that is refused, in the packet; else empty */
 } MqttError;
 
 /* Parses the packet of a client that data begins with. out_size is the size of the whole packet as

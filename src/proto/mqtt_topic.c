@@ -1,5 +1,7 @@
 #include "proto/mqtt_topic.h"
 
+#include "base/utf8.h"
+
 Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out) {
     char *const start = buf_reserve(out, 2 * topic.len + 1);
     char *to = start, *token = start;
@@ -56,4 +58,26 @@ void mqtt_subject_to_topic(Slice subject, Buf *out) {
         }
     }
     out->len += (size_t)(to - start);
+}
+
+static bool is_wildcard(char c) {
+    return c == '+' || c == '#';
+}
+
+bool mqtt_topic_is_valid(Slice topic) {
+    unsigned bits = 0;
+    for (size_t i = 0; i < topic.len; i++) {
+        if (topic.ptr[i] == 0 || is_wildcard(topic.ptr[i]))
+            return false;
+        bits |= (unsigned char)topic.ptr[i];
+    }
+    return topic.len > 0 && topic.len <= UINT16_MAX && (bits < 0x80 || utf8_is_valid(topic));
+}
+
+bool mqtt_filter_has_whole_wildcards(Slice filter) {
+    for (Slice level; slice_cut(&filter, '/', &level);)
+        for (size_t i = 0; level.len > 1 && i < level.len; i++)
+            if (is_wildcard(level.ptr[i]))
+                return false;
+    return true;
 }

@@ -17,3 +17,8 @@ MUST_CHECK Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out);
 
 /* Appends at most subject.len bytes. */
 void mqtt_subject_to_topic(Slice subject, Buf *out);
+
+/* Whether a PUBLISH may have it: 1 to 65,535 bytes of UTF-8, without NUL and wildcards. */
+bool mqtt_topic_is_valid(Slice topic);
+/* Whether each wildcard of a filter is a whole level. */
+bool mqtt_filter_has_whole_wildcards(Slice filter);

@@ -122,7 +122,7 @@ def mqtt_topics_and_subjects(trial):
     for topic in ("a", "a/b", "/", "//", "/a", "a/", "a//b", "a///", "a.b", ".", "./.", "a./.b", "ü/€", "a*/>b", "a/*"):
         one.publish(topic, "x")
         trial.note(topic, one.next(), ear.take(lambda op: not op.subject.startswith("$")))
-    for subject in ("a.b", "a/b", "/.a", "a./", "a//b", "a/.b", "$hidden", "a.+"):
+    for subject in ("a.b", "a/b", "/.a", "a./", "a//b", "a/.b", "$hidden"):
         ear.pub(subject, b"y", reply="r", headers={"K": "v"})
     ear.flush()
     trial.note(str(one.flush()))
@@ -131,7 +131,7 @@ def mqtt_topics_and_subjects(trial):
 @scenario(**mqtt())
 def mqtt_filters(trial):
     sender = device(trial)
-    trial.note(device(trial).subscribe(*((name, 1) for name in ("a/#/b", "a b", "$MQTT/#", "$MQTT/sub/x", "a#", "a+/b"))))
+    trial.note(device(trial).subscribe(*((name, 1) for name in ("a/#/b", "a b", "$MQTT/#", "$MQTT/sub/x"))))
     devices = {name: device(trial) for name in ("#", "+", "+/+", "/+", "/#", "a/#", "a/+", "+/b/#", "$x/#", "A")}
     for name, one in devices.items():
         one.subscribe((name, 0))

@@ -126,6 +126,8 @@ void client_connect(Client *client, Slice json) {
         args.protocol == 0 || args.protocol == 1 ? (uint8_t)args.protocol : PROTOCOL_INVALID;
     if (!client->rtt_ns && !client->dialect) /* from our INFO to their CONNECT */
         client->rtt_ns = now_ns > client->start_ns ? now_ns - client->start_ns : 1;
+    if (client->dialect && client->dialect->password.len)
+        args.pass = args.auth_token = client->dialect->password;
     if (client->cookies)
         fill_from_cookies(&args, client->cookies);
     remember_texts(client, &args);

@@ -30,4 +30,6 @@ typedef struct DialectOps {
 struct ClientDialect {
     const DialectOps *ops;
     Slice id; /* the client ID; empty before CONNECT */
+    /* During client_connect: password and token as bytes, of which JSON keeps only UTF-8. */
+    Slice password;
 };

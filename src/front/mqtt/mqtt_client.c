@@ -7,6 +7,7 @@
 #include "front/mqtt/session.h"
 #include "front/mqtt/subscribe.h"
 #include "front/mqtt/subscriptions.h"
+#include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
@@ -147,7 +148,9 @@ static void log_in(Client *base, const MqttConnect *connect) {
     if (looks_like_jwt(connect->password))
         json_add_text(&json, "jwt", connect->password);
     buf_append_char(&json, '}');
+    mqtt_of(base)->dialect.password = connect->password;
     client_connect(base, buf_slice(&json));
+    mqtt_of(base)->dialect.password = (Slice){0};
     explicit_bzero(json.ptr, json.len);
     buf_done(&json);
 }
@@ -293,6 +296,20 @@ static void trace_in(const MqttClient *client, const MqttPacket *packet) {
                    packet->id);
 }
 
+static void refuse_packet(MqttClient *client, const MqttError *error) {
+    enum { SHOWN_BYTES_MAX = 256 };
+    Buf why = {0};
+
+    buf_append(&why, slice_of_text(error->text));
+    if (error->client_id.len) {
+        buf_append_lit(&why, ": ");
+        json_go_quote(&why, slice_first(error->client_id, SHOWN_BYTES_MAX));
+        buf_append_lit(&why, ". It must be UTF-8 without white space, '.', '*' and '>'");
+    }
+    mqtt_client_refuse(client, error->code, buf_text(&why));
+    buf_done(&why);
+}
+
 /* Returns the size of the packet that was used, or 0. */
 static size_t read_packet(MqttClient *client, Slice data) {
     MqttPacket packet;
@@ -301,7 +318,7 @@ static size_t read_packet(MqttClient *client, Slice data) {
 
     const Status status = mqtt_parse(data, &packet, &size, &error);
     if (status == ERR_SYNTAX) {
-        mqtt_client_refuse(client, error.code, error.text);
+        refuse_packet(client, &error);
     } else if (size > packet_bytes_max(client)) {
         mqtt_client_refuse_size(client, size);
     } else if (status == OK) {

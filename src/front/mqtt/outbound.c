@@ -12,8 +12,11 @@
 #include "proto/subject.h"
 
 enum {
-    /* Of deferred messages. The consumer repeats those beyond after ack_wait. */
+    /* Of deferred messages. Those beyond keep their place, and are loaded again. */
     DEFERRED_BYTES_MAX = 4 * 1024 * 1024,
+    LOADS_MAX = 64, /* at a time */
+    /* Of unacknowledged retained messages. Those beyond are not sent again. */
+    RETAINED_BYTES_MAX = 16 * 1024 * 1024,
     /* With its ack subject and its slots in the maps. */
     DELIVERY_BYTES = 384,
     /* A session remembers a received message for so many ack waits, or until so many times
@@ -25,6 +28,8 @@ enum {
 
 typedef enum DeliveryState {
     DEFERRED,
+    LOADING,   /* deferred, and the stream is asked for its copy */
+    ABANDONED, /* its consumer was deleted meanwhile */
     IN_FLIGHT, /* this connection has sent the PUBLISH */
     SUSPENDED, /* an earlier one has */
     RELEASED,  /* PUBREC has come */
@@ -42,14 +47,17 @@ typedef struct Delivery {
     uint8_t qos;
     bool is_storing;         /* its PUBREL */
     char *ack, *release_ack; /* subjects that acknowledge the message, the PUBREL; NULL = none */
-    Buf copy;                /* while it is deferred: subject and payload */
-    size_t subject_len;
+    Buf copy;                /* subject and payload, if deferred or retained */
+    size_t subject_len, counted_bytes;
+    size_t message_bytes; /* with subject_hash: of one that has overflowed */
+    uint64_t subject_hash;
 } Delivery;
 
 void outbound_init(Outbound *outbound) {
     *outbound = (Outbound){0};
     list_init(&outbound->sent);
     list_init(&outbound->deferred);
+    list_init(&outbound->overflow);
 }
 
 static Delivery *delivery_new(Session *session, uint64_t consumer, uint64_t seq, uint8_t qos) {
@@ -77,10 +85,32 @@ static bool was_just_sent(const Delivery *delivery) {
                                     session_settings(session)->ack_wait_ns / 2;
 }
 
+static size_t *bytes_of(const Delivery *delivery) {
+    Outbound *outbound = &delivery->session->outbound;
+    return delivery->seq ? &outbound->deferred_bytes : &outbound->retained_bytes;
+}
+
+static void count_copy(Delivery *delivery, size_t bytes) {
+    *bytes_of(delivery) = *bytes_of(delivery) - delivery->counted_bytes + bytes;
+    delivery->counted_bytes = bytes;
+}
+
+static void keep_copy(Delivery *delivery, Slice subject, Slice payload) {
+    buf_reserve(&delivery->copy, subject.len + payload.len);
+    buf_append(&delivery->copy, subject);
+    buf_append(&delivery->copy, payload);
+    delivery->subject_len = subject.len;
+    count_copy(delivery, DELIVERY_BYTES + delivery->copy.len);
+}
+
 static void drop_copy(Delivery *delivery) {
-    if (delivery->copy.len)
-        delivery->session->outbound.deferred_bytes -= DELIVERY_BYTES + delivery->copy.len;
+    count_copy(delivery, 0);
     buf_done(&delivery->copy);
+}
+
+static void move_to(List *list, Delivery *delivery) {
+    list_remove(&delivery->link);
+    list_push_back(list, &delivery->link);
 }
 
 static void delivery_free(Delivery *delivery) {
@@ -105,6 +135,9 @@ static void for_each(Outbound *outbound, void (*act)(Delivery *delivery)) {
     LIST_FOR_EACH(link, &outbound->deferred) {
         act(CONTAINER_OF(link, Delivery, link));
     }
+    LIST_FOR_EACH(link, &outbound->overflow) {
+        act(CONTAINER_OF(link, Delivery, link));
+    }
 }
 
 void outbound_done(Outbound *outbound) {
@@ -118,7 +151,8 @@ void outbound_done(Outbound *outbound) {
 }
 
 size_t outbound_bytes(const Outbound *outbound) {
-    return (outbound->by_id.len + outbound->by_message.len) * DELIVERY_BYTES / 2 +
+    return outbound->retained_bytes +
+           (outbound->by_id.len + outbound->by_message.len) * DELIVERY_BYTES / 2 +
            (outbound->by_id.cap + outbound->by_message.cap + outbound->received[0].cap +
             outbound->received[1].cap) *
                sizeof(Map64Slot);
@@ -128,8 +162,7 @@ static void set_id(Delivery *delivery, uint16_t id) {
     Outbound *outbound = &delivery->session->outbound;
     delivery->id = id;
     map64_put(&outbound->by_id, id, delivery);
-    list_remove(&delivery->link);
-    list_push_back(&outbound->sent, &delivery->link);
+    move_to(&outbound->sent, delivery);
 }
 
 static bool has_free_id(const Outbound *outbound) {
@@ -205,7 +238,7 @@ static Slice topic_of(const Session *session, Slice subject) {
     Buf *topic = &session->broker->brokers->topic;
     buf_clear(topic);
     mqtt_subject_to_topic(subject, topic);
-    return topic->len <= UINT16_MAX ? buf_slice(topic) : (Slice){0};
+    return mqtt_topic_is_valid(buf_slice(topic)) ? buf_slice(topic) : (Slice){0};
 }
 
 /* publish lacks only its topic and payload. */
@@ -218,7 +251,7 @@ static void send_message(Session *session, MqttPublish *publish, Slice subject,
 
     publish->topic = topic_of(session, subject);
     publish->payload = message->payload;
-    publish->is_retained = kind == SPARKPLUG_CERTIFICATE && publish->qos == 0;
+    publish->is_retained |= kind == SPARKPLUG_CERTIFICATE && publish->qos == 0;
     if (publish->topic.len == 0)
         return;
     if (kind == SPARKPLUG_DEATH) {
@@ -239,32 +272,92 @@ static bool has_room(const Session *session) {
            has_free_id(&session->outbound);
 }
 
-/* They have DUP, as with nats-server, which lets the consumer repeat them. */
+static bool is_connected(const Session *session) {
+    return session->client && session->client->is_connected;
+}
+
+/* Deferred messages have DUP too, as with nats-server, which lets the consumer repeat them. */
+static void send_copy(const Delivery *delivery) {
+    const Slice copy = buf_slice(&delivery->copy);
+    MqttPublish publish = {.id = delivery->id,
+                           .qos = delivery->qos,
+                           .is_duplicate = true,
+                           .is_retained = delivery->seq == 0};
+    send_message(delivery->session, &publish, slice_first(copy, delivery->subject_len),
+                 &(Message){.payload = slice_from_at(copy, delivery->subject_len)});
+}
+
+static bool may_load(const Session *session) {
+    const Outbound *outbound = &session->outbound;
+    return !list_is_empty(&outbound->overflow) && is_connected(session) &&
+           outbound->loads < LOADS_MAX && outbound->deferred_bytes <= DEFERRED_BYTES_MAX;
+}
+
 static void send_deferred(Session *session) {
     LIST_FOR_EACH(link, &session->outbound.deferred) {
         Delivery *delivery = CONTAINER_OF(link, Delivery, link);
-        if (!session->client || !session->client->is_connected || !has_room(session))
-            return;
-        const Slice copy = buf_slice(&delivery->copy);
+        if (!is_connected(session) || !has_room(session) || delivery->state != DEFERRED)
+            break;
         take_next_id(delivery);
-        send_message(session,
-                     &(MqttPublish){.id = delivery->id, .qos = delivery->qos, .is_duplicate = true},
-                     slice_first(copy, delivery->subject_len),
-                     &(Message){.payload = slice_from_at(copy, delivery->subject_len)});
+        send_copy(delivery);
         drop_copy(delivery);
     }
+    if (may_load(session))
+        job_wake(&session->job);
+}
+
+static bool is_next(const Delivery *delivery) {
+    const Outbound *outbound = &delivery->session->outbound;
+    return outbound->deferred.next == &delivery->link && list_is_empty(&outbound->overflow);
 }
 
 static void defer(Delivery *delivery, Slice subject, Slice payload) {
     Outbound *outbound = &delivery->session->outbound;
-    if (outbound->deferred_bytes > DEFERRED_BYTES_MAX) {
-        delivery_free(delivery);
+    if (outbound->deferred_bytes <= DEFERRED_BYTES_MAX && list_is_empty(&outbound->overflow)) {
+        keep_copy(delivery, subject, payload);
         return;
     }
-    buf_append(&delivery->copy, subject);
-    buf_append(&delivery->copy, payload);
-    delivery->subject_len = subject.len;
-    outbound->deferred_bytes += DELIVERY_BYTES + delivery->copy.len;
+    delivery->subject_hash = hash_slice(subject);
+    delivery->message_bytes = subject.len + payload.len;
+    move_to(&outbound->overflow, delivery);
+}
+
+/* The stream's limits may have removed the message. If the stream was created again, the sequence
+ * may be that of a message which the client must not see. */
+static void on_loaded(void *cookie, const Answer *answer) {
+    Delivery *delivery = cookie;
+    Session *session = delivery->session;
+    const Slice subject = slice_from_at(answer->subject, LIT(MESSAGES_PREFIX).len);
+    const bool is_wanted = delivery->state == LOADING;
+
+    session->outbound.loads--;
+    set_state(delivery, DEFERRED);
+    if (is_wanted && !session->client)
+        return;
+    if (is_wanted && answer->error.len && answer->code != CODE_NO_MESSAGE) {
+        session_fail(session, "unable to load a message", answer->error);
+        return;
+    }
+    if (is_wanted && !answer->error.len && hash_slice(subject) == delivery->subject_hash)
+        keep_copy(delivery, subject, answer->payload);
+    else
+        delivery_free(delivery);
+    send_deferred(session);
+}
+
+static void load_overflow(Session *session) {
+    Outbound *outbound = &session->outbound;
+    while (may_load(session)) {
+        Delivery *delivery = CONTAINER_OF(outbound->overflow.next, Delivery, link);
+        move_to(&outbound->deferred, delivery);
+        set_state(delivery, LOADING);
+        count_copy(delivery, DELIVERY_BYTES + delivery->message_bytes);
+        outbound->loads++;
+        job_call(&session->job, on_loaded, delivery,
+                 turn_printf(session_worker(session), "{\"seq\":%llu}",
+                             (unsigned long long)delivery->seq),
+                 "STREAM.MSG.GET.%s", MESSAGES_STREAM);
+    }
 }
 
 /* The QoS with which a subscription gets a message. Only MQTT publishes with more than 0. */
@@ -301,7 +394,7 @@ static void deliver_stored(Session *session, const Sub *sub, const Message *mess
 
     if (!ack_subject_parse(message->reply, &count, &seq))
         return;
-    if (qos == 0 || !may_have(sub, subject) ||
+    if (qos == 0 || !may_have(sub, subject) || topic_of(session, subject).len == 0 ||
         (qos == 2 && was_received(outbound, consumer, seq, message->reply))) {
         buf_append(&outbound->skipped, message->reply);
         buf_append_char(&outbound->skipped, '\n');
@@ -320,7 +413,7 @@ static void deliver_stored(Session *session, const Sub *sub, const Message *mess
         return;
     if (delivery->id) {
         set_state(delivery, IN_FLIGHT);
-    } else if (has_room(session)) {
+    } else if (has_room(session) && is_next(delivery)) {
         take_next_id(delivery);
     } else {
         defer(delivery, subject, message->payload);
@@ -372,6 +465,7 @@ void outbound_flush(Session *session) {
     while (rest.len && slice_cut(&rest, '\n', &ack))
         requests_tell(session->job.requests, ack, (Slice){0});
     buf_done(&skipped);
+    load_overflow(session);
 }
 
 void outbound_write_retained(Session *session, Slice sid, const RetainedMessage *retained,
@@ -393,6 +487,8 @@ void outbound_write_retained(Session *session, Slice sid, const RetainedMessage 
         Delivery *delivery = delivery_new(session, hash_slice(durable->inbox), 0, publish.qos);
         take_next_id(delivery);
         publish.id = delivery->id;
+        if (!session->client->is_clean && session->outbound.retained_bytes < RETAINED_BYTES_MAX)
+            keep_copy(delivery, retained->subject, retained->payload);
     } else {
         publish.qos = 0;
     }
@@ -469,7 +565,11 @@ void outbound_on_pubcomp(Session *session, uint16_t id) {
 static void forget_in(List *deliveries, uint64_t consumer) {
     LIST_FOR_EACH(link, deliveries) {
         Delivery *delivery = CONTAINER_OF(link, Delivery, link);
-        if (delivery->consumer == consumer && delivery->state < RELEASED)
+        if (delivery->consumer != consumer || delivery->state >= RELEASED)
+            continue;
+        if (delivery->state == LOADING || delivery->state == ABANDONED)
+            set_state(delivery, ABANDONED);
+        else
             delivery_free(delivery);
     }
 }
@@ -477,13 +577,15 @@ static void forget_in(List *deliveries, uint64_t consumer) {
 void outbound_forget(Session *session, Slice inbox) {
     forget_in(&session->outbound.sent, hash_slice(inbox));
     forget_in(&session->outbound.deferred, hash_slice(inbox));
+    forget_in(&session->outbound.overflow, hash_slice(inbox));
     send_deferred(session);
 }
 
 static void suspend(Delivery *delivery) {
     delivery->sent_ns = 0;
-    drop_copy(delivery);
-    if (delivery->state == IN_FLIGHT && delivery->seq == 0)
+    if (delivery->seq)
+        drop_copy(delivery);
+    if (delivery->state == IN_FLIGHT && delivery->seq == 0 && delivery->copy.len == 0)
         delivery_free(delivery);
     else if (delivery->state == IN_FLIGHT)
         set_state(delivery, SUSPENDED);
@@ -493,6 +595,20 @@ void outbound_suspend(Session *session) {
     for_each(&session->outbound, suspend);
 }
 
+/* No consumer repeats a retained message. The session may have another user by now. */
+static void repeat_retained(Delivery *delivery) {
+    const Permissions *permissions = client_user(delivery->session->client->base)->permissions;
+    const Slice subject = slice_first(buf_slice(&delivery->copy), delivery->subject_len);
+
+    if (subject.len == 0 ||
+        (permissions && !permissions_may_subscribe(permissions, subject, (Slice){0}))) {
+        delivery_free(delivery);
+        return;
+    }
+    set_state(delivery, IN_FLIGHT);
+    send_copy(delivery);
+}
+
 /* The client does not listen yet, so nothing is delivered inside this call. */
 static void ask_again(Delivery *delivery) {
     const char *ack = delivery->state == RELEASED ? delivery->release_ack : delivery->ack;
@@ -500,6 +616,8 @@ static void ask_again(Delivery *delivery) {
         requests_tell(delivery->session->job.requests, slice_of_text(ack), LIT("-NAK"));
     if (delivery->state == DEFERRED)
         delivery_free(delivery);
+    else if (delivery->state == SUSPENDED && delivery->seq == 0)
+        repeat_retained(delivery);
 }
 
 void outbound_resume(Session *session) {

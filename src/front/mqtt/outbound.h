@@ -13,12 +13,14 @@ typedef struct Session Session;
 typedef struct Outbound {
     List sent;     /* deliveries that have a packet identifier, oldest first */
     List deferred; /* those that wait until fewer than max_ack_pending are in flight */
+    List overflow; /* behind those, without a copy: the stream is asked for them in time */
     Map64 by_id, by_message;
     /* Messages of QoS 2 that the client has received, the newer ones first. Their consumers repeat
      * them if the ack is lost, as with a leader that dies. */
     Map64 received[2];
     uint64_t received_since_ns; /* of the newer ones */
-    size_t in_flight, deferred_bytes;
+    size_t in_flight, loads;
+    size_t deferred_bytes, retained_bytes; /* of copies, also those that are being loaded */
     Buf skipped; /* ack subjects of messages that the client must not get, a line each */
     uint16_t last_id;
     bool knows_ids; /* of the last connection of the session */
@@ -32,7 +34,7 @@ size_t outbound_bytes(const Outbound *outbound);
 
 /* Inside a delivery of the bus, to a subscription of the session's client. */
 void outbound_deliver(Session *session, const Sub *sub, const Message *message);
-/* Sends the acknowledgements that could not be sent inside a delivery. */
+/* Sends the acknowledgements and requests that could not be sent inside a delivery. */
 void outbound_flush(Session *session);
 /* Appends the packet for the subscription sid, if the client may have it. */
 void outbound_write_retained(Session *session, Slice sid, const RetainedMessage *retained,

@@ -221,10 +221,14 @@ static bool take_filter(Session *session, size_t *at) {
     buf_clear(subject);
     CLIENT_LOG(session->client->base, LOG_TRACE_LEVEL, "<<- [FILTER %.*s QoS=%u]", SLICE_ARG(topic),
                qos);
-    if (mqtt_topic_to_subject(topic, true, subject) != OK) {
-        CLIENT_LOG(session->client->base, LOG_ERROR,
-                   "invalid topic \"%.*s\": character not supported for MQTT topics",
-                   SLICE_ARG(topic));
+    const char *why = NULL;
+    if (mqtt_topic_to_subject(topic, true, subject) != OK)
+        why = "character not supported for MQTT topics";
+    else if (packet->type == MQTT_SUBSCRIBE && !mqtt_filter_has_whole_wildcards(topic))
+        why = "a wildcard must be a whole level"; /* a stored session may still unsubscribe */
+    if (why) {
+        CLIENT_LOG(session->client->base, LOG_ERROR, "invalid topic \"%.*s\": %s", SLICE_ARG(topic),
+                   why);
         vec_push(&subscribing->filters, ((FilterRequest){.code = MQTT_SUBSCRIBE_FAILED}));
     } else if (packet->type == MQTT_SUBSCRIBE) {
         add(session, buf_slice(subject), qos);
