@@ -4,7 +4,7 @@
 #include "move/move.h"
 
 enum {
-    CHUNK_BYTES = 64 * 1024,
+    CHUNK_BYTES_MAX = 64 * 1024,
     /* Sent to the new side and not answered. The stream is fenced meanwhile, so a chunk must not
      * cost a round trip. */
     WINDOW_CHUNKS = 64,
@@ -84,14 +84,25 @@ static bool pass_chunk(Transfer *transfer, natsMsg *chunk) {
     return true;
 }
 
+/* Half of the lower max_payload, as a server on the way may add headers. */
+static int chunk_bytes(const Move *move) {
+    const int64_t from = natsConnection_GetMaxPayload(move->from->connection),
+                  to = natsConnection_GetMaxPayload(move->to->connection),
+                  half = (from < to ? from : to) / 2;
+    return half < CHUNK_BYTES_MAX ? (int)half : CHUNK_BYTES_MAX;
+}
+
 static bool run(Transfer *transfer) {
     const Move *move = transfer->move;
-    json_auto_t *snapshot = side_call(
-        move->from,
-        json_pack("{sssi}", "deliver_subject", transfer->chunks.subject, "chunk_size", CHUNK_BYTES),
-        "STREAM.SNAPSHOT.%s", move->name);
+    json_auto_t *snapshot =
+        side_call(move->from,
+                  json_pack("{sssi}", "deliver_subject", transfer->chunks.subject, "chunk_size",
+                            chunk_bytes(move)),
+                  "STREAM.SNAPSHOT.%s", move->name);
     if (!snapshot)
         return false;
+    /* The list of gaps may exceed max_payload, and the archive shows them too. */
+    (void)json_object_del(json_object_get(snapshot, "state"), "deleted");
     json_auto_t *restore = side_call(
         move->to,
         json_pack("{sOsO*}", "config", move->staged, "state", json_object_get(snapshot, "state")),

@@ -6,7 +6,8 @@ move_sources = files(
   'move_consumers.c',
   'move_stream.c',
   'side.c',
+  'side_open.c',
 )
-move_deps = [base_dep, io_dep, jansson, cc.find_library('nats')]
+move_deps = [base_dep, proto_dep, io_dep, jansson, openssl, cc.find_library('nats')]
 move_lib = static_library('move', move_sources, include_directories: inc, dependencies: move_deps)
 move_dep = declare_dependency(link_with: move_lib, include_directories: inc, dependencies: move_deps)

@@ -19,7 +19,8 @@ static const char usage[] =
     "    --dry-run                Only say what would be moved, and how\n"
     "    --replicas N             Of the new streams (default: as before)\n"
     "    --mirror-above BYTES     Larger streams are mirrored first (default: 33554432)\n"
-    "    --from-creds FILE, --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
+    "    --from-creds FILE, --from-nkey FILE\n"
+    "    --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
     "                             And the same with --to-\n";
 
 typedef struct Command {
@@ -45,6 +46,8 @@ static bool read_flags(Command *command, int argc, char **argv) {
         {"to", &to->urls},
         {"from-creds", &from->creds},
         {"to-creds", &to->creds},
+        {"from-nkey", &from->nkey},
+        {"to-nkey", &to->nkey},
         {"from-tlsca", &from->tls_ca},
         {"to-tlsca", &to->tls_ca},
         {"from-tlscert", &from->tls_cert},
@@ -91,6 +94,8 @@ static const char *check_flags(Command *command) {
         return "--from and --to are needed";
     if ((command->all != NULL) == (command->stream_count > 0))
         return "either --all or names of streams are needed";
+    if ((command->from.nkey && command->from.creds) || (command->to.nkey && command->to.creds))
+        return "a side takes either creds or an nkey";
     if (!read_number(command->replicas, 1, REPLICAS_MAX, &command->options.replicas))
         return "--replicas takes a number from 1 to 5";
     if (!read_number(command->mirror_above, 0, INT64_MAX, &command->options.mirror_bytes))
@@ -189,6 +194,7 @@ int move_command_run(int argc, char **argv) {
     }
     command.options.is_dry = command.dry_run != NULL;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    sides_send_server_names();
     int code = move_all(&command);
     side_close(&command.from);
     side_close(&command.to);

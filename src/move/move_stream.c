@@ -71,8 +71,8 @@ static bool make_configs(Move *move, const json_t *from) {
 
     if (!json_object_get(from, "ts")) /* came with metadata, in the same release */
         return side_fail(move->from, "nats-server 2.10 or newer is needed");
-    move->original =
-        saved[0] ? json_loads(saved, 0, NULL) : json_deep_copy(json_object_get(from, "config"));
+    move->original = saved[0] ? json_loads(saved, JSON_ALLOW_NUL, NULL)
+                              : json_deep_copy(json_object_get(from, "config"));
     if (!json_is_object(move->original))
         return side_fail(move->from,
                          "its config, or the metadata " MOVED_KEY ", is no JSON object");

@@ -1,10 +1,6 @@
 #include "move/side.h"
 
 #include <stdlib.h>
-#include <string.h>
-
-#include "base/mem.h"
-#include "base/vec.h"
 
 enum { RETRY_PAUSE_MS = 500 };
 
@@ -19,70 +15,20 @@ bool side_fail(Side *side, const char *format, ...) {
     return false;
 }
 
-static natsStatus set_servers(natsOptions *options, const char *urls) {
-    VEC(const char *) list = {0};
-    char *text = slice_to_text(slice_of_text(urls)), *rest = text;
-
-    for (char *url; (url = strsep(&rest, ", ")) != NULL;)
-        if (url[0])
-            vec_push(&list, url);
-    natsStatus status = /* without any the library would take a default */
-        list.len ? natsOptions_SetServers(options, list.at, (int)list.len) : NATS_NO_SERVER;
-    vec_done(&list);
-    mem_free(text);
-    return status;
-}
-
-static natsStatus configure(const Side *side, natsOptions *options) {
-    natsStatus status = set_servers(options, side->urls);
-
-    if (status == NATS_OK)
-        status = natsOptions_SetName(options, "holdwater move");
-    if (status == NATS_OK)
-        status = natsOptions_SetTimeout(options, SIDE_ANSWER_MS);
-    if (status == NATS_OK && side->creds)
-        status = natsOptions_SetUserCredentialsFromFiles(options, side->creds, NULL);
-    if (status == NATS_OK && (side->tls_ca || side->tls_cert || strcasestr(side->urls, "tls://")))
-        status = natsOptions_SetSecure(options, true);
-    if (status == NATS_OK && side->tls_ca)
-        status = natsOptions_LoadCATrustedCertificates(options, side->tls_ca);
-    if (status == NATS_OK && side->tls_cert)
-        status = natsOptions_LoadCertificatesChain(options, side->tls_cert,
-                                                   side->tls_key ? side->tls_key : side->tls_cert);
-    return status;
-}
-
-bool side_open(Side *side) {
-    natsOptions *options = NULL;
-    natsStatus status = natsOptions_Create(&options);
-
-    if (status == NATS_OK)
-        status = configure(side, options);
-    if (status == NATS_OK)
-        status = natsConnection_Connect(&side->connection, options);
-    natsOptions_Destroy(options);
-    if (status == NATS_OK)
-        return true;
-    /* Other details may quote a URL, and with it a password. */
-    const char *details = status == NATS_SSL_ERROR ? nats_GetLastError(NULL) : NULL;
-    return side_fail(side, "cannot connect: %s", details ? details : natsStatus_GetText(status));
-}
-
-void side_close(Side *side) {
-    natsConnection_Destroy(side->connection);
-    side->connection = NULL;
-}
-
 json_t *side_read(Side *side, const char *what, natsMsg *reply) {
-    json_auto_t *answer =
-        json_loadb(natsMsg_GetData(reply), (size_t)natsMsg_GetDataLength(reply), 0, NULL);
+    json_error_t problem;
+    json_auto_t *answer = json_loadb(natsMsg_GetData(reply), (size_t)natsMsg_GetDataLength(reply),
+                                     JSON_ALLOW_NUL, &problem);
     const json_t *error = json_object_get(answer, "error");
 
     side->code = number_of(error, "err_code");
     if (json_is_object(answer) && !error)
         return json_incref(answer);
-    side_fail(side, "%s: %s", what,
-              error ? text_of(error, "description") : "the answer is not understood");
+    if (error)
+        side_fail(side, "%s: %s", what, text_of(error, "description"));
+    else
+        side_fail(side, "%s: the answer is not understood: %s", what,
+                  answer ? "it is no object" : problem.text);
     return NULL;
 }
 

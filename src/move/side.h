@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
+#include "proto/nkey.h"
 
 enum {
     SIDE_ANSWER_MS = 10000, /* then a request is repeated, */
@@ -22,15 +23,18 @@ enum {
 };
 
 typedef struct Side {
-    const char *name;                                /* "old", "new" */
-    const char *urls;                                /* separated by commas */
-    const char *creds, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
+    const char *name;                                       /* "old", "new" */
+    const char *urls;                                       /* separated by commas */
+    const char *creds, *nkey, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
+    uint8_t seed[NKEY_BYTES];                               /* from the nkey file */
     natsConnection *connection;
     Buf *error;       /* gets the reason of each failure; both sides share it */
     json_int_t code;  /* of the last call, when the server refused it; else 0 */
     bool is_repeated; /* an earlier attempt of that call may have taken effect */
 } Side;
 
+/* Call it once, before a side is opened: all TLS clients of the process send SNI from then on. */
+void sides_send_server_names(void);
 bool side_open(Side *side);
 void side_close(Side *side);
 

@@ -1,0 +1,178 @@
+/* Connects a side. libnats 3.4 decodes no URLs and sends no SNI, so this file does. */
+#include <openssl/ssl.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/vec.h"
+#include "io/disk.h"
+#include "move/side.h"
+#include "proto/url.h"
+
+enum { NKEY_FILE_BYTES_MAX = 64 * 1024 };
+
+typedef enum Spelling { URLS_DECODED, URLS_AS_TYPED } Spelling;
+
+/* The name that the certificate must have; an address is none. */
+static void on_tls_state(const SSL *state, int where, int result) {
+    SSL *ssl = (SSL *)(uintptr_t)state;
+    if (!(where & SSL_CB_HANDSHAKE_START))
+        return;
+    char *host = X509_VERIFY_PARAM_get0_host(SSL_get0_param(ssl), 0);
+    if (host)
+        (void)SSL_set_tlsext_host_name(ssl, host);
+}
+
+static void on_tls_new(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, long number,
+                       void *cookie) {
+    SSL_set_info_callback(ssl, on_tls_state);
+}
+
+/* libnats hides its TLS sessions, but OpenSSL reports each new one of the process. */
+void sides_send_server_names(void) {
+    (void)SSL_get_ex_new_index(0, NULL, on_tls_new, NULL, NULL);
+}
+
+/* libnats copies user and password into its JSON as they are, so they are escaped for that. */
+static void write_decoded(Buf *out, Slice encoded, Arena *arena) {
+    const Slice text = url_unescape(encoded, false, arena);
+    for (size_t i = 0; i < text.len; i++) {
+        const unsigned char c = (unsigned char)text.ptr[i];
+        if (c <= ' ' || strchr("\"\\:%", c))
+            buf_printf(out, "\\u%04x", c);
+        else
+            buf_append_char(out, (char)c);
+    }
+}
+
+static const char *with_decoded_login(const char *url, Arena *arena) {
+    const char *scheme_end = strstr(url, "://"), *login = scheme_end ? scheme_end + 3 : url;
+    const char *at = strrchr(login, '@');
+    Buf out = {0};
+
+    if (!at)
+        return url;
+    const Slice both = slice_from(login, (size_t)(at - login));
+    const size_t colon = slice_find(both, ':');
+    buf_printf(&out, "%.*s", (int)(login - url), url);
+    write_decoded(&out, slice_first(both, colon), arena);
+    if (colon < both.len)
+        buf_append_char(&out, ':');
+    write_decoded(&out, slice_from_at(both, colon + 1), arena);
+    buf_append(&out, slice_of_text(at));
+    url = arena_copy(arena, buf_slice(&out)).ptr;
+    buf_done(&out);
+    return url;
+}
+
+static natsStatus set_servers(natsOptions *options, const char *urls, Spelling spelling) {
+    VEC(const char *) list = {0};
+    Arena *arena = arena_new_small();
+    char *text = slice_to_text(slice_of_text(urls)), *rest = text;
+
+    for (const char *url; (url = strsep(&rest, ", ")) != NULL;)
+        if (url[0])
+            vec_push(&list, spelling == URLS_DECODED ? with_decoded_login(url, arena) : url);
+    natsStatus status = /* without any the library would take a default */
+        list.len ? natsOptions_SetServers(options, list.at, (int)list.len) : NATS_NO_SERVER;
+    vec_done(&list);
+    arena_free(arena);
+    mem_free(text);
+    return status;
+}
+
+static bool read_seed(Side *side) {
+    bool is_found = false;
+    char *text;
+    size_t len;
+
+    const Status status = disk_read_file(side->nkey, NKEY_FILE_BYTES_MAX, &text, &len);
+    if (status != OK) /* without the name, which may be the seed itself */
+        return side_fail(side, "cannot read the nkey file: %s", status_text(status));
+    for (Slice rest = slice_from(text, len), line; !is_found && slice_cut(&rest, '\n', &line);)
+        is_found = nkey_parse_seed(slice_trim(line), NKEY_USER, side->seed) == OK;
+    explicit_bzero(text, len);
+    mem_free(text);
+    return is_found || side_fail(side, "%s has no line with a user's seed (SU...)", side->nkey);
+}
+
+/* libnats frees the signature. */
+static natsStatus sign(char **out_error, unsigned char **out_signature, int *out_len,
+                       const char *nonce, void *seed) {
+    *out_len = NKEY_SIGNATURE_BYTES;
+    *out_signature = mem_alloc(NKEY_SIGNATURE_BYTES);
+    return nkey_sign(seed, slice_of_text(nonce ? nonce : ""), *out_signature) ? NATS_ERR : NATS_OK;
+}
+
+static natsStatus set_nkey(Side *side, natsOptions *options) {
+    char key[NKEY_TEXT_LEN + 1];
+    if (nkey_public_of_seed(NKEY_USER, side->seed, key) != OK)
+        return NATS_ERR;
+    return natsOptions_SetNKey(options, key, sign, side->seed);
+}
+
+static natsStatus configure(Side *side, natsOptions *options, Spelling spelling) {
+    natsStatus status = set_servers(options, side->urls, spelling);
+
+    if (status == NATS_OK)
+        status = natsOptions_SetName(options, "holdwater move");
+    if (status == NATS_OK)
+        status = natsOptions_SetTimeout(options, SIDE_ANSWER_MS);
+    if (status == NATS_OK && side->nkey)
+        status = set_nkey(side, options);
+    if (status == NATS_OK && side->creds)
+        status = natsOptions_SetUserCredentialsFromFiles(options, side->creds, NULL);
+    if (status == NATS_OK && (side->tls_ca || side->tls_cert || strcasestr(side->urls, "tls://")))
+        status = natsOptions_SetSecure(options, true);
+    if (status == NATS_OK && side->tls_ca)
+        status = natsOptions_LoadCATrustedCertificates(options, side->tls_ca);
+    if (status == NATS_OK && side->tls_cert)
+        status = natsOptions_LoadCertificatesChain(options, side->tls_cert,
+                                                   side->tls_key ? side->tls_key : side->tls_cert);
+    return status;
+}
+
+static natsStatus connect_with(Side *side, Spelling spelling) {
+    natsOptions *options = NULL;
+    natsStatus status = natsOptions_Create(&options);
+
+    if (status == NATS_OK)
+        status = configure(side, options, spelling);
+    if (status == NATS_OK)
+        status = natsConnection_Connect(&side->connection, options);
+    natsOptions_Destroy(options);
+    return status;
+}
+
+static const char *hint_for(const Side *side, natsStatus status) {
+    if (status == NATS_SECURE_CONNECTION_WANTED)
+        return ". The move can use TLS only where the server requires it: if the server has "
+               "allow_non_tls, remove that for the move, or use nats:// without TLS options";
+    if (status == NATS_CONNECTION_CLOSED || status == NATS_TIMEOUT)
+        return ". The move cannot begin with the TLS handshake: if the server has "
+               "handshake_first: true, set it to \"auto\" and reload";
+    if (status != NATS_SSL_ERROR && strchr(side->urls, '@') && strpbrk(side->urls, ", "))
+        return ". In a password, write a comma as %2C and a space as %20";
+    return "";
+}
+
+bool side_open(Side *side) {
+    if (side->nkey && !read_seed(side))
+        return false;
+    natsStatus status = connect_with(side, URLS_DECODED);
+    /* Release 0.1 decoded nothing, and its command lines keep working. */
+    if (status == NATS_CONNECTION_AUTH_FAILED && strpbrk(side->urls, "%\\") &&
+        connect_with(side, URLS_AS_TYPED) == NATS_OK)
+        status = NATS_OK;
+    if (status == NATS_OK)
+        return true;
+    /* Other details may quote a URL, and with it a password. */
+    const char *details = status == NATS_SSL_ERROR ? nats_GetLastError(NULL) : NULL;
+    return side_fail(side, "cannot connect: %s%s", details ? details : natsStatus_GetText(status),
+                     hint_for(side, status));
+}
+
+void side_close(Side *side) {
+    natsConnection_Destroy(side->connection);
+    side->connection = NULL;
+    explicit_bzero(side->seed, sizeof side->seed);
+}
