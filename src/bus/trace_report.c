@@ -12,7 +12,8 @@
 #include "proto/subject.h"
 #include "proto/trace_context.h"
 
-static const Slice dest_name = LIT("Nats-Trace-Dest"), hop_name = LIT("Nats-Trace-Hop");
+static const Slice dest_name = LIT("Nats-Trace-Dest"), hop_name = LIT("Nats-Trace-Hop"),
+                   disabled = LIT("trace disabled");
 
 /* What the event may be packed with, by Accept-Encoding. */
 typedef enum Encoding { ENCODING_NONE, ENCODING_GZIP, ENCODING_SNAPPY, ENCODING_OTHER } Encoding;
@@ -150,27 +151,43 @@ static bool has_sampled_parent(Slice headers) {
     return false;
 }
 
+/* Servers of earlier versions marked their traces so: a trace that says it is refused. */
+static bool names_origin(Slice headers) {
+    return header_get(headers, LIT("Nats-Trace-Origin-Account"), &(Slice){0});
+}
+
+static const char origin_fault[] =
+    "Message tracing disabled because of header \"Nats-Trace-Origin-Account\"";
+
+static TraceRequest request_by_dest(Slice headers, Slice dest) {
+    Slice only = {0};
+    if (slice_equal(dest, disabled))
+        return (TraceRequest){0};
+    const bool is_off = names_origin(headers);
+    if (!is_off && subject_is_valid(dest) && subject_is_literal(dest))
+        return (TraceRequest){.dest = dest};
+    (void)header_get(headers, LIT("Nats-Trace-Only"), &only);
+    return (TraceRequest){
+        .is_off = is_off,
+        .is_dropped = is_yes(only),
+        .fault =
+            is_off ? origin_fault
+                   : "Message tracing disabled because \"Nats-Trace-Dest\" is no literal subject"};
+}
+
 TraceRequest trace_request_of(Account *account, Slice headers, bool is_first) {
-    TraceRequest trace_request = {0};
-    Slice dest, origin;
-    Slice account_dest = account_trace_dest(account);
-    if (header_get(headers, dest_name, &dest)) {
-        if (!subject_is_valid(dest) || !subject_is_literal(dest))
-            return trace_request;
-    } else if (account_dest.len && has_sampled_parent(headers)) {
-        dest = account_dest;
-        trace_request.is_external = true;
-        trace_request.is_off = is_first && rand_below(&account->bus->home->rand, 100) >=
-                                               account_trace_percent(account);
-    } else {
-        return trace_request;
-    }
-    /* Servers of earlier versions marked their traces so: a trace that says it is refused. */
-    trace_request.is_off =
-        trace_request.is_off || header_get(headers, LIT("Nats-Trace-Origin-Account"), &origin);
-    if (!trace_request.is_off)
-        trace_request.dest = dest;
-    return trace_request;
+    enum { PARENT_LINE_BYTES = 69 }; /* most header blocks are shorter, and need no second look */
+    Slice dest;
+    if (header_get(headers, dest_name, &dest))
+        return request_by_dest(headers, dest);
+    dest = account_trace_dest(account);
+    if (headers.len > PARENT_LINE_BYTES && names_origin(headers) && has_sampled_parent(headers))
+        return (TraceRequest){.is_off = true, .fault = origin_fault};
+    if (dest.len == 0 || !has_sampled_parent(headers))
+        return (TraceRequest){0};
+    if (is_first && rand_below(&account->bus->home->rand, 100) >= account_trace_percent(account))
+        return (TraceRequest){.is_off = true};
+    return (TraceRequest){.dest = dest, .is_external = true};
 }
 
 static bool is_dest(Slice name, void *cookie) {
@@ -179,7 +196,7 @@ static bool is_dest(Slice name, void *cookie) {
 }
 
 Slice trace_switch_off(Slice headers, Arena *arena) {
-    return trace_redirect(headers, LIT("trace disabled"), arena);
+    return trace_redirect(headers, disabled, arena);
 }
 
 Slice trace_redirect(Slice headers, Slice dest, Arena *arena) {

@@ -7,9 +7,11 @@
 
 /* What a message's headers ask for. */
 typedef struct TraceRequest {
-    Slice dest;       /* the subject for the event; empty: no trace */
-    bool is_external; /* by traceparent: Nats-Trace-Only means nothing */
-    bool is_off;      /* it was asked for and will not be: the headers are to say so */
+    Slice dest;        /* the subject for the event; empty: no trace */
+    bool is_external;  /* by traceparent: Nats-Trace-Only means nothing */
+    bool is_off;       /* it was asked for and will not be: the headers are to say so */
+    bool is_dropped;   /* it is only to be traced, and cannot be: nobody gets it */
+    const char *fault; /* NULL, or for the log: why its headers allow no trace */
 } TraceRequest;
 
 /* is_first: the message has not been on another server, so that it may be one of those that the

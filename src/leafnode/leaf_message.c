@@ -268,14 +268,16 @@ static void write_server(void *cookie, Buf *out) {
 }
 
 /* Sets the trace of a message that wants one. False: it wants to tell of itself where the other
- * side may not publish, and goes nowhere. */
+ * side may not publish, or is only to be traced and cannot be, and goes nowhere. */
 static bool begin_trace(LeafConn *leaf, const LeafOp *op, Message *message) {
     Account *account = leaf->account->account;
     TraceRequest trace_request = trace_request_of(account, op->header, false);
     if (trace_request.is_off)
         message->headers = trace_switch_off(message->headers, leaf->port.home->turn);
+    if (trace_request.fault)
+        LEAF_LOG(leaf, LOG_ERROR, "%s", trace_request.fault);
     if (trace_request.dest.len == 0)
-        return true;
+        return !trace_request.is_dropped;
     if (!is_accepted(leaf, trace_request.dest)) {
         LEAF_LOG(leaf, LOG_ERROR, "Publish Violation - Subject \"%.*s\"",
                  SLICE_ARG(trace_request.dest));

@@ -341,3 +341,12 @@ def trace_that_other_servers_would_mark(trial):
     trial.main.sub("x.*"), trial.main.sub("trace.>"), trial.main.flush()
     for lines in (["Nats-Trace-Hop: 1"], ["Nats-Trace-Origin-Account: A"], ["Nats-Trace-Origin-Account: Q", "Other: 1"], ["Nats-Trace-Origin-Account: "]):
         says(trial, trial.main, trial.main, "x.a", ["Nats-Trace-Dest: trace.mine", *lines]), says(trial, trial.main, trial.main, "x.a", [PARENTS[0], *lines])
+
+
+@scenario()
+def what_is_only_to_be_traced_and_cannot_be_goes_nowhere(trial):
+    trial.main.sub("x.*"), trial.main.sub("trace.>"), trial.main.flush()
+    for dest in ("trace.mine", "trace.*", "trace disabled"):
+        for lines in (["Nats-Trace-Only: true"], ["Nats-Trace-Only: true", "Nats-Trace-Origin-Account: B"], ["Nats-Trace-Origin-Account: B"]):
+            says(trial, trial.main, trial.main, "x.a", [f"Nats-Trace-Dest: {dest}", *lines])
+    says(trial, trial.main, trial.main, "x.a", [PARENTS[0], "Nats-Trace-Origin-Account: B"])

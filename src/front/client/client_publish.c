@@ -41,6 +41,11 @@ void client_publish(Client *client, const NatsOp *op) {
         return;
     if (client->is_verbose)
         client_send_ok(client);
+    if (__builtin_expect(trace_request.fault != NULL, 0)) {
+        CLIENT_LOG(client, LOG_ERROR, "%s", trace_request.fault);
+        if (trace_request.is_dropped)
+            return;
+    }
     Message message = {
         .subject = to,
         .reply = op->reply,
