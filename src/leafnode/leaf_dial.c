@@ -204,6 +204,7 @@ void leaf_remote_on_timer(Timer *timer) {
                                   : remotes->dial_timeout_ns;
     if (remote->options.proxy_timeout_ns > 0)
         target->dial_timeout_ns = (uint64_t)remote->options.proxy_timeout_ns;
+    target->options.is_isolated |= remotes->is_isolated;
     target->retries_writes = remotes->retries_writes;
     target->write_deadline_ns = remotes->write_deadline_ns;
     remote->is_under_way = true;

@@ -132,9 +132,8 @@ static void recheck_admitted(LeafGuests *guests, const Credentials *now) {
     }
 }
 
-/* Compression is agreed and keys are checked once: after a change remotes have to connect anew. */
+/* Applies pinned certificates and compression to the links that are open. */
 static void recheck_links(LeafGuests *guests, const LeafOptions *now) {
-    const bool is_same = leaf_compression_equal(&guests->compression, &now->compression);
     uint64_t id;
     void *value;
     for (size_t i = 0; map64_next(&guests->admitted, &i, &id, &value);) {
@@ -142,9 +141,9 @@ static void recheck_links(LeafGuests *guests, const LeafOptions *now) {
         if (admitted->way == AUTH_LEAFNODE &&
             !tls_context_accepts_hash(now->tls.context, admitted->tls_key))
             leaf_close_elsewhere(guests->main, admitted->home, id, 0, "TLS Handshake Failure");
-        else if (!is_same)
-            leaf_close_elsewhere(guests->main, admitted->home, id, 0, "Client Closed");
     }
+    if (guests->admitted.len)
+        leaf_recompress(guests->main, 0, &guests->compression, &now->compression);
 }
 
 /* "host:port" as others may reach us; empty when that is not known. */

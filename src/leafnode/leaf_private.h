@@ -48,7 +48,7 @@ enum {
 };
 
 #define LEAF_LOOP_PREFIX     LIT("$LDS.")
-#define LEAF_FIRST_INFO_NS   ((uint64_t)1 * NS_PER_S)
+#define LEAF_FIRST_INFO_NS   ((uint64_t)2 * NS_PER_S)
 #define LEAF_DIAL_TIMEOUT_NS ((uint64_t)1 * NS_PER_S)
 #define LEAF_FINISH_NS       ((uint64_t)5 * NS_PER_S)
 #define LEAF_RECONNECT_NS    ((uint64_t)1 * NS_PER_S)
@@ -190,8 +190,8 @@ struct LeafConn {
     LeafCompression compression; /* as agreed */
     Slice first_info;            /* its JSON, if that came before the handshake of TLS */
     bool has_agreed_compression;
-    bool may_wait_for_tls; /* handshake_first is set, and its timeout has not passed yet */
-    DrainWait stream_wait; /* input is paused until a congested stream has drained */
+    uint64_t dial_until_ns; /* mono; 0 once the socket is known to be connected */
+    DrainWait stream_wait;  /* input is paused until a congested stream has drained */
     size_t unchecked_messages, unchecked_bytes;
     int64_t start_ns; /* wall */
     LeafPhase phase;
@@ -451,3 +451,7 @@ static inline LeafExtensions leaf_extensions(bool are_allowed, const LeafFacts *
                ? LEAF_EXTENSIONS_CHECKED
                : LEAF_EXTENSIONS_UNCHECKED;
 }
+
+/* leaf_recompress.c. On the main worker. remote 0: of the accepted connections. */
+void leaf_recompress(Leafnodes *main, uint64_t remote, const LeafCompression *before,
+                     const LeafCompression *now);

@@ -28,7 +28,7 @@ struct LeafRemotes {
     uint64_t last_id;
     uint64_t reconnect_ns, dial_timeout_ns, write_deadline_ns;
     TlsContext *usual_tls; /* for those that the configuration says nothing of; NULL: none are */
-    bool is_started, retries_writes;
+    bool is_started, is_isolated, retries_writes;
 };
 
 /* leaf_remotes.c */

@@ -78,11 +78,8 @@ static void print_options(Buf *out, const LeafRemoteOptions *options) {
     print_list(out, (const Slice[]){options->seed, options->credentials}, 2);
     print_list(
         out, (const Slice[]){options->proxy.host, options->proxy.user, options->proxy.password}, 3);
-    buf_printf(out, "%u,%lld,%d%d%d%d", options->proxy.port, (long long)options->proxy_timeout_ns,
-               options->asks_deflate, options->asks_no_masking, options->compression.mode,
-               options->compression.is_configured);
-    buf_append_bytes(out, options->compression.thresholds_ns,
-                     sizeof options->compression.thresholds_ns);
+    buf_printf(out, "%u,%lld,%d%d", options->proxy.port, (long long)options->proxy_timeout_ns,
+               options->asks_deflate, options->asks_no_masking);
     buf_printf(out, "%d,%lld,", options->migrates, (long long)options->migrate_delay_ns);
     buf_printf(out, "%d,", options->allows_extensions);
     print_list(out, options->deny_imports, options->deny_import_count);
@@ -180,6 +177,12 @@ static void renew_tls(LeafRemote *remote, const TlsOptions *now) {
     tls_context_unref(old);
 }
 
+static void renew_compression(LeafRemote *remote, const LeafCompression *now) {
+    if (remote->is_under_way)
+        leaf_recompress(remote->remotes->main, remote->id, &remote->options.compression, now);
+    remote->options.compression = *now;
+}
+
 /* A hub may want TLS although nothing was said of it here. */
 static void make_usual_tls(LeafRemotes *remotes, const LeafOptions *options) {
     const TlsOptions usual = {0};
@@ -193,6 +196,7 @@ static void make_usual_tls(LeafRemotes *remotes, const LeafOptions *options) {
 
 void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options) {
     make_usual_tls(remotes, options);
+    remotes->is_isolated = options->is_isolated;
     remotes->retries_writes = options->retries_writes;
     remotes->reconnect_ns =
         options->reconnect_ns > 0 ? (uint64_t)options->reconnect_ns : LEAF_RECONNECT_NS;
@@ -212,6 +216,7 @@ void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options) {
         LeafRemote *known = find_print(remotes, &print);
         if (known) {
             renew_tls(known, &options->remotes[i].tls);
+            renew_compression(known, &options->remotes[i].compression);
             continue;
         }
         LeafRemote *remote = remote_new(remotes, &options->remotes[i], &print);

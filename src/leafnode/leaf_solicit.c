@@ -3,6 +3,7 @@
 #include "leafnode/leaf_private.h"
 
 #define TLS_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
+#define DIAL_POLL_NS   ((uint64_t)20 * NS_PER_MS)
 
 static bool is_tls_first(const LeafRemoteOptions *options) {
     const LeafUrl *url = &options->urls[0];
@@ -25,6 +26,32 @@ static ConnCodec *first_codec(const LeafTarget *target) {
                              : codec;
 }
 
+/* From the connect to the first INFO. A proxy and a handshake ahead of it have their own times. */
+static uint64_t first_info_ns(const LeafTarget *target) {
+    const LeafRemoteOptions *options = &target->options;
+    const bool has_proxy = leaf_target_first_hop(target) != &options->urls[0];
+    const uint64_t info_ns = options->first_info_timeout_ns > 0
+                                 ? (uint64_t)options->first_info_timeout_ns
+                                 : LEAF_FIRST_INFO_NS;
+    return info_ns + (has_proxy ? target->dial_timeout_ns : 0) +
+           (is_tls_first(options) ? tls_timeout_ns(options) : 0);
+}
+
+/* A Conn does not report that it has connected, so the timer looks. False: the dial timed out. */
+static bool watch_dial(LeafConn *leaf) {
+    Worker *home = leaf->leafnodes->home;
+    char ip[46];
+    uint16_t port;
+
+    if (conn_peer(&leaf->conn, ip, &port) == OK)
+        leaf->dial_until_ns = 0;
+    else if (home->now_ns >= leaf->dial_until_ns)
+        return false;
+    timer_set(home, &leaf->timer,
+              home->now_ns + (leaf->dial_until_ns ? DIAL_POLL_NS : first_info_ns(leaf->target)));
+    return true;
+}
+
 void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target) {
     LeafConn *leaf = leaf_new(leafnodes, id, target->options.account);
     uint64_t remote = target->remote, dial_ns = target->dial_timeout_ns;
@@ -38,24 +65,13 @@ void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *
         leaf_remotes_tell_end(leafnodes, remote, 0, LEAF_UNREACHED);
         return;
     }
-    uint64_t info_ns = target->options.first_info_timeout_ns > 0
-                           ? (uint64_t)target->options.first_info_timeout_ns
-                           : LEAF_FIRST_INFO_NS;
-    leaf->may_wait_for_tls = is_tls_first(&target->options);
-    timer_set(leafnodes->home, &leaf->timer, leafnodes->home->now_ns + dial_ns + info_ns);
+    leaf->dial_until_ns = leafnodes->home->now_ns + dial_ns;
+    (void)watch_dial(leaf);
 }
 
 void leaf_on_greeting_timeout(LeafConn *leaf) {
-    Worker *home = leaf->leafnodes->home;
-    char ip[46];
-    uint16_t port;
-    /* A handshake ahead of the INFO has its own time. A host that is down gets none of it. */
-    if (leaf->may_wait_for_tls && leaf->reach == LEAF_UNREACHED &&
-        conn_peer(&leaf->conn, ip, &port) == OK) {
-        leaf->may_wait_for_tls = false;
-        timer_set(home, &leaf->timer, home->now_ns + tls_timeout_ns(&leaf->target->options));
+    if (leaf->dial_until_ns && watch_dial(leaf))
         return;
-    }
     LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Stale Leaf Node Connection - Closing");
     leaf_close(leaf, "Stale Connection",
                leaf->phase == LEAF_AWAITS_INFO ? NULL : "Stale Leaf Node Connection - Closing");
@@ -171,6 +187,7 @@ static bool begin_compression(LeafConn *leaf, const LeafHello *hello, Slice rest
 /* TLS, then compression, as the first INFO calls for. True: one has taken rest, or it is closed. */
 static bool begin_codec(LeafConn *leaf, const LeafHello *hello, Slice json, Slice rest) {
     const LeafRemoteOptions *options = &leaf->target->options;
+    leaf->dial_until_ns = 0;
     if (hello->client_id == 0 || (hello->leafnode_url_count == 0 && !hello->info_on_connect)) {
         LEAF_LOG(leaf, LOG_ERROR, "attempted to connect to wrong port");
         leaf_close(leaf, "Incorrect Port", NULL);

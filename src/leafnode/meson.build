@@ -14,6 +14,7 @@ leafnode_sources = files(
   'leaf_message.c',
   'leaf_migrate.c',
   'leaf_pings.c',
+  'leaf_recompress.c',
   'leaf_remotes.c',
   'leaf_rules.c',
   'leaf_solicit.c',
