@@ -196,6 +196,7 @@ uint64_t account_local_interest(Account *account, Slice subject) {
 /* ---- with the bus ---- */
 
 void imports_init(Bus *bus) {
+    bus_limit_responses(bus, RESPONSES_BYTES_DEFAULT);
     service_port_init(bus);
     shadows_init(bus);
 }

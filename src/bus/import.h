@@ -76,3 +76,10 @@ typedef struct PendingResponse {
 size_t account_each_response(const Account *account, size_t max,
                              void (*each)(void *cookie, const PendingResponse *response),
                              void *cookie);
+
+/* Memory for the responses that one account waits for on this worker, about 280 bytes each. Beyond
+ * it the oldest end early, first those that have had a message. */
+enum { RESPONSES_BYTES_DEFAULT = 32 * 1024 * 1024 };
+void bus_limit_responses(Bus *bus, size_t bytes_max);
+/* Requests that this limit has ended before their first response. */
+uint64_t bus_dropped_responses(const Bus *bus);

@@ -35,6 +35,7 @@ typedef struct AccountImports {
     /* Responses to this account's requests, the oldest first. */
     List waiting, answered;
     size_t waiting_bytes, answered_bytes;
+    uint64_t warn_from_ns; /* mono: the log is silent about dropped ones until then */
 } AccountImports;
 
 enum { RESPONSE_PREFIX_LEN = 6 };
@@ -47,6 +48,8 @@ typedef struct Imports {
     Map64 shadows;         /* address of a subscription -> its first shadow */
     Shared *plain_denials; /* of shadows whose original is denied nothing */
     Map64 responses;       /* id -> Response */
+    size_t response_bytes_max;
+    uint64_t dropped_responses;
     char prefix[RESPONSE_PREFIX_LEN];
     Port latency_port;
     Sub *latency_sub;  /* NULL until a service is tracked */

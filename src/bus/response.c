@@ -1,11 +1,13 @@
 #include "bus/response.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/nuid.h"
 #include "bus/bus_private.h"
 #include "io/clock.h"
 #include "proto/json.h"
 
+#define WARNING_PAUSE_NS     ((uint64_t)10 * NS_PER_S)
 #define THRESHOLD_DEFAULT_NS ((uint64_t)120 * NS_PER_S)
 /* After the answer, a tracked request waits so long to hear from another server who gave it. */
 #define RESPONDER_WAIT_NS ((uint64_t)2 * NS_PER_S)
@@ -83,10 +85,39 @@ static void unlist(Response *response) {
     *bytes_of(response) -= response->size;
 }
 
-static void make_room(AccountImports *own) {
-    while (own->waiting_bytes + own->answered_bytes > RESPONSES_BYTES_MAX) {
-        List *list = own->answered_bytes > RESPONSES_BYTES_MAX / 4 ? &own->answered : &own->waiting;
-        response_end(CONTAINER_OF(list->next, Response, link), LATENCY_SERVICE_TIMEOUT);
+void bus_limit_responses(Bus *bus, size_t bytes_max) {
+    bus->imports.response_bytes_max = bytes_max;
+}
+
+uint64_t bus_dropped_responses(const Bus *bus) {
+    return bus->imports.dropped_responses;
+}
+
+static void count_dropped(const Response *response) {
+    Account *requester = response->requester;
+    Bus *bus = requester->bus;
+
+    bus->imports.dropped_responses++;
+    if (bus->home->now_ns < requester->imports.warn_from_ns)
+        return;
+    requester->imports.warn_from_ns = bus->home->now_ns + WARNING_PAUSE_NS;
+    LOG_WARNING("too many requests to other accounts are unanswered",
+                "account=%.*s exporter=%.*s service=%.*s limit=%zu: responses to the oldest are "
+                "dropped. Check the service, or raise max_pending_responses",
+                SLICE_ARG(account_name(requester)), SLICE_ARG(account_name(response->responder)),
+                SLICE_ARG(response->import->spec.remote), bus->imports.response_bytes_max);
+}
+
+static void make_room(Account *requester) {
+    AccountImports *own = &requester->imports;
+    const size_t bytes_max = requester->bus->imports.response_bytes_max;
+
+    while (own->waiting_bytes + own->answered_bytes > bytes_max) {
+        List *list = own->answered_bytes > bytes_max / 4 ? &own->answered : &own->waiting;
+        Response *oldest = CONTAINER_OF(list->next, Response, link);
+        if (!oldest->is_answered)
+            count_dropped(oldest);
+        response_end(oldest, LATENCY_SERVICE_TIMEOUT);
     }
 }
 
@@ -180,7 +211,7 @@ Response *response_new(const Crossing *crossing, Slice reply, unsigned flags) {
     Bus *bus = crossing->source->bus;
     Slice suffix = suffix_of(flags & RESPONSE_IS_PULL ? LIT("") : reply, flags);
     size_t size = sizeof(Response) + ID_END + suffix.len + reply.len;
-    make_room(&crossing->source->imports);
+    make_room(crossing->source);
     Response *response = mem_alloc(size);
     *response = (Response){.id = new_id(bus),
                            .import = crossing->import,

@@ -6,10 +6,6 @@
 #include "bus/crossing.h"
 #include "bus/latency.h"
 
-/* Memory for the responses that one account waits for on one worker: about 100,000 of them. Beyond
- * it the oldest end early, first those that have had a message. */
-enum { RESPONSES_BYTES_MAX = 32 * 1024 * 1024 };
-
 enum {
     RESPONSE_IS_MANY = 1, /* an empty message is the last, not the first */
     RESPONSE_IS_TRACKED = 2,

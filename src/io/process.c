@@ -85,6 +85,16 @@ uint64_t process_ram_bytes(void) {
     return bytes;
 }
 
+uint64_t process_heap_bytes_max(void) {
+    uint64_t bytes = process_ram_bytes();
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur < bytes)
+        bytes = limit.rlim_cur;
+    if (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur < bytes)
+        bytes = limit.rlim_cur;
+    return bytes;
+}
+
 uint64_t process_raise_file_limit(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)

@@ -20,6 +20,8 @@ uint64_t process_cpu_ns(void);
 /* Memory this process may use: of the machine, or what its control groups grant when that is less.
  */
 uint64_t process_ram_bytes(void);
+/* The same, or the limit on its address space or data (ulimit -v, -d) when that is less. */
+uint64_t process_heap_bytes_max(void);
 
 /* Gives the system what was freed. Takes milliseconds when that is much. Any thread. */
 void process_trim_memory(void);

@@ -60,12 +60,17 @@ struct ConfValue {
     ConfValue *next;           /* in its map or array */
     union {
         Slice text;
-        bool flag;
-        int64_t integer;
-        double number;
-        int64_t time_ns; /* wall */
-        ConfList list;   /* array and map, in the order of the file; a repeated key keeps its first
-                            place and last value */
+        struct {
+            union {
+                bool flag;
+                int64_t integer;
+                double number;
+                int64_t time_ns; /* wall */
+            };
+            Slice written; /* one of these four, as the file has it */
+        };
+        ConfList list; /* array and map, in the order of the file; a repeated key keeps its first
+                          place and last value */
     };
 };
 
@@ -78,6 +83,8 @@ typedef struct ConfSource {
     /* Appends the paths that a pattern with *, ? or [ in its last part covers, one a line, sorted.
      * NULL: such a name is that of a file. */
     Status (*find)(void *cookie, const char *pattern, Buf *out_paths, Buf *out_error);
+    /* About the memory that all files and their values may take; 0, and at most: 1 GiB. */
+    uint64_t bytes_max;
 } ConfSource;
 
 typedef struct Conf Conf;

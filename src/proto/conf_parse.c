@@ -57,6 +57,19 @@ static bool fail_plain(Parser *parser, const char *format, ...) {
     return false;
 }
 
+/* One budget for all files. bytes: about to be taken. */
+static bool spend(Parser *parser, uint64_t bytes) {
+    const uint64_t granted = parser->source->bytes_max,
+                   max = granted && granted < CONF_BYTES_MAX ? granted : CONF_BYTES_MAX;
+
+    parser->scan.conf->bytes += bytes;
+    return parser->scan.conf->bytes <= max ||
+           fail_plain(parser,
+                      "the configuration is too large: with its includes and variables it needs "
+                      "more than %llu MiB of memory",
+                      (unsigned long long)(max >> 20));
+}
+
 /* text is in the arena. */
 static bool parse_kept(Parser *parser, Slice file_name, Slice text, ConfValue *map) {
     ConfScan *scan = &parser->scan;
@@ -72,6 +85,10 @@ static bool parse_kept(Parser *parser, Slice file_name, Slice text, ConfValue *m
 static bool parse_text(Parser *parser, Slice file_name, Slice text, ConfValue *map) {
     Slice clean;
     Buf why = {0};
+
+    /* As it was read, cleaned, and with its escapes resolved. */
+    if (!spend(parser, 3 * (uint64_t)text.len + file_name.len))
+        return false;
     bool is_clean = conf_clean(parser->scan.conf->arena, text, &clean, &why) == OK;
 
     if (!is_clean)
@@ -140,7 +157,7 @@ static bool check_size(Parser *parser, const ConfValue *parent) {
                          CONF_DEPTH_MAX);
     if (parent->weight > CONF_WEIGHT_MAX)
         return scan_fail(&parser->scan, "More than %d values, with variables", CONF_WEIGHT_MAX);
-    return true;
+    return spend(parser, 0);
 }
 
 /* "" as key is allowed in quotes only, since a bare one has a first character. */
@@ -266,6 +283,8 @@ static bool parse_include(Parser *parser, bool is_optional, ConfValue *map) {
         return false;
     if (parser->include_depth >= CONF_INCLUDE_DEPTH_MAX)
         return scan_fail(scan, "More than %d includes in each other", CONF_INCLUDE_DEPTH_MAX);
+    if (!spend(parser, CONF_INCLUDE_BYTES))
+        return false;
     append_path(&path, scan->file, name);
     bool is_good = has_pattern(name) && parser->source->find
                        ? include_pattern(parser, name, buf_text(&path), is_optional, map)
@@ -343,6 +362,7 @@ static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     if (!parse_value(parser, &value))
         return false;
     value->key = key;
+    value->weight += (uint32_t)(key.len / CONF_TEXT_PER_WEIGHT);
     value->file = scan->file;
     value->line = line;
     value->column = column;
@@ -487,7 +507,8 @@ static bool parse_environment_value(Parser *parser, Slice name, Slice text, Buf 
         is_cycle = is_cycle || slice_equal(p->name, name);
     if (is_cycle)
         buf_printf(error, "variable reference cycle for '%.*s'", SLICE_ARG(name));
-    return !is_cycle && parse_kept(&inner, LIT("environment"), text, items);
+    return !is_cycle && spend(parser, 3 * (uint64_t)text.len) &&
+           parse_kept(&inner, LIT("environment"), text, items);
 }
 
 /* Parses an environment variable as a value, and resolves the variables in it. If that fails the
@@ -575,7 +596,8 @@ static bool resolve_variable(Parser *parser, ConfValue *value) {
         variable->name = name;
         value->variable = variable;
     }
-    return true;
+    /* The tree shares the value, but each reader makes its own copy. */
+    return spend(parser, (uint64_t)value->weight * CONF_TEXT_PER_WEIGHT);
 }
 
 static bool parse_value(Parser *parser, ConfValue **out_value) {
@@ -600,7 +622,12 @@ static bool parse_value(Parser *parser, ConfValue **out_value) {
         parser->depth--;
         return is_good;
     }
+    const char *begin = scan->at;
     if (!scan_scalar(scan, out_value, &is_variable))
         return false;
+    if ((*out_value)->type == CONF_STRING)
+        (*out_value)->weight += (uint32_t)((*out_value)->text.len / CONF_TEXT_PER_WEIGHT);
+    else
+        (*out_value)->written = slice_from(begin, (size_t)(scan->at - begin));
     return !is_variable || resolve_variable(parser, *out_value);
 }

@@ -66,6 +66,7 @@ ConfValue *conf_value_new(Conf *conf, ConfType type) {
     ConfValue *value = arena_zalloc(conf->arena, sizeof *value);
     value->type = type;
     value->weight = 1;
+    conf->bytes += sizeof *value;
     return value;
 }
 
@@ -91,6 +92,7 @@ static void make_index(Conf *conf, ConfValue *map) {
 
 void conf_map_put(Conf *conf, ConfValue *map, ConfValue *value) {
     ConfValue *old = find(map, value->key);
+    conf->bytes += old != NULL ? sizeof *old : CONF_KEY_BYTES;
     if (old != NULL) {
         ConfValue *next = old->next;
         bool was_used = old->was_used;

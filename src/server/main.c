@@ -40,11 +40,21 @@ static int complain(const CommandLine *line, Status status, const Buf *error) {
     return line->is_nats_server ? 0 : 2;
 }
 
+static void warn_of_ignored(const CommandLine *line, const Options *options) {
+    Buf lines = {0};
+
+    options_write_ignored(options, &lines);
+    for (Slice rest = buf_slice(&lines), one; rest.len && slice_cut(&rest, '\n', &one);)
+        (void)fprintf(stderr, "%s: warning: %.*s\n", line->program, SLICE_ARG(one));
+    buf_done(&lines);
+}
+
 static int check(const CommandLine *line, const Options *options, const Buf *warnings,
                  Buf *errors) {
     if (warnings->len > 0)
         return die(line, warnings);
     print(stderr, &options->oddities);
+    warn_of_ignored(line, options);
     /* nats-server calls such a file valid too, and a start may have other flags or another build.
      */
     if (server_check_all(options, errors) != OK)

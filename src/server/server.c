@@ -104,6 +104,7 @@ static Status make_workers(Server *server) {
         names[i] = arena_copy(server->arena, options->accounts.at[i].name);
     for (unsigned i = 0; i < workers; i++) {
         Bus *bus = bus_new(server->all[i], names, count);
+        bus_limit_responses(bus, (size_t)options->max_pending_responses);
         Arena *arena = arena_new();
         for (size_t a = 0; a < count; a++) {
             Mapping **mappings = wiring_mappings(&options->accounts.at[a], server->facts.cluster);

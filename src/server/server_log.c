@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "proto/timefmt.h"
-#include "server/config/feature_flags.h"
 #include "server/config/version.h"
 #include "server/server_private.h"
 
@@ -61,6 +60,15 @@ void server_log_insecure(const Options *options) {
         warn_of_insecure("leafnodes");
 }
 
+void server_log_ignored(const Options *options) {
+    Buf lines = {0};
+
+    options_write_ignored(options, &lines);
+    for (Slice rest = buf_slice(&lines), line; rest.len && slice_cut(&rest, '\n', &line);)
+        LOG_WARNING("Configuration:", "%.*s", SLICE_ARG(line));
+    buf_done(&lines);
+}
+
 void server_log_start(const Server *server) {
     const Options *options = server->options;
     char node[SERVER_ID_LEN + 1];
@@ -85,12 +93,7 @@ void server_log_start(const Server *server) {
     if (options->has_plain_passwords)
         LOG_WARNING("Plaintext passwords detected, use nkeys or bcrypt", "%s", "");
     server_log_insecure(options);
-    for (size_t i = 0; i < options->ignored.len; i++)
-        LOG_WARNING("Option without effect here:", "%.*s", SLICE_ARG(options->ignored.at[i]));
-    for (size_t i = 0; i < options->feature_flags.len; i++)
-        if (!feature_flag_is_known(options->feature_flags.at[i].name))
-            LOG_WARNING("Unknown feature flag, without effect:", "%.*s",
-                        SLICE_ARG(options->feature_flags.at[i].name));
+    server_log_ignored(options);
     if (options->config_file.len > 0)
         LOG_INFO("Using configuration file:", "%.*s (%s)", SLICE_ARG(options->config_file),
                  options->digest);

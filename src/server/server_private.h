@@ -232,4 +232,5 @@ void server_log_start(const Server *server);
 void server_log_jetstream(const Server *server);
 /* Warns of each kind of link whose other end is not verified. */
 void server_log_insecure(const Options *options);
+void server_log_ignored(const Options *options);
 void server_log_tls(const Server *server);

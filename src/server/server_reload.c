@@ -24,6 +24,7 @@ struct Reload {
 typedef struct AccountNews {
     Arena *arena;
     unsigned mails; /* that have not come back */
+    size_t response_bytes_max;
     size_t count;
     struct {
         ImportSpecs imports;
@@ -57,6 +58,7 @@ static void accounts_arrive(Worker *here, Mail *base) {
     AccountMail *mail = CONTAINER_OF(base, AccountMail, mail);
     const AccountNews *news = mail->news;
 
+    bus_limit_responses(here->bus, news->response_bytes_max);
     for (size_t i = 0; i < news->count; i++) {
         Account *account = bus_account(here->bus, i);
         account_set_mappings(account, mail->mappings[i].at, mail->mappings[i].count);
@@ -74,6 +76,7 @@ static AccountNews *account_news_new(const Options *options, unsigned mails) {
     AccountNews *news = mem_zalloc(sizeof *news + count * sizeof news->accounts[0]);
     news->arena = arena_new();
     news->mails = mails;
+    news->response_bytes_max = (size_t)options->max_pending_responses;
     news->count = count;
     for (size_t i = 0; i < count; i++) {
         const AccountOptions *account = &options->accounts.at[i];
@@ -267,6 +270,7 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
         log_lines(LOG_WARN, "Configuration:", &reload->warnings);
         log_lines(LOG_WARN, "Configuration:", &server->options->oddities);
         server_log_insecure(server->options);
+        server_log_ignored(server->options);
         log_lines(LOG_INFO_LEVEL, "Reloaded:", &changed);
         log_lines(LOG_INFO_LEVEL, "Reloaded:", &reload->changed_blocks);
         log_lines(LOG_WARN, "Waits for a restart: config reload not supported for", &restart);

@@ -1,5 +1,7 @@
 #include "server/server_stats.h"
 
+#include "bus/import.h"
+
 void server_stats_add(ServerStats *sum, Worker *here) {
     BusStats bus;
     ClientsStats clients;
@@ -13,6 +15,7 @@ void server_stats_add(ServerStats *sum, Worker *here) {
         return;
     bus_stats(here->bus, &bus);
     sum->bus.subscriptions += bus.subscriptions;
+    sum->dropped_responses += bus_dropped_responses(here->bus);
     monitor_add_usage(here, &sum->usage);
 }
 

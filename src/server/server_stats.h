@@ -12,6 +12,7 @@ typedef struct ServerStats {
     LeafStats leafs;
     ClusterStats routes;
     BusStats bus;
+    uint64_t dropped_responses;
     JetStreamUsage usage;
 } ServerStats;
 /* Adds the counters of one worker, on that worker. The main worker has no bus. */

@@ -86,6 +86,8 @@ static void write_traffic(Buf *out, const Varz *varz, const Worker *main) {
     json_add_u64(out, "slow_consumers", server_stats_slow(&varz->sum));
     json_add_u64(out, "stale_connections", server_stats_stale(&varz->sum));
     json_add_u64(out, "stalled_clients", clients->stalled_clients);
+    if (varz->sum.dropped_responses)
+        json_add_u64(out, "hw_dropped_responses", varz->sum.dropped_responses);
     json_add_u64(out, "subscriptions", varz->sum.bus.subscriptions);
 }
 

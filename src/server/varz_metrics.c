@@ -86,6 +86,9 @@ static void write_server(const VarzMetrics *all, Slice labels, Buf *out) {
         {"gnatsd_varz_config_load_time", (uint64_t)all->facts->monitor->config_load_ns / NS_PER_MS},
     };
     write_stats(rows, sizeof rows / sizeof rows[0], labels, out);
+    metric_one(out, "holdwater_dropped_responses_total", METRIC_COUNTER,
+               "Requests to other accounts that max_pending_responses ended unanswered", labels,
+               all->sum.dropped_responses);
 }
 
 static void write_jetstream(const VarzMetrics *all, Slice labels, Buf *out) {

@@ -187,7 +187,7 @@ def a_consumer_waits_for_a_slow_reader_in_another_account(context, conf):
 
 @test(heavy=True)
 def unanswered_requests_take_bounded_memory(context):
-    with Server(context.binary, accounts(service("help"))) as server:
+    with Server(context.binary, accounts(service("help")) + "max_pending_responses: 32MB\n") as server:
         a, b = login(server, "a"), login(server, "b")
         a.sub("help"), a.flush(), b.sub("inbox.*")
         replies = []

@@ -132,7 +132,7 @@ static void write_wrong_value(Buf *out, const ConfValue *value, ConfType wanted)
     Buf plain = {0};
 
     if (value->type != CONF_ARRAY && value->type != CONF_MAP)
-        conf_write_plain(&plain, value);
+        buf_append(&plain, value->type == CONF_STRING ? value->text : value->written);
     if (value->variable != NULL)
         buf_printf(out, "the value of $%.*s, %s", SLICE_ARG(value->variable->name),
                    conf_type_name(value->type));

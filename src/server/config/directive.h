@@ -21,7 +21,7 @@ typedef struct OptionsReader {
     Map64 origins;             /* address of an export or import -> its ConfValue */
     size_t account;            /* whose block is being read */
     LeafRemoteOptions *remote; /* that is being read, or NULL */
-    const ConfValue *authorization_at;
+    const ConfValue *authorization_at, *gateway_at;
 } OptionsReader;
 
 typedef enum DirectiveKind {
@@ -127,6 +127,10 @@ DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_a
 
 /* After command_line_apply: what that says of the cluster. ERR_SYNTAX: text in errors. */
 MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
+
+/* Of options_gateway.c. options_apply_gateway: when the cluster's name is known. */
+DirectiveHandler read_gateway;
+MUST_CHECK Status options_apply_gateway(OptionsReader *reader);
 
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;

@@ -20,6 +20,7 @@ options_sources = files(
   'options_console.c',
   'options_domains.c',
   'options_exports.c',
+  'options_gateway.c',
   'options_keys.c',
   'options_leafnodes.c',
   'options_logins.c',

@@ -10,13 +10,16 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/sort.h"
+#include "bus/import.h"
 #include "io/disk.h"
+#include "io/process.h"
 #include "io/thread.h"
 #include "proto/conf_password.h"
 #include "proto/timefmt.h"
 #include "server/config/advertise.h"
 #include "server/config/command_line.h"
 #include "server/config/directive.h"
+#include "server/config/feature_flags.h"
 #include "server/config/import_grants.h"
 
 enum { CONFIG_FILE_BYTES_MAX = 64 * 1024 * 1024 };
@@ -24,10 +27,19 @@ enum { CONFIG_FILE_BYTES_MAX = 64 * 1024 * 1024 };
 /* The user of those who give no credentials when only the system account has users. */
 static const char anonymous_user[] = "$G.anonymous";
 
+static int64_t default_response_bytes(void) {
+    const int64_t least = RESPONSES_BYTES_DEFAULT, most = 8 * least,
+                  share = (int64_t)(process_heap_bytes_max() / 16);
+    return share < least ? least : share > most ? most : share;
+}
+
 static Status read_file(void *cookie, const char *path, Buf *out_text, Buf *out_error) {
     char *text;
     size_t len;
-    Status status = disk_read_file(path, CONFIG_FILE_BYTES_MAX, &text, &len);
+    const uint64_t share =
+        ((const ConfSource *)cookie)->bytes_max / 4; /* it is copied on its way to the parser */
+    const size_t bytes_max = share < CONFIG_FILE_BYTES_MAX ? (size_t)share : CONFIG_FILE_BYTES_MAX;
+    Status status = disk_read_file(path, bytes_max, &text, &len);
 
     if (status == OK) {
         buf_append_bytes(out_text, text, len);
@@ -36,7 +48,7 @@ static Status read_file(void *cookie, const char *path, Buf *out_text, Buf *out_
         return OK;
     }
     if (status == ERR_FULL) {
-        buf_printf(out_error, "open %s: larger than %d bytes", path, CONFIG_FILE_BYTES_MAX);
+        buf_printf(out_error, "open %s: larger than %zu bytes", path, bytes_max);
         return status;
     }
     char reason[128];
@@ -215,6 +227,7 @@ static void fill_defaults(Options *options) {
     set_default(&options->max_payload, 1024 * 1024);
     set_default(&options->max_pending, 64 * 1024 * 1024);
     set_default(&options->max_closed_clients, 10000);
+    set_default(&options->max_pending_responses, default_response_bytes());
     set_default(&options->ping_interval_ns, 120 * INT64_C(1000000000));
     set_default(&options->ping_max, 2);
     set_default(&options->write_deadline_ns, 10 * INT64_C(1000000000));
@@ -335,6 +348,8 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
         if (status == OK)
             status = options_apply_tls_flags(options, errors);
     }
+    if (status == OK)
+        status = options_apply_gateway(&reader);
     map_done(&reader.accounts);
     map_done(&reader.users);
     map_done(&reader.keys);
@@ -352,6 +367,15 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
     return OK;
 }
 
+void options_write_ignored(const Options *options, Buf *out) {
+    for (size_t i = 0; i < options->ignored.len; i++)
+        buf_printf(out, "Option without effect here: %.*s\n", SLICE_ARG(options->ignored.at[i]));
+    for (size_t i = 0; i < options->feature_flags.len; i++)
+        if (!feature_flag_is_known(options->feature_flags.at[i].name))
+            buf_printf(out, "Unknown feature flag, without effect: %.*s\n",
+                       SLICE_ARG(options->feature_flags.at[i].name));
+}
+
 Status options_parse(const CommandLine *line, const TextList *known, Slice file_name, Slice text,
                      const ConfSource *source, Buf *out_errors, Buf *out_warnings,
                      Options **out_options) {
@@ -360,14 +384,14 @@ Status options_parse(const CommandLine *line, const TextList *known, Slice file_
 
 Status options_load(const CommandLine *line, const TextList *known, Buf *out_errors,
                     Buf *out_warnings, Options **out_options) {
-    ConfSource source = {NULL, read_file, environment, find_files};
+    ConfSource source = {&source, read_file, environment, find_files, process_heap_bytes_max() / 2};
     Buf text = {0};
 
     if (line->config_file.len == 0)
         return build(line, known, (Slice){0}, (Slice){0}, NULL, out_errors, out_warnings,
                      out_options);
     char *path = slice_to_text(line->config_file);
-    Status status = read_file(NULL, path, &text, out_errors);
+    Status status = read_file(&source, path, &text, out_errors);
     if (status != OK)
         buf_append_char(out_errors, '\n');
     else

@@ -256,7 +256,7 @@ typedef struct Options {
     Slice pid_file, ports_file_dir;
 
     int64_t max_connections, max_control_line, max_payload, max_pending, max_subs, max_sub_tokens,
-        max_closed_clients;
+        max_closed_clients, max_pending_responses;
     int64_t ping_interval_ns, ping_max, write_deadline_ns;
     int64_t lame_duck_duration_ns, lame_duck_grace_ns;
     bool no_header_support, no_fast_producer_stall, no_short_first_ping;
@@ -292,8 +292,11 @@ typedef struct Options {
     TextPairs metadata;
     VEC(FlagPair) feature_flags; /* as configured: ask feature_flags.h */
     Buf oddities;                /* lines about values that are probably not what was meant */
-    VEC(Slice) ignored;          /* options that were accepted without effect: said once at start */
+    VEC(Slice) ignored; /* options that were accepted without effect: see options_write_ignored */
 } Options;
+
+/* Appends a line for each option and feature flag that is set and has no effect. */
+void options_write_ignored(const Options *options, Buf *out);
 
 /* Reads the file the command line names, if any, applies the command line over it and the defaults
  * below it, and checks what depends on each other. ERR_SYNTAX: out_errors has one message a line.

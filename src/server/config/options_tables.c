@@ -23,7 +23,8 @@
 static DirectiveHandler read_listen, read_http, read_https, read_server_name, read_jetstream,
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
     read_store_dir, read_sync, read_upload_timeout, read_js_limits, read_js_batch,
-    read_default_domain, read_scrub, read_days, read_cipher, read_key, read_takeover;
+    read_default_domain, read_scrub, read_days, read_cipher, read_key, read_extension_hint,
+    read_takeover;
 
 static const Directive top_rows[] = {
     READ_FIXED("server_name", read_server_name, server_name, "ServerName", TEXT),
@@ -64,6 +65,7 @@ static const Directive top_rows[] = {
     ROW("max_pending", INT, max_pending, 0, INT64_MAX, NULL, NULL),
     ROW("max_subscriptions|max_subs", INT, max_subs, -1, INT_MAX_32, NULL, NULL),
     ROW("max_subscription_tokens|max_sub_tokens", INT, max_sub_tokens, 1, 255, NULL, NULL),
+    ROW("max_pending_responses", INT, max_pending_responses, 0, INT64_MAX, NULL, NULL),
     ROW("max_closed_clients", INT, max_closed_clients, 0, INT_MAX_32, NULL, "MaxClosedClients"),
     ROW("ping_interval", DURATION, ping_interval_ns, 0, 0, NULL, NULL),
     ROW("ping_max", INT, ping_max, 0, INT_MAX_32, NULL, NULL),
@@ -109,7 +111,7 @@ static const Directive top_rows[] = {
     READ("proxies", read_proxies, proxies),
     ROW("proxy_protocol", BOOL, proxy_protocol, 0, 0, NULL, NULL),
     READ("cluster", read_cluster, cluster),
-    REFUSED("gateway"),
+    READ("gateway", read_gateway, port),
     READ("leafnodes|leaf", read_leafnodes, leafnodes),
     READ("websocket|ws", read_websocket, websocket),
     READ("mqtt", read_mqtt, mqtt),
@@ -149,7 +151,7 @@ static const Directive jetstream_rows[] = {
     ROW("prev_encryption_key|prev_key|prev_ek", WHAT_HANDLER_SAYS, key_before, 0, 0, read_key,
         NULL),
     REFUSED("tpm"),
-    HARMLESS("extension_hint"),
+    {"extension_hint", DIRECTIVE_WHAT_HANDLER_SAYS, 0, 0, 0, read_extension_hint, NULL, 0},
     ROW("unique_tag", TEXT, unique_tag, 0, 0, NULL, "JetStreamUniqueTag"),
     HARMLESS("max_outstanding_catchup"),
     ROW("max_buffered_size", SIZE, max_buffered_bytes, -1, INT64_MAX, NULL,
@@ -465,4 +467,12 @@ static void read_jetstream(OptionsReader *reader, const ConfValue *value, void *
         reader_fail(reader, value, "Expected 'enabled' or 'disabled' for string value, got '%.*s'",
                     SLICE_ARG(value->text));
     }
+}
+
+static void read_extension_hint(OptionsReader *reader, const ConfValue *value, void *target) {
+    Slice hint;
+    if (conf_text(value, &hint) && slice_equal_ignoring_case(hint, LIT("will_extend")))
+        vec_push(&reader->options->ignored,
+                 LIT("extension_hint: JetStream is not extended over leafnodes, so each side keeps "
+                     "its own streams. Give them different domains to reach those of the other"));
 }
