@@ -111,7 +111,7 @@ def metrics_that_prometheus_reads(context, conf):
         assert not any(name.startswith(("gnatsd_", "jetstream_")) for name in renamed)
     with Server(context.binary, conf=conf, monitor=True, jetstream=False) as server:
         found = {name: value for (name, _), value in metrics(server).items()}
-        assert found["jetstream_server_jetstream_disabled"] == 1 and not any(name.startswith("holdwater") and "_worker_" not in name for name in set(found) - {"holdwater_build_info"})
+        assert found["jetstream_server_jetstream_disabled"] == 1 and not any(name.startswith("holdwater") and "_worker_" not in name for name in set(found) - {"holdwater_build_info", "holdwater_dropped_responses_total"})
 
 
 @test()

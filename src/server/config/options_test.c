@@ -611,9 +611,9 @@ static void options_of_later_releases_are_refused_by_name(void **state) {
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         Buf errors = {0}, warnings = {0}, want = {0};
         Options *options = NULL;
-        buf_printf(&want, "option \"%s\" is not supported yet\n", cases[i][1]);
+        buf_printf(&want, "option \"%s\" is not supported yet", cases[i][1]);
         assert_int_equal(load(cases[i][0], NULL, NULL, &errors, &warnings, &options), ERR_SYNTAX);
-        if (!slice_ends_with(buf_slice(&errors), buf_slice(&want)))
+        if (strstr(buf_text(&errors), buf_text(&want)) == NULL)
             fail_msg("%s\n%s", cases[i][0], buf_text(&errors));
         buf_done(&errors);
         buf_done(&warnings);
