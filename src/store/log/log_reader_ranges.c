@@ -53,10 +53,11 @@ static void range_drop_last(LogReader *reader) {
     shared_unref(range->bytes);
 }
 
-/* Takes the reference to range.bytes. */
+/* Takes the reference to range.bytes. The range that was used last stays, however large: a consumer
+ * needs a message and the next one at once, and would fetch them in turns for ever. */
 Range *reader_range_add(LogReader *reader, Range range) {
     size_t bytes_max = reader->cache_bytes / 4, len = range.end - range.start;
-    while (reader->range_len &&
+    while (reader->range_len > 1 &&
            (reader->range_len == READER_RANGES_MAX || reader->range_bytes + len > bytes_max))
         range_drop_last(reader);
     range.used_to = range.start;
