@@ -2,12 +2,29 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/limits.h"
+#include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/call/late_answer.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/json.h"
 
 enum { ACK_BYTES_MAX = 2 * LIMIT_NAME_BYTES + 96 };
+/* Further ones go at once, so that readers can still wait. */
+enum { HELD_REFUSALS_MAX = STATE_WAITS_MAX / 2 };
+
+#define REFUSAL_WAIT_NS ((int64_t)4 * NS_PER_S)
+
+/* A deposed leader still gets the publishes that its successor stores. So a refusal that has no
+ * entry waits until a majority has confirmed the lead; without that there is no answer. */
+typedef struct HeldRefusal {
+    StateWait wait;
+    uint64_t term;
+    Message message;
+    char bytes[];
+} HeldRefusal;
 
 char *puback_prefix(Slice stream, Slice domain, size_t *out_len) {
     Buf text = {0};
@@ -22,8 +39,43 @@ char *puback_prefix(Slice stream, Slice domain, size_t *out_len) {
     return text.ptr;
 }
 
+static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
+    HeldRefusal *held = CONTAINER_OF(wait, HeldRefusal, wait);
+    Stream *stream = wait->stream;
+
+    stream->parts->intake.held_refusals--;
+    if (end == WAIT_READY && journal_term(&stream->group) == held->term)
+        bus_publish(stream->account, held->message.subject, &held->message, NULL);
+    mem_free(held);
+}
+
+/* False: too many wait. */
+static bool hold_refusal(Stream *stream, const Message *message) {
+    if (stream->parts->intake.held_refusals == HELD_REFUSALS_MAX)
+        return false;
+    HeldRefusal *held = mem_zalloc(sizeof *held + message->subject.len + message->headers.len +
+                                   message->payload.len);
+    char *at = held->bytes;
+
+    held->wait = (StateWait){.wanted.is_linearizable = true, .done = on_lead_confirmed};
+    held->term = journal_term(&stream->group);
+    held->message.subject = bytes_keep(&at, message->subject);
+    held->message.headers = bytes_keep(&at, message->headers);
+    held->message.payload = bytes_keep(&at, message->payload);
+    if (stream_wait_for_state(stream, &held->wait, REFUSAL_WAIT_NS) != OK) {
+        mem_free(held);
+        return false;
+    }
+    stream->parts->intake.held_refusals++;
+    return true;
+}
+
 void puback_send_bytes(Stream *stream, Slice reply, Slice headers, Slice payload) {
     Message message = {.subject = reply, .headers = headers, .payload = payload};
+    /* The empty answer to a part of a batch promises nothing. */
+    if (stream->parts->intake.is_checking && stream->group.replica && payload.len &&
+        hold_refusal(stream, &message))
+        return;
     bus_publish(stream->account, reply, &message, NULL);
 }
 

@@ -62,6 +62,8 @@ typedef struct Intake {
     uint64_t lead_ns;  /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
     bool is_congested; /* somebody was told so */
     uint8_t reach;     /* a SubReach: less than the cluster after stream_withdraw */
+    bool is_checking; /* a publish that has no entry yet: an answer now is not backed by a commit */
+    unsigned held_refusals; /* puback.c */
 } Intake;
 
 /* Messages that end by time (stream_expiry.c). */

@@ -262,12 +262,16 @@ void stream_take_publish(Stream *stream, const Message *message) {
         pub_headers_parse(message->headers, &headers);
         ask = &headers;
     }
-    if (is_fast_batch(message->reply))
+    if (is_fast_batch(message->reply)) {
         stream_fast_on_publish(stream, message, ask);
-    else if (ask && ask->batch_id.len)
+        return;
+    }
+    stream->parts->intake.is_checking = true;
+    if (ask && ask->batch_id.len)
         stream_batch_on_publish(stream, message, ask);
     else
         publish_one(stream, message, ask);
+    stream->parts->intake.is_checking = false;
 }
 
 void stream_on_publish(Stream *stream, const Message *message) {
