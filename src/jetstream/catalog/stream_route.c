@@ -1,5 +1,6 @@
 #include "jetstream/catalog/stream_route.h"
 
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/expired.h"
 #include "journal/replica.h"
 #include "journal/replica_status.h"
@@ -27,15 +28,26 @@ static bool is_whole(const StreamRef *ref) {
            !(cluster_clock_is_awaited(stream->js->clock) && stream_has_expired(stream));
 }
 
+/* The leader stops telling it of commits at some point, and does not say so. */
+static bool is_leaving(const Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+    return assigned && assigned->assignment.change != CHANGE_NONE &&
+           assignment_marks(&assigned->assignment, assigned->own) & MARK_LEAVING;
+}
+
 static inline bool is_current(const StreamRef *ref) {
     const Stream *stream = ref->stream;
 
     if (stream->is_started ? stream->is_in_doubt : !is_whole(ref))
         return false;
+    if (!ref->remote) /* during a change of leader, the replica may know more than the directory */
+        return stream->is_started || !journal_leader(&stream->group) ||
+               !journal_is_behind(&stream->group, 0);
     /* The leader answers for a replica that may lack what this client has just written, or whose
      * disk hangs. */
-    return !ref->remote || (!journal_is_behind(&stream->group, ref->remote->number) &&
-                            !stream_has_slow_fetch(stream));
+    return !journal_is_behind(&stream->group, ref->remote->number) &&
+           !stream_has_slow_fetch(stream) &&
+           !(is_leaving(stream) && journal_leader(&stream->group));
 }
 
 static Route route_to_leader(const JetStream *js, const StreamRef *ref, RouteNeed need) {
