@@ -165,6 +165,10 @@ void ledger_note_stored(Value *value, uint64_t seq) {
     while (value < ledger.values + ledger.value_count && value->follows);
 }
 
+static bool has_limits(const Book *book) {
+    return book->kind == BOOK_AGING || book->kind == BOOK_MIXED;
+}
+
 /* By anything but newer messages of its key. */
 static Certainty is_removed(const Book *book, uint64_t seq) {
     const Value *value = book->at[seq];
@@ -173,12 +177,26 @@ static Certainty is_removed(const Book *book, uint64_t seq) {
     Certainty asked = book->kind == BOOK_QUEUE ? value->acked : value->removed;
     if (seq < book->purge_confirmed || asked == YES)
         return YES;
-    bool has_limits = book->kind == BOOK_AGING || book->kind == BOOK_MIXED;
-    return seq < book->purge_asked || (has_limits && book->fates[seq].may_be_gone) ? MAYBE : asked;
+    return seq < book->purge_asked || (has_limits(book) && book->fates[seq].may_be_gone) ? MAYBE
+                                                                                         : asked;
+}
+
+bool ledger_is_expired(const Fate *fate, int64_t max_age_ns, int64_t now_ns) {
+    if (fate->expires_ns == INT64_MAX)
+        return false;
+    return (fate->expires_ns && fate->expires_ns <= now_ns) ||
+           (max_age_ns > 0 && fate->stored_ns <= now_ns - max_age_ns);
+}
+
+/* A read hides a message that has expired, also before an entry removes it. */
+static bool may_be_hidden(const Book *book, uint64_t seq) {
+    return has_limits(book) &&
+           ledger_is_expired(&book->fates[seq], book->max_age_ns, world.latest_ns);
 }
 
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq) {
-    if (seq < floor && is_removed(book, floor) == NO && book->deleted == NO)
+    if (seq < floor && is_removed(book, floor) == NO && book->deleted == NO &&
+        !may_be_hidden(book, floor))
         seed_fail("stale read of %s, key %u: %" PRIu64 " after %" PRIu64 " was confirmed",
                   book->name, key, seq, floor);
 }

@@ -39,6 +39,7 @@ typedef struct Value {
 
 /* What the entries of a stream have done to one sequence (cluster_retention.h). */
 typedef struct Fate {
+    int64_t stored_ns;
     int64_t expires_ns; /* by its own time to live. 0: it has none; INT64_MAX: never */
     bool may_be_gone;
     bool is_superseded; /* by a later message of its key in a BOOK_BUCKET */
@@ -66,6 +67,7 @@ typedef struct Book {
     uint32_t group;              /* 0: not seen yet */
     MixedConsumer consumers[MIXED_CONSUMERS];
     Fate fates[VALUES_MAX];
+    int64_t max_age_ns;    /* the last one that it has had; 0: none */
     uint64_t last_applied; /* the highest sequence on any replica */
     Value *at[VALUES_MAX]; /* by sequence */
     uint64_t last_seq, last_of_key[KEYS];
@@ -103,6 +105,7 @@ void ledger_go_back_to(Book *book, const Stream *survivor);
 void ledger_note_stored(Value *value, uint64_t seq);
 /* A linearizable read found seq (0: nothing) as the last of its key; floor was when it began. */
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq);
+bool ledger_is_expired(const Fate *fate, int64_t max_age_ns, int64_t now_ns);
 /* The consumer has yet to deliver that message, or waits for its ack. */
 bool ledger_is_unacked(const Consumer *consumer, uint64_t seq);
 /* D0 to D5 of a BOOK_MIXED, as the entries tell; or NULL. */

@@ -6,6 +6,8 @@
 #include "cluster_retention.h"
 #include "cluster_world.h"
 #include "io/clock.h"
+#include "jetstream/catalog/census.h"
+#include "jetstream/catalog/health.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
@@ -39,6 +41,10 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [TRIM_TOO_MUCH] = {"keep a message less than max_msgs"},
     [WATCHER_MISSES_A_MESSAGE] = {"hide a new message from watchers"},
     [ANSWER_TWICE] = {"acknowledge a publish twice"},
+    [GET_FROM_A_LATE_REPLICA] = {"answer a get from a replica that is behind"},
+    [IGNORE_HANDSHAKES] = {"take a peer in its handshake for down", "only_witness_is_far"},
+    [HEALTHY_WITHOUT_REPLICAS] = {"be healthy before the replicas are", "operator_does_anything"},
+    [RESCUE_WITHOUT_SURVIVOR] = {"rescue a stream as an empty one", "rescue_is_sudden"},
 };
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
@@ -213,6 +219,27 @@ void mutant_puback_send(Stream *stream, Slice reply, uint64_t seq, bool is_dupli
     real_puback_send(stream, reply, seq, is_duplicate);
     if (cluster_mutation == ANSWER_TWICE)
         real_puback_send(stream, reply, seq, is_duplicate);
+}
+
+WRAP(journal_is_behind);
+bool mutant_journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
+    return cluster_mutation != GET_FROM_A_LATE_REPLICA &&
+           real_journal_is_behind(group, leader_server);
+}
+
+WRAP(health_visit);
+void mutant_health_visit(Health *health, const JetStream *js) {
+    health->is_meta_only |= cluster_mutation == HEALTHY_WITHOUT_REPLICAS;
+    real_health_visit(health, js);
+}
+
+WRAP(census_take);
+Census mutant_census_take(const Assignment *assignment, const ReplicaReports *reports,
+                          uint64_t now_ns) {
+    Census census = real_census_take(assignment, reports, now_ns);
+    if (cluster_mutation == RESCUE_WITHOUT_SURVIVOR && assignment->rescue == RESCUE_FROZEN)
+        census.best = NULL;
+    return census;
 }
 
 /* ---- no mutations: what cluster_retention.c has to see ---- */

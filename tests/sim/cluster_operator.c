@@ -5,14 +5,15 @@
 #include "cluster_clients.h"
 #include "cluster_faults.h"
 #include "cluster_sim.h"
+#include "cluster_watch.h"
 #include "io/clock.h"
 #include "jetstream/catalog/health.h"
 #include "machine_sim.h"
 
 enum { OPERATIONS = 10, SERVERS_MIN = 3, PATIENCE_MS = 60 * 1000, POLL_MS = 100 };
 
-static void (*use_streams)(unsigned via);
-static uint64_t began_ms, next_use_ms; /* of the current operation */
+static void (*use_streams)(unsigned via); /* NULL in scenarios */
+static uint64_t began_ms, next_use_ms;    /* of the current operation */
 static unsigned backed_up = NOBODY;
 
 /* Clients slow down during a long wait, so that the ledger has room. */
@@ -20,7 +21,7 @@ static void wait_a_moment(const char *awaited) {
     uint64_t waited_ms = world.now_ms - began_ms;
     if (waited_ms > PATIENCE_MS)
         seed_fail("the operator waits in vain: %s", awaited);
-    if (world.now_ms >= next_use_ms) {
+    if (use_streams && world.now_ms >= next_use_ms) {
         use_streams(pick(world.count));
         next_use_ms = world.now_ms + pick_wide(POLL_MS + waited_ms / 2);
     }
@@ -56,27 +57,28 @@ static const char *trouble_of(unsigned n) {
 }
 
 /* A slow disk makes a false answer last long enough to do harm. */
-static void await_health(unsigned n) {
+void operator_await_health(unsigned n) {
     world.servers[n].disk_ms = pick(3) ? 0 : pick(100);
     for (const char *trouble; (trouble = trouble_of(n)) != NULL;)
         wait_a_moment(trouble);
     seed_tell("n%u is healthy\n", n);
 }
 
-/* At the same moment. */
-static void await_health_of_all(void) {
+void operator_await_health_of_all(void) {
     for (uint64_t round_ms = 0; round_ms != world.now_ms;) {
         round_ms = world.now_ms;
         for (unsigned n = 0; n < world.count; n++)
-            await_health(n);
+            operator_await_health(n);
     }
 }
 
 /* A stream with one replica has no other copy. */
 static void write_off_single_replicas(unsigned n) {
     for (Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
-        if (book_is_live(book) && book->replicas == 1 && server_stream(n, book->name))
+        if (book->replicas == 1 && server_stream(n, book->name)) {
             ledger_write_off(book);
+            watch_forget_group(book->group);
+        }
 }
 
 static void delete_what_is_lost(void) {
@@ -99,7 +101,7 @@ static void restart(unsigned n, void (*change_store)(unsigned n)) {
     if (change_store)
         change_store(n);
     server_start(n);
-    await_health(n);
+    operator_await_health(n);
 }
 
 /* Clients update a BOOK_MIXED, and could undo this. */
@@ -109,7 +111,7 @@ static void scale(Book *book, unsigned replicas) {
     while (!client_wait(client_scale(pick(world.count), book, replicas)))
         wait_a_moment("a scaling");
     book->replicas = replicas;
-    await_health_of_all();
+    operator_await_health_of_all();
 }
 
 static unsigned any_replicas(void) {
@@ -118,7 +120,7 @@ static unsigned any_replicas(void) {
 
 static void grow(void) {
     world_grow();
-    await_health(world.count - 1);
+    operator_await_health(world.count - 1);
 }
 
 /* The last server hands its streams over and is stopped; or it is removed after it has stopped. */
@@ -137,7 +139,9 @@ static void shrink(void) {
     }
     for (;; wait_a_moment("the answer to a removal")) {
         const Request *request = client_ask(pick(n), NULL, "$JS.API.SERVER.REMOVE", body);
-        if (client_wait(request) || client_error_of(request) == NOT_A_MEMBER)
+        /* A server that has only just died is taken for online, and merely begins to leave. */
+        if ((client_wait(request) && world.servers[n].is_up) ||
+            client_error_of(request) == NOT_A_MEMBER)
             break;
     }
     while (world.servers[n].is_up && !server_is_removed(n))
@@ -146,7 +150,7 @@ static void shrink(void) {
     world.count--;
     world.has_damage = true; /* its store is gone */
     backed_up = backed_up == n ? NOBODY : backed_up;
-    await_health_of_all();
+    operator_await_health_of_all();
 }
 
 static void operate(void) {
@@ -171,7 +175,7 @@ void operator_run(void (*use)(unsigned via)) {
         (void)cluster_make_book((BookKind)pick(BOOK_KINDS), replicas);
     (void)cluster_make_book(BOOK_BUCKET, any_replicas());
     began_ms = world.now_ms;
-    await_health_of_all();
+    operator_await_health_of_all();
     for (unsigned i = 0; i < OPERATIONS; i++) {
         began_ms = next_use_ms = world.now_ms;
         if (pick(4) == 0)

@@ -21,11 +21,7 @@ static Slice subject_at(Stream *stream, uint64_t seq) {
 
 static bool is_expired(Stream *stream, uint64_t seq) {
     int64_t now_ns = applying ? applying->time_ns : stream->clock_ns;
-    int64_t due_ns = fate_of(stream, seq)->expires_ns, age_ns = stream->config->max_age_ns;
-    if (due_ns == INT64_MAX)
-        return false;
-    return (due_ns && due_ns <= now_ns) ||
-           (age_ns > 0 && msg_index_get(stream->index, seq)->time_ns <= now_ns - age_ns);
+    return ledger_is_expired(fate_of(stream, seq), stream->config->max_age_ns, now_ns);
 }
 
 static bool exceeds(uint64_t count, int64_t limit) {
@@ -107,6 +103,7 @@ static void note_stored(Stream *stream, const Record *record, uint64_t seq) {
                                    : record->type == RECORD_BATCH || record->type == RECORD_COPY;
     Slice ttl;
     int64_t ttl_ns;
+    fate->stored_ns = record->time_ns;
     if (!is_of_client || (!msg_index_get(stream->index, seq) &&
                           has_no_interest(stream, seq, is_publish ? record->subject : (Slice){0})))
         fate->may_be_gone = true;
@@ -123,6 +120,8 @@ void retention_end_entry(Stream *stream) {
         note_stored(stream, record, seq);
     if (book && stream->state.last_seq > book->last_applied)
         book->last_applied = stream->state.last_seq;
+    if (book && stream->config->max_age_ns > 0)
+        book->max_age_ns = stream->config->max_age_ns;
     if (record->type != RECORD_PUBLISH && record->type != RECORD_REFRESH)
         return;
     stream_subject_state(stream, record->subject, &of_subject);

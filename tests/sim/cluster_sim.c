@@ -304,10 +304,9 @@ static void go_back_to(unsigned survivor) {
 /* The survivor has all that was confirmed, or is anywhere behind. The others stay down until it
  * leads the meta group, as they could begin a cluster of their own; they return one by one, while
  * faults go on. */
-static void rescue(void) {
+static void rescue(bool is_sudden) {
     enum { ASK_MS = 1000 };
     unsigned survivor = pick(world.count);
-    bool is_sudden = pick(2);
     fault_heal_all();
     if (!is_sudden)
         watch_until_settled(REPAIR_MS);
@@ -375,6 +374,17 @@ void cluster_run_operator(void) {
     cluster_finish();
 }
 
+void cluster_run_sudden_rescue(void) {
+    theme.has_rescue = true;
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    (void)cluster_make_book(BOOK_LOG, 3);
+    for (unsigned i = 0; i < STEPS / 4; i++)
+        step();
+    rescue(true);
+    cluster_finish();
+}
+
 static void run_faults(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
@@ -405,7 +415,7 @@ static void run_faults(void) {
         run_steps();
     }
     for (unsigned count = theme.has_rescue ? 1 + pick(2) : 0; count > 0; count--) {
-        rescue();
+        rescue(pick(2));
         run_steps();
     }
     if (theme.has_removal)

@@ -13,6 +13,8 @@ bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_pro
 void cluster_run_random(void);
 /* One kind of random run: cluster_operator.h. */
 void cluster_run_operator(void);
+/* Another: all servers but one lose their stores, at any moment. */
+void cluster_run_sudden_rescue(void);
 
 typedef struct ClusterScenario {
     const char *name;
@@ -23,6 +25,7 @@ extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[], clus
     cluster_state_scenarios[], cluster_consumer_scenarios[], cluster_account_scenarios[],
     cluster_clock_scenarios[], cluster_read_scenarios[], cluster_disk_scenarios[],
     cluster_pair_scenarios[], cluster_erase_scenarios[], cluster_stale_scenarios[];
+extern const ClusterScenario cluster_operator_scenarios[];
 
 /* For runs. A stream that exists. */
 Book *cluster_make_book(BookKind kind, unsigned replicas);

@@ -24,6 +24,7 @@ typedef struct Seen {
 typedef struct SeenGroup {
     Seen on[SERVERS_MAX];
     uint64_t newest_term; /* that had a leader */
+    uint64_t losses;      /* facts from before the last one do not count */
 } SeenGroup;
 
 static Map64 facts;
@@ -46,7 +47,8 @@ static void agree(Fact fact, uint32_t group, uint64_t index, uint64_t term, uint
         "two leaders", "two entries", "replicas with other messages",
         "replicas with other consumers", "replicas with other ack floors"};
     void *said = (void *)(uintptr_t)(hash_u64(value) | 1);
-    void *before = map64_put(&facts, mix(mix(mix(fact, group), index), term), said);
+    void *before = map64_put(
+        &facts, mix(mix(mix(mix(fact, group), seen_group(group)->losses), index), term), said);
     if (before && before != said)
         seed_fail("%s: group %u, index %" PRIu64 ", term %" PRIu64 ", on n%u", texts[fact], group,
                   index, term, machine_entered());
@@ -171,6 +173,10 @@ void watch_worker(unsigned n, Worker *worker) {
 
 void watch_forget(void) {
     map64_done(&facts);
+}
+
+void watch_forget_group(uint32_t id) {
+    seen_group(id)->losses++;
 }
 
 /* ---- after the last fault ---- */

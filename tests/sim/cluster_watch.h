@@ -9,6 +9,7 @@ void watch_worker(unsigned n, Worker *worker);
 
 /* A majority is lost: its entries and states may be replaced by others. */
 void watch_forget(void);
+void watch_forget_group(uint32_t id);
 
 /* The server that serves the stream in the highest term; NOBODY. */
 unsigned watch_leader_of(const Book *book);

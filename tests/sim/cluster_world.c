@@ -24,6 +24,7 @@
 #include "offload_sim.h"
 
 enum { ACCOUNTS = 2, SEGMENT_BYTES = 64 * 1024, CACHE_BYTES_SMALL = 4096, BLOB_BYTES_MIN = 2500 };
+enum { CLOCK_PER_1000_MAX = 1005 };
 
 World world;
 
@@ -33,6 +34,8 @@ size_t cluster_named_count(const Cluster *main) {
 }
 
 ClusterDials cluster_dials(const Cluster *main) {
+    if (cluster_mutation == IGNORE_HANDSHAKES)
+        return (ClusterDials){.failed = world.count};
     ClusterDials dials = {.is_connecting = link_sim_is_connecting()};
     for (unsigned n = 0; n < world.count; n++)
         dials.failed += !world.servers[n].is_up;
@@ -353,6 +356,11 @@ static uint64_t idle_ms(uint64_t ms_max) {
     return ms_max;
 }
 
+void world_note_clock(void) {
+    if (clock_wall_ns() > world.latest_ns)
+        world.latest_ns = clock_wall_ns();
+}
+
 void world_step(uint64_t ms_max) {
     bool is_busy = false;
     watchers_tick();
@@ -362,9 +370,11 @@ void world_step(uint64_t ms_max) {
     uint64_t ms = is_busy ? 1 : idle_ms(ms_max);
     world.now_ms += ms;
     link_sim_set_time(world.now_ms);
+    world.latest_ns += (int64_t)(ms * CLOCK_PER_1000_MAX * (NS_PER_MS / 1000));
     for (unsigned n = 0; n < world.count; n++) {
         machine_enter(n);
         clock_sim_move(ms * world.servers[n].clock_per_1000 * (NS_PER_MS / 1000));
+        world_note_clock();
     }
 }
 
@@ -386,7 +396,7 @@ static void on_log_line(LogLevel level, const char *event, const char *facts) {
 static void install(unsigned n) {
     SimServer *server = &world.servers[n];
     (void)snprintf(server->name, sizeof server->name, "n%u", n % 10);
-    server->clock_per_1000 = 995 + pick(11);
+    server->clock_per_1000 = CLOCK_PER_1000_MAX - 10 + pick(11);
     machine_enter(n);
     clock_sim_reset();
     clock_sim_set_wall((int64_t)(world.now_ms * NS_PER_MS) + pick(200 * NS_PER_MS));

@@ -38,6 +38,7 @@ typedef struct World {
     SimServer servers[SERVERS_MAX];
     unsigned count;
     uint64_t now_ms;
+    int64_t latest_ns;         /* no server can take the time of day for later */
     uint64_t checkpoint_bytes; /* 0 before world_begin: by the seed */
     uint64_t sync_interval_ns;
     bool keeps_unsynced; /* a power cut is only a kill, and no disk fails */
@@ -61,6 +62,8 @@ void world_grow(void);
 void world_run(uint64_t ms);
 /* One round of all servers; time passes, up to ms_max when all are idle. */
 void world_step(uint64_t ms_max);
+/* The time of day of the entered machine has changed. */
+void world_note_clock(void);
 
 void server_start(unsigned n);
 typedef enum ServerEnd { END_KILL, END_POWER_CUT, END_STOP } ServerEnd;

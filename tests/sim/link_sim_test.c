@@ -108,9 +108,38 @@ static void frames_arrive_in_order_or_not_at_all(void **state) {
     end(1);
 }
 
+static void run_at(uint64_t ms) {
+    link_sim_set_time(ms);
+    run_all(NULL);
+}
+
+static void handshakes_and_frames_take_their_time(void **state) {
+    memset(here, 0, sizeof here);
+    link_sim_set_path(0, 1, (LinkPath){.delay_ms = 10, .bytes_per_ms = 1, .handshake_ms = 50});
+    begin(0);
+    begin(1);
+    assert_true(link_sim_is_connecting());
+    run_at(49);
+    assert_int_equal(here[1].ups, 0);
+    run_at(50);
+    say_to_all(0, 0);
+    say_to_all(0, 1);
+    for (unsigned arrived = 0; arrived < 2; arrived++) {
+        uint64_t due_ms = 60 + (arrived + 1) * sizeof(unsigned);
+        assert_int_equal(link_sim_next_ms(), due_ms);
+        run_at(due_ms - 1);
+        assert_int_equal(here[1].next[0], arrived);
+        run_at(due_ms);
+        assert_int_equal(here[1].next[0], arrived + 1);
+    }
+    end(0);
+    end(1);
+}
+
 int main(void) {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_arrive_in_order_or_not_at_all),
+        cmocka_unit_test(handshakes_and_frames_take_their_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

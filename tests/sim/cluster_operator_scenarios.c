@@ -1,0 +1,90 @@
+/* Scenarios with an operator or far servers. */
+#include "cluster_operator.h"
+#include "cluster_stage.h"
+#include "jetstream/lifecycle/stream_assignment.h"
+
+enum { FAR_MS = 250 };
+
+/* Only A knows that B has acknowledged the last messages, and its handshake takes over a second. */
+static void only_witness_is_far(void) {
+    begin(3);
+    fault_move_away(a, 2 * FAR_MS);
+    fault_back_up(b);
+    server_end(c, END_KILL);
+    publish(a, book, 3);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    fault_heal_all();
+    for (unsigned i = 0; i < ELECTIONS_MS / FAR_MS; i++) {
+        (void)client_publish(c, book);
+        world_run(FAR_MS);
+    }
+    cluster_finish();
+}
+
+static void replace(unsigned n) {
+    server_end(n, END_KILL);
+    fault_wipe(n);
+    server_start(n);
+    operator_await_health(n);
+}
+
+static void replacement_follows_a_removal(void) {
+    begin(3);
+    world_grow();
+    operator_await_health(3);
+    server_end(3, END_STOP);
+    world_run(FAILOVER_MS);
+    must(client_ask(0, NULL, "$JS.API.SERVER.REMOVE", "{\"peer\":\"n3\"}"), "a removal");
+    world.count--;
+    operator_await_health_of_all();
+    replace(pick(world.count));
+    cluster_finish();
+}
+
+static bool has_two_voters(unsigned n) {
+    const Stream *stream = server_stream(n, book->name);
+    ConsensusMember members[2];
+    return stream->group.replica && journal_members(&stream->group, members, 2) == 2 &&
+           !members[0].is_learner && !members[1].is_learner;
+}
+
+/* A commits the promotion alone. */
+static void second_voter_lacks_its_promotion(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, 1);
+    fault_move_away(a, 80);
+    must(client_scale(a, book, 2), "a scaling");
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !has_two_voters(a); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the new replica gets no vote");
+    world.servers[next_replica(a)].is_disk_stalled = true;
+    world_run(FAILOVER_MS);
+    if (server_stream(a, book->name)->assigned->assignment.change == CHANGE_NONE)
+        seed_fail("a scaling ends while only one replica knows of the second voter");
+    cluster_finish();
+}
+
+/* The publish reaches both leaders. The old one has the old limit. */
+static void deposed_leader_refuses_a_publish(void) {
+    begin_with(BOOK_LOG, "\"max_msg_size\":1");
+    watch_until_settled(SETTLE_MS);
+    world.servers[a].is_paused = true;
+    world_run(ELECTIONS_MS);
+    book->storage = "\"max_msg_size\":-1";
+    must(client_scale(b, book, 3), "an update");
+    publish(b, book, 2);
+    publish(c, book, 2);
+    cluster_finish();
+}
+
+const ClusterScenario cluster_operator_scenarios[] = {
+    {"operator_does_anything", cluster_run_operator},
+    {"rescue_is_sudden", cluster_run_sudden_rescue},
+    SCENARIO(only_witness_is_far),
+    SCENARIO(replacement_follows_a_removal),
+    SCENARIO(second_voter_lacks_its_promotion),
+    SCENARIO(deposed_leader_refuses_a_publish),
+    {0},
+};
