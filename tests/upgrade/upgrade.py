@@ -18,7 +18,8 @@ cluster-clock (as killed; all clocks were ahead, before the checkpoints and behi
 cluster-roster (as killed; consumers of an empty memory stream, in the checkpoint and in the log behind it),
 cluster-erased (as killed; the checkpoint names a replicated stream that has erased),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
-Payloads are below the size from which they are stored as chunks."""
+Only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
+compressed ones, in the checkpoint and in the log behind it."""
 import argparse, base64, datetime, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -35,12 +36,15 @@ FIXTURES = os.path.join(HERE, "fixtures")
 S = 1_000_000_000
 YEARS = 20 * 365 * 24 * 3600 * S
 LINES = " segment_bytes: 1M\n checkpoint_bytes: 1000000\n"
-KEY = ' key: "upgrade"\n cipher: aes\n'
 SECRET = b"a message that is to be erased"
 
 
+def cipher_of(name):
+    return "chacha" if "-chacha-" in name else "aes" if "-key-" in name else None
+
+
 def lines_of(name):
-    return LINES + (KEY if "-key-" in name else "")
+    return LINES + (f' key: "upgrade"\n cipher: {cipher_of(name)}\n' if cipher_of(name) else "")
 
 
 # --- what is compared ---
@@ -290,6 +294,28 @@ def skip_by_reset(wire):
     ask(wire, "$JS.API.CONSUMER.RESET.SKIPPED.D", json.dumps({"seq": 7}))
 
 
+def put_object(wire, bucket, name, chunks):
+    for chunk in chunks:
+        ask(wire, f"$O.{bucket}.C.{name}", chunk)
+    info = {"name": name, "bucket": bucket, "nuid": name, "size": sum(map(len, chunks)), "chunks": len(chunks)}
+    ask(wire, f"$O.{bucket}.M.{base64.urlsafe_b64encode(name.encode()).decode()}", json.dumps(info), {"Nats-Rollup": "sub"})
+
+
+def store_objects(server):
+    """The stop writes a checkpoint. The object that brought the shared blob is deleted behind it."""
+    shared, packed, late = (word * 6000 for word in (b"shared", b"packed", b"latest"))
+    with Wire(server.port) as wire:
+        for bucket, compression in ("plain", "none"), ("packed", "s2"):
+            create(wire, f"OBJ_{bucket}", [f"$O.{bucket}.C.>", f"$O.{bucket}.M.>"], allow_rollup_hdrs=True, compression=compression)
+        put_object(wire, "plain", "first", [shared, b"rest"])
+        put_object(wire, "packed", "second", [packed, shared])
+    server.stop()
+    server.start()
+    with Wire(server.port) as wire:
+        put_object(wire, "plain", "third", [shared, packed, late])
+        assert wire.api("STREAM.PURGE.OBJ_plain", {"filter": "$O.plain.C.first"})["purged"] == 2
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -307,12 +333,14 @@ def make(binary, name):
             server.start()
             if "-sourced-" in name:
                 outnumber_sources(server)
+            if "-objects-" in name:
+                store_objects(server)
             if "-erasing-" in name:
                 erase_without_cleaning(server)
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if any(kind in name for kind in ("-key-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-")) else 5)
+                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-")) else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -342,7 +370,7 @@ def make(binary, name):
 
 def tool(binary, name, *words):
     """What is wrong, if anything."""
-    env = dict(os.environ, HOLDWATER_KEY="upgrade") if "-key-" in name else None
+    env = dict(os.environ, HOLDWATER_KEY="upgrade") if cipher_of(name) else None
     done = subprocess.run([binary, *words], capture_output=True, text=True, env=env)
     return [f"{' '.join(words)}: {done.stdout} {done.stderr}"] if done.returncode else []
 
