@@ -1,5 +1,7 @@
 # `holdwater move`: a client of two running systems, which brings streams from one to the other.
+# `holdwater backup --cluster` is a client too.
 move_sources = files(
+  'cluster_backup.c',
   'copy_mirror.c',
   'copy_snapshot.c',
   'move_command.c',

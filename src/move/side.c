@@ -8,7 +8,8 @@ bool side_fail(Side *side, const char *format, ...) {
     va_list args;
 
     buf_clear(side->error);
-    buf_printf(side->error, "%s side: ", side->name);
+    if (side->name)
+        buf_printf(side->error, "%s side: ", side->name);
     va_start(args, format);
     buf_vprintf(side->error, format, args);
     va_end(args);

@@ -23,7 +23,7 @@ enum {
 };
 
 typedef struct Side {
-    const char *name;                                       /* "old", "new" */
+    const char *name;                                       /* "old", "new"; NULL for a backup */
     const char *urls;                                       /* separated by commas */
     const char *creds, *nkey, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
     uint8_t seed[NKEY_BYTES];                               /* from the nkey file */

@@ -114,7 +114,7 @@ static natsStatus configure(Side *side, natsOptions *options, Spelling spelling)
     natsStatus status = set_servers(options, side->urls, spelling);
 
     if (status == NATS_OK)
-        status = natsOptions_SetName(options, "holdwater move");
+        status = natsOptions_SetName(options, side->name ? "holdwater move" : "holdwater backup");
     if (status == NATS_OK)
         status = natsOptions_SetTimeout(options, SIDE_ANSWER_MS);
     if (status == NATS_OK && side->nkey)

@@ -6,8 +6,10 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "jetstream/catalog/store_summary.h"
 #include "jetstream/stream/roster.h"
 #include "proto/json.h"
+#include "proto/json_members.h"
 #include "server/store_needs.h"
 
 /* --- names of streams --- */
@@ -142,7 +144,7 @@ static void write_json(Buf *out, const StoreCheck *check, const Names *names) {
             buf_append_char(out, ',');
         json_write_string(out, slice_of_text(check->unknown.at[i]));
     }
-    buf_printf(out, "],\"set_aside\":{\"files\":%llu,\"bytes\":%llu}}\n",
+    buf_printf(out, "],\"set_aside\":{\"files\":%llu,\"bytes\":%llu}",
                (unsigned long long)check->set_aside, (unsigned long long)check->set_aside_bytes);
 }
 
@@ -169,10 +171,13 @@ static void write_text_damages(Buf *out, const StoreCheck *check, const Names *n
     }
 }
 
-static void write_text(Buf *out, const StoreCheck *check, const Names *names) {
+static void write_text(Buf *out, const StoreCheck *check, const Names *names,
+                       const StoreSummary *summary) {
     buf_printf(out, "%llu segments, %llu blocks, %llu records, %zu checkpoints, %zu index runs\n",
                (unsigned long long)check->segments, (unsigned long long)check->blocks,
                (unsigned long long)check->records, check->checkpoints.len, check->runs.len);
+    if (summary)
+        store_summary_write_text(out, summary);
     if (check->is_locked)
         buf_append_lit(out,
                        "encrypted: the blocks' checksums are verified, the records could not be "
@@ -232,10 +237,18 @@ Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code
         names_done(&names);
         return status;
     }
-    if (is_json)
+    StoreSummary summary;
+    const bool has_summary = store_summary_read(dir, key, NULL, &summary) == OK;
+    if (is_json) {
         write_json(&out, &check, &names);
-    else
-        write_text(&out, &check, &names);
+        if (summary.time_ns)
+            json_add_time(&out, "time", summary.time_ns);
+        store_summary_write_json(&out, &summary, has_summary);
+        buf_append_lit(&out, "}\n");
+    } else {
+        write_text(&out, &check, &names, has_summary ? &summary : NULL);
+    }
+    store_summary_done(&summary);
     (void)fwrite(out.ptr, 1, out.len, stdout);
     (void)fflush(stdout);
     *out_code = store_check_is_whole(&check) ? STORE_WHOLE : STORE_DAMAGED;

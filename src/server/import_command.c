@@ -11,11 +11,13 @@
 #include "server/check_command.h"
 #include "server/config/version.h"
 #include "server/store_command.h"
+#include "store/format/path.h"
 #include "store/tool/store_path.h"
 
 typedef struct Import {
     const char *from, *to, *key_file;
-    bool is_dry, is_partial, is_json, is_bad;
+    bool is_dry, is_partial, is_standalone, is_json, is_bad;
+    bool is_for_start; /* the store is a member's: the next start takes its copy over */
 } Import;
 
 bool import_command_is(const char *word) {
@@ -24,7 +26,7 @@ bool import_command_is(const char *word) {
 
 static int usage(void) {
     (void)fprintf(stderr, "usage: holdwater import DIR [-sd TARGET] [--dry-run] [--partial]"
-                          " [--key-file FILE] [--json]\n");
+                          " [--standalone] [--key-file FILE] [--json]\n");
     return STORE_NOT_DONE;
 }
 
@@ -42,6 +44,8 @@ static Import parse(int argc, char **argv) {
             import.is_dry = true;
         else if (strcmp(word, "-partial") == 0)
             import.is_partial = true;
+        else if (strcmp(word, "-standalone") == 0)
+            import.is_standalone = true;
         else if (strcmp(word, "-json") == 0)
             import.is_json = true;
         else if (value || word[0] == '-' || import.from)
@@ -84,6 +88,7 @@ static void write_json(const Takeover *takeover, const Import *import, Slice pro
     bool is_first = true;
     buf_printf(out, "{\"done\":%s", import->is_dry ? "false" : "true");
     json_add_true_if(out, "dry_run", import->is_dry);
+    json_add_true_if(out, "cluster_member", import->is_for_start);
     json_add_u64(out, "streams", counts.streams);
     json_add_u64(out, "consumers", counts.consumers);
     json_add_u64(out, "messages", counts.messages);
@@ -137,6 +142,10 @@ static void write_text(const Takeover *takeover, const Import *import, Slice pro
                                 : "took over: ",
                (unsigned long long)counts.streams, (unsigned long long)counts.consumers,
                (unsigned long long)counts.messages, (unsigned long long)counts.bytes);
+    if (import->is_for_start)
+        buf_append_lit(
+            out, "This is the store of a cluster's member. Import the other members too, then "
+                 "start all: they choose the newest replica of each stream.\n");
 }
 
 static int report(const Takeover *takeover, const Import *import) {
@@ -173,6 +182,8 @@ static const char *text_of(Status status, uint64_t needed, Buf *scratch) {
         return "nats-server still writes there";
     case ERR_EXISTS:
         return "an account is called as a folder of ours; give another target with -sd";
+    case ERR_UNSUPPORTED:
+        return "the target has the store of a cluster's member already; give another one with -sd";
     case ERR_DENIED:
         return "the target is encrypted, and not with the key that is given";
     case ERR_FULL:
@@ -212,10 +223,32 @@ static char *target_of(const char *dir) {
     return store_of(dir, true);
 }
 
-static int take_over(Takeover *takeover, const Import *import, const char *to) {
+/* Which replica is the newest shows only when the members meet, so a member's files are copied. */
+static Status import_into(Takeover *takeover, Import *import, const char *to,
+                          uint64_t *out_needed) {
+    TakeoverFindings found = {0};
+    CLEANUP(path_free) char *dir = NULL;
+    Status status = takeover_dir_find(to, &dir, &found);
+    if (status != OK)
+        return status;
+    if (found.has_import && !import->is_standalone && takeover_dir_has_copy(takeover, dir)) {
+        for (size_t i = 0; i < takeover->streams.len; i++)
+            takeover->streams.at[i].is_there = true;
+        return OK;
+    }
+    if (found.is_begun || found.was_cluster || (found.has_import && !found.was_taken))
+        return ERR_UNSUPPORTED;
+    import->is_for_start = takeover->store.meta && !found.has_store && !import->is_standalone;
+    if (!import->is_for_start)
+        return takeover_dir_run(takeover, dir, out_needed);
+    takeover_look(takeover);
+    return takeover_dir_import(takeover, dir, out_needed);
+}
+
+static int take_over(Takeover *takeover, Import *import, const char *to) {
     uint64_t needed = 0;
     Buf scratch = {0};
-    Status status = takeover_dir_run(takeover, to, &needed);
+    Status status = import_into(takeover, import, to, &needed);
     if (status == ERR_NOT_FOUND || status == ERR_IO)
         return not_done(import, "the target directory cannot be written");
     if (status == ERR_CORRUPT)
@@ -227,7 +260,7 @@ static int take_over(Takeover *takeover, const Import *import, const char *to) {
     return code;
 }
 
-static int run(const Import *import, Slice key) {
+static int run(Import *import, Slice key) {
     Takeover takeover;
     Buf scratch = {0};
     char *from = store_of(import->from, false),

@@ -3,6 +3,7 @@
 
 #include "base/slice.h"
 #include "io/process.h"
+#include "move/cluster_backup.h"
 #include "move/move_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
@@ -97,6 +98,8 @@ int main(int argc, char **argv) {
     CommandLine line;
     int code = 0;
 
+    if (cluster_backup_is(argc, argv))
+        return cluster_backup_run(argc, argv);
     if (argc > 1 && store_command_is(argv[1]))
         return store_command_run(argc, argv);
     if (argc > 1 && import_command_is(argv[1]))

@@ -239,6 +239,7 @@ static void stop(Server *server) {
     dial_give_up_lookups();
     offload_stop(server->lookups);
     offload_stop(server->reloader);
+    server_end_backup(server);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
     listener_close(server->listener);
@@ -257,6 +258,7 @@ static void stop(Server *server) {
         jetstream_close(server->all, server->store);
         LOG_INFO("JetStream Shutdown", "%s", "");
     }
+    cluster_takeover_free(server->takeover);
     jetstream_links_free(server->jetstream_links);
     for (unsigned i = 0; server->all != NULL && i <= server->main->count; i++) {
         leafnodes_free(server->all[i]->leafnodes);

@@ -98,6 +98,7 @@ Status server_open_monitoring(Server *server) {
     metrics_add_page(server->pages, &server->metrics);
     server->services = services_new(server->main, server->pages, &server->varz);
     services_add_action(server->services, LIT("/reload"), server_reload_page, server);
+    server_add_backup_pages(server);
     bool is_secure = options->https_port != 0;
     int64_t port = is_secure ? options->https_port : options->http_port;
     if (port == 0) {

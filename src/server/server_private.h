@@ -12,6 +12,8 @@
 #include "io/offload.h"
 #include "io/signals.h"
 #include "io/thread.h"
+#include "jetstream/takeover/cluster_takeover.h"
+#include "jetstream/takeover/takeover_dir.h"
 #include "journal/progress.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
@@ -71,7 +73,11 @@ struct Server {
     ClientOptions client_options;
     JetStreamOptions jetstream_options;
     JournalStore *store;
-    char *store_dir; /* owned */
+    char *store_dir;             /* owned */
+    const char *nats_dir;        /* where nats-server would have its store */
+    struct ServerBackup *backup; /* the last one; may be NULL */
+    TakeoverFindings takeover_findings;
+    ClusterTakeover *takeover; /* NULL without a cluster */
     JournalProgress recovery;
     Thread *recovering; /* NULL: nothing to recover, or joined */
     Mail recovered;     /* to the main worker */
@@ -166,11 +172,20 @@ void server_reload_page(Page *page, void *cookie);
  * server_on_store(server) is called on the main thread, store_status says how it went. */
 MUST_CHECK Status server_begin_store(Server *server);
 void server_on_store(Server *server);
+/* Sets store_dir from the configured directory. */
+MUST_CHECK Status server_find_store(Server *server, const char *dir);
+/* On the store's thread, after the store was opened. */
+void server_start_takeover(Server *server);
 /* On that thread, before the store is opened: streams of nats-server that lie in its directory
  * become ours. Not OK: it has logged why. */
 MUST_CHECK Status server_take_over(Server *server);
 /* Waits for the thread. */
 void server_end_store(Server *server);
+
+/* server_backup.c */
+void server_add_backup_pages(Server *server);
+/* Stops a backup that runs, and waits for its thread. */
+void server_end_backup(Server *server);
 
 /* server_tls.c: the doors of the main worker take the certificates of options. Monitoring
  * reads the files again; when that fails, no door has changed. */

@@ -11,8 +11,10 @@
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "io/thread.h"
+#include "jetstream/catalog/catalog.h"
 #include "server/server_private.h"
 #include "server/store_dir.h"
+#include "store/format/server_file.h"
 #include "store/log/log_space.h"
 
 static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
@@ -160,6 +162,19 @@ static void on_recovered(Worker *here, Mail *mail) {
     server_on_store(server);
 }
 
+/* A member's store keeps its names while it runs without its cluster. */
+static void write_server_file(const Server *server) {
+    const ServerFile file = {server->options->server_name, server->options->cluster.name,
+                             slice_of_text(server->store_dir)};
+    if (file.server.len == 0 ||
+        (!server->jetstream_links && catalog_has_members(server->all[0]->jetstream->catalog)))
+        return;
+    Status status = server_file_write(server->store_dir, &file);
+    if (status != OK)
+        LOG_WARNING("Backups may not name this server:",
+                    "the store's file SERVER cannot be written: %s", status_text(status));
+}
+
 /* The workers do not run yet: all that is theirs belongs to this thread. */
 static void recover(void *cookie) {
     Server *server = cookie;
@@ -168,6 +183,10 @@ static void recover(void *cookie) {
         server->store_status = open_store(server);
         if (server->store_status != OK)
             log_refusal(server, server->store_status); /* while errno is known */
+    }
+    if (server->store_status == OK) {
+        write_server_file(server);
+        server_start_takeover(server);
     }
     cipher_options_forget(&server->jetstream_options.journal.log.cipher);
     server->recovered.arrive = on_recovered;
@@ -198,8 +217,11 @@ Status server_begin_store(Server *server) {
     mem_free(server->store_dir); /* of a store that a reload could not open */
     store_dir_choose(server->options, server->line->is_nats_server, &path,
                      &server->is_store_temporary);
-    js->journal.log.dir = server->store_dir = slice_to_text(buf_slice(&path));
+    Status status = server_find_store(server, buf_text(&path));
+    js->journal.log.dir = server->store_dir;
     buf_done(&path);
+    if (status != OK)
+        return status;
 
     LOG_INFO("Starting JetStream", "%s", "");
     service_manager_tell("STATUS=Reading the store");
@@ -207,7 +229,7 @@ Status server_begin_store(Server *server) {
         LOG_WARNING("Temporary storage directory used, data could be lost on system reboot", "%s",
                     "");
     server->store_began_ns = clock_mono_ns();
-    Status status = thread_start("recovery", recover, server, &server->recovering);
+    status = thread_start("recovery", recover, server, &server->recovering);
     if (status != OK)
         FATAL("Could not make threads", "%s", server_os_error(reason));
     return status;

@@ -1,8 +1,11 @@
 /* The store directory may hold what nats-server has stored: its streams become ours before the
  * first start of our own store there. */
 #include "base/log.h"
+#include "jetstream/takeover/cluster_takeover.h"
+#include "jetstream/takeover/inventory.h"
 #include "jetstream/takeover/takeover_dir.h"
 #include "server/server_private.h"
+#include "store/format/path.h"
 
 static void log_problems(const Takeover *takeover) {
     Buf problems = {0};
@@ -18,17 +21,16 @@ static void log_problems(const Takeover *takeover) {
 static void log_success(const Server *server, const Takeover *takeover) {
     TakeoverCounts counts = takeover_count(takeover);
     LOG_INFO("Took over the store of nats-server:",
-             "%llu streams, %llu consumers, %llu messages, %llu bytes; its files in \"%s\" stay as "
-             "they are",
+             "%llu streams, %llu consumers, %llu messages, %llu bytes; its files stay as they are, "
+             "and the new store is \"%s\"",
              (unsigned long long)counts.streams, (unsigned long long)counts.consumers,
              (unsigned long long)counts.messages, (unsigned long long)counts.bytes,
              server->store_dir);
 }
 
-static void log_refusal(const Server *server, const Takeover *takeover, Status status,
-                        uint64_t needed) {
+static void log_refusal(const Takeover *takeover, Status status, uint64_t needed) {
     char reason[128];
-    const char *dir = server->store_dir;
+    const char *dir = takeover->store.dir;
     if (status == ERR_CORRUPT) {
         FATAL(
             "Can't take over the store of nats-server:",
@@ -56,14 +58,42 @@ static void log_refusal(const Server *server, const Takeover *takeover, Status s
     }
 }
 
-static Status take_over(Server *server, Takeover *takeover) {
+/* A member only reads its store now. The rest needs the cluster. */
+static Status prepare_member(Server *server, Takeover *takeover) {
+    Buf inventory = {0};
+    uint64_t needed = 0;
+    inventory_take(takeover, &inventory);
+    Status status = takeover->status;
+    if (status == OK)
+        status = takeover_dir_begin_cluster(takeover, server->store_dir, &needed);
+    log_problems(takeover);
+    if (status == OK)
+        server->takeover = cluster_takeover_new_member(takeover, buf_slice(&inventory));
+    else
+        log_refusal(takeover, status, needed);
+    buf_done(&inventory);
+    return status;
+}
+
+static Status take_over(Server *server, Takeover *takeover, const TakeoverFindings *found) {
     uint64_t needed;
     LOG_INFO("Taking over the store of nats-server:", "%zu streams, %llu bytes, from \"%s\"",
-             takeover->streams.len, (unsigned long long)takeover->store.bytes, server->store_dir);
+             takeover->streams.len, (unsigned long long)takeover->store.bytes, takeover->store.dir);
     takeover->options = &server->jetstream_options;
-    takeover->is_partial = server->options->jetstream.takeover == TAKEOVER_PARTIAL;
+    takeover->is_partial =
+        server->options->jetstream.takeover == TAKEOVER_PARTIAL || found->is_import_partial;
     takeover->progress = &server->recovery;
     takeover->is_stopped = &server->is_store_unwanted;
+    if (takeover->store.meta && server->jetstream_links)
+        return prepare_member(server, takeover);
+    if (found->is_begun) {
+        FATAL(
+            "Can't take over the store of nats-server:",
+            "this server has begun to do so with its cluster. Put the cluster block back, or make "
+            "a store for a single server with `holdwater import \"%s\" -sd` another directory",
+            takeover->store.dir);
+        return ERR_EXISTS;
+    }
     Status status = takeover_dir_run(takeover, server->store_dir, &needed);
     if (status == ERR_BUSY) /* the holder of the lock takes over; opening waits for it */
         return OK;
@@ -71,7 +101,7 @@ static Status take_over(Server *server, Takeover *takeover) {
     if (status == OK)
         log_success(server, takeover);
     else
-        log_refusal(server, takeover, status, needed);
+        log_refusal(takeover, status, needed);
     return status;
 }
 
@@ -92,21 +122,52 @@ static void warn_of_streams_beside(const NatsStore *store) {
                     store->dir);
 }
 
-Status server_take_over(Server *server) {
+static Status look_for_streams(Server *server, const char *dir, const TakeoverFindings *found) {
+    CLEANUP(path_free) char *imported = path_join(server->store_dir, TAKEOVER_IMPORTED);
     Takeover takeover;
-    bool is_there, was_taken;
-    if (server->options->jetstream.takeover == TAKEOVER_OFF)
-        return OK;
-    Status status = takeover_dir_look(server->store_dir, &is_there, &was_taken);
-    if (status != OK || was_taken)
-        return status == ERR_BUSY ? OK : status;
-    status = takeover_begin(&takeover, server->store_dir);
-    if (status == OK && is_there)
+    Status status = takeover_begin(&takeover, found->has_import ? imported : dir);
+    if (status == OK && found->has_store && !found->is_begun)
         warn_of_streams_beside(&takeover.store);
     else if (status == OK)
-        status = take_over(server, &takeover);
+        status = take_over(server, &takeover, found);
+    else if (found->is_begun)
+        FATAL("Can't take over the store of nats-server:",
+              "its files have gone from \"%s\" before the takeover was finished. Put them back, or "
+              "start without them by `takeover: off` in the jetstream block",
+              dir);
     else /* none, or no directory: opening the store says what is wrong with it */
         status = OK;
     takeover_done(&takeover);
     return status;
+}
+
+Status server_take_over(Server *server) {
+    const TakeoverFindings *found = &server->takeover_findings;
+    Status status = OK;
+    cluster_takeover_free(server->takeover); /* of a store that a reload could not open */
+    server->takeover = NULL;
+    if (!found->was_taken &&
+        (server->options->jetstream.takeover != TAKEOVER_OFF || found->has_import))
+        status = look_for_streams(server, server->nats_dir, found);
+    if (status == OK && server->jetstream_links && !server->takeover)
+        server->takeover = cluster_takeover_new(found->was_cluster);
+    return status;
+}
+
+Status server_find_store(Server *server, const char *dir) {
+    char reason[128];
+    server->nats_dir = arena_copy(server->arena, slice_of_text(dir)).ptr;
+    Status status = takeover_dir_find(dir, &server->store_dir, &server->takeover_findings);
+    if (status == ERR_BUSY) /* the holder of the lock takes over; opening waits for it */
+        server->takeover_findings = (TakeoverFindings){.was_taken = true};
+    else if (status != OK)
+        FATAL("Can't start JetStream:", "store directory \"%s\": %s", server->store_dir,
+              server_os_error(reason));
+    return status == ERR_BUSY ? OK : status;
+}
+
+void server_start_takeover(Server *server) {
+    if (server->takeover)
+        cluster_takeover_start(server->takeover, server->all[0]->jetstream,
+                               server->peer_facts.want_account, server);
 }

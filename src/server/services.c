@@ -55,6 +55,8 @@ static const Endpoint endpoints[] = {
     {LIT("PROFILEZ"), LIT("/profilez"), ANSWER_ACTION, true, false},
     {LIT("SCRUBZ"), LIT("/scrubz"), ANSWER_DATA, true, false},
     {LIT("SCRUB"), LIT("/scrub"), ANSWER_ACTION, true, false},
+    {LIT("BACKUP"), LIT("/backup"), ANSWER_ACTION, true, false},
+    {LIT("BACKUPZ"), LIT("/backupz"), ANSWER_ACTION, true, false},
     {LIT("KICK"), LIT("/kick"), ANSWER_DONE, true, false},
     {LIT("LDM"), LIT("/ldm"), ANSWER_DONE, true, false},
     {LIT("RELOAD"), LIT("/reload"), ANSWER_DONE, true, false},

@@ -7,29 +7,42 @@
 
 #include "base/mem.h"
 #include "io/disk.h"
+#include "jetstream/catalog/store_summary.h"
 #include "proto/json.h"
+#include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/check_command.h"
+#include "server/restore_plan.h"
 #include "store/format/restore_mark.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_path.h"
 
+enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
+
 typedef struct Words {
-    const char *words[3]; /* without options */
+    const char *words[WORDS_MAX]; /* without options */
     int count;
-    bool is_json, is_repair, is_bad;
+    bool is_json, is_repair, is_plan, is_bad;
     const char *at, *seq, *key_file;
     Slice key;
+    Buf *out;                      /* gets the report; NULL: it is printed */
+    const AtomicCount *is_stopped; /* may be NULL */
 } Words;
 
-static void print(FILE *to, Buf *text) {
-    (void)fwrite(text->ptr, 1, text->len, to);
-    (void)fflush(to);
+static void print(const Words *words, FILE *to, Buf *text) {
+    if (words->out) {
+        buf_append(words->out, buf_slice(text));
+    } else {
+        (void)fwrite(text->ptr, 1, text->len, to);
+        (void)fflush(to);
+    }
     buf_done(text);
 }
 
 static int usage(void) {
     (void)fprintf(stderr, "usage: holdwater backup DIR TARGET [--repair] [--json]\n"
+                          "       holdwater backup --cluster URL [--creds FILE] [--json]\n"
+                          "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
                           "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
                           " [--key-file FILE] [--json]\n"
                           "       holdwater check-store DIR [--key-file FILE] [--json]\n");
@@ -49,7 +62,8 @@ static const char *system_error(Status status) {
 static int not_done(const Words *words, Status status, const char *why) {
     const char *cause = system_error(status);
     Buf out = {0}, text = {0};
-    if (!cause && (!why || !words->is_json))
+    const bool is_disk = status == ERR_IO || status == ERR_FULL || status == ERR_MEMORY;
+    if (!cause && (!why || (is_disk && !words->is_json)))
         cause = status_text(status);
     buf_printf(&text, "%s%s%s", why ? why : "", why && cause ? ": " : "", cause ? cause : "");
     if (words->is_json) {
@@ -59,7 +73,7 @@ static int not_done(const Words *words, Status status, const char *why) {
     } else {
         buf_printf(&out, "holdwater: %s: %s\n", words->words[0], buf_text(&text));
     }
-    print(words->is_json ? stdout : stderr, &out);
+    print(words, words->is_json ? stdout : stderr, &out);
     buf_done(&text);
     return STORE_NOT_DONE;
 }
@@ -82,7 +96,7 @@ static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out
     else if (losses.is_locked && is_restore)
         buf_append_lit(out, "encrypted: without the key it is not checked whether the store has "
                             "all that its checkpoint refers to\n");
-    print(stdout, out);
+    print(words, stdout, out);
     return is_damaged || losses.is_any ? STORE_DAMAGED : STORE_WHOLE;
 }
 
@@ -107,10 +121,43 @@ static void write_repairs(const Words *words, const BackupReport *report, Buf *o
                                              : "the target is whole");
 }
 
+typedef struct Description {
+    Slice key;
+    StoreSummary summary; /* its arena is NULL until it is read */
+} Description;
+
+/* BACKUP is not encrypted, so it does not name the streams of a store that is. */
+static void describe(void *cookie, const char *target, Buf *out) {
+    Description *description = cookie;
+    StoreSummary *summary = &description->summary;
+    if (store_summary_read(target, description->key, NULL, summary) == OK)
+        store_summary_write_json(out, summary, !summary->is_encrypted);
+}
+
+/* out_about gets whose backup it is, as lines or JSON members. */
+static Status run_backup(const Words *words, const char *dir, BackupReport *out_report,
+                         Buf *out_about) {
+    Description description = {.key = words->key};
+    StoreSummary *summary = &description.summary;
+    const BackupOptions options = {words->is_repair, words->is_stopped, describe, &description};
+    Status status = backup_run_with(dir, words->words[2], &options, out_report);
+    summary->is_backup = true;
+    summary->time_ns = out_report->time_ns;
+    if (status == OK && words->is_json) {
+        json_add_time(out_about, "time", summary->time_ns);
+        store_summary_write_json(out_about, summary, false);
+    } else if (status == OK) {
+        store_summary_write_text(out_about, summary);
+    }
+    if (summary->arena)
+        store_summary_done(summary);
+    return status;
+}
+
 static int backup(const Words *words, const char *dir) {
     BackupReport report;
-    Buf out = {0};
-    Status status = (words->is_repair ? backup_repair : backup_run)(dir, words->words[2], &report);
+    Buf out = {0}, about = {0};
+    Status status = run_backup(words, dir, &report, &about);
     if (status != OK)
         return not_backed_up(words, status, &report);
     buf_printf(&out,
@@ -124,11 +171,20 @@ static int backup(const Words *words, const char *dir) {
                (unsigned long long)report.bytes_written, (unsigned long long)report.last_block,
                (unsigned long long)report.damaged_blocks,
                (unsigned long long)report.damaged_checkpoints);
+    buf_append(&out, buf_slice(&about));
+    buf_done(&about);
     if (words->is_repair)
         write_repairs(words, &report, &out);
     return finish(words, words->words[2],
                   report.damaged_blocks || report.damaged_checkpoints || report.is_target_damaged,
                   &out);
+}
+
+int store_command_back_up(const char *dir, const char *target, const AtomicCount *is_stopped,
+                          Buf *out) {
+    const Words words = {
+        .words = {"backup", dir, target}, .is_json = true, .out = out, .is_stopped = is_stopped};
+    return backup(&words, dir);
 }
 
 static bool read_point(const Words *words, RestorePoint *out_point) {
@@ -169,6 +225,38 @@ static int check(const Words *words, const char *dir) {
     return not_done(words, status, status == ERR_DENIED ? "the key is not the store's" : NULL);
 }
 
+static int plan(const Words *words) {
+    Buf out = {0};
+    if (words->count < 2 || words->at || words->seq)
+        return usage();
+    const RestorePlanRequest request = {words->words + 1, (size_t)words->count - 1, words->key,
+                                        words->key_file, words->is_json};
+    const int code = restore_plan_write(&request, &out);
+    if (code == STORE_NOT_DONE)
+        (void)not_done(words, ERR_RANGE, buf_text(&out));
+    else
+        print(words, stdout, &out);
+    buf_done(&out);
+    return code;
+}
+
+/* Says so if the point lies behind the backup's end. */
+static void write_reach(const Words *words, const RestorePoint *point, const RestoreReport *report,
+                        Buf *out) {
+    const bool is_short =
+        report->end_ns && (point->has_time ? point->time_ns > report->end_ns
+                                           : point->last_block > report->last_block);
+    if (words->is_json && report->end_ns) {
+        json_add_time(out, "backup_time", report->end_ns);
+        json_add_true_if(out, "beyond_backup", is_short);
+    } else if (is_short) {
+        buf_append_lit(out, "warning: the backup reaches only to ");
+        time_write(out, report->end_ns);
+        buf_printf(out, ", not to %s%s. What was written later is not restored\n",
+                   words->at ? "" : "block ", words->at ? words->at : words->seq);
+    }
+}
+
 static int restore(const Words *words) {
     RestorePoint point;
     RestoreReport report;
@@ -194,6 +282,7 @@ static int restore(const Words *words) {
                (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
                (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
     buf_done(&time);
+    write_reach(words, &point, &report, &out);
     if (report.is_mark_lost)
         buf_append(
             &out, words->is_json
@@ -215,7 +304,9 @@ static Words parse(int argc, char **argv) {
             words.is_json = true;
         else if (strcmp(argv[i], "--repair") == 0)
             words.is_repair = true;
-        else if (value || argv[i][0] == '-' || argv[i][0] == '\0' || words.count == 3)
+        else if (strcmp(argv[i], "--plan") == 0)
+            words.is_plan = true;
+        else if (value || argv[i][0] == '-' || argv[i][0] == '\0' || words.count == WORDS_MAX)
             words.is_bad = true;
         else
             words.words[words.count++] = argv[i];
@@ -245,7 +336,7 @@ Status store_command_read_key(const char *file, char **out_key) {
 
 static int run(const Words *words) {
     if (strcmp(words->words[0], "restore") == 0)
-        return restore(words);
+        return words->is_plan ? plan(words) : restore(words);
     bool is_backup = strcmp(words->words[0], "backup") == 0;
     if (words->count != (is_backup ? 3 : 2))
         return usage();
@@ -262,7 +353,7 @@ int store_command_run(int argc, char **argv) {
     if (words.is_bad || words.count == 0)
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if ((!is_restore && (words.at || words.seq)) ||
+    if ((!is_restore && (words.at || words.seq || words.is_plan)) ||
         (words.is_repair && strcmp(words.words[0], "backup") != 0))
         return usage();
     char *key;

@@ -9,9 +9,14 @@
 
 #include <stdbool.h>
 
+#include "base/buf.h"
 #include "base/status.h"
+#include "io/atomic_count.h"
 
 bool store_command_is(const char *word);
 int store_command_run(int argc, char **argv);
 /* The key as above; owned, NULL when there is none. file may be NULL. */
 MUST_CHECK Status store_command_read_key(const char *file, char **out_key);
+/* "backup --json" without a key, on any thread. Appends the report, and returns the exit code. */
+int store_command_back_up(const char *dir, const char *target, const AtomicCount *is_stopped,
+                          Buf *out);

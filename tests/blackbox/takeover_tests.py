@@ -61,6 +61,36 @@ def a_store_is_backed_up_while_the_files_of_nats_server_lie_beside_it(context):
             same(before, view(wire))
 
 
+@test()
+def nats_server_is_healthy_on_the_way_back(context):
+    cluster = 'server_name: one\ncluster { name: C, listen: "127.0.0.1:-1" }\n'
+    with Server(genuine(), monitor=True) as one:
+        with Wire(one.port) as wire:
+            raise_first_seq(wire)
+        one.stop()
+        os.makedirs(f"{one.dir}/store/jetstream/takeover/log")  # as a crash of an earlier release leaves it
+        with Server(context.binary, conf=cluster, directory=one.dir) as two, Wire(two.port) as wire:
+            assert span(wire) == (3, 1, 3)
+            assert command(context, "check-store", f"{one.dir}/store/jetstream")["server"] == "one"
+        assert one.start().get("/healthz")["status"] == "ok"
+
+
+@test()
+def a_store_among_the_files_of_nats_server_stays_there(context):
+    with Server(genuine()) as one:
+        with Wire(one.port) as wire:
+            stream(wire, "S")
+        one.stop()
+        beside = f"{one.dir}/store/jetstream.holdwater"
+        open(beside, "w").close()  # no folder can be made there
+        with Server(context.binary, directory=one.dir) as two, Wire(two.port) as wire:
+            assert "shares its directory" in two.log_text()
+            wire.request("S", "new")
+        os.remove(beside)
+        with Server(context.binary, directory=one.dir) as two, Wire(two.port) as wire:
+            assert span(wire) == (1, 1, 1) and not os.path.exists(beside)
+
+
 def after_takeover(context, prepare, look, is_killed):
     with Server(genuine()) as one:
         with Wire(one.port) as wire:
@@ -454,7 +484,7 @@ def damage_is_named_and_refuses_the_start_unless_told_otherwise(context):
         files = files_of(one.dir)
         log = refused(context, one)
         assert "account=A stream=PLAIN: msgs/" in log and "damaged" in log and "takeover: partial" in log, log
-        assert not glob.glob(f"{one.dir}/store/jetstream/SUPER*") and not os.path.exists(f"{one.dir}/store/jetstream/takeover")
+        assert not glob.glob(f"{one.dir}/store/*/SUPER*") and not glob.glob(f"{one.dir}/store/*/takeover")
         with Server(context.binary, conf=ACCOUNTS, jetstream="takeover: partial\n", directory=one.dir) as two, Wire(two.port) as wire:
             after = look(wire)
             gone = set(before["PLAIN"]["messages"]) - set(after["PLAIN"]["messages"])
@@ -616,7 +646,7 @@ def healthz_tells_how_far_a_takeover_is_and_a_stop_ends_it(context):
             until(lambda: "taking over the store of nats-server, " in state() and "; 1 stream is not ready: '$G > S'" in state())
             process.terminate()
             process.wait(HANG_S)
-            assert not glob.glob(f"{one.dir}/store/jetstream/SUPER*") and not glob.glob(f"{one.dir}/store/jetstream/takeover*")
+            assert not glob.glob(f"{one.dir}/store/*/SUPER*") and not glob.glob(f"{one.dir}/store/*/takeover*")
             process = recovery_tests.launch(context, one, port, monitor)
             until(lambda: recovery_tests.health(monitor)[0] == 200)
             with Wire(port) as wire:
@@ -647,7 +677,7 @@ def kill_when(context, one, seen):
 def killed_takeover_begins_anew(context):
     one, before = filled(plain, limited, worked, empty)
     with contextlib.closing(one):
-        store, files = f"{one.dir}/store/jetstream", files_of(one.dir)
+        store, files = f"{one.dir}/store/jetstream.holdwater", files_of(one.dir)
 
         def lines(count):
             with open(f"{one.dir}/log", errors="replace") as file:
@@ -669,7 +699,7 @@ def killed_takeover_begins_anew(context):
 def half_moved_store_of_a_takeover_is_completed(context):
     one, before = filled(worked, limited)
     with contextlib.closing(one):
-        store = f"{one.dir}/store/jetstream"
+        store = f"{one.dir}/store/jetstream.holdwater"
         command(context, "import", f"{one.dir}/store")
         names = [name for name in sorted(os.listdir(store)) if name not in ("A", "LOCK")]
         for count in range(len(names) + 1):
@@ -694,7 +724,7 @@ def takeover_without_space_refuses_the_start(context):
             small = Server(context.binary, directory=folder)
             log = refused(context, small)
             assert "must be free" in log, log
-            assert os.listdir(f"{folder}/store/jetstream") == ["A"] or not glob.glob(f"{folder}/store/jetstream/SUPER*")
+            assert os.listdir(f"{folder}/store/jetstream") == ["A"] and not glob.glob(f"{folder}/store/*/SUPER*")
             subprocess.run(["mount", "-o", "remount,size=400m", folder], check=True)
             with Server(context.binary, conf=ACCOUNTS, directory=folder) as two, Wire(two.port) as wire:
                 compare(before, look(wire))
@@ -741,5 +771,10 @@ def store_of_a_member_of_a_cluster_is_taken_over(context):
                 a.stop(), b.stop()
                 with Server(context.binary, conf=ACCOUNTS, directory=leader.dir) as ours, Wire(ours.port) as wire:
                     after = look(wire)["R"]
+                for folder, words in (f"{a.dir}/copied", []), (f"{a.dir}/converted", ["--standalone"]):
+                    command(context, "import", f"{leader.dir}/store", "-sd", f"{folder}/store", *words)
+                    assert os.path.exists(f"{folder}/store/jetstream/log") == bool(words)
+                    with Server(context.binary, conf=ACCOUNTS, directory=folder) as ours, Wire(ours.port) as wire:
+                        assert look(wire)["R"] == after
     assert len(after["messages"]) == 5 and after["messages"] == before["messages"]
     assert after["config"]["num_replicas"] == 1 and after["consumers"]["c"]["num_pending"] == 5

@@ -104,7 +104,7 @@ static void answer_pieces(Restore *restore) {
 
 static Status next_item(Restore *restore, ArchiveItem *item) {
     if (restore->local)
-        return restore->js->options->archives->next(restore->local, item);
+        return restore->local->next(restore->local, item);
     return archive_reader_next(restore->reader, item);
 }
 
@@ -243,7 +243,11 @@ static bool begin_local(Restore *restore, ApiCall *call) {
             archives->open(archives, account_name(restore->account), stream_name(restore->stream));
     if (!restore->local)
         return false;
-    restore->end_call = call;
+    buf_append_lit(&restore->client, "{}");
+    restore->end_call =
+        call ? call
+             : api_call_make(restore->js->api, restore->account, &end_endpoint, (Slice){0},
+                             stream_name(restore->stream), (Slice){0}, (Slice){0});
     worker_run_next_turn(restore->stream->group.home, &restore->task);
     return true;
 }
@@ -259,7 +263,7 @@ void restore_refused(Stream *stream, Status why) {
     restore_completed(stream);
 }
 
-void restore_begin(Stream *stream, ApiCall *call) {
+void restore_begin(Stream *stream, ApiCall *call, LocalArchive *local) {
     Restore *restore = mem_zalloc(sizeof *restore);
     char nuid[NUID_LEN];
     Buf subject = {0}, out;
@@ -274,6 +278,7 @@ void restore_begin(Stream *stream, ApiCall *call) {
     timer_init(&restore->idle, on_idle);
     task_init(&restore->task, run);
     stream->restore = restore;
+    restore->local = local;
     if (begin_local(restore, call))
         return;
     nuid_write(&stream->group.home->rand, nuid, sizeof nuid);
@@ -345,6 +350,9 @@ void restore_free(Restore *restore) {
         api_drop(restore->end_call);
     if (restore->sub && stream->js->api) /* at the end it goes with the bus */
         sub_remove(restore->sub);
+    if (restore->local && restore->local->end)
+        restore->local->end(restore->local,
+                            restore->is_decided ? buf_slice(&restore->why) : (Slice){0});
     archive_reader_free(restore->reader);
     map64_done(&restore->dues);
     map_done_with_values(&restore->names);

@@ -16,14 +16,20 @@
 
 typedef struct Restore Restore;
 
+/* An archive on this machine. Owned by whoever gave it, and called on the stream's home. */
+typedef struct LocalArchive {
+    /* May wait for the disk. ERR_CLOSED: it is given up. */
+    Status (*next)(struct LocalArchive *archive, ArchiveItem *out_item);
+    /* Optional: the restore is over. failure is empty unless the archive could not be stored. */
+    void (*end)(struct LocalArchive *archive, Slice failure);
+} LocalArchive;
+
 /* JetStreamOptions.archives: restores read archives that lie on this machine, and no client
  * publishes pieces. Streams stay at rest, also when they have their name: nothing is delivered,
  * expires or is copied. */
 typedef struct LocalArchives {
-    /* On the stream's home; NULL: there is none. Owned by whoever gave it. */
-    void *(*open)(const struct LocalArchives *archives, Slice account, Slice stream);
-    /* May wait for the disk. ERR_CLOSED: it is given up. */
-    Status (*next)(void *archive, ArchiveItem *out_item);
+    /* On the stream's home; NULL: there is none. */
+    LocalArchive *(*open)(const struct LocalArchives *archives, Slice account, Slice stream);
 } LocalArchives;
 
 /* What the home tells the catalog: body of a call that catalog_on_restored runs. */
@@ -34,8 +40,9 @@ typedef struct RestoreVerdict {
 } RestoreVerdict;
 void catalog_on_restored(ApiCall *call);
 
-/* The hidden stream was made: subscribes, answers call with the subject. Takes call. */
-void restore_begin(Stream *stream, ApiCall *call);
+/* The hidden stream was made: subscribes, answers call with the subject. Takes call. With local
+ * it reads that instead, and call may be NULL. */
+void restore_begin(Stream *stream, ApiCall *call, LocalArchive *local);
 /* It has its name and is started: frees the restore. */
 void restore_end(Stream *stream);
 /* It is going to be deleted. code: why the catalog refused it, 0 = nobody need be told. */

@@ -35,7 +35,7 @@ struct Restore {
     Port port;
     Sub *sub;
     ArchiveReader *reader;
-    void *local; /* read instead, when js->options->archives has it */
+    LocalArchive *local; /* read instead; may be NULL */
     Timer idle;
     Task task;
     Buf replies;       /* of pieces not answered yet, NUL separated */

@@ -8,6 +8,7 @@
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -42,6 +43,7 @@ typedef struct Broadcast {
     StreamConfig *config;       /* for the home: added, config */
     ApiCall *call;              /* for the home; may be NULL */
     const RemoteServer *remote; /* added, led: its leader; NULL: this server, or none */
+    LocalArchive *archive;      /* hidden; may be NULL */
     bool is_led;
     uint64_t term;    /* config: the term that the catalog is confirmed for; 0: R1 */
     uint64_t replica; /* added, for the home: its replica, when there are others */
@@ -242,6 +244,9 @@ void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config
 void catalog_tell_hidden(Catalog *catalog, const Asset *asset, ApiCall *call) {
     Broadcast *broadcast = new_broadcast(BROADCAST_HIDDEN, asset);
 
+    if (!call && catalog->takeover)
+        broadcast->archive =
+            catalog->takeover->claim(catalog->takeover, asset_account(asset), asset->config->name);
     broadcast->config = stream_config_copy(asset->config);
     tell_home(catalog, broadcast, call);
 }
@@ -351,7 +356,7 @@ static void on_hidden(JetStream *js, Account *account, Broadcast *broadcast) {
         stream_new(js, account, broadcast->group, broadcast->config, broadcast->created_ns);
 
     stream_hide(stream);
-    restore_begin(stream, broadcast->call);
+    restore_begin(stream, broadcast->call, broadcast->archive);
 }
 
 static void on_restore_replicated(Wait *wait, WaitEnd end) {

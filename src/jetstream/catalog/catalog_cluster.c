@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/restore_points.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/server_summary.h"
 #include "jetstream/catalog/start_wait.h"
@@ -29,6 +31,7 @@ static void on_timer(Timer *timer) {
         catalog_share_usage(cluster->catalog);
         server_summary_share(cluster->catalog);
         diagnosis_log_tick(cluster->catalog);
+        restore_points_tick(cluster->restore_points);
         restore_report_tick(cluster->catalog);
         tombstones_tick(cluster->catalog);
     }
@@ -107,6 +110,10 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         catalog_on_usage(catalog, server, body);
     else if (kind == CATALOG_RESTORE && catalog->members)
         restore_report_on_message(catalog, server, body);
+    else if (kind == CATALOG_TAKEOVER && catalog->takeover)
+        catalog->takeover->on_message(catalog->takeover, server, body);
+    else if (kind == CATALOG_RESTORE_POINT)
+        restore_points_on_message(catalog->cluster->restore_points, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
@@ -133,6 +140,7 @@ void catalog_join_cluster(Catalog *catalog) {
     catalog_watch_leads(catalog);
     timer_init(&cluster->timer, on_timer);
     timer_set(home, &cluster->timer, home->now_ns);
+    cluster->restore_points = restore_points_new(catalog);
     catalog->cluster = cluster;
     start_wait_new(catalog);
     reconciler_start(catalog);
@@ -150,6 +158,7 @@ void catalog_leave_cluster(Catalog *catalog) {
         return;
     timer_cancel(catalog->js->home, &cluster->timer);
     reconciler_stop(catalog);
+    restore_points_free(cluster->restore_points);
     start_wait_free(catalog);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)

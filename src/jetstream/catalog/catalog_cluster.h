@@ -24,6 +24,7 @@ typedef struct Neighbour {
 
 struct CatalogCluster {
     Catalog *catalog;
+    struct RestorePoints *restore_points;
     Timer timer;
     Neighbour all[NEIGHBOURS_MAX];
     size_t count;

@@ -1,6 +1,8 @@
 /* Why a server has not joined its cluster, and what it does when it meets another JetStream. */
 #include "base/log.h"
 #include "jetstream/catalog/catalog_cluster.h"
+#include "jetstream/catalog/lone_member.h"
+#include "jetstream/catalog/restore_points.h"
 
 /* A usual start is over before the first warning. */
 #define FIRST_WARNING_NS ((uint64_t)4 * NS_PER_S)
@@ -181,6 +183,9 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
         write_conflict(other, out);
         return true;
     }
+    if (lone_member_write_trouble(catalog, out) ||
+        restore_points_write_trouble(cluster->restore_points, out))
+        return true;
     if (catalog->members)
         return !journal_leader(&catalog->group) && write_wrong_name(catalog, out);
     if (!catalog_is_founding(catalog))

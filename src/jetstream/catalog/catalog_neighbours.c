@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_cluster.h"
+#include "jetstream/catalog/lone_member.h"
 #include "jetstream/catalog/reassign.h"
 
 /* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
@@ -20,7 +21,7 @@ typedef struct __attribute__((packed)) ReportHead {
 FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
     return (FoundingServer){
-        .name = catalog->js->options->server_name,
+        .name = lone_member_name(catalog),
         .store = cluster->store,
         .cluster = catalog->members ? members_cluster(catalog->members) : 0,
         .index_last = catalog->group.index_last,

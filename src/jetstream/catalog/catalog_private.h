@@ -22,13 +22,15 @@ typedef enum CatalogMessageType {
     CATALOG_INVITE = 2, /* asks a server to promise itself to a cluster */
     CATALOG_ASK = 3,    /* remote_ask.h, survey.h */
     CATALOG_ANSWER = 4,
-    CATALOG_LEADS = 5,    /* which streams a server leads */
-    CATALOG_UNFIT = 10,   /* unfit.h */
-    CATALOG_REPLICA = 20, /* ReplicaReport, to the meta leader */
-    CATALOG_SEAT = 21,    /* meta_seat.c */
-    CATALOG_USAGE = 22,   /* cluster_usage.c */
-    CATALOG_RESTORE = 23, /* restore_report.h */
-    CATALOG_SUMMARY = 30, /* server_summary.h */
+    CATALOG_LEADS = 5,          /* which streams a server leads */
+    CATALOG_UNFIT = 10,         /* unfit.h */
+    CATALOG_REPLICA = 20,       /* ReplicaReport, to the meta leader */
+    CATALOG_SEAT = 21,          /* meta_seat.c */
+    CATALOG_USAGE = 22,         /* cluster_usage.c */
+    CATALOG_RESTORE = 23,       /* restore_report.h */
+    CATALOG_SUMMARY = 30,       /* server_summary.h */
+    CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
+    CATALOG_RESTORE_POINT = 41, /* restore_points.h */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -133,6 +135,7 @@ struct Catalog {
     Map summaries; /* by the name of their server (server_summary.c) */
     DiagnosisLog diagnosis_log;
 
+    struct CatalogTakeover *takeover;      /* may be NULL */
     VEC(struct OwedDelete *) owed_deletes; /* catalog_forget.c */
 };
 
@@ -226,6 +229,9 @@ void catalog_propose(ApiCall *call, RecordType type, Slice payload, const Stream
 void catalog_apply_hidden(Catalog *catalog, Slice key, const AssetFacts *facts,
                           StreamConfig *config, ApiCall *call);
 void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, ApiCall *call);
+/* Checks and completes the config of a stream that is restored. first_seq: of the archive, or 0. */
+ApiError catalog_prepare_restore(Slice account, StreamConfig *config, const ConfigLimits *limits,
+                                 uint64_t first_seq, Arena *arena);
 /* False: there is no hidden stream of that group. */
 bool catalog_apply_drop_hidden(Catalog *catalog, uint32_t group, ApiCall *call);
 /* At the start: deletes the streams that a crash left half restored. */

@@ -1,6 +1,7 @@
 /* Calls about streams in a cluster: brought to the server that leads the catalog, which decides,
  * and then to the one that leads the stream, which answers. */
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/start_wait.h"
@@ -88,6 +89,10 @@ static const RemoteServer *way_to_leader(const Catalog *catalog) {
 }
 
 bool catalog_route(Catalog *catalog, ApiCall *call) {
+    if (catalog_takeover_wait(catalog).len && call->account != catalog->js->system) {
+        catalog_hold(catalog, call);
+        return true;
+    }
     if (!catalog->members) {
         if (!catalog_is_founding(catalog))
             return false;

@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
 #include "jetstream/catalog/tombstones.h"
@@ -61,16 +62,31 @@ static void fit_replicas(const ApiCall *call, StreamConfig *config) {
 
 /* An update may raise first_seq, which changes nothing in a stream that exists. A new stream begins
  * there, and could not take the messages below it. */
-static void fit_first_seq(const ApiCall *call, uint64_t first_seq, StreamConfig *config) {
+static void fit_first_seq(Slice account, uint64_t first_seq, StreamConfig *config) {
     if (first_seq == 0 || first_seq >= config->first_seq)
         return;
     LOG_WARNING("stream is restored without first_seq, as it begins below it",
-                "account=%.*s stream=%.*s first_seq=%llu", SLICE_ARG(account_name(call->account)),
-                SLICE_ARG(call->stream), (unsigned long long)config->first_seq);
+                "account=%.*s stream=%.*s first_seq=%llu", SLICE_ARG(account),
+                SLICE_ARG(config->name), (unsigned long long)config->first_seq);
     config->first_seq = 0;
 }
 
-static ApiError check(ApiCall *call, StreamConfig *config) {
+ApiError catalog_prepare_restore(Slice account, StreamConfig *config, const ConfigLimits *limits,
+                                 uint64_t first_seq, Arena *arena) {
+    bool has_level = find_level(config) < config->metadata_count, is_sealed = config->sealed;
+
+    config->sealed = false; /* a new stream must not be */
+    ApiError error = stream_config_check_create(config, limits, false, arena);
+    config->sealed = is_sealed;
+    if (api_failed(error))
+        return error;
+    if (!has_level)
+        drop_level(config);
+    fit_first_seq(account, first_seq, config);
+    return API_OK;
+}
+
+static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq) {
     Catalog *catalog = call->js->catalog;
     ConfigLimits limits =
         jetstream_config_limits(call->js->options, account_index(call->account), config);
@@ -85,14 +101,10 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
         return api_error(JSStreamInvalidErr);
     fit_replicas(call, config);
     limits.is_clustered = catalog->members != NULL;
-    bool has_level = find_level(config) < config->metadata_count, is_sealed = config->sealed;
-    config->sealed = false; /* a new stream must not be */
-    ApiError error = stream_config_check_create(config, &limits, false, api_arena(call));
-    config->sealed = is_sealed;
+    ApiError error = catalog_prepare_restore(account_name(call->account), config, &limits,
+                                             first_seq, api_arena(call));
     if (api_failed(error))
         return error;
-    if (!has_level)
-        drop_level(config);
     if (catalog_find(catalog, account_name(call->account), call->stream))
         return api_error(JSStreamNameExistRestoreFailedErr);
     if (catalog->hidden.len + count_coming(catalog) >= RESTORES_MAX)
@@ -103,16 +115,16 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     return api_failed(error) ? error : catalog_assign(call, config, &(AssetFacts){0});
 }
 
-/* The server that is the meta leader now reads the archive. Then repair.c adds the other replicas,
+/* One server reads the archive. Then repair.c adds the other replicas,
  * and moves this one if the stream's placement excludes it. */
-static Assignment assign_here(const Catalog *catalog, const StreamConfig *config) {
-    uint32_t here = members_own_number(catalog->members), chosen;
-    const PlacementGoal goal = {.count = 1, .kept = {here}, .kept_count = 1};
+static Assignment assign_to(const Catalog *catalog, const StreamConfig *config, uint32_t reader) {
+    uint32_t chosen;
+    const PlacementGoal goal = {.count = 1, .kept = {reader}, .kept_count = 1};
     Assignment assignment = {0};
 
-    (void)assignment_want(&assignment, &here, 1);
-    if (!api_failed(catalog_choose(catalog, config, &goal, &chosen)) && chosen != here)
-        assignment.evacuated = here;
+    (void)assignment_want(&assignment, &reader, 1);
+    if (!api_failed(catalog_choose(catalog, config, &goal, &chosen)) && chosen != reader)
+        assignment.evacuated = reader;
     return assignment;
 }
 
@@ -126,22 +138,45 @@ void catalog_on_stream_restore(ApiCall *call) {
         api_reply_error(call, error);
         return;
     }
-    error = check(call, config);
+    error = check(call, config, request.first_seq);
     if (api_failed(error)) {
         catalog_refuse(call, error);
     } else {
-        fit_first_seq(call, request.first_seq, config);
         Buf payload = {0};
         AssetFacts facts = {.group = ++catalog->group_last,
                             .created_ns = jetstream_now_ns(call->js),
                             .is_hidden = true};
         if (catalog->members)
-            facts.assignment = assign_here(catalog, config);
+            facts.assignment = assign_to(catalog, config, members_own_number(catalog->members));
         asset_facts_write(&payload, &facts, config);
         catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&payload), config, NULL);
         buf_done(&payload);
     }
     stream_config_free(config);
+}
+
+void catalog_propose_hidden(Catalog *catalog, Slice account, const StreamConfig *config,
+                            Slice server) {
+    const Member *reader = catalog->members ? members_find_peer(catalog->members, server) : NULL;
+    Buf key = {0}, payload = {0};
+    uint64_t group;
+    void *asset;
+
+    buf_printf(&key, "%.*s %.*s", SLICE_ARG(account), SLICE_ARG(config->name));
+    bool is_in_use = map_get(&catalog->assets, buf_slice(&key)) != NULL;
+    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &asset);)
+        is_in_use |= slice_equal(asset_key(asset), buf_slice(&key));
+    if (!is_in_use && reader && catalog_is_leading(catalog)) {
+        const AssetFacts facts = {.group = ++catalog->group_last,
+                                  .created_ns = jetstream_now_ns(catalog->js),
+                                  .is_hidden = true,
+                                  .assignment = assign_to(catalog, config, reader->server->number)};
+        asset_facts_write(&payload, &facts, config);
+        catalog_append(catalog, catalog_new_proposal(catalog, NULL), RECORD_STREAM_PUT,
+                       buf_slice(&key), buf_slice(&payload));
+    }
+    buf_done(&key);
+    buf_done(&payload);
 }
 
 static void write_reveal(Buf *out, const Catalog *catalog, const Asset *asset, int64_t created_ns) {

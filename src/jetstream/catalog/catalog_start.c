@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/catalog_cluster.h"
+#include "jetstream/catalog/lone_member.h"
 #include "jetstream/catalog/start_wait.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
@@ -106,6 +107,7 @@ void catalog_start(Catalog *catalog) {
         catalog_note_ready(catalog, value);
     }
     catalog->is_started = true;
+    lone_member_start(catalog);
     if (catalog->js->remote_ops != NULL)
         catalog_join_cluster(catalog);
 }

@@ -8,6 +8,7 @@
 #include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/restore_points.h"
 #include "proto/json_members.h"
 
 /* So long an operator's request holds. */
@@ -87,6 +88,8 @@ static void rescue(Catalog *catalog, bool is_requested) {
     ServerChange changes[META_SEATS_MAX];
     Record drafts[META_SEATS_MAX];
     ForcedMembers forced = {.kept = {kept, 0}, .drafts = drafts};
+    /* Whoever restores a cluster from backups does not expect its former stores back. */
+    const bool is_restore = restore_points_cover_all(catalog->cluster->restore_points);
     const Member *member;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
@@ -102,8 +105,10 @@ static void rescue(Catalog *catalog, bool is_requested) {
             kept[forced.kept.count++] = (ConsensusMember){.replica = member_replica(member)};
             continue;
         }
+        const bool is_given_up =
+            is_requested || member->is_given_up || (is_restore && !is_present(catalog, member));
         ServerChange *change = &changes[forced.draft_count];
-        *change = (ServerChange){number, SERVER_UNSEAT, is_requested || member->is_given_up};
+        *change = (ServerChange){number, SERVER_UNSEAT, is_given_up};
         drafts[forced.draft_count++] = (Record){.type = RECORD_SERVER,
                                                 .time_ns = clock_wall_ns(),
                                                 .payload = slice_from(change, sizeof *change)};
@@ -125,8 +130,9 @@ bool meta_rescue_tick(Catalog *catalog) {
     }
     Voters voters = count_voters(catalog);
     bool is_requested = now_ns < seat->rescue_until_ns && voters.present >= seat->rescue_quorum;
-    bool is_safe =
-        voters.present + voters.renewed == voters.all && voters.renewed * 2 <= voters.all;
+    bool is_safe = voters.present + voters.renewed == voters.all &&
+                   voters.renewed * 2 <= voters.all &&
+                   !restore_points_differ(catalog->cluster->restore_points);
     if (voters.healthy * 2 > voters.all || !(is_requested || is_safe) || !is_rescuer(catalog))
         seat->rescue_due_ns = 0;
     else if (!seat->rescue_due_ns)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/start_wait.h"
 #include "proto/json_members.h"
@@ -55,6 +56,9 @@ static void add_join_trouble(const Catalog *catalog, MetaView *view) {
                        view->is_clustered && !journal_leader(&catalog->group) ? NO_META_LEADER ". "
                                                                               : "",
                        buf_text(&text));
+    else if (catalog_takeover_wait(catalog).len)
+        (void)snprintf(view->join_trouble, sizeof view->join_trouble, "JetStream is %.*s",
+                       SLICE_ARG(catalog_takeover_wait(catalog)));
     buf_done(&text);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "jetstream/archive/restore.h"
+#include "jetstream/catalog/lone_member.h"
 
 /* Little-endian. */
 typedef struct __attribute__((packed)) RestoreReport {
@@ -39,7 +40,7 @@ static void tell(Catalog *catalog, const Asset *asset) {
     const RestoreReport report = {verdict.created_ns, asset->group, asset->verdict != NULL,
                                   verdict.is_whole != 0};
     remote->tell(remote->cookie, (Slice){0}, CATALOG_RESTORE, slice_from(&report, sizeof report));
-    on_report(catalog, catalog->js->options->server_name, &report);
+    on_report(catalog, lone_member_name(catalog), &report);
 }
 
 void restore_report_verdict(Catalog *catalog, Asset *asset, ApiCall *call) {

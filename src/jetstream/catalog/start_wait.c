@@ -156,7 +156,7 @@ void start_wait_tick(Catalog *catalog) {
 
 void start_wait_hold(Catalog *catalog, Stream *stream) {
     if (!is_doubting(catalog->start_wait) || stream->is_replicated ||
-        (!catalog->group.replica && !has_lost_creation(catalog)))
+        !catalog->js->options->links || (!catalog->group.replica && !has_lost_creation(catalog)))
         return;
     stream_doubt(stream, true);
     catalog->start_wait->has_streams = true;

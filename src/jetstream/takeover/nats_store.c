@@ -98,6 +98,9 @@ static void scan_account(NatsStore *store, Slice account) {
     const char *top = join(store->arena, store->dir, account);
     const char *dir = join(store->arena, top, LIT("streams"));
     const char *dangling = symlink_is_dangling(top) ? top : symlink_is_dangling(dir) ? dir : NULL;
+    const char *meta = join(store->arena, top, LIT("_js_/_meta_"));
+    if (size_of(join(store->arena, meta, LIT("meta.inf"))))
+        store->meta = meta;
     Status status = disk_list(dir, note, &listing);
     if (status != OK && (status != ERR_NOT_FOUND || dangling) && !is_of_file_system(account))
         vec_push(&store->streams, ((NatsStreamDir){account, LIT("*"), dir, 0, status, dangling}));
@@ -126,7 +129,7 @@ Status nats_store_scan(const char *dir, NatsStore *out_store) {
         if (symlink_is_broken(join(store.arena, dir, listing.files.at[i])))
             scan_account(&store, listing.files.at[i]);
     listing_done(&listing);
-    if (status == OK && store.streams.len == 0)
+    if (status == OK && store.streams.len == 0 && !store.meta)
         status = ERR_NOT_FOUND;
     if (status != OK) {
         nats_store_done(&store);

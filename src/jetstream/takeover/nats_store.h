@@ -23,10 +23,12 @@ typedef struct NatsStreamDir {
 typedef struct NatsStore {
     Arena *arena;
     const char *dir;
+    const char *meta;           /* of a cluster's member: its folder of the meta group; else NULL */
     VEC(NatsStreamDir) streams; /* ascending by account and name */
     uint64_t bytes;
 } NatsStore;
 
-/* ERR_NOT_FOUND: no directory of that name, or no stream in it. ERR_IO: it cannot be listed. */
+/* ERR_NOT_FOUND: no directory of that name, or neither a stream nor a meta group in it. ERR_IO: it
+ * cannot be listed. */
 MUST_CHECK Status nats_store_scan(const char *dir, NatsStore *out_store);
 void nats_store_done(NatsStore *store);

@@ -339,6 +339,10 @@ uint64_t nats_stream_first_seq(const NatsStream *stream) {
     return stream->is_indexed ? stream->index.first_seq : stream->live_seqs.first_message_seq;
 }
 
+uint64_t nats_stream_last_seq(const NatsStream *stream) {
+    return stream->is_indexed ? stream->index.last_seq : stream->live_seqs.last_seq;
+}
+
 StreamConfig *nats_stream_config(const NatsStream *stream) {
     return stream->config;
 }
@@ -349,7 +353,7 @@ StreamConfig *nats_stream_config(const NatsStream *stream) {
 static bool give_state(NatsStream *stream, ArchiveItem *item) {
     const FilestoreIndex *index = &stream->index;
     uint64_t first_seq = stream->is_indexed ? index->first_seq : 1,
-             last_seq = stream->is_indexed ? index->last_seq : stream->live_seqs.last_seq;
+             last_seq = nats_stream_last_seq(stream);
     int64_t last_ns = stream->is_indexed ? index->last_ns : stream->live_seqs.last_ns;
     if (last_seq == 0 && first_seq <= 1)
         return false;

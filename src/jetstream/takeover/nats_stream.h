@@ -37,3 +37,4 @@ int64_t nats_stream_created_ns(const NatsStream *stream);
 void nats_stream_next(NatsStream *stream, ArchiveItem *out_item);
 /* No message has a lower sequence. 0 when the files do not say. */
 uint64_t nats_stream_first_seq(const NatsStream *stream);
+uint64_t nats_stream_last_seq(const NatsStream *stream);

@@ -33,14 +33,42 @@ bool takeover_open_stream(const Takeover *takeover, TakeoverStream *stream) {
     return status == OK;
 }
 
+void takeover_repair_config(StreamConfig *config) {
+    for (size_t i = 0; i < config->subject_count; i++)
+        config->subjects[i] = slice_trim(config->subjects[i]);
+    if (config->has_mirror) {
+        config->subject_count = 0;
+        config->duplicate_window_ns = 0;
+    }
+}
+
 void takeover_look(Takeover *takeover) {
-    for (size_t i = 0; i < takeover->streams.len; i++) {
+    takeover_read_all(takeover, NULL, NULL);
+}
+
+static void begin_progress(const Takeover *takeover) {
+    journal_progress_enter(takeover->progress, STAGE_TAKEOVER);
+    if (takeover->progress)
+        atomic_count_set(&takeover->progress->total, takeover->store.bytes);
+}
+
+void takeover_read_all(Takeover *takeover, TakeoverVisit *visit, void *cookie) {
+    begin_progress(takeover);
+    for (size_t i = 0; i < takeover->streams.len && takeover->status == OK; i++) {
         TakeoverStream *stream = &takeover->streams.at[i];
         ArchiveItem item = {.kind = ARCHIVE_CONFIG};
         if (!takeover_open_stream(takeover, stream))
             continue;
-        while (item.kind != ARCHIVE_END)
+        while (item.kind != ARCHIVE_END && takeover->status == OK) {
             nats_stream_next(stream->reader, &item);
+            if (visit)
+                visit(cookie, stream, &item);
+            if (takeover->is_stopped && atomic_count_get(takeover->is_stopped))
+                takeover->status = ERR_CLOSED;
+        }
+        if (takeover->progress)
+            (void)atomic_count_add(&takeover->progress->done, stream->dir->bytes);
+        stream->created_ns = nats_stream_created_ns(stream->reader);
         nats_stream_close(stream->reader);
         stream->reader = NULL;
         stream->messages = stream->report.messages;
@@ -83,6 +111,7 @@ static void set_options(World *world, const Takeover *takeover, size_t accounts)
     *options = *takeover->options;
     options->max_memory = options->max_file = -1;
     options->journal.scrub_interval_ns = 0;
+    options->links = NULL;
     options->domain = (Slice){0};
     options->limits = (ConfigLimits){.max_stream_bytes = -1};
     options->max_consumers_default = -1;
@@ -135,9 +164,7 @@ static void close_world(World *world) {
 
 Status takeover_run(Takeover *takeover) {
     World *world = mem_zalloc(sizeof *world);
-    journal_progress_enter(takeover->progress, STAGE_TAKEOVER);
-    if (takeover->progress)
-        atomic_count_set(&takeover->progress->total, takeover->store.bytes);
+    begin_progress(takeover);
     Status status = open_world(world, takeover);
     if (status == OK)
         status = workers_start(world->all);
@@ -189,4 +216,11 @@ uint64_t takeover_write_problems(const Takeover *takeover, Buf *out) {
             write_problem(out, stream, buf_slice(&stream->refusal));
     }
     return count;
+}
+
+bool takeover_is_whole(const Takeover *takeover) {
+    Buf problems = {0};
+    uint64_t count = takeover_write_problems(takeover, &problems);
+    buf_done(&problems);
+    return count == 0;
 }

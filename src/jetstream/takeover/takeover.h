@@ -18,6 +18,7 @@ typedef struct TakeoverStream {
     bool is_there;            /* it was there already */
     int64_t replicas;         /* that it had */
     uint64_t messages, bytes; /* that it has */
+    int64_t created_ns;       /* 0: not known */
 } TakeoverStream;
 
 typedef struct Takeover {
@@ -39,6 +40,11 @@ MUST_CHECK bool takeover_open_stream(const Takeover *takeover, TakeoverStream *s
 
 /* Reads everything and makes nothing. */
 void takeover_look(Takeover *takeover);
+/* The same, and shows each item to visit. Ends early with takeover->status ERR_CLOSED. */
+typedef void TakeoverVisit(void *cookie, const TakeoverStream *stream, const ArchiveItem *item);
+void takeover_read_all(Takeover *takeover, TakeoverVisit *visit, void *cookie);
+/* Corrects what earlier versions of nats-server accepted, as later ones do when they start. */
+void takeover_repair_config(StreamConfig *config);
 /* Makes all streams that can be had, in the store that options name. An error of jetstream_open,
  * or: ERR_FULL: no space; ERR_CLOSED: is_stopped. What it could not read, streams say. */
 MUST_CHECK Status takeover_run(Takeover *takeover);
@@ -50,3 +56,5 @@ typedef struct TakeoverCounts {
 TakeoverCounts takeover_count(const Takeover *takeover);
 /* What could not be read or made, a line each: "account=A stream=S: <file>: <why>". */
 uint64_t takeover_write_problems(const Takeover *takeover, Buf *out);
+/* There is no such problem. */
+bool takeover_is_whole(const Takeover *takeover);

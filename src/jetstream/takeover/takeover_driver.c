@@ -21,17 +21,18 @@ static void write_key(Buf *out, Slice account, Slice stream) {
 }
 
 typedef struct Archive {
+    LocalArchive local;
     const Takeover *takeover;
     TakeoverStream *stream;
 } Archive;
 
-static void *open_archive(const LocalArchives *archives, Slice account, Slice name) {
+static LocalArchive *open_archive(const LocalArchives *archives, Slice account, Slice name) {
     const TakeoverDriver *driver = CONTAINER_OF(archives, TakeoverDriver, archives);
     Buf key = {0};
     write_key(&key, account, name);
     Archive *archive = map_get(&driver->by_name, buf_slice(&key));
     buf_done(&key);
-    return archive;
+    return archive ? &archive->local : NULL;
 }
 
 static void note_read(const Takeover *takeover, uint64_t bytes) {
@@ -43,8 +44,8 @@ static void note_read(const Takeover *takeover, uint64_t bytes) {
                  (unsigned long long)done, (unsigned long long)takeover->store.bytes);
 }
 
-static Status next_item(void *cookie, ArchiveItem *out_item) {
-    const Archive *archive = cookie;
+static Status next_item(LocalArchive *local, ArchiveItem *out_item) {
+    const Archive *archive = CONTAINER_OF(local, Archive, local);
     const Takeover *takeover = archive->takeover;
     uint64_t before = archive->stream->report.file_bytes;
     if (takeover->is_stopped && atomic_count_get(takeover->is_stopped))
@@ -132,21 +133,11 @@ static void on_answer(Port *port, Sub *sub, const Message *message) {
 
 /* ---- requests ---- */
 
-/* What earlier versions of nats-server took, and later ones put right when they start. */
-static void repair(StreamConfig *config) {
-    for (size_t i = 0; i < config->subject_count; i++)
-        config->subjects[i] = slice_trim(config->subjects[i]);
-    if (config->has_mirror) {
-        config->subject_count = 0;
-        config->duplicate_window_ns = 0;
-    }
-}
-
 static void write_request(TakeoverStream *stream, Buf *out) {
     StreamConfig *config = nats_stream_config(stream->reader);
     stream->replicas = config->num_replicas;
     config->num_replicas = 1; /* there is one server */
-    repair(config);
+    takeover_repair_config(config);
     buf_append_lit(out, "{\"config\":");
     stream_config_write(out, config, false);
     buf_printf(out, ",\"state\":{\"first_seq\":%llu}}",
@@ -228,7 +219,7 @@ static const PortOps port_ops = {.kind = PORT_SYSTEM, .deliver = on_answer};
 void takeover_driver_init(TakeoverDriver *driver, Takeover *takeover, Worker **all,
                           void (*ended)(TakeoverDriver *driver)) {
     *driver = (TakeoverDriver){
-        .archives = {.open = open_archive, .next = next_item},
+        .archives = {.open = open_archive},
         .takeover = takeover,
         .home = all[0],
         .port = {.ops = &port_ops, .home = all[0]},
@@ -240,7 +231,7 @@ void takeover_driver_init(TakeoverDriver *driver, Takeover *takeover, Worker **a
         TakeoverStream *stream = &takeover->streams.at[i];
         Archive *archive = arena_alloc(takeover->store.arena, sizeof *archive);
         Buf key = {0};
-        *archive = (Archive){takeover, stream};
+        *archive = (Archive){{.next = next_item}, takeover, stream};
         write_key(&key, stream->dir->account, stream->dir->name);
         (void)map_put(&driver->by_name, arena_copy(takeover->store.arena, buf_slice(&key)),
                       archive);

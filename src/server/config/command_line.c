@@ -218,6 +218,8 @@ static Status parse_flag(CommandLine *line, int argc, char **argv, int *at, Buf 
 static const char COMMANDS[] =
     "Commands:\n"
     "    backup DIR TARGET [--repair]     Copy a store, also one in use\n"
+    "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
+    "    restore --plan TARGET...         Say how to restore a cluster to one point\n"
     "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
     "    check-store DIR                  Verify every checksum of a store\n"
     "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"

@@ -188,6 +188,7 @@ typedef struct JetStreamServerOptions {
     int64_t segment_bytes;                    /* of the log; 0 = the store's default */
     bool clean; /* what is live moves out of segments that hold little of it */
     TakeoverMode takeover;
+    Slice backup_dir;                              /* empty: the request BACKUP is refused */
     int64_t max_buffered_msgs, max_buffered_bytes; /* of one stream; 0 = ours */
     JetStreamLimitsOptions limits;
 } JetStreamServerOptions;

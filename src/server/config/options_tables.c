@@ -144,6 +144,7 @@ static const Directive jetstream_rows[] = {
     ROW("domain", TEXT, domain, 0, 0, NULL, "JetStreamDomain"),
     READ_FIXED("limits", read_js_limits, limits, NULL, BOOL),
     READ_FIXED("cipher", read_cipher, cipher, "JetStreamCipher", TEXT),
+    ROW("backup_dir", TEXT, backup_dir, 0, 0, NULL, NULL),
     READ_FIXED("takeover", read_takeover, takeover, NULL, BOOL),
     /* options_compare knows which changes of them a reload may make. */
     /* Without a held kind: a reload logs the values of rows that have one. */

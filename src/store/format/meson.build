@@ -12,6 +12,7 @@ store_sources += files(
   'replica_record.c',
   'restore_mark.c',
   'restored_file.c',
+  'server_file.c',
   'sha256.c',
   'super.c',
   'witness_file.c',

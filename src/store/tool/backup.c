@@ -34,7 +34,7 @@ typedef struct Backup {
     uint64_t durable;    /* the newest block that is known to have been synced */
     bool has_missed;     /* the store has recycled a listed segment before it was read */
     bool has_unknown_files;
-    bool is_repair;
+    BackupOptions options;
 } Backup;
 
 static Status fail(Backup *backup, Status status, const char *why) {
@@ -145,7 +145,7 @@ static Status repair_index_files(Backup *backup) {
 }
 
 static Status copy_index_files(Backup *backup) {
-    Status status = backup->is_repair ? repair_index_files(backup) : OK;
+    Status status = backup->options.is_repair ? repair_index_files(backup) : OK;
     if (status == OK)
         status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
                                         &backup->report->bytes_written);
@@ -230,11 +230,11 @@ static Status write_segment(Backup *backup, const char *path, uint64_t end) {
         return status;
     uint64_t from = common_prefix_bytes(backup, to, end);
     status = disk_size(to, &size);
-    if (backup->is_repair && !is_exact_prefix(backup, to, from, end))
+    if (backup->options.is_repair && !is_exact_prefix(backup, to, from, end))
         from = 0;
     if (status == OK && from == 0 && size)
         status = backup_recall_blocks(&backup->scan, backup->target, &end);
-    if (status == OK && from == 0 && size && backup->is_repair) {
+    if (status == OK && from == 0 && size && backup->options.is_repair) {
         from = is_exact_prefix(backup, to, size, end) ? size : 0; /* the damage was the store's */
         backup->report->repaired_files += from == 0;
     }
@@ -276,6 +276,8 @@ static Status copy_log(Backup *backup) {
     for (size_t i = 0; i < backup->scan.segments.len; i++) {
         if (backup->scan.segments.at[i] < from.segment)
             continue;
+        if (backup->options.is_stopped && atomic_count_get(backup->options.is_stopped))
+            return fail(backup, ERR_CLOSED, "the server stops");
         bool is_last = i + 1 == backup->scan.segments.len;
         Status status = copy_segment(backup, backup->scan.segments.at[i], is_last);
         if (status != OK)
@@ -378,6 +380,10 @@ static Status write_mark(const Backup *backup) {
     if (status == OK)
         status = backup_mark_list_kept(backup->target, &mark);
     if (status == OK)
+        status = store_scan_copy_origin(&backup->scan, backup->target);
+    if (status == OK && backup->options.describe)
+        backup->options.describe(backup->options.cookie, backup->target, &mark.description);
+    if (status == OK)
         status = backup_mark_write(backup->target, &mark);
     backup_mark_done(&mark);
     return status;
@@ -425,7 +431,8 @@ static bool contradicts(const StoreScan *scan, const BlockHead *known) {
 
 static Status refuse_other_history(Backup *backup) {
     return fail(backup, ERR_EXISTS,
-                "the target has entries that the store has lost: back up to a new directory");
+                "the target has entries that the store lacks, as after a restore to an earlier "
+                "time. Move the target away, or back up to a new directory");
 }
 
 /* A store that was set back keeps its id, and then writes another history. The epoch tells of a
@@ -453,17 +460,22 @@ static Status check_target(Backup *backup) {
     CLEANUP(path_free) char *mark = path_join(backup->target, "BACKUP");
     CLEANUP(path_free) char *begun = path_join(backup->target, "BACKUP.lock");
     CLEANUP(path_free) char *inner = path_join(backup->target, "jetstream");
+    CLEANUP(path_free) char *beside = store_path_beside(inner);
     Super super;
     bool is_half;
     Status status = super_read(backup->target, &super, &is_half);
     if (status == ERR_NOT_FOUND) /* the commands would take the backup for the store below it */
-        return store_path_has(inner) ? fail(backup, ERR_EXISTS, "the target is a store") : OK;
+        return store_path_has(inner) || store_path_has(beside)
+                   ? fail(backup, ERR_EXISTS, "the target is a store")
+                   : OK;
     if (status == ERR_VERSION)
         return fail(backup, status, "the target is of a later version, or of another program");
     if (status != OK && status != ERR_CORRUPT)
         return fail(backup, status, "target not read");
     if (status == OK && memcmp(super.store_id, backup->scan.super.store_id, STORE_ID_BYTES) != 0)
-        return fail(backup, ERR_EXISTS, "the target is a backup of another store");
+        return fail(
+            backup, ERR_EXISTS,
+            "the target is a backup of another store. Move it away, or back up to a new directory");
     if (look_for(mark) != OK && look_for(begun) != OK)
         return fail(backup, ERR_EXISTS, "the target is a store");
     return status == OK ? check_history(backup, &super) : OK;
@@ -502,15 +514,15 @@ static Status run(Backup *backup) {
         status = write_mark(backup);
     if (status == OK)
         status = disk_sync_dir(backup->target);
-    if (status == OK && backup->is_repair)
+    if (status == OK && backup->options.is_repair)
         status = check_repaired(backup);
     disk_unlock(lock);
     return status;
 }
 
-static Status back_up(const char *dir, const char *target, bool is_repair,
-                      BackupReport *out_report) {
-    Backup backup = {.target = target, .report = out_report, .is_repair = is_repair};
+Status backup_run_with(const char *dir, const char *target, const BackupOptions *options,
+                       BackupReport *out_report) {
+    Backup backup = {.target = target, .report = out_report, .options = *options};
     *out_report = (BackupReport){.time_ns = clock_wall_ns()};
     Status status = store_scan_open(dir, &backup.scan);
     if (status == ERR_NOT_FOUND)
@@ -525,9 +537,9 @@ static Status back_up(const char *dir, const char *target, bool is_repair,
 }
 
 Status backup_run(const char *dir, const char *target, BackupReport *out_report) {
-    return back_up(dir, target, false, out_report);
+    return backup_run_with(dir, target, &(BackupOptions){0}, out_report);
 }
 
 Status backup_repair(const char *dir, const char *target, BackupReport *out_report) {
-    return back_up(dir, target, true, out_report);
+    return backup_run_with(dir, target, &(BackupOptions){.is_repair = true}, out_report);
 }

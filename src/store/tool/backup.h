@@ -13,8 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/slice.h"
+#include "base/buf.h"
 #include "base/status.h"
+#include "io/atomic_count.h"
 
 /* A restore to an earlier point begins another history of the store, which the upper half of its
  * epochs names. */
@@ -40,6 +41,16 @@ MUST_CHECK Status backup_run(const char *dir, const char *target, BackupReport *
  * store. */
 MUST_CHECK Status backup_repair(const char *dir, const char *target, BackupReport *out_report);
 
+typedef struct BackupOptions {
+    bool is_repair;
+    const AtomicCount *is_stopped; /* not 0: the run ends with ERR_CLOSED. May be NULL */
+    /* Called when all is copied: appends JSON members for BACKUP. May be NULL. */
+    void (*describe)(void *cookie, const char *target, Buf *out);
+    void *cookie;
+} BackupOptions;
+MUST_CHECK Status backup_run_with(const char *dir, const char *target, const BackupOptions *options,
+                                  BackupReport *out_report);
+
 typedef struct RestorePoint {
     bool has_time;
     int64_t time_ns;     /* up to the first entry of the log with a later time, without it */
@@ -49,7 +60,8 @@ typedef struct RestorePoint {
 typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;
     int64_t last_time_ns;
-    int64_t end_ns; /* how far the backup reaches; 0: not known, or beyond the point */
+    int64_t begin_ns; /* of the first entry behind the last gap */
+    int64_t end_ns;   /* how far the backup reaches; 0: not known, or beyond the point */
     uint64_t damaged_blocks;
     bool is_mark_lost; /* BACKUP cannot be read: nothing tells whether the log's end is there */
     const char *why;
@@ -62,6 +74,7 @@ typedef struct RestoreReport {
 } RestoreReport;
 /* Makes dir, which must not exist or be empty. ERR_EXISTS; ERR_NOT_FOUND: no finished backup;
  * ERR_CORRUPT: it has no readable SUPER. ERR_DENIED: encrypted, and the key is missing or wrong.
- * ERR_RANGE: the backup's history does not reach back so far, has a gap there, or begins later. */
+ * ERR_RANGE: the backup's history does not reach back so far, has a gap there, or begins later.
+ * With dir NULL it only finds out whether it could. */
 MUST_CHECK Status backup_restore(const char *target, const char *dir, const RestorePoint *point,
                                  RestoreReport *out_report);

@@ -102,6 +102,7 @@ Status backup_mark_write(const char *target, const BackupMark *mark) {
     Buf text = {0};
     buf_append_lit(&text, "{\"version\":1");
     json_add_time(&text, "time", mark->time_ns);
+    buf_append(&text, buf_slice(&mark->description));
     buf_printf(&text, ",\"last_block\":%llu,\"checkpoint\":%llu,\"segments\":{",
                (unsigned long long)mark->last_block, (unsigned long long)mark->checkpoint);
     for (size_t i = 0; i < mark->segments.len; i++)
@@ -146,6 +147,7 @@ Status backup_mark_list_kept(const char *target, BackupMark *mark) {
 }
 
 void backup_mark_done(BackupMark *mark) {
+    buf_done(&mark->description);
     vec_done(&mark->kept);
     vec_done(&mark->segments);
 }

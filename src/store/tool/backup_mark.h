@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/status.h"
 #include "base/vec.h"
 #include "store/format/block.h"
@@ -21,6 +22,7 @@ typedef struct BackupMark {
     uint64_t checkpoint;         /* the newest; 0 = none */
     VEC(MarkedSegment) segments; /* that the store still had, ascending. Older marks list none */
     KeptFiles kept;              /* all other files, lost ones too. Older marks list none */
+    Buf description;             /* JSON members for people; they are written and not read */
 } BackupMark;
 
 /* ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */

@@ -106,6 +106,8 @@ static Status walk_records(Restoring *restoring, const ScanBlock *block) {
             note_after(restoring, &record);
         } else {
             restoring->report->records++;
+            if (restoring->report->begin_ns == 0)
+                restoring->report->begin_ns = record.time_ns;
             if (record.time_ns > restoring->report->last_time_ns)
                 restoring->report->last_time_ns = record.time_ns;
         }
@@ -144,6 +146,7 @@ static Status walk_block(Restoring *restoring, const ScanBlock *block) {
         restoring->epoch = block->head.epoch;
     if (!was_cut && block->head.number != restoring->previous.number + 1) {
         restoring->report->gap_time_ns = restoring->report->last_time_ns;
+        restoring->report->begin_ns = 0;
         restoring->before_gap = restoring->previous.segment;
         restoring->behind_gap = log_position_of(block->head.segment, block->head.offset);
     }
@@ -440,6 +443,8 @@ static Status check_dirs(Restoring *restoring) {
     if (restoring->scan.is_super_lost)
         return fail(restoring, ERR_CORRUPT,
                     "SUPER is damaged: copy the backup, and start a server on the copy to mend it");
+    if (!restoring->dir)
+        return OK;
     if (restore_mark_is_set(restoring->dir))
         return fail(restoring, ERR_EXISTS, BACKUP_UNFINISHED_RESTORE);
     Status status = disk_list(restoring->dir, count_name, &names);
@@ -500,6 +505,9 @@ static Status run(Restoring *restoring) {
         return status;
     if (restoring->report->damaged_blocks == 0 && has_lost_blocks(restoring))
         restoring->report->damaged_blocks = 1;
+    restoring->report->checkpoint = restoring->checkpoint;
+    if (!restoring->dir)
+        return OK;
     status = disk_make_dirs(restoring->dir);
     if (status == OK)
         status = restore_mark_set(restoring->dir);
@@ -513,6 +521,8 @@ static Status run(Restoring *restoring) {
     if (status == OK)
         status = witness_file_write(restoring->dir, &(WitnessFile){.is_copy = true});
     if (status == OK)
+        status = store_scan_copy_origin(&restoring->scan, restoring->dir);
+    if (status == OK)
         status = write_point(restoring);
     if (status == OK)
         status = write_super(restoring);
@@ -521,7 +531,6 @@ static Status run(Restoring *restoring) {
     restoring->report->is_mark_lost =
         restoring->scan.mark_status != OK && restoring->scan.mark_status != ERR_NOT_FOUND;
     restoring->report->last_block = restoring->has_run ? restoring->run.last_number : 0;
-    restoring->report->checkpoint = restoring->checkpoint;
     return status;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/path.h"
@@ -33,7 +34,29 @@ static char *above_absent_folder(const char *dir) {
     return slice_to_text(slice_first(name, name.len - folder.len));
 }
 
-char *store_path_find(const char *dir) {
+char *store_path_beside(const char *dir) {
+    Slice name = slice_of_text(dir);
+    Buf path = {0};
+    while (slice_ends_with(name, LIT("/")))
+        name.len--;
+    if (!slice_ends_with(name, LIT("/jetstream")) && !slice_equal(name, LIT("jetstream")))
+        return NULL;
+    buf_printf(&path, "%.*s.holdwater", SLICE_ARG(name));
+    char *beside = slice_to_text(buf_slice(&path));
+    buf_done(&path);
+    return beside;
+}
+
+/* NULL: dir has a store, or nothing lies beside it. */
+static char *find_beside(const char *dir) {
+    char *beside = store_path_beside(dir);
+    if (beside && !store_path_has(dir) && store_path_has(beside))
+        return beside;
+    mem_free(beside);
+    return NULL;
+}
+
+static char *find_within(const char *dir) {
     char *other = above_absent_folder(dir);
     if (other == NULL)
         other = path_join(dir, "jetstream");
@@ -43,8 +66,21 @@ char *store_path_find(const char *dir) {
     return mem_copy(dir, strlen(dir));
 }
 
+char *store_path_find(const char *dir) {
+    CLEANUP(path_free) char *inner = path_join(dir, "jetstream");
+    char *found = find_within(dir);
+    if (store_path_has(found))
+        return found;
+    char *beside = find_beside(inner);
+    if (!beside)
+        beside = find_beside(dir);
+    if (beside)
+        path_free(found);
+    return beside ? beside : found;
+}
+
 char *store_path_served(const char *dir) {
-    char *inner = path_join(dir, "jetstream"), *found = store_path_find(dir);
+    char *inner = path_join(dir, "jetstream"), *found = find_within(dir);
     const bool is_inner = store_path_has(inner) || !store_path_has(found);
     path_free(is_inner ? found : inner);
     return is_inner ? inner : found;

@@ -12,3 +12,7 @@ char *store_path_find(const char *dir);
 /* The store of a server with that store_dir: the folder jetstream, unless that has none and
  * store_path_find finds one. Owned: mem_free. */
 char *store_path_served(const char *dir);
+
+/* Where the store is if nats-server has the folder jetstream at dir. store_path_find looks there
+ * too; a server does in takeover_dir_find. NULL: dir has another name. Owned: mem_free. */
+char *store_path_beside(const char *dir);

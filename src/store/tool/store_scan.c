@@ -412,3 +412,16 @@ Status store_scan_copy_folder(const StoreScan *scan, const char *name, const cha
         status = copy.status;
     return status == OK ? disk_sync_dir(to) : status;
 }
+
+Status store_scan_copy_origin(const StoreScan *scan, const char *to_dir) {
+    static const char *const names[] = {"SERVER", "TAKEOVER"};
+    CLEANUP(path_free) char *temporary = path_join(to_dir, "copy.tmp");
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        CLEANUP(path_free) char *from = path_join(scan->dir, names[i]);
+        CLEANUP(path_free) char *to = path_join(to_dir, names[i]);
+        Status status = store_scan_copy_file(from, to, temporary, &(uint64_t){0});
+        if (status != OK && status != ERR_NOT_FOUND)
+            return status;
+    }
+    return OK;
+}

@@ -79,6 +79,8 @@ MUST_CHECK Status store_scan_copy_folder(const StoreScan *scan, const char *name
  * *out_bytes. ERR_NOT_FOUND: the source file was removed meanwhile. */
 MUST_CHECK Status store_scan_copy_file(const char *from_path, const char *to_path,
                                        const char *temporary, uint64_t *out_bytes);
+/* Copies SERVER and TAKEOVER, if they are there: what the store knows of its origin. */
+MUST_CHECK Status store_scan_copy_origin(const StoreScan *scan, const char *to_dir);
 /* Lists anew. */
 MUST_CHECK Status store_scan_list(StoreScan *scan);
 char *store_scan_path(const StoreScan *scan, uint64_t segment);

@@ -1,0 +1,134 @@
+/* The messages of a cluster's takeover. Each may be lost: statuses are repeated, and they prompt
+ * the others. */
+#include "base/hash.h"
+#include "jetstream/index/packed.h"
+#include "jetstream/takeover/cluster_takeover_private.h"
+
+enum { PIECE_BYTES = 256 * 1024, INVENTORY_BYTES_MAX = 1 << 30 };
+
+/* The first number of a message. */
+typedef enum MessageKind {
+    TELL_STATUS,    /* TakeoverStatus */
+    ASK_FOR_PIECE,  /* offset in the inventory */
+    TELL_PIECE,     /* offset, bytes */
+    ASK_FOR_STREAM, /* length of the account's name, that name, the config */
+} MessageKind;
+
+static void tell(const ClusterTakeover *takeover, Slice server, MessageKind kind, uint64_t number,
+                 Slice bytes) {
+    Buf body = {0};
+    packed_write_u64(&body, kind);
+    packed_write_u64(&body, number);
+    buf_append(&body, bytes);
+    catalog_takeover_tell(takeover->catalog, server, buf_slice(&body));
+    buf_done(&body);
+}
+
+void takeover_tell_status(const ClusterTakeover *takeover, Slice server) {
+    tell(takeover, server, TELL_STATUS, 0, slice_from(&takeover->status, sizeof takeover->status));
+}
+
+TakeoverPeer *takeover_find_peer(const ClusterTakeover *takeover, Slice peer) {
+    for (size_t i = 0; i < takeover->peers.len; i++)
+        if (remote_server_is_called(takeover->peers.at[i].name, peer))
+            return &takeover->peers.at[i];
+    return NULL;
+}
+
+static bool is_under_way(const TakeoverStatus *status) {
+    return status->state == TAKEOVER_WORKING || status->state == TAKEOVER_RESTORED;
+}
+
+/* A server without such a store waits with the others while it hears of their takeover. A cluster
+ * that has streams already must not stop for a newcomer. */
+static void wait_with_others(ClusterTakeover *takeover, Slice server,
+                             const TakeoverStatus *status) {
+    Buf *wait = &takeover->hooks.wait;
+    Worker *home = takeover->home;
+    if (status->state == TAKEOVER_FINISHED) {
+        takeover->status.state = TAKEOVER_FINISHED;
+        timer_set(home, &takeover->timer, home->now_ns);
+    } else if (is_under_way(status) &&
+               (wait->len || catalog_stream_count(takeover->catalog) == 0)) {
+        buf_clear(wait);
+        buf_printf(wait, "taking over the cluster of nats-server: waiting for server \"%.*s\"",
+                   SLICE_ARG(server));
+        timer_set(home, &takeover->timer, home->now_ns + SERVER_SILENCE_NS);
+    }
+}
+
+static void note_status(ClusterTakeover *takeover, Slice server, const TakeoverStatus *status) {
+    if (!takeover_find_peer(takeover, server) && takeover->peers.len < TAKEOVER_PEERS_MAX)
+        vec_push(&takeover->peers, ((TakeoverPeer){.name = arena_copy(takeover->arena, server)}));
+    TakeoverPeer *peer = takeover_find_peer(takeover, server);
+    if (!peer)
+        return;
+    if (peer->status.inventory_sum != status->inventory_sum) {
+        buf_clear(&peer->received);
+        peer->inventory = NULL;
+    }
+    peer->status = *status;
+    if (!peer->inventory && is_under_way(status) && status->inventory_bytes <= INVENTORY_BYTES_MAX)
+        tell(takeover, server, ASK_FOR_PIECE, peer->received.len, (Slice){0});
+}
+
+static void on_status(ClusterTakeover *takeover, Slice server, Slice bytes) {
+    TakeoverStatus status;
+    if (bytes.len < sizeof status)
+        return;
+    memcpy(&status, bytes.ptr, sizeof status);
+    if (takeover->status.state == TAKEOVER_NO_STORE)
+        wait_with_others(takeover, server, &status);
+    if (is_under_way(&takeover->status))
+        note_status(takeover, server, &status);
+    else if (is_under_way(&status))
+        takeover_tell_status(takeover, server);
+}
+
+static void on_piece(ClusterTakeover *takeover, Slice server, uint64_t offset, Slice piece) {
+    TakeoverPeer *peer = takeover_find_peer(takeover, server);
+    if (!peer || peer->inventory || offset != peer->received.len || piece.len == 0)
+        return;
+    buf_append(&peer->received, piece);
+    if (peer->received.len < peer->status.inventory_bytes) {
+        tell(takeover, server, ASK_FOR_PIECE, peer->received.len, (Slice){0});
+        return;
+    }
+    if (hash_checksum(peer->received.ptr, peer->received.len) == peer->status.inventory_sum)
+        peer->inventory = inventory_parse(server, buf_slice(&peer->received), takeover->arena);
+    buf_done(&peer->received);
+}
+
+static void on_request(Catalog *catalog, Slice server, uint64_t account_len, Slice bytes) {
+    StreamConfig *config;
+    if (account_len >= bytes.len ||
+        stream_config_parse_stored(slice_from_at(bytes, account_len), &config) != OK)
+        return;
+    catalog_propose_hidden(catalog, slice_first(bytes, account_len), config, server);
+    stream_config_free(config);
+}
+
+void takeover_request_stream(ClusterTakeover *takeover, Slice account, const StreamConfig *config) {
+    Buf bytes = {0};
+    buf_append(&bytes, account);
+    stream_config_write(&bytes, config, false);
+    tell(takeover, (Slice){0}, ASK_FOR_STREAM, account.len, buf_slice(&bytes));
+    on_request(takeover->catalog, takeover->inventory->server, account.len, buf_slice(&bytes));
+    buf_done(&bytes);
+}
+
+void takeover_on_message(CatalogTakeover *hooks, Slice server, Slice body) {
+    ClusterTakeover *takeover = CONTAINER_OF(hooks, ClusterTakeover, hooks);
+    uint64_t kind, number;
+    if (!packed_read_u64(&body, &kind) || !packed_read_u64(&body, &number))
+        return;
+    if (kind == TELL_STATUS)
+        on_status(takeover, server, body);
+    else if (kind == ASK_FOR_PIECE && number < takeover->encoded.len)
+        tell(takeover, server, TELL_PIECE, number,
+             slice_first(slice_from_at(takeover->encoded, number), PIECE_BYTES));
+    else if (kind == TELL_PIECE)
+        on_piece(takeover, server, number, body);
+    else if (kind == ASK_FOR_STREAM && takeover->status.state != TAKEOVER_FINISHED)
+        on_request(takeover->catalog, server, number, body);
+}

@@ -1,0 +1,40 @@
+/* Inventory: what one member of a nats-server cluster has in its store, without the messages. The
+ * members exchange these to find the newest replica of each stream and consumer. */
+#pragma once
+
+#include "jetstream/takeover/takeover.h"
+
+typedef struct Inventory Inventory;
+
+/* On the wire. */
+typedef enum ItemKind {
+    ITEM_ASSIGNMENT, /* the member's meta group lists it */
+    ITEM_REPLICA,    /* the member has its files */
+} ItemKind;
+
+enum { PROGRESS_LEN = 4 };
+
+/* A stream, or a consumer. */
+typedef struct InventoryItem {
+    const Inventory *inventory;
+    ItemKind kind;
+    Slice account, stream, consumer; /* consumer is empty for a stream */
+    Slice config;                    /* JSON; empty for the replica of a stream */
+    int64_t assigned_ns; /* when it was created, by this member's meta group; 0: not known */
+    /* Of two replicas, the first number that differs is higher in the newer one. */
+    uint64_t progress[PROGRESS_LEN];
+    ArchiveConsumer state;
+} InventoryItem;
+
+struct Inventory {
+    Slice server;
+    Slice peers; /* this and the next two: as in NatsMeta */
+    uint64_t term, index;
+    InventoryItem *items;
+    size_t count;
+};
+
+/* Reads all of a member's store like takeover_look, and encodes its inventory. Blocks. */
+void inventory_take(Takeover *takeover, Buf *out);
+/* Copies everything into arena. NULL: the bytes are corrupt. */
+const Inventory *inventory_parse(Slice server, Slice bytes, Arena *arena);

@@ -1,0 +1,133 @@
+"""Backups of a whole cluster, and a member's store without its cluster."""
+
+import contextlib
+import datetime
+import json
+import os
+import shlex
+import subprocess
+import tempfile
+
+from replicas import administer, create_filled, messages_of, until_on, wipe
+from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
+from run import test
+from server import Server, until
+from wire import Wire
+
+
+def tool(context, *words, code=0):
+    done = subprocess.run([context.binary, *words], capture_output=True, text=True)
+    assert done.returncode == code, done
+    return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
+
+
+def back_up(context, member, *words, user="sys", code=0):
+    return tool(context, "backup", "--cluster", f"nats://{user}:{user}@{member.client_url}", *words, code=code)
+
+
+@contextlib.contextmanager
+def filled_cluster(context, room=""):
+    """Yields it, its backup_dir, and the messages of ALL, and of ONE, which is on n3."""
+    with (
+        tempfile.TemporaryDirectory(prefix="hw backup's ") as folder,
+        healthy_cluster(context.binary, room=f'backup_dir: "{folder}", {room}') as cluster,
+    ):
+        with cluster["n1"].wire() as wire:
+            messages = create_filled(wire, "ALL", 3)
+            create_filled(wire, "ONE", 1, ["on:n3"])
+        until(lambda: [member.get("/jsz")["messages"] for member in cluster] == [10, 10, 20], "all replicas")
+        yield cluster, folder, messages
+
+
+def now():
+    return datetime.datetime.now(datetime.timezone.utc)
+
+
+@test(only_ours=True)
+def one_command_backs_a_cluster_up_and_the_plan_restores_it(context):
+    with filled_cluster(context) as (cluster, folder, messages):
+        n1, n2, n3 = cluster
+        targets = [f"{folder}/{member.name}" for member in cluster]
+        assert "system account" in back_up(context, n1, user="a", code=2)
+        before = now()
+        reports = back_up(context, n1, "--json")["servers"]
+        with open(f"{folder}/n3/BACKUP") as file:
+            mark = json.load(file)
+        for about in mark, tool(context, "check-store", targets[2], "--json"):
+            assert (about["server"], about["cluster"], sorted(about["servers"])) == ("n3", "C1", ["n1", "n2", "n3"])
+            assert [(s["account"], s["name"], s["replicas"]) for s in about["streams"]] == [("A", "ALL", 3), ("A", "ONE", 1)]
+            assert before <= datetime.datetime.fromisoformat(about["time"]) <= now()
+        text = tool(context, "check-store", f"{n1.dir}/store")
+        assert 'store of server "n1" in cluster "C1"' in text and "streams: A > ALL; 1 more" in text, text
+        text = tool(context, "restore", targets[2], f"{folder}/late", "--at", "2100-01-01T00:00:00Z")
+        assert f"reaches only to {mark['time']}" in text, text
+
+        n3.stop()
+        with n1.wire() as wire:
+            store(wire, "ALL", "later")
+        text = back_up(context, n2, code=2)
+        assert "n3: NOT backed up: the server is offline" in text and "n1: backed up" in text, text
+        plan = tool(context, "restore", "--plan", *targets, "--json")
+        assert plan["time"] == reports["n3"]["report"]["time"] and not plan["missing_servers"], plan
+        assert "same server" in tool(context, "restore", "--plan", targets[0], targets[0], code=2)
+        assert "no backup" in tool(context, "restore", "--plan", targets[0], f"{folder}/none", code=2)
+
+        text = tool(context, "restore", "--plan", *targets[:2], code=1)
+        assert 'missing: a backup of server "n3"' in text and "lost: stream A > ONE" in text and "lost: stream A > ALL" not in text, text
+        for member in cluster:
+            wipe(member)
+        for line in text.splitlines():
+            if line.startswith("  holdwater "):
+                tool(context, *shlex.split(line)[1:])
+        for member in cluster:
+            member.start()
+        with n3.wire() as wire:
+            until_on(wire, "ALL", "n1 n2 n3")
+            assert messages_of(wire, "ALL") == [*messages, "later"]
+        assert "a backup of another store. Move it away" in back_up(context, n3, code=2)
+
+
+@test(only_ours=True)
+def stores_of_different_points_wait_for_an_operator(context):
+    with filled_cluster(context) as (cluster, folder, messages):
+        n1, _, n3 = cluster
+        at = ["--at", now().isoformat()]
+        with n1.wire() as wire:
+            ask(wire, "STREAM.PURGE.ALL"), ask(wire, "STREAM.DELETE.ONE")
+        back_up(context, n1)
+
+        def restore(points):
+            for member in cluster:
+                wipe(member)
+            for member, point in zip(cluster, points, strict=True):
+                tool(context, "restore", f"{folder}/{member.name}", f"{member.dir}/store", *point)
+                member.start()
+
+        restore([at, at, []])
+        n3.until_logged('"n3" is at its newest state')
+        with n3.wire() as wire:  # a request is held for longer than a rescue takes
+            assert wire.api("STREAM.NAMES")["error"]["err_code"] == 10008
+        assert all("different points" in member.health()[1]["error"] for member in cluster)
+        administer(n1, "META.RESCUE", {"quorum_needed": 2})
+        until(lambda: n3.get("/jsz")["meta_cluster"].get("leader"), "the rescue")
+        restore([at, at, at])
+        cluster.until_healthy()
+        with n1.wire() as wire:
+            assert messages_of(wire, "ALL") == messages_of(wire, "ONE") == messages
+        until(lambda: not os.path.exists(f"{n1.dir}/store/RESTORED"), "the point to be forgotten")
+
+
+@test(only_ours=True)
+def a_members_backup_without_a_cluster_block_says_so_and_is_rescued(context):
+    with filled_cluster(context) as (cluster, folder, messages):
+        back_up(context, cluster["n1"])
+        tool(context, "restore", f"{folder}/n3", f"{folder}/alone/store")
+        with Server(context.binary, ACCOUNTS, directory=f"{folder}/alone") as alone:
+            assert 'belongs to server "n3", a member of cluster "C1"' in alone.log_text()
+            with Wire(alone.port) as wire, Wire(alone.port, SYSTEM) as system:
+                assert messages_of(wire, "ONE") == messages
+                ask(system, "META.RESCUE", {"quorum_needed": 1})
+                for peer in "n1", "n2":
+                    ask(system, "SERVER.REMOVE", {"peer": peer})
+                store(wire, "ALL", "alone")
+                assert messages_of(wire, "ALL") == [*messages, "alone"]

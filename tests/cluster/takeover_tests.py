@@ -1,0 +1,158 @@
+"""The binary is swapped under a stopped cluster of nats-server."""
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+
+from replicas import error_of, messages_of, until_on
+from rig import ask, healthy_cluster, store
+from run import Skip, test
+from server import until
+
+
+@contextlib.contextmanager
+def genuine_cluster(context, **options):
+    if "genuine" not in context.binaries:
+        raise Skip("needs nats-server")
+    with healthy_cluster(context.binaries["genuine"], **options) as cluster:
+        yield cluster
+
+
+def create(wire, name, replicas, messages=(), **config):
+    info = ask(wire, f"STREAM.CREATE.{name}", {"name": name, "num_replicas": replicas, **config})
+    for message in messages:
+        store(wire, name, message)
+    return info
+
+
+def add_consumer(wire, stream, name, **config):
+    config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 3600 * 10**9, **config}
+    ask(wire, f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
+
+
+def deliver(wire, stream, name):
+    ask(wire, f"CONSUMER.INFO.{stream}.{name}")
+    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", "1", reply=wire.new_inbox())
+    return wire.take(lambda op: (getattr(op, "reply", None) or "").startswith("$JS.ACK."))
+
+
+def swap(cluster, binary, end="stop"):
+    for member in cluster.running():
+        getattr(member, end)()
+    for member in cluster:
+        member.binary = binary
+
+
+def until_unhealthy(member, words):
+    until(lambda: words in member.health()[1].get("error", ""), member.health)
+
+
+@test(only_ours=True)
+def a_swapped_cluster_has_the_newest_replica_of_everything(context):
+    with genuine_cluster(context) as cluster:
+        n1, n2, n3 = cluster
+        singles = [f"single{n}" for n in range(6)]
+        with n2.wire() as wire:
+            created = create(wire, "ALL", 3, "abc")["created"]
+            create(wire, "DELETED", 3, "x"), create(wire, "AGAIN", 3, "old")
+            create(wire, "MEMORY", 3, "x", storage="memory")
+            create(wire, "MIRROR", 3, mirror={"name": "ALL"})
+            for member in cluster:
+                create(wire, member.name, 1, [member.name], placement={"tags": [f"on:{member.name}"]})
+            add_consumer(wire, "ALL", "shared"), add_consumer(wire, "ALL", "deleted"), add_consumer(wire, "MEMORY", "c")
+            for name in singles:
+                add_consumer(wire, "ALL", name, num_replicas=1)
+                deliver(wire, "ALL", name)
+            n1.stop()
+            for subject in "STREAM.DELETE.DELETED", "STREAM.DELETE.AGAIN", "CONSUMER.DELETE.ALL.deleted":
+                ask(wire, subject, wanted=lambda answer: answer.get("error", {"code": 404})["code"] == 404)
+            create(wire, "AGAIN", 2, "n")
+            store(wire, "ALL", "d")
+            wire.request(deliver(wire, "ALL", "shared").reply, "+ACK")
+            deliver(wire, "ALL", "shared")
+            ask(wire, "CONSUMER.INFO.ALL.shared", wanted=lambda info: info.get("ack_floor", {}).get("stream_seq") == 1)
+        swap(cluster, context.binary)
+        n2.routes = n3.routes = n1.routes = [n1.route]  # two can bootstrap
+        n1.start(), n2.start()
+        until_unhealthy(n1, "waiting for 1 of its 3 servers")
+        with n1.wire() as wire:
+            assert wire.api("STREAM.CREATE.n3", {"name": "n3"})["error"]["err_code"] == 10008
+        n3.start()
+        n3.until_logged("stream taken over")
+        n3.kill(), n3.start()
+        cluster.until_healthy()
+        with n1.wire() as wire:
+            assert ask(wire, "STREAM.NAMES")["streams"] == ["AGAIN", "ALL", "MEMORY", "MIRROR", "n1", "n2", "n3"]
+            assert ask(wire, "STREAM.INFO.ALL")["created"] == created
+            until_on(wire, "ALL", "n1 n2 n3"), until_on(wire, "MEMORY", "n1 n2 n3")
+            assert messages_of(wire, "ALL") == list("abcd") and messages_of(wire, "AGAIN") == ["n"]
+            for member in cluster:
+                until_on(wire, member.name, member.name)
+                assert messages_of(wire, member.name) == [member.name]
+            assert ask(wire, "CONSUMER.NAMES.MEMORY")["consumers"] == ["c"]
+            assert store(wire, "ALL", "e")["seq"] == 5
+            until(lambda: messages_of(wire, "MIRROR") == list("abcde"), "the mirror")
+            ask(wire, "STREAM.DELETE.n2")
+
+        swap(cluster, context.binary, "kill")
+        shutil.rmtree(f"{n2.dir}/store/jetstream.holdwater")  # its old files must not bring n2 back
+        for member in cluster:
+            member.start()
+        cluster.until_healthy()
+        with n2.wire() as wire:
+            assert error_of(wire, "STREAM.INFO.n2") == 10059
+            positions = {
+                info["name"]: (info["delivered"]["stream_seq"], info["num_ack_pending"])
+                for info in ask(wire, "CONSUMER.LIST.ALL")["consumers"]
+            }
+            assert positions == {"shared": (2, 1)} | dict.fromkeys(singles, (1, 1)), positions
+
+
+@test(only_ours=True)
+def imported_members_and_an_empty_one_make_one_cluster(context):
+    with genuine_cluster(context, room="key: secret") as cluster:
+        n1, n2, n3 = cluster
+        with n1.wire() as wire:
+            create(wire, "ALL", 3, "abc"), create(wire, "MEMORY", 1, storage="memory")
+        swap(cluster, context.binary)
+        os.rename(f"{n2.dir}/store", f"{n2.dir}/old")
+        for words in 2 * ([f"{n1.dir}/store"], [f"{n2.dir}/old", "-sd", f"{n2.dir}/store"]):
+            printed = subprocess.check_output([context.binary, "import", *words, "--json"], env=os.environ | {"HOLDWATER_KEY": "secret"})
+            assert json.loads(printed)["done"]
+        for folder in f"{n1.dir}/store/jetstream", f"{n2.dir}/old", f"{n3.dir}/store":
+            shutil.rmtree(folder)
+        for member in n3, n2, n1:
+            member.start()
+        cluster.until_healthy()
+        with n3.wire() as wire:
+            assert ask(wire, "STREAM.NAMES")["streams"] == ["ALL", "MEMORY"]
+            until_on(wire, "ALL", "n1 n2 n3")
+            assert messages_of(wire, "ALL") == list("abc")
+        assert not os.path.exists(f"{n2.dir}/store/jetstream/imported")
+
+
+@test(only_ours=True)
+def a_killed_cluster_is_taken_over_when_its_account_is_there_and_can_go_back(context):
+    with genuine_cluster(context) as cluster:
+        n1 = cluster["n1"]
+        with n1.wire() as wire:
+            create(wire, "ONE", 1, "abc", placement={"tags": ["on:n1"]})
+            create(wire, "MEMORY", 3, storage="memory")
+            add_consumer(wire, "MEMORY", "c")
+        swap(cluster, context.binary, "kill")
+        whole, n1.more = n1.more, n1.more.replace("jetstream: enabled,", "")
+        for member in cluster:
+            member.start()
+        until_unhealthy(n1, "stream 'A > ONE' cannot be restored: this server lacks the account")
+        assert all(member.health()[0] == 503 for member in cluster)
+        n1.more = whole
+        for binary in context.binary, context.binaries["genuine"]:
+            swap(cluster, binary)
+            for member in cluster:
+                member.start()
+            cluster.until_healthy()
+            with n1.wire() as wire:
+                assert messages_of(wire, "ONE") == list("abc")
+                assert ask(wire, "CONSUMER.NAMES.MEMORY")["consumers"] == ["c"]
