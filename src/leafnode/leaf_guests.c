@@ -6,8 +6,6 @@
 
 #define AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
 
-enum { LOOK_AGAIN_S = 3600 };
-
 /* A connection that has moved: to be closed when its user changes. */
 typedef struct Admitted {
     const AuthUser *user; /* of the credentials in use, or owned: with a token */
@@ -73,9 +71,7 @@ static void arm_expiry(Admitted *admitted) {
     const JwtUser *user = admitted->user->token;
     if (!user || !user->until_s)
         return;
-    int64_t left_s = user->until_s - clock_wall_ns() / NS_PER_S;
-    uint64_t delay_s = left_s < 0 ? 0 : left_s < LOOK_AGAIN_S ? (uint64_t)left_s : LOOK_AGAIN_S;
-    timer_set(main, &admitted->timer, main->now_ns + delay_s * NS_PER_S);
+    timer_set(main, &admitted->timer, clock_mono_ns() + jwt_user_wait_ns(user));
 }
 
 static void on_stay_over(Timer *timer) {
