@@ -277,6 +277,35 @@ static void a_leader_sends_a_run_of_any_length_in_one_append(void **state) {
     consensus_close(consensus);
 }
 
+static void hear(Consensus *consensus, ConsensusMessage message) {
+    message.from = 8;
+    message.to = SELF;
+    message.term = message.term ? message.term : RUN_TERM;
+    assert_int_equal(consensus_receive(consensus, &message), OK);
+    pump_and_sync(consensus);
+}
+
+static void a_late_rejection_takes_no_acknowledgement_back(void **state) {
+    (void)state;
+    Consensus *consensus = open_group(2);
+    hear(consensus,
+         (ConsensusMessage){.type = CONSENSUS_TIMEOUT_NOW, .term = CONSENSUS_FOUNDING_TERM});
+    hear(consensus, (ConsensusMessage){.type = CONSENSUS_VOTE_REPLY});
+    const uint64_t matched = host.last;
+    hear(consensus, (ConsensusMessage){.type = CONSENSUS_APPEND_REPLY, .index = matched});
+    assert_int_equal(consensus_propose(consensus, 1), OK);
+    pump_and_sync(consensus);
+    assert_int_equal(consensus_unreachable(consensus, 8), OK);
+    hear(consensus, (ConsensusMessage){.type = CONSENSUS_APPEND_REPLY,
+                                       .is_rejected = true,
+                                       .index = matched,
+                                       .hint = matched - 1});
+    hear(consensus, (ConsensusMessage){.type = CONSENSUS_HEARTBEAT_REPLY});
+    assert_int_equal(host.sent.type, CONSENSUS_APPEND);
+    assert_int_equal(host.sent.index, matched);
+    consensus_close(consensus);
+}
+
 static void what_no_replica_sends_is_refused(void **state) {
     (void)state;
     Consensus *consensus = open_group(3);
@@ -323,6 +352,7 @@ int main(void) {
         cmocka_unit_test(no_entry_of_a_run_counts_before_its_sync),
         cmocka_unit_test(a_run_behind_a_gap_is_rejected_and_a_repeated_one_adds_nothing),
         cmocka_unit_test(a_leader_sends_a_run_of_any_length_in_one_append),
+        cmocka_unit_test(a_late_rejection_takes_no_acknowledgement_back),
         cmocka_unit_test(what_no_replica_sends_is_refused),
         cmocka_unit_test(what_is_lost_ends_the_replica_and_is_told),
     };

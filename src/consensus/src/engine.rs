@@ -207,9 +207,21 @@ impl Engine {
             return Ok(OK);
         }
         self.is_received |= has_entries;
+        let (from, is_rejection) = (message.from, message.reject);
         let _ = self.raw.step(message); // an error: from nobody who matters
+        if is_rejection && kind == MessageType::MsgAppendResponse {
+            self.raise_next_index(from);
+        }
         self.settle();
         Ok(OK)
+    }
+
+    /// After a late rejection the crate may probe with entries that the follower has acknowledged.
+    /// It ignores the replies to those, and so would repeat the probe for ever.
+    fn raise_next_index(&mut self, replica: u64) {
+        if let Some(progress) = self.raw.raft.mut_prs().get_mut(replica) {
+            progress.next_idx = progress.next_idx.max(progress.matched + 1);
+        }
     }
 
     fn propose_entries(&mut self, entries: Vec<Entry>) -> Result<Status, Damage> {
