@@ -242,6 +242,12 @@ static uint64_t epoch(void *cookie, uint32_t number) {
     return server ? pulses_epoch(replicas->pulses, remote_server_name(server)) : 0;
 }
 
+static Slice name(void *cookie, uint32_t number) {
+    const ReplicaLink *replicas = cookie;
+    const RemoteServer *server = jetstream_server(replicas->home->jetstream, number);
+    return server ? remote_server_name(server) : (Slice){0};
+}
+
 /* Goes to the main worker and back. */
 typedef struct DialsMail {
     Mail mail;
@@ -280,7 +286,7 @@ ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *puls
     *replicas = (ReplicaLink){.cluster = cluster,
                               .home = home,
                               .pulses = pulses,
-                              .wire = {replicas, send, epoch, count_down},
+                              .wire = {replicas, send, epoch, count_down, name},
                               .dials.is_connecting = true};
     cluster_handle(cluster, FRAME_LOG_FIRST, FRAME_LOG_LAST, &handler);
     return replicas;

@@ -58,6 +58,11 @@ void disk_map_forget(const void *mapped, uint64_t bytes);
 MUST_CHECK Status disk_size(DiskFile *file, uint64_t *out_bytes);
 /* When the file system made the file, in ns since 1970; a copy has its own. 0: it does not say. */
 uint64_t disk_birth_ns(DiskFile *file);
+/* Its inode number. 0: the file system may give it another one after a mount. */
+uint64_t disk_inode(DiskFile *file);
+/* Changes when the machine boots, and so when writes that were not synced may be gone. If the
+ * system does not tell, each call returns another one. Never 0. */
+uint64_t disk_boot_id(void);
 /* Gives back what lies behind the first bytes. Durable after disk_sync. ERR_IO: nothing happened.
  */
 MUST_CHECK Status disk_cut(DiskFile *file, uint64_t bytes);

@@ -21,9 +21,11 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/io_memory.h"
+#include "io/process.h"
 
 enum {
     PARTS_AT_ONCE = 64,
@@ -297,6 +299,30 @@ Status disk_size(DiskFile *file, uint64_t *out_bytes) {
         return ERR_IO;
     *out_bytes = (uint64_t)info.st_size;
     return OK;
+}
+
+uint64_t disk_inode(DiskFile *file) {
+    struct statfs system;
+    struct stat info;
+    if (fstatfs(file->fd, &system) != 0 || fstat(file->fd, &info) != 0)
+        return 0;
+    bool is_stable = system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC ||
+                     system.f_type == NFS_SUPER_MAGIC || system.f_type == TMPFS_MAGIC;
+    return is_stable ? info.st_ino : 0;
+}
+
+uint64_t disk_boot_id(void) {
+    enum { TEXT_BYTES_MAX = 128 };
+    uint64_t id;
+    char *text;
+    size_t len;
+    if (disk_read_file("/proc/sys/kernel/random/boot_id", TEXT_BYTES_MAX, &text, &len) == OK) {
+        id = hash_checksum(text, len);
+        mem_free(text);
+    } else {
+        process_random(&id, sizeof id);
+    }
+    return id | 1;
 }
 
 uint64_t disk_birth_ns(DiskFile *file) {

@@ -162,6 +162,10 @@ uint64_t checkpointer_generation(const Checkpointer *checkpointer) {
     return checkpointer->generation;
 }
 
+static bool is_held_back(const Checkpointer *checkpointer) {
+    return atomic_count_observe(&checkpointer->store->retired_groups) > 0;
+}
+
 /* A start would have to replay much. */
 static bool has_grown(const Checkpointer *checkpointer) {
     const Log *log = checkpointer->store->log;
@@ -181,7 +185,7 @@ static bool needs_space(const Checkpointer *checkpointer) {
 }
 
 void checkpointer_consider(Checkpointer *checkpointer) {
-    if (checkpointer->phase != PHASE_IDLE)
+    if (checkpointer->phase != PHASE_IDLE || is_held_back(checkpointer))
         return;
     Log *log = checkpointer->store->log;
     LogPosition head = log_head(log);
@@ -213,7 +217,7 @@ static void answer(Checkpointer *checkpointer) {
 
 static void begin_asked(Checkpointer *checkpointer) {
     bool is_new = log_head(checkpointer->store->log) != checkpointer->begun_last;
-    if (checkpointer->phase == PHASE_DISABLED || !is_new ||
+    if (checkpointer->phase == PHASE_DISABLED || !is_new || is_held_back(checkpointer) ||
         log_is_failed(checkpointer->store->log)) {
         answer(checkpointer);
         return;
@@ -423,6 +427,9 @@ static void on_saved(Worker *here, Mail *mail) {
     if (saving->has_failed) {
         saved = saving->is_full ? ERR_FULL : ERR_IO;
         states_done(&states);
+    } else if (is_held_back(checkpointer)) {
+        saved = ERR_BUSY;
+        states_done(&states);
     }
     mem_free(saving);
     checkpointer->saving = NULL;
@@ -480,6 +487,8 @@ static void write_done(Worker *here, OffloadJob *job) {
                              atomic_count_get(&checkpointer->store->checkpoint_begun));
         if (write->older_floor != 0)
             raise_floor(checkpointer, write->older_floor);
+    } else if (write->saved == ERR_BUSY) {
+        checkpointer->is_due = true;
     } else if (write->saved != OK) {
         LOG_WARNING("checkpoint not made: a stream's index could not be written", "dir=%s",
                     checkpointer->store->dir);

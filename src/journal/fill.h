@@ -32,6 +32,8 @@ typedef struct FillOps {
     uint64_t (*position)(const JournalGroup *group);
     /* ERR_CORRUPT: its data has damage that only a fill from position 0 mends. */
     Status (*check)(JournalGroup *group);
+    /* False: the first chunk does not show that the snapshot continues its data. */
+    bool (*fits)(const JournalGroup *group, const Record *chunk);
     /* Chunks follow. With position 0 the group drops all of its data. */
     Status (*begin)(JournalGroup *group, uint64_t position);
     /* Stores a chunk, with one journal_note at most. ERR_AGAIN: call again in the next turn. */

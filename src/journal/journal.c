@@ -184,6 +184,8 @@ static Status refusal(const Journal *journal, const JournalGroup *group, const R
         RECORD_HEADER_BYTES + draft->subject.len + draft->headers.len + draft->payload.len >
             RECORD_BYTES_MAX)
         return ERR_FULL;
+    if (group->is_retired)
+        return ERR_CLOSED;
     if (group->is_memory)
         return OK;
     const Log *log = journal->store->log;
@@ -332,12 +334,28 @@ static void on_committed(Worker *home, WriteBatch *write_batch) {
     on_written(batch);
 }
 
+/* What this worker has heard of its peers' logs goes along with the records of replicas, at no
+ * further write. Returns the number of records added. */
+static uint32_t add_witness_note(Journal *journal, JournalBatch *batch) {
+    uint32_t at;
+    if (batch->kind != BATCH_LOG || list_is_empty(&journal->writing) || !journal->fills.heard.len)
+        return 0;
+    const Record note = witness_note(journal);
+    if (batch->log.len + record_bytes(&note) > journal->batch_bytes_max)
+        return 0;
+    record_write(&note, journal_reserve(journal, NULL, record_bytes(&note), 1, &at));
+    batch->log.unread_count++;
+    vec_clear(&journal->fills.heard);
+    return 1;
+}
+
 static void hand_over(Journal *journal, BatchKind kind) {
     JournalBatch *batch = journal->open[kind];
     if (batch == NULL)
         return;
+    const uint32_t notes = add_witness_note(journal, batch);
     journal->open[kind] = NULL;
-    const bool awaits_reply = close_batch(journal, batch) == batch->log.record_count;
+    const bool awaits_reply = close_batch(journal, batch) + notes == batch->log.record_count;
     if (kind != BATCH_LOG) {
         list_push_back(&journal->ready, &batch->link);
         return;
@@ -554,6 +572,11 @@ static void refuse_in_list(List *list, JournalGroup *group) {
 void journal_remove_group(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
     list_remove(&group->link);
+    if (group->is_retired) {
+        (void)atomic_count_sub(&journal->store->retired_groups, 1);
+        (void)journal_want_checkpoint(journal);
+        journal->wants_nudge = true; /* that checkpoint may have been wanted before */
+    }
     if (journal->round)
         clean_round_forget(journal->round, group);
     if (group->pause)

@@ -105,6 +105,9 @@ typedef struct GroupOps {
      * it. */
     bool (*accepts)(const JournalGroup *group, uint64_t from);
 
+    /* Optional: names the group for the log. */
+    void (*describe)(const JournalGroup *group, Buf *out);
+
     /* Optional: prefetches what an entry will need. Recovery calls step 0, then step 1, then apply,
      * with about 8 entries between them (LogPreview). A replica calls step 0 only. */
     void (*soon)(const JournalGroup *group, const Record *record, unsigned step);
@@ -148,6 +151,7 @@ struct JournalGroup {
     uint32_t id; /* 0 = catalog; never used again after deletion */
     bool is_memory;
     bool is_reluctant;   /* to lead: journal_set_reluctant */
+    bool is_retired;     /* retire.h */
     uint64_t index_last; /* given to the newest entry appended */
     uint64_t index_applied;
     uint64_t in_flight;      /* appended, not yet applied or refused */

@@ -132,6 +132,7 @@ struct JournalStore {
     Witness *witness;
     /* Checkpoints of this run, counted from 1: see journal_want_checkpoint. */
     AtomicCount checkpoint_wanted, checkpoint_begun, checkpoint_durable;
+    AtomicCount retired_groups; /* retire.h */
     bool syncs_always;
     AtomicCount is_hurried;
     AtomicCount moved_records, moved_bytes, index_bytes;

@@ -37,7 +37,9 @@ typedef struct Replay {
     /* Damage that cannot be attributed to a group: how often, and how many entries it cost at most.
      */
     uint64_t damages, lost_max;
-    RecordType damaged_type; /* of the last such record; 0 = not known */
+    LogPosition first_damage; /* from the floor on */
+    uint64_t damaged_bytes;   /* of all damage */
+    RecordType damaged_type;  /* of the last such record; 0 = not known */
     VEC(Guess) guesses;
     bool is_misled; /* one of them was wrong, and so are the states */
     /* Replay copies records here, so that a group that keeps one does not pin a whole segment. */
@@ -170,6 +172,9 @@ static void count_unknown_damage(Replay *replay, const Record *record, uint64_t 
 static void on_damage(Replay *replay, const Record *record, LogPosition at, uint64_t bytes) {
     const JournalRecovery *recovery = replay->recovery;
     Record untyped;
+    if (!replay->has_damage)
+        replay->first_damage = at > replay->floor ? at : replay->floor;
+    replay->damaged_bytes += bytes;
     replay->has_damage |= at >= replay->floor;
     replay->is_in_gap |= record == NULL;
     if (record && !record_type_is_known((uint8_t)record->type)) {
@@ -184,7 +189,9 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
         record->index > group->index_loaded) {
         if (record->term == 0) /* the entry of a replica has a term: the group id may have rotted */
             count_unknown_damage(replay, record, bytes);
-        return; /* the entry is not skipped: replicas_check marks the replica as damaged */
+        if (group->replica && at >= replay->floor)
+            replica_list_damaged(group->replica, record, at);
+        return; /* replicas_check marks the replica as damaged */
     }
     /* The checkpoint holds every entry before its floor, and before a record that the group's state
      * names, whatever a damaged header says. */
@@ -257,6 +264,9 @@ static void on_record_of_replica(Replay *replay, JournalGroup *group, const Reco
     bool is_own = record->type == RECORD_REPLICA || record->type == RECORD_FILL;
     if (is_old && (is_own || !group->needs_log))
         return;
+    if (replay->has_damage && record->term && group->replica)
+        replica_list_lost(group->replica, record, replay->first_damage,
+                          replay->damaged_bytes / RECORD_HEADER_BYTES);
     if (!is_old && replica_replay(group->home->journal, group, record, at, at < replay->floor))
         return;
     bool is_note = record->term == 0 && record->index == 0;
@@ -282,6 +292,11 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     replay->has_damage |= replay->is_in_gap && at > replay->floor;
     replay->is_in_gap = false;
     replay->has_replica_records |= record->term || record->type == RECORD_REPLICA;
+    if (record->group == WITNESS_GROUP) {
+        if (witness_load(replay->store->witness, record) != OK)
+            note_unknown(replay, record, at);
+        return;
+    }
     JournalGroup *group = group_of(replay, record);
     if (record->group == CATALOG_GROUP)
         replay->last_group = NULL;
@@ -389,7 +404,7 @@ static bool has_witness_file(const JournalStore *store) {
     WitnessFile file;
     Status status = witness_file_read(store->dir, &file);
     if (status == OK)
-        vec_done(&file.peers);
+        witness_file_done(&file);
     return status != ERR_NOT_FOUND;
 }
 
@@ -454,7 +469,8 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
         replicas_check(&store->journals[i], replay.has_damage);
         end_placing(&store->journals[i]);
     }
-    witness_start(store, replay.has_damage);
+    if (status == OK)
+        witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);
     vec_done(&replay.guesses);
     journal_progress_enter(store->progress, STAGE_STARTING);

@@ -22,6 +22,8 @@ journal_sources = files(
   'replica_fill_receive.c',
   'replica_fill_send.c',
   'replica_greet.c',
+  'replica_log.c',
+  'replica_lost.c',
   'replica_notice.c',
   'replica_quiet.c',
   'replica_renew.c',
@@ -35,7 +37,9 @@ journal_sources = files(
   'replica_ticks.c',
   'replica_urgency.c',
   'replica_witness.c',
+  'retire.c',
   'scrubber.c',
+  'witness_save.c',
 )
 journal_lib = static_library('journal', journal_sources, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep, store_dep])
 journal_dep = declare_dependency(link_with: journal_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep, store_dep, consensus_dep])

@@ -22,6 +22,8 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     replica->applied_term = state->index_term;
     replica->entries_from = state->index + 1;
     replica->log_last = state->index;
+    replica->fills.has_diverged = state->commit == NEVER_REACHED_DIVERGED;
+    replica->fills.blind_voters = witness_blind_voters(journal->store->witness);
     for (size_t i = 0; i < state->member_count; i++) {
         bool is_learner;
         uint64_t member = replica_note_member(state, i, &is_learner);
@@ -81,6 +83,11 @@ static void replica_free(Replica *replica) {
     mem_free(replica);
 }
 
+void replica_release_id(const Replica *replica) {
+    (void)map64_remove(&replica->journal->replicas_by_group, replica->group->id);
+    log_forget_eraser(replica->journal->store->log, replica->group->id);
+}
+
 void replica_leave(JournalGroup *group) {
     Replica *replica = group->replica;
     Journal *journal = replica->journal;
@@ -93,8 +100,8 @@ void replica_leave(JournalGroup *group) {
     replica_fill_cancel(replica);
     for (Link *link; (link = list_pop_front(&replica->reads)) != NULL;)
         continue;
-    (void)map64_remove(&journal->replicas_by_group, group->id);
-    log_forget_eraser(journal->store->log, group->id);
+    if (!group->is_retired)
+        replica_release_id(replica);
     list_remove(&replica->due);
     list_remove(&replica->writing);
     list_remove(&replica->link);
@@ -359,7 +366,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
         if (replica_is_contradicted(replica, message))
-            replica_diverged(replica);
+            replica_diverged(replica, MAJORITY_LACKS_ENTRIES);
         else if ((records.len == 0 || replica_keep_fill(replica, records)) &&
                  replica_called(replica, consensus_receive(replica->engine, message)))
             replica_pump(replica); /* while the state is here */
@@ -368,7 +375,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     }
     ConsensusMessage whole = *message;
     if (!read_entries(replica, message, records)) {
-        LOG_WARNING("entries of another server are not understood", "group=%u index=%llu", group,
+        replica_log(replica, LOG_WARN, "entries of another server are not understood",
+                    "server=%.*s index=%llu", SLICE_ARG(replica_peer_name(replica, message->from)),
                     (unsigned long long)message->index + 1);
         return;
     }
@@ -377,7 +385,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     replica_take_notice(replica, &whole);
     whole.entries = replica->received_entries.at;
     if (replica_is_contradicted(replica, &whole))
-        replica_diverged(replica);
+        replica_diverged(replica, MAJORITY_LACKS_ENTRIES);
     else if (replica_called(replica, consensus_receive(replica->engine, &whole)) && message->count)
         replica_pump(replica); /* while the records are here */
 }

@@ -120,6 +120,8 @@ typedef struct ReplicaWire {
      * a dial was refused or has timed out. The answer is as of the previous call. NULL: a server
      * that is away is down. */
     bool (*count_down)(void *cookie, unsigned *out_count);
+    /* The name of another server, for the log; empty when it is not known. May be NULL. */
+    Slice (*name)(void *cookie, uint32_t server);
 } ReplicaWire;
 /* Sets this worker's wire, and keeps the pointer. Without one the journal sends nothing. */
 void journal_set_wire(Journal *journal, const ReplicaWire *wire);

@@ -72,9 +72,15 @@ static void apply_members(Replica *replica, const Record *record) {
         replica->group->ops->members(replica->group);
 }
 
+static void on_unreadable(Replica *replica) {
+    if (replica->group->is_retired)
+        replica->unreadable = replica->group->index_applied + 1;
+    replica_damage(replica, "an entry cannot be read");
+}
+
 static void on_apply_fetched(Replica *replica, Status status) {
-    if (status == ERR_CORRUPT)
-        replica_damage(replica, "an entry cannot be read");
+    if (status == ERR_CORRUPT || (status == ERR_IO && replica->group->is_retired))
+        on_unreadable(replica);
     else if (status == OK)
         replica_schedule(replica); /* else with the next tick */
 }
@@ -111,11 +117,15 @@ static bool apply_next(Replica *replica, Held *held) {
     JournalGroup *group = replica->group;
     uint64_t index = group->index_applied + 1;
     Record record;
+    if (replica_entry_of(replica, index)->is_lost) {
+        replica_apply_lost(replica);
+        return true;
+    }
     Status status = read_held(replica, index, &record, held);
     if (status == ERR_AGAIN)
         replica_fetch(replica, index, &replica->fetch, on_apply_fetched);
     else if (status != OK)
-        replica_damage(replica, "an entry cannot be read");
+        on_unreadable(replica);
     if (status != OK)
         return false;
     uint32_t checksum = bytes_get_u32(record_raw(&record).ptr + sizeof(uint32_t));
@@ -151,6 +161,8 @@ bool replica_is_in_steps(const Replica *replica) {
 
 /* An entry that is applied in part is always finished. */
 static bool may_apply(const Replica *replica) {
+    if (replica->group->is_retired)
+        return !replica->group->fill_index && !replica->unreadable;
     return replica->is_in_steps || (!replica->is_damaged && (!replica->fills.receiver ||
                                                              !replica_is_being_filled(replica)));
 }
@@ -164,7 +176,8 @@ static void preview(const Replica *replica, uint64_t to) {
     for (uint64_t last = index + PREVIEW_ENTRIES; index <= to && index < last; index++) {
         Record record;
         size_t used;
-        if (!replica_entry_of(replica, index)->owner ||
+        const ReplicaEntry *entry = replica_entry_of(replica, index);
+        if (!entry->owner || entry->is_lost ||
             record_parse_trusted(replica_entry_bytes(replica, index), &record, &used) != OK ||
             (before.len && slice_equal(record.subject, before)))
             return;

@@ -1,6 +1,6 @@
 /* Replicas send each other a digest at the same indexes: a hash of their state, and one of the
- * entries that they applied last. One that differs from a majority of the voters is filled from
- * nothing. Without such a majority the log reports it.
+ * entries that they applied last. One that differs from a majority of the voters is replaced.
+ * Without such a majority the log reports it.
  *
  * MESSAGE_DIGEST: index; hint is the hash of the state, commit its version; request is the hash of
  * the entries from index_term on (0: none, as from older releases); is_forced asks for the
@@ -48,10 +48,11 @@ static void compare(Replica *replica, const Digest *other) {
     const Digest *own = &replica->fills.digest;
     if (other->index != own->index || !differ(other, own) || !is_comparable(replica))
         return;
-    LOG_ERR("replicas differ", "group=%u index=%llu other=%llx", replica->group->id,
-            (unsigned long long)own->index, (unsigned long long)other->replica);
+    replica_log(replica, LOG_ERROR, "replicas differ", "server=%.*s index=%llu",
+                SLICE_ARG(replica_peer_name(replica, other->replica)),
+                (unsigned long long)own->index);
     if (is_of_majority(replica, other))
-        journal_refill(replica->group, "its state differs from that of the majority");
+        replica_diverged(replica, "its state differs from that of the majority");
 }
 
 static void send(Replica *replica, uint64_t to, bool wants_reply) {

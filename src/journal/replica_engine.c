@@ -55,9 +55,9 @@ void replica_damage(Replica *replica, const char *why) {
     fill_receiver_want(replica);
     if (replica->group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, true);
-    LOG_ERR("a copy is damaged and takes part in nothing until it is healed",
-            "group=%u replica=%llx why=%s", replica->group->id, (unsigned long long)replica->id,
-            why);
+    replica_log(replica, replica_damage_level(replica, LOG_ERROR),
+                "a copy is damaged and takes part in nothing until it is healed",
+                "why=\"%s\" next=\"keep the other servers online: it heals by itself\"", why);
     replica_look(replica);
 }
 
@@ -184,6 +184,8 @@ static void on_commit(void *cookie, uint64_t index) {
     bool changes_members =
         replica_last_change(replica) > replica->committed && replica_last_change(replica) <= index;
     replica->committed = index;
+    if (index >= replica->recovered)
+        replica->fills.blind_voters = witness_blind_voters(replica->journal->store->witness);
     if (replica->notes_commits || changes_members)
         note_facts(replica, replica->noted.term, replica->noted.vote, index);
 }
@@ -408,8 +410,8 @@ static void make_up_ticks(Replica *replica) {
 }
 
 static void resign(Replica *replica) {
-    LOG_WARNING("replica gives up the lead: its disk is slower than the others", "group=%u",
-                replica->group->id);
+    replica_log(replica, LOG_WARN, "replica gives up the lead: its disk is slower than the others",
+                "dir=%s", replica->journal->store->dir);
     (void)replica_called(replica, consensus_resign(replica->engine));
 }
 

@@ -371,6 +371,8 @@ Status replica_read(const Replica *replica, uint64_t index, Record *out_record,
                     Shared **out_owner) {
     const ReplicaEntry *entry = replica_entry_of(replica, index);
     const EntryPlace *place = replica_place_of(replica, index);
+    if (entry && entry->is_lost)
+        return ERR_CORRUPT;
     if (entry && entry->owner) {
         size_t used;
         *out_owner = shared_ref(entry->owner);
@@ -414,7 +416,7 @@ void replica_let_go(Replica *replica, uint64_t index) {
     for (uint64_t i = replica->group->index_applied + 1; i <= index; i++) {
         ReplicaEntry *entry = replica_entry_of(replica, i);
         const EntryPlace *place = replica_place_of(replica, i);
-        if (entry->owner == NULL || place->place == 0 ||
+        if (entry->owner == NULL || entry->is_lost || place->place == 0 ||
             (entry->proposal && shared_len(entry->owner) == place->bytes))
             continue;
         Shared *own = NULL;

@@ -132,6 +132,7 @@ void fills_done(Journal *journal) {
     task_cancel(&journal->fills.start);
     timer_cancel(journal->home, &journal->fills.patrol);
     vec_done(&journal->fills.witnessed);
+    vec_done(&journal->fills.heard);
 }
 
 void fills_end_turn(Journal *journal) {

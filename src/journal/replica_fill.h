@@ -10,6 +10,7 @@
 #include "io/timer.h"
 #include "journal/consensus.h"
 #include "journal/fill.h"
+#include "store/format/witness_file.h"
 
 typedef struct Replica Replica;
 
@@ -65,12 +66,13 @@ typedef struct Digest {
 typedef struct ReplicaFills {
     struct FillReceiver *receiver; /* NULL: it needs no fill */
     VEC(struct FillSender *) senders;
-    bool is_worthless;   /* its data: the next fill starts from nothing */
-    bool has_diverged;   /* replica_diverged */
-    bool is_retaining;   /* the last checkpoint kept log for one of its followers */
-    EntryChain chain;    /* of what it has applied */
-    Digest digest;       /* its own newest */
-    VEC(Digest) digests; /* the newest of each other member */
+    bool is_worthless;     /* its data: the next fill starts from nothing */
+    bool has_diverged;     /* replica_diverged */
+    bool is_retaining;     /* the last checkpoint kept log for one of its followers */
+    EntryChain chain;      /* of what it has applied */
+    Digest digest;         /* its own newest */
+    VEC(Digest) digests;   /* the newest of each other member */
+    uint64_t blind_voters; /* witness_blind_voters at its last commit */
     uint64_t patrolled_index;
     uint64_t position;        /* of its fill, at the last patrol */
     unsigned stalled_patrols; /* for so many it has waited there for the disk */
@@ -86,6 +88,7 @@ typedef struct JournalFills {
     List patrolled;          /* replicas that are awake, or were a moment ago */
     bool has_forgotten;      /* its replicas know that the store has lost blocks */
     VEC(uint32_t) witnessed; /* servers that were sent MESSAGE_WITNESS in this turn */
+    PeerBlocks heard;        /* by this worker, and not in the log yet */
 } JournalFills;
 
 /* replica_fill.c */
@@ -131,7 +134,7 @@ LogPosition replica_retained_floor(Replica *replica);
 void replica_send_digest(Replica *replica);
 void replica_on_digest(Replica *replica, const ConsensusMessage *message);
 
-/* replica_witness.c. One for the store; any thread. */
+/* replica_witness.c, witness_save.c. One for the store; any thread. */
 typedef struct Witness Witness;
 Witness *witness_new(JournalStore *store);
 /* After the offload threads have ended. Saves what is new. */
@@ -154,5 +157,11 @@ void witness_check(Journal *journal);
 /* While the catalog is damaged, a replica that seems new may have lived here before. */
 void witness_set_catalog_damaged(Witness *witness, bool is_damaged);
 bool witness_is_catalog_damaged(const Witness *witness);
-/* REPLICA_PEER_BLOCKS of a checkpoint. */
-MUST_CHECK Status witness_load(Witness *witness, Slice payload);
+/* The machine has booted since the last run, which did not sync all of its writes. */
+bool witness_has_lost_power(const Witness *witness);
+/* How often this run has met a server that had lost blocks, and has voted before it knew that. */
+uint64_t witness_blind_voters(const Witness *witness);
+/* The note for JournalFills.heard, which it borrows. */
+Record witness_note(const Journal *journal);
+/* Recovery: such a note, or REPLICA_PEER_BLOCKS of a checkpoint. */
+MUST_CHECK Status witness_load(Witness *witness, const Record *note);

@@ -23,6 +23,8 @@ enum {
     CHECKPOINT_TICKS = 50,
 };
 
+static const char MAY_HAVE_OTHER_MESSAGES[] = "it may have messages that the leader lacks";
+
 typedef enum Phase {
     PHASE_WAITING, /* in JournalFills.waiting */
     PHASE_ASKING,
@@ -262,13 +264,23 @@ static bool is_ahead_of_leader(const FillReceiver *receiver, const ConsensusMess
     return receiver->is_healing && message->index && message->index <= group->index_applied;
 }
 
+/* The snapshot that begins with chunk may overwrite messages that its leader has never had. */
+static bool may_destroy_data(const FillReceiver *receiver, const Record *chunk) {
+    const Replica *replica = receiver->replica;
+    const JournalGroup *group = replica->group;
+    if (!group->ops->fill || group->fill_index || replica->fills.is_worthless)
+        return false;
+    return replica_doubts_leader(replica) ||
+           (receiver->position && !group->ops->fill->fits(group, chunk));
+}
+
 void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
                             const Record *chunk) {
     FillReceiver *receiver = replica->fills.receiver;
     if (!receiver || !receiver->request || message->request != receiver->request)
         return;
     if (is_ahead_of_leader(receiver, message)) {
-        replica_diverged(replica);
+        replica_diverged(replica, MAJORITY_LACKS_ENTRIES);
         return;
     }
     if (receiver->phase == PHASE_ASKING && message->is_rejected) {
@@ -286,6 +298,8 @@ void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
     receiver->silent_ticks = 0;
     if (message->is_rejected || message->asker != receiver->snapshot)
         receiver->phase = PHASE_FAILED;
+    else if (chunk && message->hint == 0 && may_destroy_data(receiver, chunk))
+        replica_diverged(replica, MAY_HAVE_OTHER_MESSAGES);
     else if (chunk)
         keep_chunk(receiver, message, record_raw(chunk));
     else if (message->hint > receiver->received)
@@ -321,9 +335,9 @@ static Status begin(FillReceiver *receiver) {
     }
     replica->fills.is_worthless &= receiver->position != 0;
     receiver->is_begun = true;
-    LOG_INFO("replica is being filled", "group=%u from=%llx index=%llu position=%llu", group->id,
-             (unsigned long long)receiver->source, (unsigned long long)receiver->index,
-             (unsigned long long)receiver->position);
+    replica_log(replica, LOG_INFO_LEVEL, "replica is being filled", "from=%.*s after_seq=%llu",
+                SLICE_ARG(replica_peer_name(replica, receiver->source)),
+                (unsigned long long)receiver->position);
     return OK;
 }
 
@@ -405,10 +419,11 @@ static Status install(FillReceiver *receiver) {
 /* The checkpoint is durable. Frees receiver. */
 static void finish(FillReceiver *receiver) {
     Replica *replica = receiver->replica;
-    LOG_INFO(receiver->is_healing ? "replica is healed" : "replica is filled",
-             "group=%u index=%llu bytes=%llu ms=%llu", replica->group->id,
-             (unsigned long long)receiver->index, (unsigned long long)receiver->bytes,
-             (unsigned long long)((clock_mono_ns() - receiver->started_ns) / NS_PER_MS));
+    replica_log(
+        replica, LOG_INFO_LEVEL, receiver->is_healing ? "replica is healed" : "replica is filled",
+        "from=%.*s bytes=%llu ms=%llu", SLICE_ARG(replica_peer_name(replica, receiver->source)),
+        (unsigned long long)receiver->bytes,
+        (unsigned long long)((clock_mono_ns() - receiver->started_ns) / NS_PER_MS));
     if (replica->group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, false);
     /* By this note a start from an older checkpoint sees what it lacks. */
@@ -426,6 +441,8 @@ static void finish(FillReceiver *receiver) {
 /* One chunk a turn. */
 static Status receive(FillReceiver *receiver) {
     const JournalGroup *group = receiver->replica->group;
+    if (receiver->received == 0) /* the first chunk shows whether the snapshot fits */
+        return ERR_BUSY;
     Status status = receiver->is_begun ? OK : begin(receiver);
     if (status == OK && receiver->written < receiver->received)
         status = write_chunk(receiver);
@@ -450,8 +467,12 @@ static void on_task(Task *task) {
         fill_receiver_wake(replica);
     if (status == OK || status == ERR_AGAIN || status == ERR_BUSY)
         return;
-    LOG_ERR("snapshot does not fit the replica: the fill starts over", "group=%u why=%s",
-            replica->group->id, status_text(status));
+    replica_log(replica, LOG_ERROR, "snapshot does not fit the replica", "from=%.*s why=\"%s\"",
+                SLICE_ARG(replica_peer_name(replica, receiver->source)), status_text(status));
+    if (status == ERR_CORRUPT && receiver->position) {
+        replica_diverged(replica, MAY_HAVE_OTHER_MESSAGES);
+        return;
+    }
     replica->fills.is_worthless = true;
     receiver->phase = PHASE_FAILED;
 }

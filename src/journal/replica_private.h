@@ -19,9 +19,12 @@
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
  * replica_renew.c    one that is stopped, replaced, or goes on without a quorum
+ * replica_log.c      its lines in the server's log
+ * replica_lost.c     an only replica goes on behind damage in its log
  * replica_start.c    what checkpoints and the log say of it */
 #pragma once
 
+#include "base/log.h"
 #include "journal/journal_private.h"
 #include "journal/replica.h"
 #include "journal/replica_tail.h"
@@ -51,6 +54,8 @@ enum {
 #define NEVER_REACHED UINT64_MAX
 /* As a commit in a checkpoint: the same, and the replica's data is worthless too. */
 #define NEVER_REACHED_WORTHLESS (NEVER_REACHED - 1)
+/* As the commit of a note or in a checkpoint: replica_diverged. */
+#define NEVER_REACHED_DIVERGED (NEVER_REACHED - 2)
 
 /* Where an entry lies, from the tail's first on. */
 typedef struct EntryPlace {
@@ -69,6 +74,7 @@ typedef struct ReplicaEntry {
     Shared *owner;      /* what its record lies in; NULL: in the open batch, or only in the log */
     uint32_t at;        /* in that */
     bool is_open;       /* in the open batch */
+    bool is_lost;       /* replica_lost.c: it has no record, and owner is that file's */
     Proposal *proposal; /* NULL: nobody here waits */
 } ReplicaEntry;
 
@@ -190,6 +196,9 @@ typedef struct Replica {
 
     VEC(OldEntry) old; /* a start: up to its state, from index old_from on, without gaps */
     uint64_t old_from;
+    int64_t recovered_ns; /* of the last publish that the start has found in the log */
+    uint64_t first_lost;  /* a start: no entry before this one is lost; 0: none is */
+    uint64_t unreadable;  /* a retired replica applies no entry from this one on; or 0 */
 
     ReplicaFills fills;
     Buf fill;                /* a snapshot that was received; ptr NULL: none */
@@ -242,6 +251,8 @@ void replica_on_dropped(Replica *replica, uint64_t to);
 uint64_t replicas_run(Journal *journal);
 /* At the end of the submit step: sends the messages, and keeps the ticks going. */
 void replicas_end_turn(Journal *journal);
+/* Another replica may take the id of its group. */
+void replica_release_id(const Replica *replica);
 /* The group leaves. */
 void replica_leave(JournalGroup *group);
 /* The journal ends. */
@@ -334,6 +345,26 @@ void replica_write_raw(Replica *replica, Slice raw);
 uint64_t replica_apply(Replica *replica, uint64_t max);
 /* An entry is applied in part. */
 bool replica_is_in_steps(const Replica *replica);
+
+/* replica_log.c */
+/* The facts begin with the name of the group. */
+void replica_log(const Replica *replica, LogLevel level, const char *event, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* The name of that member's server. */
+Slice replica_peer_name(const Replica *replica, uint64_t member);
+/* level, unless the store is being restored: damage is expected then. */
+LogLevel replica_damage_level(const Replica *replica, LogLevel level);
+
+/* replica_lost.c */
+/* Recovery: record is damaged, and its header may name the replica's next entry. */
+void replica_list_damaged(Replica *replica, const Record *record, LogPosition place);
+/* Recovery, before it lists the intact entry `next`: the damage from place on may have cost up to
+ * max entries. */
+void replica_list_lost(Replica *replica, const Record *next, LogPosition place, uint64_t max);
+/* After recovery: the log of a replica that has peers ends before its first lost entry. */
+void replica_settle_lost(Replica *replica);
+/* The next entry to be applied is a lost one. */
+void replica_apply_lost(Replica *replica);
 
 /* replica_greet.c */
 void replica_greet_founders(Replica *replica);
@@ -429,9 +460,14 @@ bool replica_is_full_and_behind(const Replica *replica);
 
 /* replica_renew.c */
 #define CREATION_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.created_at */
-/* A stream went on without entries that this replica has committed: a majority has lost them. No
- * index goes back, so the replica stops and the cluster replaces it. */
-void replica_diverged(Replica *replica);
+void replica_stop(Replica *replica);
+/* The stream went on without entries that this replica has committed, or may have. No index goes
+ * back, so the replica stops, also after a restart, and the cluster replaces it. why: static. */
+void replica_diverged(Replica *replica, const char *why);
+#define MAJORITY_LACKS_ENTRIES "it has committed entries that the majority has lost"
+/* A server that had lost entries has voted since this replica last committed. Then Raft's rule that
+ * a leader has all committed entries does not hold. */
+bool replica_doubts_leader(const Replica *replica);
 /* A leader's message, with its entries, proves that. The engine would take it for a late one. */
 bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *message);
 /* Recovery. True: the record is of an earlier replica, or the creation of a later one. */

@@ -5,7 +5,7 @@
 
 enum {
     /* A group with more members is never quiet. */
-    MEMBERS_MAX = 16,
+    MEMBERS_MAX = REPLICA_MEMBERS_MAX,
     /* After so many ticks without a message a replica gives up a peer whose server is away. */
     GONE_TICKS = 2,
     /* After so many a follower wakes a leader whose server is there. */

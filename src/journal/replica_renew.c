@@ -16,24 +16,36 @@ ReplicaDamage journal_damage(const JournalGroup *group) {
     return replica->is_stopped && !replica->has_forgotten ? REPLICA_WHOLE : REPLICA_LOG_DAMAGED;
 }
 
-void replica_diverged(Replica *replica) {
+void replica_diverged(Replica *replica, const char *why) {
     replica->fills.has_diverged = true;
+    replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOTE,
+                                               .term = replica->noted.term,
+                                               .vote = replica->noted.vote,
+                                               .commit = NEVER_REACHED_DIVERGED});
     replica_wake(replica);
-    journal_stop_replica(replica->group, "it has committed entries that the majority has lost");
+    journal_stop_replica(replica->group, why);
 }
 
-/* Terms never fall along a log: no entry up to the commit has a later term than the commit. */
+bool replica_doubts_leader(const Replica *replica) {
+    return replica->fills.blind_voters != witness_blind_voters(replica->journal->store->witness);
+}
+
+/* Terms never fall along a log: no entry up to the commit has a later term than the commit. A
+ * replica need not know that its last entries are committed, least of all after a restart. */
 bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *message) {
     if ((message->type != CONSENSUS_APPEND && message->type != CONSENSUS_SNAPSHOT) ||
-        message->index > replica->committed || message->term < replica->noted.term ||
-        !replica->group->ops->fill || replica->committed > replica_tail_last(&replica->tail))
+        message->term < replica->noted.term || !replica->group->ops->fill)
         return false;
-    uint64_t below = replica->committed - message->index;
+    uint64_t last = replica_tail_last(&replica->tail);
+    uint64_t commit = replica_doubts_leader(replica) ? last : replica->committed;
+    if (message->index > commit || commit > last)
+        return false;
+    uint64_t below = commit - message->index;
     uint64_t count = message->type == CONSENSUS_APPEND ? message->count : 0;
     if (count > below)
         count = below;
     uint64_t term = count ? message->entries[count - 1].term : message->index_term;
-    return term > replica_tail_term(&replica->tail, replica->committed);
+    return term > replica_tail_term(&replica->tail, commit);
 }
 
 void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
@@ -49,8 +61,12 @@ void journal_stop_replica(JournalGroup *group, const char *why) {
     Replica *replica = group->replica;
     if (!replica || replica->is_stopped)
         return;
-    LOG_WARNING("replica stopped", "group=%u replica=%llx why=%s", group->id,
-                (unsigned long long)replica->id, why);
+    replica_log(replica, replica_damage_level(replica, LOG_WARN), "replica stopped", "why=\"%s\"",
+                why);
+    replica_stop(replica);
+}
+
+void replica_stop(Replica *replica) {
     replica->is_stopped = replica->is_damaged = true;
     replica_fill_cancel(replica);
     replica_look(replica);

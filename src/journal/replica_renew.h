@@ -58,3 +58,9 @@ typedef struct ForcedMembers {
  * members. What only those had is lost, and GroupOps.accepts must refuse them from now on.
  * ERR_BUSY: writes are in flight. ERR_NOT_FOUND: the replica has never had a state. */
 MUST_CHECK Status journal_force_members(JournalGroup *group, const ForcedMembers *forced);
+
+/* The store is from a backup, and has not caught up with its cluster since. Any worker. */
+bool journal_is_restoring(const Journal *journal);
+void journal_end_restoring(Journal *journal);
+/* The time of that backup; 0: not known. */
+int64_t journal_backup_ns(const Journal *journal);

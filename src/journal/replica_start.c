@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "journal/replica_private.h"
+#include "journal/replica_renew.h"
+#include "journal/retire.h"
 
 static void remember(ReplicaFacts *facts, const ReplicaNote *note) {
     if (note->term > facts->term)
@@ -17,7 +19,12 @@ static void remember(ReplicaFacts *facts, const ReplicaNote *note) {
 }
 
 static void replay_vote(Replica *replica, const ReplicaNote *note) {
-    remember(&replica->durable, note);
+    if (note->term > replica->durable.term) /* a rescue goes on from it */
+        replica->fills.has_diverged = false;
+    if (note->term >= replica->durable.term && note->commit == NEVER_REACHED_DIVERGED)
+        replica->fills.has_diverged = true;
+    else if (note->commit != NEVER_REACHED_DIVERGED)
+        remember(&replica->durable, note);
     replica->noted = replica->durable;
     if (!replica->notes_commits || replica->tail.contradicted || note->kind != REPLICA_NOTE_VOTE)
         return;
@@ -109,6 +116,8 @@ static void replay_entry(Replica *replica, const Record *record, LogPosition pla
         return;
     size_t bytes = record_bytes(record);
     ReplicaEntry listed = {0};
+    if (record->type == RECORD_PUBLISH || record->type == RECORD_BATCH)
+        replica->recovered_ns = record->time_ns;
     if (replica->notes_commits) {
         listed.owner = shared_new(bytes);
         memcpy(shared_bytes(listed.owner), record_raw(record).ptr, bytes);
@@ -177,15 +186,26 @@ void replica_begin_damaged(Replica *replica, const char *why) {
     replica_forgot(replica, why);
 }
 
+/* The catalog's entries are always synced, and an only replica has no peer that could have more. */
+static bool may_lack_unsynced_entries(const Replica *replica) {
+    return witness_has_lost_power(replica->journal->store->witness) && replica->group->id != 0 &&
+           !journal_is_only_replica(replica->group);
+}
+
 void replicas_check(Journal *journal, bool has_damage) {
     journal->has_damage = has_damage;
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         replica->fills.is_worthless |= replica->durable.commit == NEVER_REACHED_WORTHLESS;
+        replica_settle_lost(replica);
+        if (replica->fills.has_diverged)
+            journal_stop_replica(replica->group, MAJORITY_LACKS_ENTRIES);
         if (has_damage)
             replica_begin_damaged(replica, witness_why_damaged(journal->store->witness));
         else if (!replica_tail_is_whole(&replica->tail, replica->durable.commit))
             replica_forgot(replica, "entries are lost");
+        else if (may_lack_unsynced_entries(replica))
+            replica_forgot(replica, "the machine went down while writes were not synced");
         if (replica->group->is_index_file_lost && replica->members.len != 1) {
             replica->fills.is_worthless = true;
             replica_forgot(replica, "its index file is lost");
@@ -199,6 +219,8 @@ void replicas_check(Journal *journal, bool has_damage) {
 /* --- checkpoints --- */
 
 static uint64_t saved_commit(const Replica *replica, uint64_t index) {
+    if (replica->fills.has_diverged)
+        return NEVER_REACHED_DIVERGED;
     if (!replica->has_forgotten)
         return index;
     return replica->fills.is_worthless ? NEVER_REACHED_WORTHLESS : NEVER_REACHED;
@@ -247,7 +269,7 @@ Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice
             return ERR_CORRUPT;
         notes = slice_from_at(notes, used);
         if (record.flags == REPLICA_PEER_BLOCKS) {
-            if (witness_load(store->witness, record.payload) != OK)
+            if (witness_load(store->witness, &record) != OK)
                 return ERR_CORRUPT;
             continue;
         }

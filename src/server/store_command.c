@@ -13,9 +13,12 @@
 #include "proto/timefmt.h"
 #include "server/check_command.h"
 #include "server/restore_plan.h"
+#include "store/format/archive_dir.h"
+#include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_path.h"
+#include "store/tool/store_scan.h"
 
 enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 
@@ -45,6 +48,7 @@ static int usage(void) {
                           "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
                           "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
                           " [--key-file FILE] [--json]\n"
+                          "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
                           "       holdwater check-store DIR [--key-file FILE] [--json]\n");
     return STORE_NOT_DONE;
 }
@@ -316,7 +320,7 @@ static Words parse(int argc, char **argv) {
 
 bool store_command_is(const char *word) {
     return strcmp(word, "backup") == 0 || strcmp(word, "restore") == 0 ||
-           strcmp(word, "check-store") == 0;
+           strcmp(word, "check-store") == 0 || strcmp(word, "decrypt-archive") == 0;
 }
 
 Status store_command_read_key(const char *file, char **out_key) {
@@ -334,7 +338,29 @@ Status store_command_read_key(const char *file, char **out_key) {
     return status == OK && len == 0 ? ERR_SYNTAX : status;
 }
 
+/* The archive lies in bad/ of the store that has its key. */
+static int decrypt_archive(const Words *words) {
+    if (words->count != 3 || words->is_json)
+        return usage();
+    CLEANUP(path_free) char *store = path_join(words->words[1], "../..");
+    StoreScan scan;
+    Status status = store_scan_open(store, &scan);
+    if (status != OK)
+        return not_done(words, status, "the archive must be in the folder bad/ of its store");
+    const char *why = "it needs the store's key, from --key-file or HOLDWATER_KEY";
+    status = words->key.len ? store_scan_unlock(&scan, words->key) : ERR_DENIED;
+    if (status == OK) {
+        status = archive_dir_decrypt(&(ArchiveDir){words->words[1], scan.cipher}, words->words[2]);
+        why = status == ERR_EXISTS ? "the target has an archive"
+                                   : "the encrypted archive is not copied";
+    }
+    store_scan_done(&scan);
+    return status == OK ? STORE_WHOLE : not_done(words, status, why);
+}
+
 static int run(const Words *words) {
+    if (strcmp(words->words[0], "decrypt-archive") == 0)
+        return decrypt_archive(words);
     if (strcmp(words->words[0], "restore") == 0)
         return words->is_plan ? plan(words) : restore(words);
     bool is_backup = strcmp(words->words[0], "backup") == 0;

@@ -154,7 +154,7 @@ def a_catalog_larger_than_a_record_is_filled(context):
         call(wire, "STREAM.DELETE.S0")
         outrun_logs(cluster)
         late.start()
-        late.until_logged("replica is filled group=0")
+        late.until_logged("replica is filled group=meta")
         late.kill()
         late.start()
         assert late.get("/jsz")["streams"] == 12

@@ -36,7 +36,7 @@ def rot(member, n):
 def check_healed(cluster, member, wanted):
     """Also after a crash, and then the cluster needs it."""
     assert contents(member, "S") == wanted
-    member.until_logged("replica is healed group=0")
+    member.until_logged("replica is healed group=meta")
     member.kill()
     told = member.log_text().count("a copy is damaged")
     member.start()
@@ -229,7 +229,7 @@ def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
         subprocess.run([context.binary, "backup", store, backup + ".all"], check=True, capture_output=True)
         subprocess.run([context.binary, "restore", backup + ".all", backup], check=True, capture_output=True)
 
-    heals_a_backup(context, back_up, "the store is a copy")
+    heals_a_backup(context, back_up, "restored from a backup of")
 
 
 @test(only_ours=True)

@@ -47,8 +47,9 @@ static void restored_store_votes(void) {
 /* Only A knows that B has acknowledged the last messages. */
 static void forget_behind_c(void (*forget)(unsigned n), uint64_t idle_ms) {
     begin(3);
-    back_up(b);
+    world_run(FAILOVER_MS); /* B writes its WITNESS file */
     fault_isolate(c);
+    fault_back_up(b);
     publish(a, book, 3);
     world_run(idle_ms);
     for (unsigned n = 0; n < world.count; n++)

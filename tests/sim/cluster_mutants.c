@@ -164,6 +164,11 @@ bool mutant_witness_is_waiting(const Witness *witness) {
     return cluster_mutation != VOTE_BEFORE_WITNESSES && real_witness_is_waiting(witness);
 }
 
+WRAP(witness_load);
+Status mutant_witness_load(Witness *witness, const Record *note) {
+    return cluster_mutation == WITNESS_FORGETS ? OK : real_witness_load(witness, note);
+}
+
 WRAP(witness_file_read);
 Status mutant_witness_file_read(const char *dir, WitnessFile *out_file) {
     Status status = real_witness_file_read(dir, out_file);

@@ -40,7 +40,7 @@ struct DiskFile {
 
 typedef struct Disk {
     Rand rand;
-    uint64_t capacity, stop_after, fail_after, fail_count, life;
+    uint64_t capacity, stop_after, fail_after, fail_count, life, boots;
     uint64_t reads_good, reads_bad; /* before reads fail, that fail */
     const char *frozen;
     DiskSimWrites writes;
@@ -316,6 +316,7 @@ void disk_sim_kill(void) {
 }
 
 void disk_sim_power_cut(void) {
+    disk->boots++;
     Loss loss = (Loss)rand_below(&disk->rand, 4);
     for (size_t i = 0; i < disk->inodes.len; i++)
         cut_inode(disk->inodes.at[i], loss);
@@ -558,6 +559,14 @@ Status disk_size(DiskFile *file, uint64_t *out_bytes) {
         return ERR_IO;
     *out_bytes = file->inode->now_len;
     return OK;
+}
+
+uint64_t disk_inode(DiskFile *file) {
+    return 0; /* all files have a time of birth */
+}
+
+uint64_t disk_boot_id(void) {
+    return disk->boots + 1;
 }
 
 uint64_t disk_birth_ns(DiskFile *file) {

@@ -55,7 +55,7 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
-  mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_on_message']
+  mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'health_visit', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   cluster_sim_test = executable(
     'cluster_sim_test',
@@ -73,6 +73,7 @@ if has_clusters
     'cluster_damage.c',
     'cluster_erase_scenarios.c',
     'cluster_faults.c',
+    'cluster_last_copy_scenarios.c',
     'cluster_ledger.c',
     'cluster_loss_scenarios.c',
     'cluster_mutants.c',

@@ -159,12 +159,12 @@ def make_filling(binary, folder, steps, look):
                 replicated.publish(wire, "BULK.x", bytes(30_000))
             answers = look(wire)
         late.start()
-        late.until_logged("replica is being filled group=2")
+        late.until_logged("replica is being filled account=$G stream=BULK")
         before = replicated.generation(late)
         until(lambda: replicated.generation(late) > before + 1)
         for member in reversed(list(cluster)):
             member.kill()
-        assert "replica is filled group=2" not in late.log_text(), "too late: try again"
+        assert "replica is filled account=$G stream=BULK" not in late.log_text(), "too late: try again"
         for member in cluster:
             shutil.move(f"{member.dir}/store", f"{folder}/{member.name}")
     return answers

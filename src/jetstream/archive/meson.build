@@ -4,6 +4,7 @@ jetstream_sources += files(
   'restore.c',
   'restore_take.c',
   'snapshot.c',
+  'snapshot_file.c',
   'snapshot_read.c',
 )
 world_tests += files('snapshot_test.c')

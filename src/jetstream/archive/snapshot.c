@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/nuid.h"
 #include "io/clock.h"
-#include "jetstream/archive/snapshot_private.h"
+#include "jetstream/archive/snapshot_read.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_state_info.h"
@@ -28,6 +28,24 @@ enum {
 
 static const uint64_t START_WAIT_NS = 2ull * 1000000000; /* for somebody to subscribe */
 static const uint64_t ACK_WAIT_NS = 5ull * 1000000000;   /* with the window full */
+
+struct Snapshot {
+    SnapshotReader reader;
+    Stream *stream;
+    Port port;
+    Sub *ack_sub;
+    InterestWatch watch;
+    Timer timer;
+    Task task;
+    Buf deliver, ack_prefix; /* "$JS.SNAPSHOT.ACK.<stream>.<nuid>." */
+    size_t chunk_bytes, window_bytes;
+    size_t in_flight; /* bytes */
+    uint64_t chunks;
+    bool is_started, is_written;
+    Buf packed;                 /* by S2 */
+    size_t plain_at, packed_at; /* where the bytes begin that are not packed, not sent yet */
+    Buf client;                 /* who asked, a JSON object */
+};
 
 typedef struct SnapshotRequest {
     Slice deliver_subject;
@@ -59,7 +77,7 @@ static void advise(const Snapshot *snapshot, bool is_complete, Slice error) {
         json_write_string(&fields, stream_name(stream));
         if (is_complete) {
             buf_append_lit(&fields, ",\"start\":\"");
-            time_write(&fields, snapshot->start_ns);
+            time_write(&fields, snapshot->reader.start_ns);
             buf_append_lit(&fields, "\",\"end\":\"");
             time_write(&fields, clock_wall_ns());
             buf_append_char(&fields, '"');
@@ -83,16 +101,13 @@ static void advise(const Snapshot *snapshot, bool is_complete, Slice error) {
 
 static void free_snapshot(Snapshot *snapshot) {
     timer_cancel(snapshot->port.home, &snapshot->timer);
-    timer_cancel(snapshot->port.home, &snapshot->read_again);
     task_cancel(&snapshot->task);
     interest_watch_remove(snapshot->stream->account, &snapshot->watch);
     sub_remove(snapshot->ack_sub);
-    stream_cursor_done(&snapshot->cursor);
-    consumer_archiving_done(&snapshot->consumers);
+    snapshot_reader_done(&snapshot->reader);
     buf_done(&snapshot->client);
     buf_done(&snapshot->deliver);
     buf_done(&snapshot->ack_prefix);
-    buf_done(&snapshot->plain);
     buf_done(&snapshot->packed);
     mem_free(snapshot);
 }
@@ -123,12 +138,13 @@ static void end(Snapshot *snapshot, Slice status, Slice error) {
 static void finish(Snapshot *snapshot) {
     Buf status = {0};
 
-    if (!snapshot->damaged) {
+    if (!snapshot->reader.damaged) {
         end(snapshot, snapshot->chunks ? LIT("204") : (Slice){0}, (Slice){0});
         return;
     }
     buf_printf(&status, "500 %llu damaged messages left out, the first is sequence %llu",
-               (unsigned long long)snapshot->damaged, (unsigned long long)snapshot->first_damaged);
+               (unsigned long long)snapshot->reader.damaged,
+               (unsigned long long)snapshot->reader.first_damaged);
     end(snapshot, buf_slice(&status), slice_from_at(buf_slice(&status), 4));
     buf_done(&status);
 }
@@ -140,7 +156,7 @@ void snapshot_end_all(Stream *stream, Slice status) {
         StreamCursor *cursor = CONTAINER_OF(link, StreamCursor, removals.link);
         if (cursor->wake->run != run) /* of a fill */
             continue;
-        Snapshot *snapshot = CONTAINER_OF(cursor, Snapshot, cursor);
+        Snapshot *snapshot = CONTAINER_OF(cursor, Snapshot, reader.cursor);
         if (status.len)
             end(snapshot, status, slice_from_at(status, 4));
         else
@@ -151,12 +167,12 @@ void snapshot_end_all(Stream *stream, Slice status) {
 /* ---- making the archive ---- */
 
 static size_t plain_len(const Snapshot *snapshot) {
-    return snapshot->plain.len - snapshot->plain_at;
+    return snapshot->reader.plain.len - snapshot->plain_at;
 }
 
 /* One block goes through S2. Returns its plain bytes. */
 static size_t pack_block(Snapshot *snapshot) {
-    Slice block = slice_first(slice_from_at(buf_slice(&snapshot->plain), snapshot->plain_at),
+    Slice block = slice_first(slice_from_at(buf_slice(&snapshot->reader.plain), snapshot->plain_at),
                               S2_WRITE_BYTES_MAX);
 
     buf_consume(&snapshot->packed, snapshot->packed_at);
@@ -164,7 +180,7 @@ static size_t pack_block(Snapshot *snapshot) {
     s2_write_chunk(&snapshot->packed, block);
     snapshot->plain_at += block.len;
     if (plain_len(snapshot) < S2_WRITE_BYTES_MAX) {
-        buf_consume(&snapshot->plain, snapshot->plain_at);
+        buf_consume(&snapshot->reader.plain, snapshot->plain_at);
         snapshot->plain_at = 0;
     }
     return block.len;
@@ -188,11 +204,11 @@ static Status fill(Snapshot *snapshot, size_t *budget) {
             *budget -= packed < *budget ? packed : *budget;
             continue;
         }
-        Status status = snapshot_read_next(snapshot);
+        Status status = snapshot_read_next(&snapshot->reader);
         if (status == ERR_AGAIN)
             return status;
         if (status == ERR_NOT_FOUND) {
-            archive_write_end(&snapshot->plain);
+            archive_write_end(&snapshot->reader.plain);
             snapshot->is_written = true;
         }
     }
@@ -267,10 +283,6 @@ static void on_timer(Timer *timer) {
         start(snapshot);
 }
 
-static void on_read_again(Timer *timer) {
-    run(&CONTAINER_OF(timer, Snapshot, read_again)->task);
-}
-
 static void on_interest(InterestWatch *watch) {
     Snapshot *snapshot = CONTAINER_OF(watch, Snapshot, watch);
 
@@ -301,11 +313,9 @@ static Snapshot *new_snapshot(Stream *stream, const SnapshotRequest *request) {
         clamp(request->chunk_size, CHUNK_BYTES, CHUNK_BYTES_MIN, CHUNK_BYTES_MAX);
     snapshot->window_bytes =
         clamp(request->window_size, WINDOW_BYTES, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
-    snapshot->start_ns = clock_wall_ns();
     timer_init(&snapshot->timer, on_timer);
-    timer_init(&snapshot->read_again, on_read_again);
     task_init(&snapshot->task, run);
-    stream_cursor_init(&snapshot->cursor, stream, &snapshot->task, SIZE_MAX);
+    snapshot_reader_init(&snapshot->reader, stream, &snapshot->task, !request->no_consumers);
     buf_append(&snapshot->deliver, request->deliver_subject);
     nuid_write(&home->rand, nuid, sizeof nuid);
     buf_printf(&snapshot->ack_prefix, "$JS.SNAPSHOT.ACK.%.*s.%.*s.", SLICE_ARG(stream_name(stream)),
@@ -365,7 +375,6 @@ void api_on_stream_snapshot(ApiCall *call) {
     }
     Snapshot *snapshot = new_snapshot(stream, &request);
     api_write_client(call, &snapshot->client);
-    snapshot_write_start(snapshot, !request.no_consumers);
     advise(snapshot, false, (Slice){0});
     api_begin(call, &out);
     buf_append_lit(&out, ",\"config\":");

@@ -1,9 +1,9 @@
-/* Writes a snapshot's content: state, consumers, and the messages in order, those that were removed
- * since it began included. */
+#include "jetstream/archive/snapshot_read.h"
+
 #include "base/log.h"
 #include "io/clock.h"
-#include "jetstream/archive/snapshot_private.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/stream_write.h"
 #include "proto/archive.h"
 #include "proto/json_members.h"
 
@@ -12,51 +12,51 @@ enum { READS_AGAIN_MAX = 3, READ_AGAIN_MS = 1000 };
 
 /* ---- messages ---- */
 
-static void write_message(Snapshot *snapshot, const StoredMsg *msg) {
+static void write_message(SnapshotReader *reader, const StoredMsg *msg) {
     ArchiveEntry entry = {.name = msg->subject,
                           .time_ns = msg->time_ns,
                           .seq = msg->seq,
                           .headers_len = msg->headers.len,
                           .payload_len = msg->payload.len};
-    archive_write_head(&snapshot->plain, &entry);
-    buf_append(&snapshot->plain, msg->headers);
-    buf_append(&snapshot->plain, msg->payload);
+    archive_write_head(&reader->plain, &entry);
+    buf_append(&reader->plain, msg->headers);
+    buf_append(&reader->plain, msg->payload);
 }
 
 /* A disk may fail for a moment. A snapshot that lacks a message has failed already, and does not
  * wait for others. */
-static bool reads_again(Snapshot *snapshot) {
-    if (snapshot->damaged || snapshot->failed_reads == READS_AGAIN_MAX)
+static bool reads_again(SnapshotReader *reader) {
+    if (reader->damaged || reader->failed_reads == READS_AGAIN_MAX)
         return false;
-    snapshot->failed_reads++;
-    timer_set(snapshot->port.home, &snapshot->read_again,
+    reader->failed_reads++;
+    timer_set(reader->cursor.stream->group.home, &reader->read_again,
               clock_mono_ns() + (uint64_t)READ_AGAIN_MS * NS_PER_MS);
     return true;
 }
 
-Status snapshot_read_next(Snapshot *snapshot) {
-    if (timer_is_set(&snapshot->read_again))
+Status snapshot_read_next(SnapshotReader *reader) {
+    if (timer_is_set(&reader->read_again))
         return ERR_AGAIN;
-    if (consumer_archiving_step(&snapshot->consumers))
+    if (consumer_archiving_step(&reader->consumers))
         return OK;
-    uint64_t seq = stream_cursor_next(&snapshot->cursor);
+    uint64_t seq = stream_cursor_next(&reader->cursor);
     StoredMsg msg;
     if (!seq)
         return ERR_NOT_FOUND;
-    Status status = stream_cursor_read(&snapshot->cursor, seq, &msg);
-    if (status == ERR_AGAIN || (status == ERR_IO && reads_again(snapshot)))
+    Status status = stream_cursor_read(&reader->cursor, seq, &msg);
+    if (status == ERR_AGAIN || (status == ERR_IO && reads_again(reader)))
         return ERR_AGAIN;
-    snapshot->failed_reads = 0;
+    reader->failed_reads = 0;
     if (status == OK) {
-        write_message(snapshot, &msg);
+        write_message(reader, &msg);
         stored_msg_done(&msg);
     } else { /* the archive shows an unreadable message as deleted; the snapshot reports it */
-        if (snapshot->damaged++ == 0)
-            snapshot->first_damaged = seq;
+        if (reader->damaged++ == 0)
+            reader->first_damaged = seq;
         LOG_ERR("damaged message left out of a snapshot", "stream=%.*s seq=%llu",
-                SLICE_ARG(stream_name(snapshot->stream)), (unsigned long long)seq);
+                SLICE_ARG(stream_name(reader->cursor.stream)), (unsigned long long)seq);
     }
-    stream_cursor_pass(&snapshot->cursor, seq);
+    stream_cursor_pass(&reader->cursor, seq);
     return OK;
 }
 
@@ -104,10 +104,10 @@ static void write_state(Buf *out, const Stream *stream, size_t consumers) {
     buf_printf(out, ",\"consumer_count\":%zu}", consumers);
 }
 
-static void write_json(Snapshot *snapshot, Slice name, Slice json) {
-    ArchiveEntry entry = {.name = name, .time_ns = snapshot->start_ns, .payload_len = json.len};
-    archive_write_head(&snapshot->plain, &entry);
-    buf_append(&snapshot->plain, json);
+static void write_json(SnapshotReader *reader, Slice name, Slice json) {
+    ArchiveEntry entry = {.name = name, .time_ns = reader->start_ns, .payload_len = json.len};
+    archive_write_head(&reader->plain, &entry);
+    buf_append(&reader->plain, json);
 }
 
 static void write_consumer(ConsumerArchiving *archiving, const Consumer *consumer) {
@@ -115,19 +115,34 @@ static void write_consumer(ConsumerArchiving *archiving, const Consumer *consume
     buf_append_lit(&name, "consumers/");
     buf_append(&name, consumer_name(consumer));
     consumer_archive_write(&json, consumer);
-    write_json(CONTAINER_OF(archiving, Snapshot, consumers), buf_slice(&name), buf_slice(&json));
+    write_json(CONTAINER_OF(archiving, SnapshotReader, consumers), buf_slice(&name),
+               buf_slice(&json));
     buf_done(&json);
     buf_done(&name);
 }
 
-void snapshot_write_start(Snapshot *snapshot, bool has_consumers) {
-    Stream *stream = snapshot->stream;
+static void on_read_again(Timer *timer) {
+    const StreamCursor *cursor = &CONTAINER_OF(timer, SnapshotReader, read_again)->cursor;
+    worker_run_this_turn(cursor->stream->group.home, cursor->wake);
+}
+
+void snapshot_reader_init(SnapshotReader *reader, Stream *stream, Task *wake, bool has_consumers) {
     Buf json = {0};
-    archive_write_magic(&snapshot->plain);
+    *reader = (SnapshotReader){.start_ns = clock_wall_ns()};
+    timer_init(&reader->read_again, on_read_again);
+    stream_cursor_init(&reader->cursor, stream, wake, SIZE_MAX);
+    archive_write_magic(&reader->plain);
     write_state(&json, stream, has_consumers ? consumer_set_visible_count(stream->serving) : 0);
-    write_json(snapshot, LIT("state.json"), buf_slice(&json));
+    write_json(reader, LIT("state.json"), buf_slice(&json));
     buf_done(&json);
-    snapshot->consumers.write = write_consumer;
+    reader->consumers.write = write_consumer;
     if (has_consumers)
-        consumer_archiving_begin(&snapshot->consumers, stream->serving);
+        consumer_archiving_begin(&reader->consumers, stream->serving);
+}
+
+void snapshot_reader_done(SnapshotReader *reader) {
+    timer_cancel(reader->cursor.stream->group.home, &reader->read_again);
+    stream_cursor_done(&reader->cursor);
+    consumer_archiving_done(&reader->consumers);
+    buf_done(&reader->plain);
 }

@@ -56,6 +56,7 @@ struct JetStream {
     Map directory;             /* key -> StreamRef */
     Map64 streams;             /* group -> Stream, those at home here */
     Map64 rosters;             /* the same group -> Roster (stream/roster.h) */
+    Map64 discarded;           /* lifecycle/stream_discard.c */
     Catalog *catalog;          /* on worker 0 */
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */

@@ -210,12 +210,15 @@ static void apply_delete(const Applied *applied) {
     write_again(applied, asset->config);
     /* A stream that is kept without its account has no home that could answer. */
     bool goes_on = is_purge && (asset->account_assets->order.len > 1 || !asset->account);
+    const Removal removal =
+        removal_of_deletion(asset_account(asset), applied->record->time_ns,
+                            catalog->is_started ? jetstream_now_ns(catalog->js) : 0);
     if (catalog->is_started) {
-        catalog_tell_removed(catalog, asset, goes_on ? NULL : applied->call);
+        catalog_tell_removed(catalog, asset, &removal, goes_on ? NULL : applied->call);
     } else {
         Stream *stream = catalog_stream_of(catalog, group);
         if (stream)
-            stream_delete(stream);
+            stream_discard(stream, &removal);
     }
     catalog_erase(catalog, asset);
     if (catalog->members)

@@ -48,6 +48,7 @@ typedef struct Broadcast {
     uint64_t term;    /* config: the term that the catalog is confirmed for; 0: R1 */
     uint64_t replica; /* added, for the home: its replica, when there are others */
     Assignment assignment;
+    Removal removal; /* removed, discarded: for the home */
     size_t name_len;
     char name[];
 } Broadcast;
@@ -140,7 +141,8 @@ static bool is_parked(Catalog *catalog, const Asset *asset, ApiCall *call) {
 
 /* Broadcasts to all workers, the stream's home last. The home gets a copy of the config if it is to
  * create a replica. Takes call. */
-static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset, ApiCall *call) {
+static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset,
+                     const Removal *removal, ApiCall *call) {
     if (is_parked(catalog, asset, call))
         return;
     bool is_here = catalog_is_here(catalog, asset);
@@ -154,6 +156,8 @@ static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset, A
         broadcast->is_led = catalog_is_led(catalog, asset);
         broadcast->replica = catalog_own_replica(catalog, asset);
         broadcast->assignment = asset->assignment;
+        if (removal)
+            broadcast->removal = *removal;
         tell_home(catalog, broadcast, is_answered ? call : NULL);
     }
     if (call && !is_answered)
@@ -161,15 +165,19 @@ static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset, A
 }
 
 void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    tell_all(catalog, BROADCAST_ADDED, asset, call);
+    tell_all(catalog, BROADCAST_ADDED, asset, NULL, call);
 }
 
-void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call) {
+void catalog_tell_removed(Catalog *catalog, const Asset *asset, const Removal *removal,
+                          ApiCall *call) {
     bool has_barrier = call && jetstream_is_clustered(catalog->js);
 
-    if (!asset->account)
-        tell_home(catalog, new_broadcast(BROADCAST_DISCARDED, asset), NULL);
-    tell_all(catalog, BROADCAST_REMOVED, asset, has_barrier ? NULL : call);
+    if (!asset->account) {
+        Broadcast *broadcast = new_broadcast(BROADCAST_DISCARDED, asset);
+        broadcast->removal = *removal;
+        tell_home(catalog, broadcast, NULL);
+    }
+    tell_all(catalog, BROADCAST_REMOVED, asset, removal, has_barrier ? NULL : call);
     if (has_barrier) {
         Buf answer;
         api_begin_success(call, &answer);
@@ -344,7 +352,7 @@ static void on_removed(JetStream *js, Account *account, Broadcast *broadcast) {
         return;
     bool is_follower = stream->is_replicated && !stream->is_started;
     bool is_held = broadcast->call && consumer_set_holds_answer(stream->serving, broadcast->call);
-    stream_delete(stream);
+    stream_discard(stream, &broadcast->removal);
     if (!is_follower)
         api_advise_stream(js, account, name, LIT("delete"));
     if (broadcast->call && !is_held)
@@ -400,8 +408,10 @@ static void on_dropped(JetStream *js, Broadcast *broadcast) {
 
 static void on_discarded(JetStream *js, const Broadcast *broadcast) {
     Stream *stream = map64_get(&js->streams, broadcast->group);
-    if (stream)
-        stream_delete_replica(stream);
+    if (!stream)
+        return;
+    stream->is_leaving = true; /* its clients are on other servers */
+    stream_discard(stream, &broadcast->removal);
 }
 
 static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) {

@@ -119,8 +119,10 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
 
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
                     Slice payload) {
-    const Record draft = {
-        .type = type, .time_ns = clock_wall_ns(), .subject = subject, .payload = payload};
+    const Record draft = {.type = type,
+                          .time_ns = jetstream_now_ns(catalog->js),
+                          .subject = subject,
+                          .payload = payload};
     const ProposalContext context = {.pointer = proposal};
 
     catalog_append_owed_deletes(catalog);

@@ -14,6 +14,7 @@
 #include "jetstream/catalog/stream_buckets.h"
 #include "jetstream/index/filter_index.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_discard.h"
 
 typedef struct CatalogCluster CatalogCluster;
 /* The messages between the catalogs of servers; on the wire. */
@@ -395,7 +396,8 @@ void catalog_settle_done(Catalog *catalog);
 
 /* Broadcasts to the workers. Each takes call (may be NULL), which the stream's home answers. */
 void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call);
-void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call);
+void catalog_tell_removed(Catalog *catalog, const Asset *asset, const Removal *removal,
+                          ApiCall *call);
 void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call);
 /* Takes config and call. Asks the stream's home whether its consumers fit config's limits. The home
  * answers with an error, or sends the call back as API_CHECKED. */

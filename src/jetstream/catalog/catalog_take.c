@@ -7,12 +7,14 @@
 #include "jetstream/catalog/reassign.h"
 
 static void remove_asset(Catalog *catalog, Asset *asset) {
+    const Removal removal = removal_of_snapshot(asset_account(asset), &catalog->group);
+
     if (catalog->is_started) {
-        catalog_tell_removed(catalog, asset, NULL);
+        catalog_tell_removed(catalog, asset, &removal, NULL);
     } else {
         Stream *stream = catalog_stream_of(catalog, asset->group);
         if (stream)
-            stream_delete(stream);
+            stream_discard(stream, &removal);
     }
     catalog_erase(catalog, asset);
     asset_free(asset);

@@ -53,6 +53,7 @@ jetstream_sources += files(
   'replica_probe.c',
   'replica_requests.c',
   'restore_points.c',
+  'restore_log.c',
   'restore_report.c',
   'restore_request.c',
   'server_change.c',

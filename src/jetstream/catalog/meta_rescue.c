@@ -116,8 +116,11 @@ static void rescue(Catalog *catalog, bool is_requested) {
     if (journal_force_members(&catalog->group, &forced) != OK)
         return;
     catalog->seat.rescue_due_ns = 0;
-    LOG_ERR("the meta group is rescued: the newest changes of streams may be missing",
-            "servers=%zu left_out=%zu", forced.kept.count + 1, forced.draft_count);
+    bool is_restored = !is_requested && journal_is_restoring(catalog->js->journal);
+    LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
+           is_restored ? "the meta group goes on from the backup of this server"
+                       : "the meta group is rescued: the newest changes of streams may be missing",
+           "servers=%zu left_out=%zu", forced.kept.count + 1, forced.draft_count);
 }
 
 bool meta_rescue_tick(Catalog *catalog) {

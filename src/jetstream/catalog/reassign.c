@@ -56,6 +56,7 @@ typedef struct AssignMail {
     Assignment assignment;
     uint64_t own; /* 0: none any more */
     bool is_replaced, is_parked;
+    Removal removal; /* of the one that is replaced */
 } AssignMail;
 
 static void assign_arrived(Worker *here, Mail *mail) {
@@ -70,7 +71,7 @@ static void assign_arrived(Worker *here, Mail *mail) {
     if (stream && news->is_replaced) {
         if (ref)
             ref->stream = NULL;
-        stream_delete_replica(stream);
+        stream_discard(stream, &news->removal);
         stream = NULL;
     }
     if (!stream && news->own && ref)
@@ -85,7 +86,8 @@ static void assign_arrived(Worker *here, Mail *mail) {
     mem_free(news);
 }
 
-static void tell_home(Catalog *catalog, const Asset *asset, bool is_replaced) {
+static void tell_home(Catalog *catalog, const Asset *asset, bool is_replaced,
+                      const Removal *removal) {
     Worker *here = catalog->js->home;
     AssignMail *news = mem_alloc(sizeof *news);
 
@@ -99,16 +101,18 @@ static void tell_home(Catalog *catalog, const Asset *asset, bool is_replaced) {
         .assignment = asset->assignment,
         .own = catalog_own_replica(catalog, asset),
         .is_replaced = is_replaced,
+        .removal = *removal,
         .is_parked = !asset->account,
     };
     worker_post(here, jetstream_home_of(here, asset->group), &news->mail);
 }
 
-static void follow_in_recovery(Catalog *catalog, const Asset *asset, bool is_replaced) {
+static void follow_in_recovery(Catalog *catalog, const Asset *asset, bool is_replaced,
+                               const Removal *removal) {
     Stream *stream = catalog_stream_of(catalog, asset->group);
 
     if (stream && is_replaced)
-        stream_delete(stream);
+        stream_discard(stream, removal);
     if (!stream || is_replaced)
         (void)catalog_make_stream(catalog, asset);
     else
@@ -119,6 +123,8 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     uint32_t server = members_own_number(catalog->members);
     uint64_t before = assignment_replica_on(&asset->assignment, server);
     uint64_t after = assignment_replica_on(next, server);
+    const Removal removal =
+        removal_of_assignment(asset_account(asset), &asset->assignment, next, before);
 
     if (!assignment_is_replicated(&asset->assignment) && catalog->is_started) /* it serves on */
         (void)leads_note(&catalog->leads, asset->group,
@@ -138,11 +144,11 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     }
     reconciler_wake(catalog, asset);
     if (!catalog->is_started) {
-        follow_in_recovery(catalog, asset, before != after);
+        follow_in_recovery(catalog, asset, before != after, &removal);
         return;
     }
     if (before || after)
-        tell_home(catalog, asset, before != after);
+        tell_home(catalog, asset, before != after, &removal);
     if (asset->account)
         catalog_tell_led(catalog, asset);
 }

@@ -13,6 +13,7 @@
 #include "jetstream/catalog/health.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/restore_log.h"
 #include "jetstream/catalog/start_wait.h"
 #include "journal/replica.h"
 
@@ -32,6 +33,7 @@ typedef struct Reconciler {
     Timer timer;
     bool is_busy;
     uint64_t swept_ns;
+    RestoreLog restore_log;
     JournalRead read;
     VEC(LedStream) led; /* wait for read */
     JournalRead lead_read;
@@ -135,6 +137,7 @@ static void on_timer(Timer *timer) {
         reconciler->is_busy |= meta_rescue_tick(catalog);
         visit_some(reconciler);
         health_tick(catalog);
+        restore_log_tick(&reconciler->restore_log, catalog);
         confirm_new_leads(reconciler); /* a replica that was renewed has dropped the read */
         if (home->now_ns - reconciler->swept_ns >= SWEEP_NS) {
             reconciler->swept_ns = home->now_ns;

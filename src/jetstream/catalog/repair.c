@@ -122,10 +122,13 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
     Slice server = member_name(members_find(catalog->members, replica_server(seed)));
     Buf tail = {0}, fields = {0};
 
-    LOG_ERR(is_empty ? "stream has lost all its replicas and begins empty"
-                     : "stream is rescued from one replica: newer messages may be missing",
-            "account=%.*s stream=%.*s server=%.*s", SLICE_ARG(asset_account(asset)),
-            SLICE_ARG(asset->config->name), SLICE_ARG(server));
+    bool is_restored = !is_empty && journal_is_restoring(catalog->js->journal);
+    LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
+           is_restored ? "stream goes on from its newest replica"
+           : is_empty  ? "stream has lost all its replicas and begins empty"
+                       : "stream is rescued from one replica: newer messages may be missing",
+           "account=%.*s stream=%.*s server=%.*s", SLICE_ARG(asset_account(asset)),
+           SLICE_ARG(asset->config->name), SLICE_ARG(server));
     if (!asset->account)
         return;
     buf_printf(&tail, "ADVISORY.STREAM.RESCUED.%.*s", SLICE_ARG(asset->config->name));

@@ -6,6 +6,7 @@ jetstream_sources += files(
   'stream_apply.c',
   'stream_assignment.c',
   'stream_cluster.c',
+  'stream_discard.c',
   'stream_info.c',
   'stream_replica.c',
   'stream_save.c',

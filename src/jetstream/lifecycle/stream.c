@@ -25,6 +25,7 @@
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
 #include "journal/replica.h"
+#include "journal/retire.h"
 
 static uint64_t *reserved_of(Stream *stream) {
     JetStreamUsage *usage = stream->usage;
@@ -274,6 +275,24 @@ void stream_delete_replica(Stream *stream) {
     stream_delete(stream);
 }
 
+void stream_retire(Stream *stream) {
+    stream->is_leaving = true;
+    if (stream->is_started && stream->is_replicated)
+        stream_stop(stream);
+    stream_serve(stream, false);
+    stream_parts_abandon(stream);
+    stream_hide(stream);
+    stream_end_waits(stream, WAIT_ABANDONED);
+    snapshot_end_all(stream, LIT("500 stream deleted"));
+    if (stream->move)
+        stream_move_leave(stream);
+    stream_assignment_free(stream);
+    stream_settle_places(stream);
+    roster_drop(stream->js, stream->group.id);
+    journal_retire_group(stream->js->journal, &stream->group);
+    map64_remove(&stream->js->streams, stream->group.id);
+}
+
 void stream_free(Stream *stream) {
     if (!stream)
         return;
@@ -289,10 +308,12 @@ void stream_free(Stream *stream) {
     if (stream->move)
         stream_move_leave(stream);
     stream_blob_refuse_waiting(stream);
-    roster_drop(stream->js, stream->group.id);
+    if (!stream->group.is_retired)
+        roster_drop(stream->js, stream->group.id);
     journal_remove_group(stream->js->journal, &stream->group);
     preparse_forget(stream->js, &stream->group);
-    map64_remove(&stream->js->streams, stream->group.id);
+    if (!stream->group.is_retired)
+        map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);
     if (stream->jobs)
         stream_jobs_free(stream);

@@ -40,6 +40,9 @@ void stream_reveal(Stream *stream);
 void stream_delete(Stream *stream);
 /* The same when the stream lives on elsewhere: nobody is told that it is gone. */
 void stream_delete_replica(Stream *stream);
+/* It serves nobody any more, and its group may be given to another Stream. Its messages and
+ * consumers stay readable until stream_delete_replica (journal/retire.h). */
+void stream_retire(Stream *stream);
 /* Frees without effects (shutdown). */
 void stream_free(Stream *stream);
 

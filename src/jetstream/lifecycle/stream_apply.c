@@ -522,12 +522,19 @@ static void on_placed(JournalGroup *group) {
     stream_repair_after_recovery((Stream *)group);
 }
 
+static void describe(const JournalGroup *group, Buf *out) {
+    const Stream *stream = (const Stream *)group;
+    buf_printf(out, "account=%.*s stream=%.*s", SLICE_ARG(account_name(stream->account)),
+               SLICE_ARG(stream_name(stream)));
+}
+
 const GroupOps stream_group_ops = {
     .apply = on_apply,
     .refused = on_refused,
     .lead = on_lead,
     .leader = on_leader,
     .accepts = stream_accepts,
+    .describe = describe,
     .soon = on_soon,
     .place = stream_place,
     .place_damaged = stream_place_damaged,

@@ -40,7 +40,8 @@ static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t
     }
     Status status = journal_replicate(stream->js->journal, &stream->group, &setup);
     if (status != OK)
-        LOG_ERR("stream cannot be replicated", "name=%.*s why=%s", SLICE_ARG(stream_name(stream)),
+        LOG_ERR("stream cannot be replicated", "account=%.*s stream=%.*s why=%s",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                 status_text(status));
 }
 
@@ -64,7 +65,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     Stream *stream = cookie;
     StreamAssignment *assigned = stream->assigned;
 
-    if (journal_is_saving(stream->js->journal)) {
+    if (group->is_retired || journal_is_saving(stream->js->journal)) {
         journal_resume(stream->js->journal, group);
         return;
     }
@@ -206,5 +207,7 @@ void stream_assignment_free(Stream *stream) {
         return;
     timer_cancel(stream->group.home, &stream->assigned->found_timer);
     stream_config_free(stream->assigned->origin);
+    list_remove(&stream->assigned->read.link);
     mem_free(stream->assigned);
+    stream->assigned = NULL;
 }

@@ -42,5 +42,4 @@ bool stream_accepts(const JournalGroup *group, uint64_t from);
 /* Of a started stream without a replica: its group was founded long ago, and this copy is from the
  * time before. */
 bool stream_is_outdated(const Stream *stream);
-/* After the stream's group has left the journal. */
 void stream_assignment_free(Stream *stream);

@@ -38,9 +38,11 @@ Status stream_take(JournalGroup *group, Slice state) {
     Status status = reset(stream);
     if (status != OK)
         return status;
+    const StreamState own = stream->state;
     status = stream_load_given(stream, state);
     if (status != OK) {
-        (void)begin(group, 0);
+        stream->state = own; /* its messages may be the last copy */
+        (void)reset(stream);
         return status;
     }
     stream_fill_settle(stream);
@@ -73,6 +75,7 @@ const FillOps stream_fill_ops = {
     .close = stream_fill_close,
     .position = position,
     .check = check,
+    .fits = stream_fill_fits,
     .begin = begin,
     .write = stream_fill_write,
     .digest = digest,

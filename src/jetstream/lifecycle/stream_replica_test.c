@@ -186,7 +186,8 @@ static void fills_resume_when_a_message_with_a_time_to_live_rots_meanwhile(void 
     end(stream);
 }
 
-static void a_replica_that_lacks_an_older_message_starts_from_nothing(void **state) {
+static void
+a_replica_that_lacks_an_older_message_fails_its_fill_and_keeps_the_others(void **state) {
     (void)state;
     Stream *stream = begin(1);
     for (int i = 0; i < 3; i++)
@@ -194,7 +195,8 @@ static void a_replica_that_lacks_an_older_message_starts_from_nothing(void **sta
     Taken taken = take(stream, 3, 0);
     stream_drop(stream, 2, false);
     assert_int_equal(fill(stream, &taken), ERR_CORRUPT);
-    assert_int_equal(stream_fill_ops.position(&stream->group), 0);
+    assert_int_equal(stream_fill_ops.position(&stream->group), 3);
+    assert_int_equal(stream->state.messages, 2);
     taken_done(&taken);
     end(stream);
 }
@@ -221,7 +223,7 @@ int main(void) {
         cmocka_unit_test(a_message_that_the_leader_cannot_read_arrives_as_damaged),
         cmocka_unit_test(a_message_that_arrives_as_damaged_expires_as_on_the_leader),
         cmocka_unit_test(fills_resume_when_a_message_with_a_time_to_live_rots_meanwhile),
-        cmocka_unit_test(a_replica_that_lacks_an_older_message_starts_from_nothing),
+        cmocka_unit_test(a_replica_that_lacks_an_older_message_fails_its_fill_and_keeps_the_others),
         cmocka_unit_test(a_good_fill_follows_any_garbled_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

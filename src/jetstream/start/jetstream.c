@@ -19,6 +19,7 @@
 #include "jetstream/extension/lease.h"
 #include "jetstream/index/prefix_filter.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_discard.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/stream/batch_counts.h"
 #include "jetstream/stream/damage.h"
@@ -93,7 +94,7 @@ static void mark_lost(const Recovery *recovery) {
 
 static void log_report(const JetStreamOptions *options, Worker **all, const LogReport *report) {
     size_t streams = 0;
-    uint64_t messages = 0, damaged = 0, group;
+    uint64_t messages = 0, unapplied = 0, damaged = 0, group;
     void *value;
 
     for (unsigned i = 0; i < all[0]->count; i++)
@@ -101,6 +102,8 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
             const Stream *stream = value;
             streams++;
             messages += stream->state.messages;
+            unapplied +=
+                stream->group.replica ? stream->group.index_last - stream->group.index_applied : 0;
             damaged += stream->state.damaged;
         }
     LOG_INFO("store recovered",
@@ -108,6 +111,9 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
              options->journal.log.dir, streams, (unsigned long long)messages,
              (unsigned long long)report->blocks, (unsigned long long)report->records,
              (unsigned long long)report->segments);
+    if (unapplied)
+        LOG_INFO("replicas have further entries, which count when their streams have leaders",
+                 "entries=%llu", (unsigned long long)unapplied);
     if (report->torn_bytes)
         LOG_INFO("unfinished last write dropped", "bytes=%llu",
                  (unsigned long long)report->torn_bytes);
@@ -244,6 +250,7 @@ void jetstream_on_accounts(Worker **all) {
             stream_on_account(stream);
             serve_if_enabled(stream);
         }
+        discarded_streams_on_accounts(js);
         api_on_accounts(js->api);
     }
     catalog_on_accounts(first->catalog);
@@ -276,6 +283,7 @@ static void free_on_worker(Worker *worker) {
     while (js->streams.len) /* each leaves the map, so a pass may miss some */
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
             stream_free(value);
+    discarded_streams_free(js);
     rosters_done(js);
     consumer_sets_finish_ending(js);
     chores_abandon(worker, js);

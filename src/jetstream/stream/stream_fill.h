@@ -37,3 +37,5 @@ void stream_fill_apply(Stream *stream, const Record *note, LogPosition place);
 bool stream_fill_is_message(const Stream *stream, const Record *record);
 /* The leader's state is loaded. */
 void stream_fill_settle(Stream *stream);
+/* FillOps.fits */
+bool stream_fill_fits(const JournalGroup *group, const Record *chunk);

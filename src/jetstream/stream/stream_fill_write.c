@@ -6,6 +6,7 @@
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/erase.h"
+#include "journal/retire.h"
 
 enum { DROPS_PER_TURN = 4 * STREAM_DROPS_PER_TURN };
 
@@ -59,14 +60,27 @@ static Status remove_ranges(Stream *stream, const Record *chunk) {
     return OK;
 }
 
+static uint64_t newest_kept(const Record *chunk) {
+    return chunk->subject.len == sizeof(uint64_t) ? bytes_get_u64(chunk->subject.ptr) : 0;
+}
+
 /* A chunk of removals names the newest message that stays, and its time. After a majority has lost
  * messages, their sequences belong to others. */
 static bool has_same_history(const Stream *stream, const Record *chunk) {
-    uint64_t seq = chunk->subject.len == sizeof seq ? bytes_get_u64(chunk->subject.ptr) : 0;
+    uint64_t seq = newest_kept(chunk);
     if (!seq)
         return true;
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     return slot && (slot->size & MSG_UNSEEN || slot->time_ns == chunk->time_ns);
+}
+
+/* A replica that took itself for the only one may have stored messages on its own, so the leader
+ * must have its last one. */
+bool stream_fill_fits(const JournalGroup *group, const Record *chunk) {
+    const Stream *stream = (const Stream *)group;
+    return chunk->type == RECORD_DELETE && has_same_history(stream, chunk) &&
+           (!journal_is_only_replica(group) ||
+            newest_kept(chunk) == msg_index_prev(stream->index, stream->state.last_seq));
 }
 
 Status stream_fill_write(JournalGroup *group, const Record *chunk) {

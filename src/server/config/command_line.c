@@ -221,6 +221,7 @@ static const char COMMANDS[] =
     "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
     "    restore --plan TARGET...         Say how to restore a cluster to one point\n"
     "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
+    "    decrypt-archive ARCHIVE TARGET   Copy a stream out of bad/ of an encrypted store\n"
     "    check-store DIR                  Verify every checksum of a store\n"
     "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
     "    move --from URL --to URL --all   Move streams between running servers (move --help)\n\n";

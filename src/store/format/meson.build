@@ -2,6 +2,7 @@
 # ciphers, and the paths of a store's files. Knows no open log. May include nothing else of
 # store/.
 store_sources += files(
+  'archive_dir.c',
   'block.c',
   'block_find.c',
   'checkpoint.c',

@@ -3,10 +3,16 @@
  * time of birth. No tool can copy that time, so a file that holds another one is a copy.
  *
  *   offset  size  field
- *        0     8  magic "HWWITNS1"
- *        8     8  birth of the file in ns; 0: the file system keeps none; 1: the store is a copy
- *       16  24 n  for each other server: its number, its run, the last block of its log
+ *        0     8  magic "HWWITNS2"
+ *        8     8  birth of the file in ns, or else its inode number with the top bit set;
+ *                 0: the file system has neither; 1: the store is a copy
+ *       16     8  WitnessFile.unsynced_boot
+ *       24     8  number of runs
+ *       32  16 r  OwnRun
+ *           40 n  PeerBlock
  *      end     8  XXH3-64 of the bytes before
+ *
+ * "HWWITNS1" has the birth, and then the first three fields of each PeerBlock.
  *
  * All functions block. */
 #pragma once
@@ -14,19 +20,36 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/slice.h"
 #include "base/status.h"
 #include "base/vec.h"
 
 typedef struct PeerBlock {
     uint64_t server, run, block;
+    uint64_t version;  /* rises with each change: the file and the log may both have the peer */
+    uint64_t heard_in; /* the last run of this server that has heard from it */
 } PeerBlock;
+typedef VEC(PeerBlock) PeerBlocks;
+enum { PEER_BLOCK_V1_BYTES = 24 };
+
+/* One start of this server. */
+typedef struct OwnRun {
+    uint64_t id, start_block;
+} OwnRun;
+typedef VEC(OwnRun) OwnRuns;
 
 typedef struct WitnessFile {
     bool is_copy;
-    VEC(PeerBlock) peers;
+    uint64_t unsynced_boot; /* disk_boot_id while the log may have unsynced writes; else 0 */
+    OwnRuns runs;           /* the oldest first */
+    PeerBlocks peers;
 } WitnessFile;
 
-/* The caller frees out_file->peers. ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
+/* Appends to out the peers in bytes, which take each_bytes. False: bytes are left over. */
+bool peer_blocks_parse(Slice bytes, size_t each_bytes, PeerBlocks *out);
+
+void witness_file_done(WitnessFile *file);
+/* ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
 MUST_CHECK Status witness_file_read(const char *dir, WitnessFile *out_file);
 /* Durably; after a failure the old file is there, or the new one. */
 MUST_CHECK Status witness_file_write(const char *dir, const WitnessFile *file);

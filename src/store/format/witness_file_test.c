@@ -5,9 +5,11 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "io/disk.h"
 
@@ -25,12 +27,12 @@ static int remove_dir(void **state) {
     return remove(path) || remove(dir);
 }
 
-static uint64_t birth_ns(void) {
+static uint64_t ask_file(uint64_t (*ask)(DiskFile *file)) {
     DiskFile *file;
     assert_int_equal(disk_open(path, DISK_READ, &file), OK);
-    uint64_t birth = disk_birth_ns(file);
+    uint64_t answer = ask(file);
     disk_close(file);
-    return birth;
+    return answer;
 }
 
 static void peers_come_back_and_a_copy_shows(void **state) {
@@ -38,23 +40,28 @@ static void peers_come_back_and_a_copy_shows(void **state) {
     char *bytes;
     size_t len;
     assert_int_equal(witness_file_read(dir, &read), ERR_NOT_FOUND);
-    vec_push(&written.peers, ((PeerBlock){2, 77, 1000}));
+    vec_push(&written.peers, ((PeerBlock){2, 77, 1000, 3, 44}));
+    vec_push(&written.runs, ((OwnRun){44, 900}));
+    written.unsynced_boot = 5;
     assert_int_equal(witness_file_write(dir, &written), OK);
     assert_int_equal(witness_file_read(dir, &read), OK);
     assert_false(read.is_copy);
     assert_int_equal(read.peers.len, 1);
     assert_memory_equal(read.peers.at, written.peers.at, sizeof(PeerBlock));
-    vec_done(&read.peers);
-    vec_done(&written.peers);
+    assert_int_equal(read.runs.len, 1);
+    assert_memory_equal(read.runs.at, written.runs.at, sizeof(OwnRun));
+    assert_int_equal(read.unsynced_boot, 5);
+    witness_file_done(&read);
+    witness_file_done(&written);
 
-    uint64_t birth = birth_ns();
+    uint64_t birth = ask_file(disk_birth_ns);
     assert_int_equal(disk_read_file(path, 4096, &bytes, &len), OK);
     do /* the clock of files is coarse */
         assert_int_equal(disk_write_file(path, slice_from(bytes, len), 0600), OK);
-    while (birth && birth_ns() == birth);
+    while (birth && ask_file(disk_birth_ns) == birth);
     assert_int_equal(witness_file_read(dir, &read), OK);
-    assert_int_equal(read.is_copy, birth != 0);
-    vec_done(&read.peers);
+    assert_int_equal(read.is_copy, birth != 0 || ask_file(disk_inode) != 0);
+    witness_file_done(&read);
 
     bytes[20] ^= 1;
     for (size_t cut = 0; cut <= len; cut += 8) {
@@ -73,8 +80,29 @@ static void a_store_stays_a_copy_until_it_says_otherwise(void **state) {
     }
 }
 
+static void a_file_of_version_1_is_read_and_an_inode_number_shows_a_copy(void **state) {
+    WitnessFile read;
+    DiskFile *file;
+    assert_int_equal(disk_open(path, DISK_WRITE | DISK_CREATE, &file), OK);
+    uint64_t inode = disk_inode(file),
+             words[] = {0, inode ? inode | UINT64_C(1) << 63 : 0, 2, 77, 1000, 0};
+    memcpy(words, "HWWITNS1", sizeof *words);
+    words[5] = hash_checksum(words, 5 * sizeof *words);
+    assert_int_equal(disk_write(file, &(struct iovec){words, sizeof words}, 1, 0), OK);
+    disk_close(file);
+    for (int is_copy = 0; is_copy <= (inode != 0); is_copy++) {
+        assert_int_equal(witness_file_read(dir, &read), OK);
+        assert_int_equal(read.is_copy, is_copy);
+        assert_memory_equal(read.peers.at, (&(PeerBlock){2, 77, 1000}), sizeof(PeerBlock));
+        witness_file_done(&read);
+        assert_int_equal(disk_write_file(path, slice_from(words, sizeof words), 0600), OK);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            a_file_of_version_1_is_read_and_an_inode_number_shows_a_copy, make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(peers_come_back_and_a_copy_shows, make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(a_store_stays_a_copy_until_it_says_otherwise, make_dir,
                                         remove_dir),

@@ -1,0 +1,344 @@
+/* Runs in which one server has the last copy of acknowledged messages. The cluster must go on from
+ * that copy, or the server must archive it. */
+#include "cluster_stage.h"
+#include "proto/archive.h"
+
+/* ---- witnesses that must speak up ---- */
+
+/* Only A and B have the last messages. B's snapshot lacks them. */
+static void write_behind_c(void) {
+    fault_back_up(b);
+    server_end(c, END_KILL);
+    publish(a, book, 6);
+}
+
+static void must_notice_loss(void) {
+    const JournalGroup *catalog = catalog_group(world.servers[b].all[0]->jetstream->catalog);
+    for (uint64_t until_ms = world.now_ms + ELECTIONS_MS; !journal_is_damaged(catalog);
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("n%u does not notice that it was rolled back", b);
+}
+
+static void witness_crashes_before_its_file_is_written(void) {
+    begin(3);
+    world.servers[a].are_jobs_stalled = true;
+    write_behind_c();
+    server_end(a, END_POWER_CUT);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(a);
+    server_start(b);
+    must_notice_loss();
+    cluster_finish();
+}
+
+static void store_outgrows_its_loss_and_restarts(void) {
+    Book *single;
+    begin(3);
+    do
+        single = cluster_make_book(BOOK_LOG, 1);
+    while (watch_leader_of(single) != b);
+    watch_until_settled(SETTLE_MS);
+    write_behind_c();
+    world_run(FAILOVER_MS);
+    server_end(a, END_STOP);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+    world_run(ELECTIONS_MS);
+    publish(b, single, 40);
+    restart(b, (ServerEnd)pick(3));
+    server_start(a);
+    must_notice_loss();
+    cluster_finish();
+}
+
+/* C cannot tell B of its loss, as it has restarted. */
+static void unsynced_server_loses_power_beside_a_late_one(void) {
+    world.sync_interval_ns = (uint64_t)3600 * NS_PER_S;
+    begin(3);
+    server_end(c, END_STOP);
+    publish(a, book, 6);
+    server_end(a, END_STOP);
+    world.has_damage = true;
+    restart(b, END_POWER_CUT);
+    world_run(pick(FAILOVER_MS));
+    restart(b, (ServerEnd)pick(3));
+    server_start(c);
+    world_run(SETTLE_MS);
+    if (client_wait(client_publish(c, book)))
+        seed_fail("the stream goes on without the only whole replica");
+    cluster_finish();
+}
+
+/* A kill loses no write, and neither does a boot after a clean stop. */
+static void unsynced_server_restarts_without_loss(void) {
+    world.sync_interval_ns = (uint64_t)3600 * NS_PER_S;
+    begin(3);
+    server_end(a, END_STOP);
+    restart(b, END_KILL);
+    server_end(c, END_STOP);
+    machine_enter(c);
+    disk_sim_power_cut();
+    server_start(c);
+    publish_within(c, book, SETTLE_MS);
+    cluster_finish();
+}
+
+/* ---- archives. The ledger does not know the stream T, whose sequences are given twice ---- */
+
+static Book *blank; /* stands for T in the ledger, and stays empty */
+static unsigned stored;
+
+static void ask(unsigned via, const char *subject, const char *body) {
+    for (unsigned tries = 0; !client_wait(client_ask(via, blank, subject, body)); world_run(500))
+        if (++tries == 20)
+            seed_fail("%s fails", subject);
+}
+
+static void configure_t(unsigned via, const char *subject, unsigned replicas) {
+    char config[128];
+    (void)snprintf(
+        config, sizeof config,
+        "{\"name\":\"T\",\"subjects\":[\"t\"],\"num_replicas\":%u,\"description\":\"%u\"}",
+        replicas, blank->number);
+    ask(via, subject, config);
+    world_run(SETTLE_MS);
+}
+
+static void store(unsigned via, unsigned count, const char *payload) {
+    while (count--)
+        ask(via, "t", payload);
+}
+
+/* A witness logs the block of one write with the next one. */
+static void store_precious(unsigned via) {
+    stored = 3 + pick(10);
+    store(via, stored, "precious");
+}
+
+static void find_t(void) {
+    for (a = 0; !server_stream(a, "T") || !server_stream(a, "T")->is_started;)
+        a++;
+    b = (a + 1) % world.count;
+    c = (a + 2) % world.count;
+}
+
+/* A leads it. */
+static void begin_with_t(unsigned replicas) {
+    world.is_never_encrypted = true;
+    begin(3);
+    blank = client_new_book(BOOK_LOG, replicas);
+    configure_t(a, "$JS.API.STREAM.CREATE.T", replicas);
+    find_t();
+    store(a, 3, "common");
+    world_run(FAILOVER_MS);
+}
+
+/* NULL: there is none. */
+static const char *find_file(unsigned n, const char *name) {
+    const char *path;
+    machine_enter(n);
+    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++)
+        if (strstr(path, "/bad/stream-_G-T-") &&
+            slice_ends_with(slice_of_text(path), slice_of_text(name)))
+            break;
+    return path;
+}
+
+static unsigned count_archived(const char *path) {
+    ArchiveReader *reader = archive_reader_new(LIT("T"));
+    ArchiveItem item;
+    unsigned count = 0;
+    uint64_t len;
+    const char *bytes = disk_sim_bytes(path, &len);
+
+    archive_reader_feed(reader, slice_from(bytes, len));
+    do {
+        if (archive_reader_next(reader, &item) != OK)
+            seed_fail("the archive is not whole");
+        count += item.kind == ARCHIVE_MESSAGE && slice_equal(item.payload, LIT("precious"));
+    } while (item.kind != ARCHIVE_END);
+    archive_reader_free(reader);
+    return count;
+}
+
+static void finish_with_t(void) {
+    (void)client_wait(client_ask(b, blank, "$JS.API.STREAM.DELETE.T", ""));
+    cluster_finish();
+}
+
+static bool is_archiving(unsigned n) {
+    return atomic_count_get(&world.servers[n].store->retired_groups) > 0;
+}
+
+/* A meets the others. It may crash while it archives, or fail to write for a while. */
+static void must_archive(void) {
+    world.has_damage = true;
+    watch_forget();
+    fault_heal_all();
+    for (uint64_t until_ms = world.now_ms + 3 * SETTLE_MS; !is_archiving(a); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("n%u does not archive its replica", a);
+    if (pick(2)) {
+        machine_enter(a);
+        disk_sim_freeze("stream.arc");
+        world_run(ELECTIONS_MS);
+        checkpoint(a);
+        checkpoint(a);
+    }
+    for (unsigned crashes = pick(3); crashes > 0; crashes--) {
+        world_run(pick(20));
+        restart(a, (ServerEnd)pick(3));
+    }
+    machine_enter(a);
+    disk_sim_freeze(NULL);
+    world_run(2 * SETTLE_MS);
+    if (!find_file(a, "backup.json") || is_archiving(a))
+        seed_fail("n%u has no archive", a);
+    unsigned count = count_archived(find_file(a, "stream.arc.s2"));
+    if (count != stored)
+        seed_fail("the archive has %u of %u messages", count, stored);
+    finish_with_t();
+}
+
+/* After a restart A does not know that its last entries were committed. */
+static void majority_goes_on_without_the_witness(void) {
+    world.checkpoint_bytes = pick(2) ? CHECKPOINT_BYTES_MIN : 0; /* then it may need a snapshot */
+    begin_with_t(3);
+    server_end(c, END_KILL);
+    world_run(ELECTIONS_MS);
+    fault_back_up(b);
+    store_precious(a);
+    world_run(RETRY_MS);
+    fault_isolate(a);
+    if (pick(2))
+        server_end(a, (ServerEnd)pick(3));
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    watch_forget();
+    server_start(b);
+    server_start(c);
+    world_run(SETTLE_MS);
+    store(b, pick(pick(2) ? 10 : 200), "other");
+    must_archive();
+}
+
+static void given_up_store_returns(void) {
+    char body[32];
+    begin_with_t(1);
+    store_precious(a);
+    server_end(a, (ServerEnd)pick(3));
+    fault_back_up(a);
+    fault_wipe(a);
+    server_start(a);
+    world_run(SETTLE_MS);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", a);
+    ask(b, "$JS.API.STREAM.PEER.REMOVE.T", body);
+    store(b, 1, "other");
+    server_end(a, END_STOP);
+    fault_roll_back(a);
+    must_archive();
+}
+
+static void deleted_stream_takes_writes(void) {
+    begin_with_t(1);
+    fault_isolate(a);
+    world_run(SETTLE_MS);
+    ask(b, "$JS.API.STREAM.DELETE.T", "");
+    world_run(ELECTIONS_MS);
+    store_precious(a);
+    must_archive();
+}
+
+/* A's disk goes back to the time when it had the only replica. */
+static void stale_copy_takes_writes(void) {
+    begin_with_t(1);
+    fault_back_up(a);
+    configure_t(a, "$JS.API.STREAM.UPDATE.T", 3);
+    store(a, pick(20), "other");
+    if (pick(2))
+        ask(a, "$JS.API.STREAM.PURGE.T", "");
+    server_end(a, END_KILL);
+    fault_roll_back(a);
+    fault_isolate(a);
+    server_start(a);
+    world_run(SETTLE_MS);
+    store_precious(a);
+    must_archive();
+}
+
+static void ordinary_changes_leave_no_archive(void) {
+    begin_with_t(1);
+    configure_t(a, "$JS.API.STREAM.UPDATE.T", 3);
+    restart(b, END_KILL);
+    configure_t(a, "$JS.API.STREAM.UPDATE.T", 1);
+    (void)client_ask(a, blank, "$JS.API.STREAM.DELETE.T", "");
+    for (unsigned i = 0; i < 20; i++, world_step(1))
+        (void)client_ask(a, blank, "t", "late");
+    world_run(FAILOVER_MS);
+    cut_all_power();
+    cluster_finish();
+    for (unsigned n = 0; n < world.count; n++)
+        if (find_file(n, "stream.arc.s2"))
+            seed_fail("n%u has an archive", n);
+}
+
+/* ---- damage in the log of an only replica ---- */
+
+static void must_have_all_but(uint64_t lost, uint64_t last) {
+    Stream *stream = server_stream(a, "T");
+    StoredMsg msg;
+    if (stream->state.last_seq != last)
+        seed_fail("the stream ends at %" PRIu64 ", not at %" PRIu64, stream->state.last_seq, last);
+    for (uint64_t seq = 1; seq <= last; seq++) {
+        if (stream_read_now(stream, seq, &msg) == OK)
+            stored_msg_done(&msg);
+        else if (seq != lost)
+            seed_fail("message %" PRIu64 " is lost", seq);
+    }
+}
+
+static void once_scaled_stream_goes_on_behind_damage(void) {
+    char path[64];
+    world.checkpoint_bytes = UINT64_C(1) << 30;
+    world.is_never_cleaned = true;
+    begin_with_t(3);
+    configure_t(a, "$JS.API.STREAM.UPDATE.T", 1);
+    find_t();
+    store(a, 7, "a message");
+    LogPosition place = msg_index_get(server_stream(a, "T")->index, 6)->place;
+    server_end(a, END_KILL);
+    (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
+    world.has_damage = true;
+    if (pick(2))
+        fault_rot_at(a, place);
+    else
+        (void)disk_sim_flip(path, log_position_offset(place) + RECORD_HEADER_BYTES + 2, 1);
+    watch_forget();
+    server_start(a);
+    world_run(pick(ELECTIONS_MS));
+    restart(a, (ServerEnd)pick(3));
+    world_run(SETTLE_MS);
+    store(a, 1, "a message");
+    must_have_all_but(6, 11);
+    configure_t(a, "$JS.API.STREAM.UPDATE.T", 3);
+    a = b;
+    must_have_all_but(6, 11);
+    finish_with_t();
+}
+
+const ClusterScenario cluster_last_copy_scenarios[] = {
+    SCENARIO(witness_crashes_before_its_file_is_written),
+    SCENARIO(store_outgrows_its_loss_and_restarts),
+    SCENARIO(unsynced_server_loses_power_beside_a_late_one),
+    SCENARIO(unsynced_server_restarts_without_loss),
+    SCENARIO(majority_goes_on_without_the_witness),
+    SCENARIO(given_up_store_returns),
+    SCENARIO(deleted_stream_takes_writes),
+    SCENARIO(stale_copy_takes_writes),
+    SCENARIO(ordinary_changes_leave_no_archive),
+    SCENARIO(once_scaled_stream_goes_on_behind_damage),
+    {0},
+};
