@@ -260,20 +260,24 @@ static int take_over(Takeover *takeover, Import *import, const char *to) {
     return code;
 }
 
-static int run(Import *import, Slice key) {
-    Takeover takeover;
-    Buf scratch = {0};
-    char *from = store_of(import->from, false),
-         *to = import->to ? target_of(import->to) : store_of(import->from, false);
-    const JetStreamOptions options = {
+JetStreamOptions import_command_options(CipherKind cipher, Slice key) {
+    return (JetStreamOptions){
         .is_enabled = true,
-        .journal = {.log = {.cipher = {.kind = CIPHER_CHACHA, .key = key}, .is_read_ahead = true},
+        .journal = {.log = {.cipher = {.kind = cipher, .key = key}, .is_read_ahead = true},
                     .is_cleaned = true},
         .is_deduplicated = true,
         .server_name = LIT("import"),
         .server_id = LIT("import"),
         .version = LIT(VERSION_PROTOCOL),
     };
+}
+
+static int run(Import *import, Slice key) {
+    Takeover takeover;
+    Buf scratch = {0};
+    char *from = store_of(import->from, false),
+         *to = import->to ? target_of(import->to) : store_of(import->from, false);
+    const JetStreamOptions options = import_command_options(CIPHER_CHACHA, key);
     int code;
     Status status = takeover_begin(&takeover, from);
     takeover.options = &options;

@@ -8,5 +8,9 @@
 
 #include <stdbool.h>
 
+#include "jetstream/config/jetstream_options.h"
+
 bool import_command_is(const char *word);
 int import_command_run(int argc, char **argv);
+/* Of the JetStream with which a command makes a store. Borrows key, which may be empty. */
+JetStreamOptions import_command_options(CipherKind cipher, Slice key);

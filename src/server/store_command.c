@@ -5,13 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "jetstream/catalog/store_summary.h"
+#include "jetstream/takeover/takeover_dir.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/check_command.h"
+#include "server/import_command.h"
 #include "server/restore_plan.h"
 #include "store/format/archive_dir.h"
 #include "store/format/path.h"
@@ -25,7 +28,7 @@ enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
-    bool is_json, is_repair, is_plan, is_bad;
+    bool is_json, is_repair, is_plan, is_standalone, is_bad;
     const char *at, *seq, *key_file;
     Slice key;
     Buf *out;                      /* gets the report; NULL: it is printed */
@@ -47,6 +50,7 @@ static int usage(void) {
                           "       holdwater backup --cluster URL [--creds FILE] [--json]\n"
                           "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
                           "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
+                          " [--standalone]"
                           " [--key-file FILE] [--json]\n"
                           "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
                           "       holdwater check-store DIR [--key-file FILE] [--json]\n");
@@ -84,6 +88,49 @@ static int not_done(const Words *words, Status status, const char *why) {
 
 /* --- backup, restore --- */
 
+static void write_standalone(const Words *words, const Takeover *takeover, Buf *out) {
+    const TakeoverCounts counts = takeover_count(takeover);
+    Buf problems = {0};
+    Slice line;
+    buf_printf(out,
+               words->is_json
+                   ? ",\"streams\":%llu,\"consumers\":%llu,\"messages\":%llu,\"problems\":["
+                   : "a single server's store with %llu streams, %llu consumers, %llu messages\n",
+               (unsigned long long)counts.streams, (unsigned long long)counts.consumers,
+               (unsigned long long)counts.messages);
+    (void)takeover_write_problems(takeover, &problems);
+    for (Slice rest = buf_slice(&problems); rest.len && slice_cut(&rest, '\n', &line);) {
+        if (!words->is_json) {
+            buf_printf(out, "not restored: %.*s\n", SLICE_ARG(line));
+            continue;
+        }
+        json_write_string(out, line);
+        buf_append(out, rest.len ? LIT(",") : LIT(""));
+    }
+    if (words->is_json)
+        buf_append_char(out, ']');
+    buf_done(&problems);
+}
+
+/* Leaves a single server's store as it is. Sets *is_damaged if something is left out. */
+static Status make_standalone(const Words *words, const char *dir, bool *is_damaged, Buf *out) {
+    StoreSummary summary;
+    Status status = store_summary_read(dir, words->key, NULL, &summary);
+    JetStreamOptions options = import_command_options(
+        summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : words->key);
+    Takeover takeover = {.options = &options};
+    options.journal.log.dir = dir;
+    log_set_level(LOG_FATAL); /* a copy's replicas call themselves damaged */
+    if (status == OK && summary.members) {
+        status = takeover_dir_make_standalone(&takeover);
+        *is_damaged |= !takeover_is_whole(&takeover);
+        write_standalone(words, &takeover, out);
+    }
+    takeover_done(&takeover);
+    store_summary_done(&summary);
+    return status;
+}
+
 /* Ends the report in out with what the copy in dir lacks, and prints it. Returns the exit code. */
 static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out) {
     bool is_restore = strcmp(words->words[0], "restore") == 0;
@@ -94,6 +141,10 @@ static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out
     if (status != OK && status != ERR_DENIED) { /* a backup does with any key */
         buf_done(out);
         return not_done(words, status, "the copy is written, and cannot be read");
+    }
+    if (words->is_standalone && (status = make_standalone(words, dir, &is_damaged, out)) != OK) {
+        buf_done(out);
+        return not_done(words, status, "the streams cannot be copied into a single server's store");
     }
     if (words->is_json)
         buf_append(out, losses.is_locked || status != OK ? LIT(",\"locked\":true}\n") : LIT("}\n"));
@@ -135,7 +186,7 @@ static void describe(void *cookie, const char *target, Buf *out) {
     Description *description = cookie;
     StoreSummary *summary = &description->summary;
     if (store_summary_read(target, description->key, NULL, summary) == OK)
-        store_summary_write_json(out, summary, !summary->is_encrypted);
+        store_summary_write_json(out, summary, summary->cipher == CIPHER_NONE);
 }
 
 /* out_about gets whose backup it is, as lines or JSON members. */
@@ -231,7 +282,7 @@ static int check(const Words *words, const char *dir) {
 
 static int plan(const Words *words) {
     Buf out = {0};
-    if (words->count < 2 || words->at || words->seq)
+    if (words->count < 2 || words->at || words->seq || words->is_standalone)
         return usage();
     const RestorePlanRequest request = {words->words + 1, (size_t)words->count - 1, words->key,
                                         words->key_file, words->is_json};
@@ -268,6 +319,7 @@ static int restore(const Words *words) {
     if (words->count != 3 || !read_point(words, &point))
         return usage();
     point.key = words->key;
+    point.needs_key = words->is_standalone;
     Status status = backup_restore(words->words[1], words->words[2], &point, &report);
     if (status != OK)
         return not_restored(words, status, &report);
@@ -310,6 +362,8 @@ static Words parse(int argc, char **argv) {
             words.is_repair = true;
         else if (strcmp(argv[i], "--plan") == 0)
             words.is_plan = true;
+        else if (strcmp(argv[i], "--standalone") == 0)
+            words.is_standalone = true;
         else if (value || argv[i][0] == '-' || argv[i][0] == '\0' || words.count == WORDS_MAX)
             words.is_bad = true;
         else
@@ -379,7 +433,7 @@ int store_command_run(int argc, char **argv) {
     if (words.is_bad || words.count == 0)
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if ((!is_restore && (words.at || words.seq || words.is_plan)) ||
+    if ((!is_restore && (words.at || words.seq || words.is_plan || words.is_standalone)) ||
         (words.is_repair && strcmp(words.words[0], "backup") != 0))
         return usage();
     char *key;

@@ -7,6 +7,7 @@ import os
 import shlex
 import subprocess
 import tempfile
+from pathlib import Path
 
 from replicas import administer, create_filled, messages_of, until_on, wipe
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
@@ -131,3 +132,35 @@ def a_members_backup_without_a_cluster_block_says_so_and_is_rescued(context):
                     ask(system, "SERVER.REMOVE", {"peer": peer})
                 store(wire, "ALL", "alone")
                 assert messages_of(wire, "ALL") == [*messages, "alone"]
+
+
+@test(only_ours=True)
+def a_members_backup_becomes_the_store_of_a_single_server(context):
+    with filled_cluster(context, "key: secret") as (cluster, folder, messages):
+        n3 = cluster["n3"]
+        n3.stop(), n3.start()  # a part is in a checkpoint
+        cluster.until_healthy()
+        with n3.wire() as wire:
+            create_filled(wire, "MEMORY", 3, storage="memory")
+            ask(wire, "CONSUMER.CREATE.ALL.c", {"stream_name": "ALL", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+            large = [str(n) * 700_000 for n in range(4)]
+            for n, data in enumerate(large):
+                store(wire, "ALL", data, {"Nats-Msg-Id": str(n)})
+            until(lambda: n3.get("/jsz")["messages"] == 34, "the replicas")
+            created, at = ask(wire, "STREAM.INFO.ALL")["created"], now().isoformat()
+            ask(wire, "STREAM.DELETE.ALL")
+        back_up(context, n3)
+        assert "ONE" not in Path(folder, "n3/BACKUP").read_text()
+        words = ["restore", f"{folder}/n3", f"{folder}/alone/store", "--standalone"]
+        assert "key is needed" in tool(context, *words, code=2)
+        Path(folder, "key").write_text("secret")
+        report = tool(context, *words, "--at", at, "--key-file", f"{folder}/key", "--json")
+        assert [report[name] for name in ("streams", "consumers", "messages", "problems")] == [3, 1, 34, []], report
+        checked = tool(context, "check-store", f"{folder}/alone/store", "--json")
+        assert checked["locked"] and checked["unknown_files"] == [], checked
+        with Server(context.binary, ACCOUNTS, jetstream="key: secret\n", directory=f"{folder}/alone", monitor=True) as alone, Wire(alone.port) as wire:
+            assert alone.get("/healthz") == {"status": "ok"} and "meta_cluster" not in alone.get("/jsz")
+            assert messages_of(wire, "ALL") == messages + large
+            assert messages_of(wire, "ONE") == messages_of(wire, "MEMORY") == messages
+            assert ask(wire, "STREAM.INFO.ALL")["created"] == created
+            assert store(wire, "ALL", "alone")["seq"] == ask(wire, "CONSUMER.INFO.ALL.c")["num_pending"] == 15

@@ -1,23 +1,21 @@
 """The binary is swapped under a stopped cluster of nats-server."""
 
-import contextlib
 import json
 import os
 import shutil
 import subprocess
 
+from deployment import Deployment
 from replicas import error_of, messages_of, until_on
 from rig import ask, healthy_cluster, store
 from run import Skip, test
 from server import until
 
 
-@contextlib.contextmanager
-def genuine_cluster(context, **options):
+def genuine(context):
     if "genuine" not in context.binaries:
         raise Skip("needs nats-server")
-    with healthy_cluster(context.binaries["genuine"], **options) as cluster:
-        yield cluster
+    return context.binaries["genuine"]
 
 
 def create(wire, name, replicas, messages=(), **config):
@@ -51,7 +49,7 @@ def until_unhealthy(member, words):
 
 @test(only_ours=True)
 def a_swapped_cluster_has_the_newest_replica_of_everything(context):
-    with genuine_cluster(context) as cluster:
+    with healthy_cluster(genuine(context)) as cluster:
         n1, n2, n3 = cluster
         singles = [f"single{n}" for n in range(6)]
         with n2.wire() as wire:
@@ -112,7 +110,7 @@ def a_swapped_cluster_has_the_newest_replica_of_everything(context):
 
 @test(only_ours=True)
 def imported_members_and_an_empty_one_make_one_cluster(context):
-    with genuine_cluster(context, room="key: secret") as cluster:
+    with healthy_cluster(genuine(context), room="key: secret") as cluster:
         n1, n2, n3 = cluster
         with n1.wire() as wire:
             create(wire, "ALL", 3, "abc"), create(wire, "MEMORY", 1, storage="memory")
@@ -135,7 +133,7 @@ def imported_members_and_an_empty_one_make_one_cluster(context):
 
 @test(only_ours=True)
 def a_killed_cluster_is_taken_over_when_its_account_is_there_and_can_go_back(context):
-    with genuine_cluster(context) as cluster:
+    with healthy_cluster(genuine(context)) as cluster:
         n1 = cluster["n1"]
         with n1.wire() as wire:
             create(wire, "ONE", 1, "abc", placement={"tags": ["on:n1"]})
@@ -148,7 +146,7 @@ def a_killed_cluster_is_taken_over_when_its_account_is_there_and_can_go_back(con
         until_unhealthy(n1, "stream 'A > ONE' cannot be restored: this server lacks the account")
         assert all(member.health()[0] == 503 for member in cluster)
         n1.more = whole
-        for binary in context.binary, context.binaries["genuine"]:
+        for binary in context.binary, genuine(context):
             swap(cluster, binary)
             for member in cluster:
                 member.start()
@@ -156,3 +154,18 @@ def a_killed_cluster_is_taken_over_when_its_account_is_there_and_can_go_back(con
             with n1.wire() as wire:
                 assert messages_of(wire, "ONE") == list("abc")
                 assert ask(wire, "CONSUMER.NAMES.MEMORY")["consumers"] == ["c"]
+
+
+@test(only_ours=True)
+def accounts_of_a_resolver_are_taken_over_before_a_client_comes(context):
+    cluster = Deployment(genuine(context), login="jwt")
+    cluster.room = "max_file: 1GB"
+    with cluster:
+        with cluster["n1"].wire() as wire:
+            create(wire, "ALL", 3, "abc")
+        swap(cluster, context.binary)
+        for host in cluster:
+            host.program = context.binary
+            host.start()
+        cluster.until_healthy()
+        assert [host.get("/jsz")["messages"] for host in cluster] == [3, 3, 3]

@@ -234,9 +234,9 @@ Status store_summary_read(const char *dir, Slice key, const SummaryPoint *point,
     out_summary->names = server_file_read(scan->dir, out_summary->arena);
     out_summary->store = bytes_get_u64(scan->super.store_id);
     out_summary->is_backup = scan->mark_status != ERR_NOT_FOUND;
-    out_summary->is_encrypted = scan->super.key.kind != CIPHER_NONE;
+    out_summary->cipher = (CipherKind)scan->super.key.kind;
     out_summary->is_locked =
-        out_summary->is_encrypted && (!key.len || store_scan_unlock(scan, key) != OK);
+        out_summary->cipher != CIPHER_NONE && (!key.len || store_scan_unlock(scan, key) != OK);
     if (!out_summary->is_locked)
         read_catalog(&reading, point ? *point : (SummaryPoint){INT64_MAX, UINT64_MAX});
     if (scan->mark.time_ns)

@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "base/vec.h"
 #include "jetstream/catalog/members.h"
+#include "store/format/cipher.h"
 #include "store/format/server_file.h"
 
 typedef struct StreamSummary {
@@ -20,7 +21,8 @@ typedef struct StoreSummary {
     Members *members; /* NULL: a single server's store */
     uint64_t index;   /* of the catalog's last entry */
     int64_t time_ns;  /* of the backup, else of the newest entry that was read; 0: not known */
-    bool is_backup, is_encrypted;
+    CipherKind cipher;
+    bool is_backup;
     bool is_locked;               /* the key is missing, so members and streams are not known */
     VEC(StreamSummary *) streams; /* of the whole cluster, by account and name */
 } StoreSummary;

@@ -12,10 +12,12 @@ jetstream_sources += files(
   'nats_store.c',
   'nats_stream.c',
   'planned_archive.c',
+  'standalone.c',
   'takeover.c',
   'takeover_dir.c',
   'takeover_driver.c',
   'takeover_plan.c',
+  'takeover_world.c',
 )
 jetstream_tests += files(
   'takeover_test.c',

@@ -1,11 +1,9 @@
 #include "jetstream/takeover/takeover.h"
 
 #include "base/mem.h"
-#include "io/thread.h"
 #include "jetstream/takeover/takeover_driver.h"
+#include "jetstream/takeover/takeover_world.h"
 #include "journal/progress.h"
-
-enum { OFFLOAD_THREADS = 2, WORKERS_MAX = 4 };
 
 Status takeover_begin(Takeover *takeover, const char *dir) {
     *takeover = (Takeover){0};
@@ -76,108 +74,70 @@ void takeover_read_all(Takeover *takeover, TakeoverVisit *visit, void *cookie) {
     }
 }
 
-/* ---- the world in which streams are made ---- */
+/* ---- making the streams ---- */
 
-typedef struct World {
-    TakeoverDriver driver; /* first */
-    Worker **all;
-    Worker *main;
-    JetStreamOptions options;
-    Offload *offload;
-    JournalStore *store;
+typedef struct Run {
+    TakeoverDriver driver;
+    TakeoverWorld world;
     CheckpointAsk checkpoint;
-} World;
-
-/* The account of each stream, after the two that every bus has. In arena. */
-static Slice *name_accounts(const Takeover *takeover, size_t *out_count) {
-    Slice *names = arena_alloc(takeover->store.arena, (takeover->streams.len + 2) * sizeof *names);
-    size_t count = 2;
-    names[0] = LIT("$G");
-    names[1] = LIT("$SYS");
-    for (size_t i = 0; i < takeover->streams.len; i++) { /* in their order */
-        Slice name = takeover->streams.at[i].dir->account;
-        if (!slice_equal(name, names[0]) && !slice_equal(name, names[1]) &&
-            !slice_equal(name, names[count - 1]))
-            names[count++] = name;
-    }
-    *out_count = count;
-    return names;
-}
-
-static void set_options(World *world, const Takeover *takeover, size_t accounts) {
-    bool *is_enabled = arena_alloc(takeover->store.arena, accounts * sizeof *is_enabled);
-    memset(is_enabled, true, accounts * sizeof *is_enabled);
-    JetStreamOptions *options = &world->options;
-    *options = *takeover->options;
-    options->max_memory = options->max_file = -1;
-    options->journal.scrub_interval_ns = 0;
-    options->links = NULL;
-    options->domain = (Slice){0};
-    options->limits = (ConfigLimits){.max_stream_bytes = -1};
-    options->max_consumers_default = -1;
-    options->account_is_enabled = is_enabled;
-    options->account_limits = NULL;
-    options->journal.log.offload = world->offload;
-    options->journal.progress = NULL;
-    options->archives = &world->driver.archives;
-}
+    bool is_over;
+} Run;
 
 static void on_checkpoint(CheckpointAsk *ask) {
-    worker_quit(CONTAINER_OF(ask, World, checkpoint)->main);
+    Run *run = CONTAINER_OF(ask, Run, checkpoint);
+    run->is_over = true;
+    worker_quit(run->world.main);
 }
 
 /* The next start shall read little. */
 static void on_ended(TakeoverDriver *driver) {
-    World *world = CONTAINER_OF(driver, World, driver);
-    world->checkpoint =
-        (CheckpointAsk){.store = world->store, .home = world->main, .done = on_checkpoint};
-    journal_store_checkpoint(&world->checkpoint);
+    Run *run = CONTAINER_OF(driver, Run, driver);
+    run->checkpoint =
+        (CheckpointAsk){.store = run->world.store, .home = run->world.main, .done = on_checkpoint};
+    journal_store_checkpoint(&run->checkpoint);
 }
 
-static Status open_world(World *world, Takeover *takeover) {
-    unsigned cpus = thread_cpu_count();
-    size_t account_count;
-    Status status = workers_new(cpus < WORKERS_MAX ? cpus : WORKERS_MAX, &world->all);
+static Status run_on_threads(Run *run) {
+    Status status = workers_start(run->world.all);
     if (status != OK)
         return status;
-    world->main = world->all[world->all[0]->count];
-    world->offload = offload_new(OFFLOAD_THREADS);
-    const Slice *accounts = name_accounts(takeover, &account_count);
-    for (unsigned i = 0; i < world->main->count; i++)
-        (void)bus_new(world->all[i], accounts, account_count);
-    takeover_driver_init(&world->driver, takeover, world->all, on_ended);
-    set_options(world, takeover, account_count);
-    return jetstream_open(&world->options, world->all, &world->store);
+    takeover_driver_start(&run->driver);
+    worker_run(run->world.main);
+    workers_join(run->world.all);
+    return OK;
 }
 
-/* Everything may be missing. */
-static void close_world(World *world) {
-    offload_stop(world->offload); /* before those go whose jobs it runs */
-    if (world->store)
-        jetstream_close(world->all, world->store);
-    for (unsigned i = 0; world->all && i < world->main->count; i++)
-        if (world->all[i]->bus)
-            bus_free(world->all[i]->bus);
-    workers_free(world->all);
-    takeover_driver_done(&world->driver);
+static void turn_all(Worker **all) {
+    for (unsigned i = 0; i <= all[0]->count; i++)
+        worker_turn(all[i], false);
+}
+
+/* Only one set of workers in a process can have threads. */
+static void run_in_turns(Run *run, Worker **others) {
+    takeover_driver_start(&run->driver);
+    while (!run->is_over) {
+        turn_all(others);
+        turn_all(run->world.all);
+    }
 }
 
 Status takeover_run(Takeover *takeover) {
-    World *world = mem_zalloc(sizeof *world);
+    Run *run = mem_zalloc(sizeof *run);
     begin_progress(takeover);
-    Status status = open_world(world, takeover);
+    Status status = takeover_world_open(&run->world, takeover, &run->driver.archives);
     if (status == OK)
-        status = workers_start(world->all);
-    if (status == OK) {
-        takeover_driver_start(&world->driver);
-        worker_run(world->main);
-        workers_join(world->all);
+        takeover_driver_init(&run->driver, takeover, run->world.all, on_ended);
+    if (status == OK && takeover->source_workers)
+        run_in_turns(run, takeover->source_workers);
+    else if (status == OK)
+        status = run_on_threads(run);
+    if (status == OK)
         status = takeover->status;
-    }
     if (status == OK && takeover->is_stopped && atomic_count_get(takeover->is_stopped))
         status = ERR_CLOSED;
-    close_world(world);
-    mem_free(world);
+    takeover_world_close(&run->world);
+    takeover_driver_done(&run->driver);
+    mem_free(run);
     return status;
 }
 

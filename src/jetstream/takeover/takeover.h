@@ -6,11 +6,20 @@
 #pragma once
 
 #include "io/atomic_count.h"
+#include "jetstream/archive/restore.h"
 #include "jetstream/start/jetstream.h"
 #include "jetstream/takeover/nats_stream.h"
 #include "journal/progress.h"
 
+/* A stream that comes from elsewhere than the files of nats-server (standalone.h). */
+typedef struct TakeoverArchive {
+    LocalArchive archive;
+    StreamConfig *config;
+    uint64_t first_seq;
+} TakeoverArchive;
+
 typedef struct TakeoverStream {
+    TakeoverArchive *given; /* NULL: the files in dir are read */
     const NatsStreamDir *dir;
     NatsReport report;
     NatsStream *reader;       /* NULL: not begun, done, or its config cannot be read */
@@ -26,6 +35,7 @@ typedef struct Takeover {
     VEC(TakeoverStream) streams;     /* as in store */
     const JetStreamOptions *options; /* store_dir: where the streams go */
     JournalProgress *progress;       /* NULL: nobody asks */
+    Worker **source_workers;         /* that make the given archives; NULL: none */
     bool is_partial;                 /* what is damaged is taken without its damaged parts */
     const AtomicCount *is_stopped;   /* not 0: it is given up as soon as possible. May be NULL */
     Status status;                   /* ERR_FULL, ERR_CLOSED... : why it ended early */

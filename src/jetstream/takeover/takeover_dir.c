@@ -3,9 +3,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/takeover/standalone.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "store/format/path.h"
+#include "store/format/restore_mark.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
 
@@ -49,7 +51,6 @@ static Status remove_tree(const char *dir, const char *name) {
 
 /* ---- into place ---- */
 
-/* dir: takeover.whole. */
 static Status move_up(const char *dir, const char *name) {
     CLEANUP(path_free) char *from = path_join(dir, name);
     Buf to = {0};
@@ -62,8 +63,8 @@ static Status move_up(const char *dir, const char *name) {
     return status;
 }
 
-static Status install(const char *dir) {
-    CLEANUP(path_free) char *whole = path_join(dir, whole_name);
+static Status install(const char *dir, const char *name) {
+    CLEANUP(path_free) char *whole = path_join(dir, name);
     Status status = each(whole, move_up);
     if (status == OK)
         status = disk_sync_dir(dir);
@@ -78,7 +79,7 @@ static Status go_on(const char *dir) {
     Status status = disk_lock(lock_path, &lock);
     if (status != OK)
         return status;
-    status = is_there(dir, whole_name) ? install(dir) : OK;
+    status = is_there(dir, whole_name) ? install(dir, whole_name) : OK;
     disk_unlock(lock);
     return status;
 }
@@ -236,7 +237,7 @@ static Status build(Takeover *takeover, const char *dir) {
         return status;
     }
     status = disk_sync_dir(dir);
-    return status == OK ? install(dir) : status;
+    return status == OK ? install(dir, whole_name) : status;
 }
 
 /* The store that is there has a lock of its own. */
@@ -385,4 +386,40 @@ Status takeover_dir_end_cluster(const Takeover *takeover, const char *dir, bool 
     if (!keeps_import)
         (void)remove_tree(dir, TAKEOVER_IMPORTED);
     return OK;
+}
+
+/* ---- a member of one of our clusters ---- */
+
+static const char member_name[] = "member";
+
+static Status move_down(const char *dir, const char *name) {
+    CLEANUP(path_free) char *from = path_join(dir, name);
+    CLEANUP(path_free) char *member = path_join(dir, member_name);
+    CLEANUP(path_free) char *to = path_join(member, name);
+    const bool stays = strcmp(name, member_name) == 0 || strcmp(name, "RESTORING") == 0 ||
+                       strcmp(name, "lost+found") == 0;
+    return stays ? OK : disk_rename(from, to);
+}
+
+Status takeover_dir_make_standalone(Takeover *takeover) {
+    const JetStreamOptions *given = takeover->options;
+    const char *dir = given->journal.log.dir;
+    CLEANUP(path_free) char *member = path_join(dir, member_name);
+    CLEANUP(path_free) char *path = path_join(dir, build_name);
+    JetStreamOptions options = *given;
+    Status status = restore_mark_set(dir);
+    if (status == OK)
+        status = disk_make_dirs(member);
+    if (status == OK)
+        status = each(dir, move_down);
+    options.journal.log.dir = path;
+    takeover->options = &options;
+    if (status == OK)
+        status = standalone_copy(takeover, member);
+    takeover->options = given;
+    if (status == OK)
+        status = remove_tree(dir, member_name);
+    if (status == OK)
+        status = install(dir, build_name);
+    return status == OK ? restore_mark_clear(dir) : status;
 }

@@ -47,3 +47,7 @@ MUST_CHECK Status takeover_dir_begin_cluster(const Takeover *takeover, const cha
 /* Marks it as taken over, and removes TAKEOVER_IMPORTED unless keeps_import. */
 MUST_CHECK Status takeover_dir_end_cluster(const Takeover *takeover, const char *dir,
                                            bool keeps_import);
+
+/* Replaces a member's store, just restored into the directory that takeover->options name, by its
+ * standalone_copy. After a failure or a crash it is an unfinished restore (restore_mark.h). */
+MUST_CHECK Status takeover_dir_make_standalone(Takeover *takeover);

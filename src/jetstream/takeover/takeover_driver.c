@@ -32,6 +32,8 @@ static LocalArchive *open_archive(const LocalArchives *archives, Slice account, 
     write_key(&key, account, name);
     Archive *archive = map_get(&driver->by_name, buf_slice(&key));
     buf_done(&key);
+    if (archive && archive->stream->given)
+        return &archive->stream->given->archive;
     return archive ? &archive->local : NULL;
 }
 
@@ -134,14 +136,16 @@ static void on_answer(Port *port, Sub *sub, const Message *message) {
 /* ---- requests ---- */
 
 static void write_request(TakeoverStream *stream, Buf *out) {
-    StreamConfig *config = nats_stream_config(stream->reader);
+    StreamConfig *config =
+        stream->given ? stream->given->config : nats_stream_config(stream->reader);
+    uint64_t first_seq =
+        stream->given ? stream->given->first_seq : nats_stream_first_seq(stream->reader);
     stream->replicas = config->num_replicas;
     config->num_replicas = 1; /* there is one server */
     takeover_repair_config(config);
     buf_append_lit(out, "{\"config\":");
     stream_config_write(out, config, false);
-    buf_printf(out, ",\"state\":{\"first_seq\":%llu}}",
-               (unsigned long long)nats_stream_first_seq(stream->reader));
+    buf_printf(out, ",\"state\":{\"first_seq\":%llu}}", (unsigned long long)first_seq);
 }
 
 static void ask(TakeoverDriver *driver, TakeoverStream *stream, size_t at) {
@@ -188,9 +192,9 @@ static void run(Task *task) {
         size_t at = driver->next++;
         TakeoverStream *stream = &takeover->streams.at[at];
         driver->running++;
-        bool is_open = takeover_open_stream(takeover, stream);
+        bool is_open = !takeover->source_workers && takeover_open_stream(takeover, stream);
         stream->is_there = is_open && is_there(driver, stream);
-        if (is_open && !stream->is_there)
+        if (stream->given || (is_open && !stream->is_there))
             ask(driver, stream, at);
         else
             end_stream(driver, stream);

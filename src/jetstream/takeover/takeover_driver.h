@@ -18,7 +18,7 @@ typedef struct TakeoverDriver {
     Map by_name;                                  /* "<account> <stream>" -> TakeoverStream */
 } TakeoverDriver;
 
-/* Set-up, before JetStream opens. */
+/* Set-up, before the workers run. */
 void takeover_driver_init(TakeoverDriver *driver, Takeover *takeover, Worker **all,
                           void (*ended)(TakeoverDriver *driver));
 void takeover_driver_done(TakeoverDriver *driver);

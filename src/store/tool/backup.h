@@ -55,7 +55,8 @@ typedef struct RestorePoint {
     bool has_time;
     int64_t time_ns;     /* up to the first entry of the log with a later time, without it */
     uint64_t last_block; /* up to that block (commit) with it; 0 = all */
-    Slice key; /* of the store, when it was encrypted: needed for a point in time or a block */
+    Slice key;      /* of the store, when it was encrypted: needed for a point in time or a block */
+    bool needs_key; /* also for the newest state */
 } RestorePoint;
 typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;

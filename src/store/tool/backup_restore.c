@@ -85,7 +85,7 @@ static Status walk_records(Restoring *restoring, const ScanBlock *block) {
     Record record;
     size_t used;
     Status status = store_scan_records(&restoring->scan, block, &all);
-    if (status == ERR_DENIED && (restoring->cut.is_there || point->has_time))
+    if (status == ERR_DENIED && (restoring->cut.is_there || point->has_time || point->needs_key))
         return fail(
             restoring, status,
             "the store was encrypted: its key is needed, in HOLDWATER_KEY or by --key-file");

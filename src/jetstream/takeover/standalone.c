@@ -1,0 +1,194 @@
+#include "jetstream/takeover/standalone.h"
+
+#include "jetstream/archive/snapshot_read.h"
+#include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/store_summary.h"
+#include "jetstream/lifecycle/stream.h"
+#include "jetstream/takeover/takeover_world.h"
+#include "journal/replica_renew.h"
+#include "journal/retire.h"
+#include "proto/json_members.h"
+#include "proto/s2.h"
+
+enum { PART_BYTES = 1024 * 1024 };
+
+/* A replica on its way, one part at a time. One thread turns the workers of both JetStreams. */
+typedef struct Transfer {
+    TakeoverArchive given;
+    NatsReport *report;
+    Stream *stream; /* retired; NULL: it is left out */
+    Task fill;
+    SnapshotReader snapshot;
+    bool has_snapshot;
+    bool is_filling;
+    bool is_last_part;
+    Buf config;
+    ArchiveReader *reader;
+} Transfer;
+
+/* ---- on the replica's home ---- */
+
+static void pack(Transfer *transfer) {
+    const Slice plain = buf_slice(&transfer->snapshot.plain);
+    Buf part = {0};
+    s2_write_magic(&part); /* a stream may repeat it */
+    for (size_t at = 0; at < plain.len; at += S2_WRITE_BYTES_MAX)
+        s2_write_chunk_at(&part, slice_first(slice_from_at(plain, at), S2_WRITE_BYTES_MAX),
+                          S2_STORED);
+    if (transfer->reader)
+        archive_reader_feed(transfer->reader, buf_slice(&part));
+    buf_done(&part);
+    buf_done(&transfer->snapshot.plain);
+}
+
+static void fill(Task *task) {
+    Transfer *transfer = CONTAINER_OF(task, Transfer, fill);
+    SnapshotReader *snapshot = &transfer->snapshot;
+    Status status = OK;
+
+    if (!transfer->is_filling)
+        return;
+    if (!transfer->has_snapshot) {
+        if (!journal_apply_rest(&transfer->stream->group)) {
+            worker_run_next_turn(transfer->stream->js->home, task);
+            return;
+        }
+        snapshot_reader_init(snapshot, transfer->stream, task, true);
+        transfer->has_snapshot = true;
+    }
+    while (status == OK && snapshot->plain.len < PART_BYTES)
+        status = snapshot_read_next(snapshot);
+    if (status == ERR_AGAIN)
+        return;
+    transfer->is_last_part = status != OK;
+    if (transfer->is_last_part)
+        archive_write_end(&snapshot->plain);
+    pack(transfer);
+    transfer->is_filling = false;
+}
+
+/* ---- on the restoring worker ---- */
+
+static Status next_item(LocalArchive *local, ArchiveItem *out_item) {
+    Transfer *transfer = CONTAINER_OF(local, Transfer, given.archive);
+
+    if (!transfer->reader) {
+        transfer->reader = archive_reader_new(transfer->given.config->name);
+        *out_item = (ArchiveItem){.kind = ARCHIVE_CONFIG, .json = buf_slice(&transfer->config)};
+        return OK;
+    }
+    Status status = archive_reader_next(transfer->reader, out_item);
+    transfer->report->consumers += status == OK && out_item->kind == ARCHIVE_CONSUMER;
+    if (status != ERR_AGAIN)
+        return status;
+    if (transfer->is_last_part)
+        return ERR_CORRUPT;
+    if (!transfer->is_filling)
+        worker_run_next_turn(transfer->stream->js->home, &transfer->fill);
+    transfer->is_filling = true;
+    return ERR_BUSY;
+}
+
+static void end(LocalArchive *local, Slice failure) {
+    Transfer *transfer = CONTAINER_OF(local, Transfer, given.archive);
+    archive_reader_free(transfer->reader);
+    transfer->reader = NULL;
+}
+
+/* ---- while no worker runs ---- */
+
+static Status list_streams(Takeover *takeover, const char *from) {
+    NatsStore *store = &takeover->store;
+    StoreSummary summary;
+    Status status =
+        store_summary_read(from, takeover->options->journal.log.cipher.key, NULL, &summary);
+
+    store->arena = arena_new();
+    for (size_t i = 0; i < summary.streams.len; i++) {
+        const StreamSummary *stream = summary.streams.at[i];
+        if (store_summary_holds(&summary, stream, summary.store))
+            vec_push(&store->streams, ((NatsStreamDir){arena_copy(store->arena, stream->account),
+                                                       arena_copy(store->arena, stream->name)}));
+    }
+    for (size_t i = 0; i < store->streams.len; i++)
+        vec_push(&takeover->streams, ((TakeoverStream){.dir = &store->streams.at[i]}));
+    store_summary_done(&summary);
+    return status;
+}
+
+/* A single server would delete a memory stream at its start, so it becomes a file stream. */
+static void transfer_init(Transfer *transfer, TakeoverStream *taken, Worker *first) {
+    const Catalog *catalog = first->jetstream->catalog;
+    const uint32_t group = catalog_group_of(catalog, taken->dir->account, taken->dir->name);
+    Stream *stream = map64_get(&jetstream_home_of(first, group)->jetstream->streams, group);
+
+    if (!stream || stream->group.fill_index) {
+        buf_append(&taken->refusal, stream ? LIT("its replica was not complete yet")
+                                           : LIT("the backup has no replica of it"));
+        return;
+    }
+    *transfer =
+        (Transfer){.given = {.archive = {next_item, end},
+                             .config = stream_config_copy(catalog_config_of(catalog, group)),
+                             .first_seq = stream->state.first_seq},
+                   .report = &taken->report,
+                   .stream = stream};
+    transfer->given.config->storage = STORAGE_FILE;
+    task_init(&transfer->fill, fill);
+    buf_append_char(&transfer->config, '{');
+    json_add_text(&transfer->config, "name", taken->dir->name);
+    json_add_time(&transfer->config, "Created", stream->created_ns);
+    buf_append_char(&transfer->config, '}');
+    taken->given = &transfer->given;
+    stream_retire(stream);
+}
+
+static void transfer_done(Transfer *transfer) {
+    if (!transfer->stream)
+        return;
+    if (transfer->snapshot.damaged) {
+        transfer->report->problem_count++;
+        buf_printf(&transfer->report->problems, "%llu damaged messages are left out\n",
+                   (unsigned long long)transfer->snapshot.damaged);
+    }
+    task_cancel(&transfer->fill);
+    if (transfer->has_snapshot)
+        snapshot_reader_done(&transfer->snapshot);
+    stream_free(transfer->stream);
+    stream_config_free(transfer->given.config);
+    buf_done(&transfer->config);
+}
+
+static Status copy_streams(Takeover *takeover, TakeoverWorld *source) {
+    Transfer *transfers = mem_zalloc((takeover->streams.len + 1) * sizeof *transfers);
+
+    journal_stop_replica(catalog_group(source->all[0]->jetstream->catalog), "it is being copied");
+    for (size_t i = 0; i < takeover->streams.len; i++)
+        transfer_init(&transfers[i], &takeover->streams.at[i], source->all[0]);
+    takeover->source_workers = source->all;
+    Status status = takeover_run(takeover);
+    offload_stop(source->offload);
+    source->offload = NULL;
+    for (size_t i = 0; i < takeover->streams.len; i++)
+        transfer_done(&transfers[i]);
+    mem_free(transfers);
+    return status;
+}
+
+Status standalone_copy(Takeover *takeover, const char *from) {
+    static const LocalArchives none = {0};
+    JetStreamOptions options = *takeover->options;
+    TakeoverWorld source = {0};
+    Status status = list_streams(takeover, from);
+    Takeover reading = *takeover;
+
+    options.journal.log.dir = from;
+    options.journal.is_cleaned = false;
+    reading.options = &options;
+    if (status == OK)
+        status = takeover_world_open(&source, &reading, &none);
+    if (status == OK)
+        status = copy_streams(takeover, &source);
+    takeover_world_close(&source);
+    return status;
+}
