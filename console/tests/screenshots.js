@@ -1,4 +1,4 @@
-// Makes the pictures of docs/CONSOLE.md. The argument is the server's binary.
+// Makes the pictures of docs/guide/console.md. The argument is the server's binary.
 import { fileURLToPath } from "node:url";
 import { launch, User } from "./browser.js";
 import { Server } from "./server.js";
@@ -17,7 +17,7 @@ try {
   const shoot = async (name, colorScheme) => {
     await user.page.emulateMedia({ colorScheme });
     await user.page.screenshot({
-      path: fileURLToPath(new URL(`../../docs/console/${name}.png`, import.meta.url)),
+      path: fileURLToPath(new URL(`../../docs/guide/console/${name}.png`, import.meta.url)),
     });
   };
 
