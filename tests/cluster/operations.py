@@ -170,6 +170,7 @@ def run_seed(options, seed):
     if route_form == "headless name" and not has_mount_namespaces():
         return "skipped", "no mount namespaces"
     size, is_upgrade = chance.choice((3, 3, 5)), chance.random() < 0.4 and options.previous
+    is_upgrade = is_upgrade and route_form != "load balancer"  # behind one, 0.1.0 may form no cluster
     steps = [f"{size} servers, {login}, {route_form}" + (", previous release" if is_upgrade else "")]
     try:
         deployment = Deployment(options.previous if is_upgrade else options.binary, size, login, route_form)

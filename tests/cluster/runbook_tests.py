@@ -1,0 +1,172 @@
+"""Each symptom of docs/operations/recovery.md is brought about, and cured as the page says."""
+
+import itertools
+import re
+import signal
+from pathlib import Path
+
+from delete_tests import delete
+from replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
+from rig import ask, store
+from run import test
+from runbook import commands_by_section, on_call
+from server import until
+
+
+def until_count(wire, name, count):
+    ask(wire, f"STREAM.INFO.{name}", wanted=lambda info: info.get("state", {}).get("messages") == count)
+
+
+@test(only_ours=True)
+def each_block_of_the_runbook_has_a_test(_):
+    tests = Path(__file__).read_text()
+    for section, blocks in list(commands_by_section().items())[1:]:
+        for at in range(len(blocks)):
+            assert (f'("{section}", {at})' if at else f'("{section}"') in tests, (section, at)
+
+
+@test(only_ours=True)
+def runbook_for_a_lost_disk_and_a_lost_server(context):
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        n3 = cluster["n3"]
+        create_filled(wire, "ORDERS", 1, ["on:n3"])
+        wipe(n3)
+        runbook.until_symptom("n3 is offline")
+        n3.start()
+        runbook.run("Replace a disk")
+        until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong"), "the way out")
+        answer = runbook.run("Offline stream")
+        assert "success" in answer and "error" not in answer, answer
+        runbook.until_over()
+        assert store(wire, "ORDERS", "new")["seq"] == 1
+
+        configure(wire, "UPDATE", "ORDERS", 1)
+        runbook.run("Replace a disk", 1)
+        until_on(wire, "ORDERS", 3)
+        lead_catalog_from(cluster["n1"])
+        n3.kill()
+        runbook.run("Remove a server")
+        cluster.add("n4").start()
+        runbook.until_over()
+        until_on(wire, "ORDERS", "n1 n2 n4")
+        assert messages_of(wire, "ORDERS") == ["new"]
+
+
+def recovers_from(stores):
+    def run(context):
+        with on_call(context) as (cluster, runbook):
+            with cluster["n1"].wire() as wire:
+                messages = create_filled(wire, "ORDERS", 3)
+                until_on(wire, "ORDERS", 3)
+                runbook.run("Restore from backups")
+                store(wire, "ORDERS", "later")
+                until_on(wire, "ORDERS", 3)
+            for member in cluster:
+                member.kill()
+            plan = runbook.run("Restore from backups", 1).splitlines()
+            for member, kind in zip(cluster, stores, strict=True):
+                if kind != "intact":
+                    wipe(member)
+                if kind == "restored":
+                    command = next(line for line in plan if "holdwater restore" in line and member.dir in line)
+                    runbook.shell(re.sub(r"--at \S+", "", command) if "intact" in stores else command)
+                member.start()
+            if stores.count("empty") == 2:
+                runbook.until_symptom("The cluster has no majority")
+                runbook.run_in_terminal("No majority", b"1")
+            elif len(set(stores)) == 3:
+                runbook.until_symptom("$JS.API.META.RESCUE")
+                until(lambda: "new_quorum" in runbook.run("Streams wait for a lost store"), "the rescue")
+            runbook.until_over()
+            with cluster["n3"].wire() as wire:
+                assert messages_of(wire, "ORDERS") == messages + ["later"] * ("intact" in stores)
+
+    run.__name__ = "runbook_for_stores_that_are_" + "_".join(stores)
+    return run
+
+
+for mix in itertools.combinations_with_replacement(("intact", "restored", "empty"), 3):
+    if mix[0] != "empty":
+        test(only_ours=True)(recovers_from(mix))
+
+
+@test(only_ours=True)
+def runbook_for_a_server_with_streams_of_its_own(context):
+    with on_call(context) as (cluster, runbook):
+        n3 = cluster["n3"]
+        with cluster["n1"].wire() as wire:
+            create_filled(wire, "OTHER", 3)
+        wipe(n3)
+        n3.text = lambda: f"server_name: n3\n{n3.store()}{n3.more}"
+        with n3.start().wire() as wire:
+            messages = create_filled(wire, "ORDERS", 1)
+        n3.stop()
+        del n3.text
+        n3.start()
+        runbook.until_symptom("founded apart")
+        runbook.run("A server does not join")
+        wipe(n3)
+        n3.start()
+        runbook.until_over()
+        runbook.run("A server does not join", 1)
+        with n3.wire() as wire:
+            assert messages_of(wire, "ORDERS") == messages_of(wire, "OTHER") == messages
+
+
+@test(only_ours=True)
+def runbook_for_streams_and_accounts(context):
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        n3 = cluster["n3"]
+        lead_catalog_from(cluster["n1"])
+        create_filled(wire, "ORDERS", 1, ["on:n3"])
+        configure(wire, "CREATE", "COPY", 3, mirror={"name": "ORDERS"})
+        until_count(wire, "COPY", 10)
+        runbook.run("Full disk")
+        until_count(wire, "ORDERS", 5)
+
+        n3.signal(signal.SIGSTOP)
+        try:
+            delete(wire, "ORDERS")
+            assert '"success":true' in runbook.run("A deleted stream keeps its name")
+            configure(wire, "CREATE", "ORDERS", 1, ["on:n1"])
+        finally:
+            n3.signal(signal.SIGCONT)
+        until(lambda: any("mirror or source stopped" in member.log_text() for member in cluster), "the symptom")
+        runbook.until_over()
+        runbook.run("Stopped mirror")
+        store(wire, "ORDERS", "new")
+        until_count(wire, "COPY", 1)
+
+        wipe(n3)
+        n3.more = n3.more.replace("APP", "NEXT")
+        n3.start()
+        runbook.until_symptom("its account is unknown on this server")
+        runbook.run("Unknown account")
+        runbook.until_over()
+
+
+@test(only_ours=True)
+def the_nats_tool_changes_replicas_and_leaders(context):
+    """The commands of the manual's page about clusters."""
+    with on_call(context, 4) as (cluster, runbook), cluster["n1"].wire() as wire:
+        messages = create_filled(wire, "S", 1, ["on:n1"])
+        cluster["n2"].stop()
+        configure(wire, "UPDATE", "S", 1)
+        runbook.shell("nats stream edit S --replicas 4 --force")
+        runbook.shell("nats stream cluster cancel-move S --force")
+        until_on(wire, "S", "n1")
+        cluster["n2"].start()
+        runbook.until_over()
+        runbook.shell("nats stream edit S --tag on:n2 --force")
+        until_on(wire, "S", "n2")
+        configure(wire, "UPDATE", "S", 3)
+        for command in ("stream cluster evacuate S", "stream cluster peer-remove S", "--context sys server cluster evacuate"):
+            peer = until_on(wire, "S", 3)[0]
+            runbook.shell(f"nats {command} {peer} --force")
+            until_on(wire, "S", " ".join(member.name for member in cluster if member.name != peer))
+        for command in ("ls 4", "report jetstream 4"):
+            assert "n4" in runbook.shell(f"nats --context sys server {command}")
+        assert "OK" in runbook.shell("nats --context sys server check meta --expect 4 --lag-critical 100 --seen-critical 1m")
+        for command in ("stream cluster step-down S", "--context sys server cluster step-down"):
+            assert "New leader elected" in runbook.shell(f"nats {command} --force")
+        assert messages_of(wire, "S") == messages
