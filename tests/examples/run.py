@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+"""Runs examples/ and the code of the guides, on one server and on three.
+
+An example must print what examples/README.md shows. A guide's blocks of one language form one
+program, which must print the text of its "prints:" comments, in order."""
+
+import argparse
+import contextlib
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import traceback
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
+from results import Results, add_options, is_chosen
+from rig import healthy_cluster
+from server import HANG_S, Server
+from wire import Wire
+
+EXAMPLES = ROOT / "examples"
+MODULES = EXAMPLES / "javascript/node_modules"
+GUIDES = ("key-value", "objects", "streams")
+LANGUAGES = {
+    "sh": ("guide.sh", ["bash", "-euo", "pipefail"]),
+    "js": ("guide.mjs", ["node"]),
+    "python": ("guide.py", [sys.executable]),
+}
+
+
+def install_clients():
+    installed = MODULES / ".package-lock.json"
+    if not installed.exists() or installed.stat().st_mtime < (MODULES.parent / "package-lock.json").stat().st_mtime:
+        subprocess.run(["npm", "ci", "--loglevel=error"], cwd=MODULES.parent, check=True)
+
+
+@contextlib.contextmanager
+def started(binary, size):
+    if size == 1:
+        with Server(binary) as server:
+            yield [server]
+    else:
+        with healthy_cluster(binary, size) as cluster:
+            yield list(cluster)
+
+
+def output_of(words, folder, servers, **more):
+    """The user's own NATS variables and contexts must not lead a program to other servers."""
+    env = {name: value for name, value in os.environ.items() if not name.startswith("NATS_")}
+    env.update(more, NATS_URL=",".join(server.url for server in servers), NO_COLOR="1")
+    env.update(XDG_CONFIG_HOME=str(folder), PATH=f"{folder}:{env['PATH']}")
+    done = subprocess.run(words, cwd=folder, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S)
+    assert done.returncode == 0, f"{words[-1]} ended with {done.returncode}:\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def example(topic, folder, servers):
+    shown = re.search(rf"\(python/{topic}\.py\).*?```text\n(.*?)```", (EXAMPLES / "README.md").read_text(), re.S)
+    assert shown, f"examples/README.md does not show the output of {topic}"
+    for program, path in (("node", f"javascript/{topic}.mjs"), (sys.executable, f"python/{topic}.py")):
+        output = output_of([program, EXAMPLES / path], folder, servers, REPLICAS=str(len(servers)))
+        assert output == shown[1], f"{path} printed:\n{output}instead of:\n{shown[1]}"
+        with Wire(servers[0].port) as wire:
+            names = wire.api("STREAM.NAMES")
+            assert "error" not in names and names["total"] == 0, f"{path} left {names}"
+
+
+def guide(page, folder, servers):
+    blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / f"docs/guide/{page}.md").read_text(), re.S | re.M)
+    assert {language for language, _ in blocks} == set(LANGUAGES), "a language is missing, or would not be run"
+    for language, (name, words) in LANGUAGES.items():
+        code = "".join(text for kind, text in blocks if kind == language)
+        if len(servers) == 1:  # as the guides tell the reader
+            code = re.sub(r"(replicas[ :=]+)3", r"\g<1>1", code)
+        (folder / name).write_text(code)
+        rest = output = output_of([*words, name], folder, servers[:1])
+        for promised in re.findall(r"(?:#|//) prints: (.*)", code):
+            _, found, rest = rest.partition(promised)
+            assert found, f"{name} did not print {promised!r}:\n{output}"
+
+
+def run_one(options, test, topic, size):
+    try:
+        with tempfile.TemporaryDirectory() as name, started(options.binary, size) as servers:
+            folder = Path(name)
+            (folder / "node_modules").symlink_to(MODULES)
+            (folder / "nats").symlink_to(options.cli.resolve())
+            test(topic, folder, servers)
+        return "passed", ""
+    except Exception:
+        return "failed", traceback.format_exc()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binary", required=True, type=os.path.abspath)
+    parser.add_argument("--cli", type=Path, default=ROOT / ".deps/nats", help="the nats tool")
+    parser.add_argument("--jobs", type=int, default=2)
+    parser.add_argument("words", nargs="*")
+    add_options(parser)
+    options = parser.parse_args()
+    install_clients()
+    programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
+    results = Results(options.results)
+    with ThreadPoolExecutor(options.jobs) as pool:
+        ends = {
+            name: pool.submit(run_one, options, test, topic, size)
+            for test, topics in ((example, sorted(programs)), (guide, GUIDES))
+            for topic in topics
+            for size, where in ((1, "one server"), (3, "three servers"))
+            if is_chosen(options, name := f"{test.__name__} {topic} on {where}", topic)
+        }
+        for name, end in ends.items():
+            results.add(name, *end.result())
+    return results.end()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
