@@ -1,0 +1,72 @@
+"""Starts servers and runs the load generator against them."""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
+from rig import Cluster  # type: ignore[import-not-found]  # noqa: E402
+from wire import Wire  # type: ignore[import-not-found]  # noqa: E402
+
+from server import Server, until  # type: ignore[import-not-found]  # noqa: E402
+
+__all__ = ["Figures", "Generator", "Server", "Wire", "add_generator_options", "started", "until"]
+
+Figures = dict[str, float]
+
+
+def add_generator_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--generator", type=Path, default=ROOT / "build/bench/loadgen")
+    parser.add_argument("--no-pin", action="store_true", help="let the servers use all cores")
+
+
+class Generator:
+    """Takes the last core, and leaves the first to this process and the servers that it starts."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        if not options.generator.is_file():
+            sys.exit(f"{options.generator} is missing: ninja -C build bench/loadgen")
+        self.program = [str(options.generator.resolve())]
+        if not options.no_pin:
+            cores = os.sched_getaffinity(0)
+            os.sched_setaffinity(0, {min(cores)})
+            self.program[:0] = ["taskset", "-c", str(max(cores))]
+
+    def command(self, servers: list[Server], workload: str, storage: str = "file") -> list[str]:
+        return [
+            *self.program,
+            *("-s", ",".join(f"127.0.0.1:{server.port}" for server in servers)),
+            *("--pid", ",".join(str(server.process.pid) for server in servers)),
+            *("--storage", storage, "--replicas", str(len(servers))),
+            *("-w", *workload.split()),
+        ]
+
+    def run(self, servers: list[Server], workload: str, storage: str = "file") -> Figures:
+        """Raises RuntimeError if the generator gets a wrong answer, or none."""
+        command = self.command(servers, workload, storage)
+        done = subprocess.run(command, capture_output=True, text=True)
+        if done.returncode:
+            raise RuntimeError(f"{servers[0].binary}, {workload}: {done.stdout}{done.stderr}")
+        result = json.loads(done.stdout)
+        return {name: value for name, value in result.items() if not isinstance(value, str)}
+
+
+@contextmanager
+def started(binary: str, count: int, jetstream: str | None) -> Iterator[list[Server]]:
+    """jetstream: more lines for that block of the configuration; None turns JetStream off."""
+    if count == 1:
+        with Server(binary, jetstream=jetstream is not None and f"{jetstream}\n") as server:
+            yield [server]
+        return
+    cluster = Cluster(binary, count, jetstream=True, room=jetstream)
+    for member in cluster:
+        member.routes = [other.route for other in cluster]
+    with cluster:
+        cluster.until_healthy()
+        yield list(cluster)

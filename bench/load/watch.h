@@ -1,0 +1,4 @@
+/* Many watchers of one bucket, each on its own connection. */
+#pragma once
+
+void run_kvwatch(void);
