@@ -4,12 +4,14 @@ are started by the binary of today."""
 import json
 import os
 import shutil
+import signal
 import sys
 import tarfile
 import tempfile
 import types
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+import archive
 import replicated
 from clocks import give_clock, set_clock
 from replicas import configure, until_on, wipe
@@ -139,6 +141,45 @@ def make_roster(binary, folder, steps, look):
         return run
 
     return make(binary, folder, [with_consumers(steps[0], "saved-"), with_consumers(steps[1], "logged-")], look)
+
+
+def make_operations(binary, folder, steps, look):
+    """As make. Each step republishes, and restores the origin of a source. n1 saves a tombstone."""
+    cluster = Cluster(binary, jetstream=True)
+    cluster["n3"].more += 'server_tags: ["last"]\n'
+
+    def stop_with_tombstone(wire):
+        create(wire, "DELETED", ["deleted"], 1, placement={"tags": ["last"]})
+        cluster["n3"].signal(signal.SIGSTOP)
+        replicated.call(wire, "STREAM.DELETE.DELETED")
+        cluster["n1"].stop()
+        cluster["n3"].signal(signal.SIGCONT)
+
+    def until_sourced(wire):
+        replicated.publish(wire, "origin", "x")
+        wanted = replicated.call(wire, "STREAM.INFO.ORIGIN")
+        until(lambda: replicated.call(wire, "STREAM.INFO.SOURCED")["state"]["last_ts"] > wanted["state"]["last_ts"])
+
+    def with_operations(step):
+        def run(wire):
+            step(wire)
+            create(wire, "ORIGIN", ["origin"], 3)
+            create(wire, "SOURCED", [], 3, sources=[{"name": "ORIGIN"}])
+            create(wire, "AGAIN", ["again"], 3, republish={"src": "again", "dest": "republished"})
+            replicated.publish(wire, "again", "x")
+            until_sourced(wire)
+            response, whole, _ = archive.snapshot(wire, "ORIGIN")
+            until_sourced(wire)
+            replicated.call(wire, "STREAM.DELETE.ORIGIN")
+            archive.restore(wire, "ORIGIN", whole, response["config"], response["state"])
+            until_sourced(wire)
+            until_on(wire, "ORIGIN", 3)
+            if step is steps[0]:
+                stop_with_tombstone(wire)
+
+        return run
+
+    return make(binary, folder, [with_operations(step) for step in steps], look, cluster=cluster)
 
 
 def make_filling(binary, folder, steps, look):

@@ -17,6 +17,7 @@ cluster-changed (a server joined later, a stream was scaled), cluster-copied (as
 cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them),
 cluster-roster (as killed; consumers of an empty memory stream, in the checkpoint and in the log behind it),
 cluster-erased (as killed; the checkpoint names a replicated stream that has erased),
+cluster-operations (as killed, at level 7: a republish position, a source whose origin went back, the tombstone of a deleted stream),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 Only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
 compressed ones, in the checkpoint and in the log behind it."""
@@ -410,7 +411,8 @@ def make_cluster(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
-        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster}
+        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
+                 "operations": cluster_store.make_operations}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
