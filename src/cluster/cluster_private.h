@@ -256,6 +256,8 @@ void routes_free(Cluster *main);
 void routes_learn(Cluster *main, Slice address, Slice id);
 /* The server with that id is no longer linked: routes that lead there are dialled again. */
 void routes_on_member_gone(Cluster *main, Slice id, Slice name);
+/* By a reload, while its attempt was under way. */
+bool route_is_removed(const Cluster *main, uint64_t id);
 /* An attempt to dial has ended. id: of the server that answered, or empty. reason NULL: it has
  * succeeded, or there is a link already. */
 void route_on_greeted(Cluster *main, uint64_t route, Slice id, const char *reason);

@@ -124,6 +124,9 @@ static void on_first_info(Greeting *greeting) {
                 member_by_id(cluster->main, hello->server_id) ||
                 greeting_is_under_way(cluster->main, hello->server_id))) {
         greeting_leave(greeting); /* this server itself, or one that another route has reached */
+    } else if (!greeting_is_for_lane(greeting) &&
+               route_is_removed(cluster, greeting->purpose.route)) {
+        greeting_fail(greeting, "Route Removed");
     } else {
         answer_secret(greeting);
     }

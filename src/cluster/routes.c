@@ -62,6 +62,11 @@ static Route *find_route(const Cluster *main, uint64_t id) {
     return NULL;
 }
 
+bool route_is_removed(const Cluster *main, uint64_t id) {
+    const Route *route = find_route(main, id);
+    return !route || route->is_gone;
+}
+
 static void dial_in(Route *route, uint64_t delay_ns) {
     Cluster *main = route->main;
     if (main->main->is_started && !route->is_under_way && !route->is_gone)
