@@ -164,6 +164,14 @@ static const Holder *leader_of(const Inspection *all, const Asset *asset) {
     return is_absent(fault) || fault == FAULT_CORRUPT ? NULL : holder;
 }
 
+/* During a rescue a server has several replicas of a stream. */
+static void add_awaited(AwaitedList *list, Awaited awaited) {
+    for (size_t i = 0; i < list->count; i++)
+        if (list->at[i].fault == awaited.fault && slice_equal(list->at[i].server, awaited.server))
+            return;
+    list->at[list->count++] = awaited;
+}
+
 /* The result has no names of its own yet, and its list lies in awaited. */
 static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
                                       Awaited awaited[ASSIGNED_MAX]) {
@@ -188,7 +196,7 @@ static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
         if (!fault || (fault == FAULT_NO_LEADER && !leader))
             stream.current++;
         else
-            awaited[stream.awaited.count++] = (Awaited){holder->name, fault};
+            add_awaited(&stream.awaited, (Awaited){holder->name, fault});
     }
     if ((leader && stream.current >= stream.replicas) || (is_starting && assignment->epoch == 0))
         stream.condition = CONDITION_HEALTHY;
