@@ -57,6 +57,16 @@ def fill(wire, replicas=1):
     ask(wire, "CONSUMER.CREATE.KV_s.C", {"stream_name": "KV_s", "config": config})
 
 
+def answer_to(wire, *request):
+    """A request that meets a change of leader may get none, and is sent again."""
+
+    def attempt():
+        wire.pub(*request)
+        return wire.take(lambda op: not isinstance(op, str) or op.startswith("-ERR"), timeout=10)
+
+    return until(attempt, request)
+
+
 def granted(port, user, api):
     """The extensions that work for the user. Each of the others has to be refused."""
     key = "$KV.s.k" if api == "$JS.API" else f"{api}.$KV.s.k"
@@ -82,8 +92,7 @@ def granted(port, user, api):
     found = set()
     for name, (subject, body, headers, proof) in tries.items():
         with Wire(port, {"user": user, "pass": "p"}) as wire:
-            wire.pub(subject, json.dumps(body), wire.new_inbox() + name + user, headers)
-            answer = wire.take(lambda op: not isinstance(op, str) or op.startswith("-ERR"))
+            answer = answer_to(wire, subject, json.dumps(body), wire.new_inbox() + name + user, headers)
             if proof in getattr(answer, "data", b""):
                 found.add(name)
             else:
