@@ -50,11 +50,23 @@ static bool misses_notices(const Replica *replica) {
            (!replica->leader && replica->contact.commit == 0);
 }
 
+/* By the entries that it has applied. The notice of its removal is the last that a replica gets. */
+static bool is_member(const Replica *replica) {
+    for (size_t i = replica->changes.len; i-- > 0;)
+        if (replica->changes.at[i].entry.replica == replica->id)
+            return replica->changes.at[i].entry.kind != ENTRY_REMOVE;
+    for (size_t i = 0; i < replica->members.len; i++)
+        if (replica->members.at[i].replica == replica->id)
+            return true;
+    return false;
+}
+
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
     const Replica *replica = group->replica;
     if (!replica)
         return false;
-    if (replica->is_damaged || (replica->leader && replica->contact.commit > group->index_applied))
+    if (replica->is_damaged || !is_member(replica) ||
+        (replica->leader && replica->contact.commit > group->index_applied))
         return true;
     return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);
 }

@@ -472,12 +472,14 @@ static uint64_t term_at(unsigned n, const Book *book) {
 
 static void on_plain_get(const Request *request, const Answer *answer) {
     Request judged = *request;
-    if (!request->term || request->term != term_at(request->via, request->book))
+    if (!request->term || request->book->is_origin ||
+        request->term != term_at(request->via, request->book))
         judged.number = 0;
     on_read(&judged, answer);
 }
 
-/* While its server has a leader, it shows what was acknowledged through that server. */
+/* While its server has a leader, it shows what was acknowledged through that server. A mirror may
+ * answer for its origin, and promises nothing. */
 static void get_plainly(unsigned via, Book *book) {
     Request draft = {book, on_plain_get, .key = pick(KEYS), .term = term_at(via, book)};
     if (written[via][book->number][draft.key].start == world.servers[via].starts)

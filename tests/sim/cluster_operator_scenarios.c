@@ -66,6 +66,28 @@ static void second_voter_lacks_its_promotion(void) {
     cluster_finish();
 }
 
+/* B does not hear the meta leader, so its catalog does not learn that its replica goes. */
+static void removed_replica_is_asked(void) {
+    char body[32];
+    begin(3);
+    for (c = 0; !leads_catalog(c);)
+        c++;
+    give_lead_to(a = next_replica(c));
+    b = next_replica(a);
+    const JournalGroup *group = &server_stream(b, book->name)->group;
+    link_sim_cut(c, b, true);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", b);
+    (void)client_ask(a, NULL, "$JS.API.SERVER.EVACUATE", body);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS, before = group->index_applied;
+         group->index_applied == before; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the replica is not removed");
+    publish(b, book, 1);
+    must(client_get(b, book, book->at[book->last_seq]->key), "a get");
+    world_grow();
+    cluster_finish();
+}
+
 /* The publish reaches both leaders. The old one has the old limit. */
 static void deposed_leader_refuses_a_publish(void) {
     begin_with(BOOK_LOG, "\"max_msg_size\":1");
@@ -85,6 +107,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(only_witness_is_far),
     SCENARIO(replacement_follows_a_removal),
     SCENARIO(second_voter_lacks_its_promotion),
+    SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),
     {0},
 };
