@@ -22,7 +22,6 @@ enum {
     OPERATOR_SEEDS_ONE_IN = 9,
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
-    HEAR_MS = 1500, /* until all servers have heard of each other's logs */
     SEED_CPU_SECONDS_MAX = 20,
 };
 
@@ -232,20 +231,20 @@ static void step(void) {
     let_time_pass();
 }
 
-/* Only peers can tell a server that its log has lost its end (docs/CLUSTER.md). They get the time
- * to save what they have heard, and they are up when it starts. */
+/* Only peers can tell a server that its log has lost its end. So they are up, though perhaps far
+ * away, for as long as it chooses to wait for them. */
 static void damage_with_witnesses(void (*harm)(unsigned n)) {
-    enum { SAVE_MS = 1500, ANSWER_MS = 1000 };
-    fault_heal_all();
-    world_run(HEAR_MS);
     server_end(victim, (ServerEnd)pick(3));
-    world_run(SAVE_MS);
+    world_run(any_while_ms());
     harm(victim);
     for (unsigned n = 0; n < world.count; n++)
         if (pick(2))
             server_end(n, (ServerEnd)pick(3));
     fault_heal_all();
-    world_run(ANSWER_MS);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
+         witness_is_waiting(world.servers[victim].store->witness); world_step(SETTLE_MS))
+        if (world.now_ms > until_ms)
+            seed_fail("n%u waits for peers that are up", victim);
 }
 
 static void damage(void) {
