@@ -155,7 +155,6 @@ void conn_end_by_peer(Conn *conn) {
 
 static void release(Conn *conn) {
     loop_forget_events(conn->home->loop, &conn->watch);
-    input_holds_forget(conn);
     buf_done(&conn->kept);
     conn->state = CONN_CLOSED;
     conn_drop_codec(conn);

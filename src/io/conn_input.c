@@ -77,7 +77,7 @@ bool conn_yield(Conn *conn) {
     conn->last_input_ns = conn->home->now_ns; /* its peer is not silent: we do not read */
     loop->is_holding |= loop->is_hold_due;
     list_remove(&conn->read_link);
-    list_push_back(conn_is_held(conn) ? &loop->held : &loop->yielded, &conn->read_link);
+    list_push_back(&loop->yielded, &conn->read_link);
     return true;
 }
 
@@ -283,8 +283,6 @@ void conn_read(Conn *conn) {
     WorkerLoop *loop = conn->home->loop;
     list_remove(&conn->read_link);
     conn->has_yielded = false;
-    if (conn_is_held(conn) && conn_yield(conn)) /* its owner has paused and resumed it */
-        return;
     if (conn->is_kept_due) { /* a pause or a yield came between */
         (void)loop_take_mail(loop);
         if (conn_takes_input(conn))

@@ -17,13 +17,6 @@ static inline bool conn_takes_input(const Conn *conn) {
     return conn->state == CONN_OPEN && !conn->is_reading_paused;
 }
 
-/* input_hold.c. */
-bool input_holds_have(const Conn *conn);
-void input_holds_forget(const Conn *conn);
-static inline bool conn_is_held(const Conn *conn) {
-    return __builtin_expect(!list_is_empty(&conn->home->loop->holds), 0) && input_holds_have(conn);
-}
-
 /* conn_coded.c. When nothing coded is left: codes the next part of what is pending. */
 void conn_encode(Conn *conn);
 /* What was coded and not written yet. */

@@ -16,7 +16,6 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "io/conn_rig.h"
-#include "io/input_hold.h"
 #include "io/outbox.h"
 
 typedef struct SharedPayload {
@@ -25,7 +24,7 @@ typedef struct SharedPayload {
     size_t at; /* of its copy in Owner.payloads */
 } SharedPayload;
 
-/* Frames: 4 bytes of length, then the payload. "close", "pause", "hold" and "echo" are obeyed. */
+/* Frames: 4 bytes of length, then the payload. "close", "pause" and "echo" are obeyed. */
 typedef struct Owner {
     Conn conn;
     int peer;     /* the other end of the socket */
@@ -39,15 +38,12 @@ typedef struct Owner {
 
 static Worker **all;
 static Owner owner, other;
-static InputHold hold;
 
 static void obey(Owner *to, Slice payload) {
     if (slice_equal(payload, LIT("close")))
         conn_close(&to->conn, CONN_END_OURS);
     if (slice_equal(payload, LIT("pause")))
         conn_pause_reading(&to->conn);
-    if (slice_equal(payload, LIT("hold")))
-        assert_true(input_hold_begin(to->conn.home, &hold));
     if (slice_equal(payload, LIT("echo")))
         conn_append(&to->conn, LIT("echoed"));
     if (slice_equal(payload, LIT("last words"))) {
@@ -82,8 +78,6 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
         to->frames++;
         used += 4 + n;
         obey(to, payload);
-        if (conn_yields(conn))
-            break;
     }
     return used;
 }
@@ -659,47 +653,6 @@ static void the_fullest_is_closed_when_all_hold_too_much(void **state) {
     close_owner(&elsewhere);
 }
 
-static void send_and_turn(Owner *to, const char *first, const char *second) {
-    Buf bytes = {0};
-    add_frame(&bytes, slice_of_text(first));
-    add_frame(&bytes, slice_of_text(second));
-    assert_int_equal(write(to->peer, bytes.ptr, bytes.len), bytes.len);
-    buf_done(&bytes);
-    for (int i = 0; i < 3; i++)
-        turn();
-}
-
-static void a_hold_stops_the_input_of_one_connection_until_it_ends(void **state) {
-    assert_false(input_hold_begin(all[0], &hold));
-    send_and_turn(&owner, "hold", "a");
-    send_and_turn(&owner, "b", "c");
-    send_and_turn(&other, "x", "y");
-    conn_pause_reading(&owner.conn);
-    conn_resume_reading(&owner.conn);
-    worker_release_input(all[0]);
-    send_and_turn(&owner, "d", "e");
-    assert_int_equal(owner.frames, 1);
-    assert_int_equal(other.frames, 2);
-    (void)shutdown(owner.peer, SHUT_WR);
-    turn();
-    input_hold_end(&hold);
-    for (int i = 0; i < 5; i++)
-        turn();
-    assert_string_equal(buf_text(&owner.payloads), "holdabcde");
-    assert_int_equal(owner.closed, 1);
-}
-
-static void a_hold_may_outlive_its_connection(void **state) {
-    send_and_turn(&owner, "hold", "a");
-    conn_close(&owner.conn, CONN_END_OURS);
-    turn();
-    close_owner(&owner);
-    open_owner(&owner, all[0]);
-    send_and_turn(&owner, "b", "c");
-    assert_int_equal(owner.frames, 2);
-    input_hold_end(&hold);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(input_arrives_whole_however_it_is_cut, set_up, tear_down),
@@ -737,9 +690,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(congestion_is_told_and_its_end_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_fullest_is_closed_when_all_hold_too_much, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_hold_stops_the_input_of_one_connection_until_it_ends,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_hold_may_outlive_its_connection, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

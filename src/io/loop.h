@@ -75,7 +75,6 @@ struct WorkerLoop {
 
     List readable; /* connections that may have more input */
     List yielded;  /* connections that wait for a new budget */
-    List held;     /* connections that wait for the end of an InputHold */
     List opening;  /* connections whose handshake can go on */
     List flush;    /* connections with output to write this turn */
     List blocked;  /* connections whose socket takes no more */
@@ -90,7 +89,6 @@ struct WorkerLoop {
     bool is_holding;      /* the connections that have yielded wait for worker_release_input */
     struct Conn *acting;  /* whose on_data runs, or NULL */
     Shared *shared_input; /* has adopted its kept input (conn_share_input), or NULL */
-    List holds;           /* input_hold.h */
     Crowd crowd;
     OutPool out;
     SendRing *ring;   /* NULL until many sockets are written to at once */

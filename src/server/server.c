@@ -12,13 +12,7 @@
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
-enum {
-    OFFLOAD_THREADS = 4,
-    LOOKUP_THREADS = 4,
-    PARSER_THREADS = 2,
-    HASH_THREADS_MIN = 2,
-    HASH_THREADS_MAX = 8
-};
+enum { OFFLOAD_THREADS = 4, LOOKUP_THREADS = 4, HASH_THREADS_MIN = 2, HASH_THREADS_MAX = 8 };
 
 static Status start(Server *server);
 static void stop(Server *server);
@@ -96,7 +90,6 @@ static Status make_workers(Server *server) {
     }
     server->offload = offload_new(OFFLOAD_THREADS);
     server->lookups = offload_new(LOOKUP_THREADS);
-    server->parsers = offload_new(PARSER_THREADS);
     server->reloader = offload_new(1);
     server->hash_checks = hash_checks_new(server->main, hash_threads());
     Slice *names = arena_alloc(server->arena, count * sizeof *names);
@@ -250,7 +243,6 @@ static void stop(Server *server) {
     http_server_close(server->http);
     signals_close(server->signals);
     offload_stop(server->offload); /* before the owners of its jobs are freed */
-    offload_stop(server->parsers);
     account_directory_stop(server->directory);
     hash_checks_stop(server->hash_checks);
     if (server->store != NULL) {

@@ -48,7 +48,6 @@ struct Server {
     Worker *main;
     Offload *offload;
     Offload *lookups;  /* of host names: a silent DNS server holds a thread for tens of seconds */
-    Offload *parsers;  /* of long configs: connections wait for them, so no disk may hold them */
     Offload *reloader; /* reads the configuration anew */
     HashChecks *hash_checks;
     Signals *signals;

@@ -61,8 +61,6 @@ own_wraps = {
   'list_costs_test': [comparisons, '-Wl,--wrap=map_get,--wrap=map_put'],
   'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up,--wrap=slice_compare'],
   'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put'],
-  'preparse_test': ['-Wl,--wrap=json_read,--wrap=patterns_find_clash,--wrap=filter_lookup_new',
-    '-Wl,--wrap=subject_table_add'],
   'search_turns_test': [comparisons, '-Wl,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_chain_count'],

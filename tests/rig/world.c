@@ -43,7 +43,7 @@ void world_open_still(void) {
     static const Slice names[WORLD_ACCOUNTS] = {LIT("$G"), LIT("$SYS"), LIT("other")};
 
     world.offload = offload_new(1);
-    world.options.journal.log.offload = world.options.parsers = world.offload;
+    world.options.journal.log.offload = world.offload;
     ASSERT(workers_new(WORLD_WORKERS, &world.all) == OK);
     for (unsigned i = 0; i < WORLD_WORKERS; i++)
         (void)bus_new(world.all[i], names, WORLD_ACCOUNTS);

@@ -73,7 +73,6 @@ static void set_options(SimServer *server) {
                     .cache_bytes = pick(3) || world.has_large_caches ? 0 : CACHE_BYTES_SMALL,
                     .clean_ns = 300 * NS_PER_MS,
                     .is_cleaned = !world.is_never_cleaned},
-        .parsers = server->offload,
         .is_deduplicated = true,
         .blob_bytes_min = BLOB_BYTES_MIN,
         .max_memory = -1,

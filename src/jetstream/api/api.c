@@ -13,7 +13,6 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/advisory.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
@@ -394,11 +393,6 @@ static void send_to_worker(ApiCall *call) {
     api_run(call);
 }
 
-static void route(ApiCall *call) {
-    if (!preparse_call(call, send_to_worker))
-        send_to_worker(call);
-}
-
 static void run_call(ApiPort *port, const Message *message) {
     ApiCall *call = api_call_new(port, message);
 
@@ -426,7 +420,7 @@ static void run_call(ApiPort *port, const Message *message) {
         api_reply_error(call, error);
         return;
     }
-    route(call);
+    send_to_worker(call);
 }
 
 /* 0: not known. */
@@ -453,7 +447,7 @@ static void run_remote_call(ApiPort *port, const Message *message, const RemoteR
     call->hops = request->hops;
     call->sender = number_of_server(call->js, request->sender);
     if (call->endpoint && request->stage < API_STAGES)
-        route(call);
+        send_to_worker(call);
     else
         api_drop(call);
 }

@@ -1,9 +1,7 @@
 /* Endpoints of consumers: create, info, list, delete, pause, unpin, reset. */
 #include "base/limits.h"
 #include "jetstream/api/api_private.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/listings.h"
-#include "jetstream/config/consumer_filters.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/message/stream_wait.h"
@@ -68,38 +66,10 @@ static ApiError check_form(ApiCall *call, CreateForm form, const ConsumerRequest
     return error;
 }
 
-static void *parse_request(Slice body, const ConfigLimits *limits) {
-    Arena *texts = arena_new_small();
-    ConsumerRequest request, *kept = NULL;
-
-    if (!api_failed(consumer_request_parse(body, limits, texts, &request))) {
-        consumer_config_index(request.config);
-        kept = arena_alloc(request.config->arena, sizeof *kept);
-        *kept = request;
-        kept->stream_name = arena_copy(request.config->arena, request.stream_name);
-    }
-    arena_free(texts);
-    return kept;
-}
-
-static void discard_request(void *request) {
-    consumer_config_free(((ConsumerRequest *)request)->config);
-}
-
-const Parser api_consumer_parser = {parse_request, discard_request};
-
-static ApiError read_request(ApiCall *call, ConsumerRequest *out_request) {
-    if (!call->parsed)
-        return consumer_request_parse(call->body, &call->js->options->limits, api_arena(call),
-                                      out_request);
-    *out_request = *(ConsumerRequest *)call->parsed;
-    call->parsed = NULL;
-    return API_OK;
-}
-
 static void create(ApiCall *call, CreateForm form) {
     ConsumerRequest request;
-    ApiError error = read_request(call, &request);
+    ApiError error =
+        consumer_request_parse(call->body, &call->js->options->limits, api_arena(call), &request);
 
     if (api_failed(error)) {
         api_reply_error(call, error);

@@ -27,7 +27,6 @@ typedef struct ApiPorts {
     ApiPort **at;
     size_t count;
     DirectQueue *direct;
-    ApiCall *long_get; /* NULL, or the preparsed get that is being routed */
 } ApiPorts;
 
 static inline ApiPort *api_port_of(Api *api, const Account *account) {
@@ -48,7 +47,6 @@ void api_on_stream_info(ApiCall *call);
 void api_on_stream_purge(ApiCall *call);
 void api_on_stream_msg_delete(ApiCall *call);
 void api_on_stream_msg_get(ApiCall *call);
-extern const struct Parser api_consumer_parser; /* of the body of a create */
 void api_on_consumer_create(ApiCall *call);
 void api_on_consumer_durable_create(ApiCall *call);
 void api_on_consumer_names(ApiCall *call);

@@ -9,7 +9,6 @@
 #include "jetstream/api/direct_share.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/stream_route.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
@@ -81,49 +80,14 @@ static bool is_plain(const DirectGet *get, const Message *message) {
            message->trace == NULL && get->rest.len != 0;
 }
 
-static void route(ApiPort *port, const Message *message) {
-    DirectGet get = read_subject(port, message->subject, message->reply);
-
-    answer_queue(CONTAINER_OF(port->api, ApiPorts, api)->direct); /* those before it */
-    get.ref = jetstream_find(port->api->js, port->account, get.name);
-    answer(&get, message);
-}
-
-static void route_preparsed(ApiCall *call) {
-    ApiPorts *ports = CONTAINER_OF(call->js->api, ApiPorts, api);
-
-    ports->long_get = call;
-    plain_call_run(call, route);
-    ports->long_get = NULL;
-}
-
-/* A forwarded message would lose what was parsed, so the call itself goes to the stream's home. */
-static void on_preparsed(ApiCall *call) {
-    ApiPort *port = api_port_of(call->js->api, call->account);
-    Slice name = read_subject(port, call->subject, call->reply).name;
-    const StreamRef *ref = jetstream_find(call->js, call->account, name);
-    Worker *home = ref ? jetstream_home_of(call->home, ref->group) : call->home;
-
-    if (home == call->home)
-        route_preparsed(call);
-    else
-        api_continue(call, home, route_preparsed);
-}
-
-static void on_other_get(ApiPort *port, const Message *message) {
-    static const ApiEndpoint long_get = {
-        .flags = API_NO_JSON, .run = on_preparsed, .parser = &direct_query_parser};
-
-    if (message->payload.len < PREPARSE_BYTES_MIN || !plain_call_preparse(port, &long_get, message))
-        route(port, message);
-}
-
 void direct_get_on_message(ApiPort *port, const Message *message) {
     DirectQueue *queue = CONTAINER_OF(port->api, ApiPorts, api)->direct;
     DirectGet get = read_subject(port, message->subject, message->reply);
 
     if (!is_plain(&get, message)) {
-        on_other_get(port, message);
+        answer_queue(queue); /* those before it */
+        get.ref = jetstream_find(port->api->js, port->account, get.name);
+        answer(&get, message);
         return;
     }
     if (queue->count == 0)
@@ -216,7 +180,7 @@ static const ApiEndpoint *endpoint_of(const ApiPort *port, const Message *messag
     static const ApiEndpoint of_many = {
         .scope = API_STREAM, .flags = API_NO_JSON, .run = run_passed};
 
-    return direct_query_is_of_many(port->api, message) ? &of_many : &of_one;
+    return direct_query_is_of_many(port->port.home->turn, message->payload) ? &of_many : &of_one;
 }
 
 /* A mirror stands in for a server that has fallen silent, or is not reached. If nobody answers, the

@@ -3,10 +3,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "jetstream/api/api_private.h"
 #include "jetstream/api/direct_batch.h"
 #include "jetstream/api/direct_share.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/retained.h"
 #include "jetstream/stream/expired.h"
@@ -221,19 +219,11 @@ static bool is_of_many(const MsgQuery *request) {
     return request->multi_last_count || request->batch != 0;
 }
 
-/* NULL, or the call of message if its multi_last is parsed already. */
-static ApiCall *preparsed_call(Api *api, const Message *message) {
-    ApiCall *call = CONTAINER_OF(api, ApiPorts, api)->long_get;
-    return call && call->parsed && call->body.ptr == message->payload.ptr ? call : NULL;
-}
-
-bool direct_query_is_of_many(Api *api, const Message *message) {
+bool direct_query_is_of_many(Arena *arena, Slice body) {
     MsgQuery request = {0};
-    return preparsed_call(api, message) ||
-           (message->payload.len &&
-            json_read(message->payload, &MSG_QUERY_SCHEMA, JSON_LOOSE, api->js->home->turn,
-                      &request, NULL) == OK &&
-            is_of_many(&request));
+    return body.len &&
+           json_read(body, &MSG_QUERY_SCHEMA, JSON_LOOSE, arena, &request, NULL) == OK &&
+           is_of_many(&request);
 }
 
 static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Slice reply,
@@ -254,39 +244,10 @@ static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Sl
     }
 }
 
-static void *parse_multi(Slice body, const ConfigLimits *limits) {
-    MsgQuery *request = msg_query_parse_multi(body);
-    if (!request || check_request(request).len == 0)
-        return request;
-    msg_query_free(request);
-    return NULL;
-}
-
-static void discard_multi(void *request) {
-    msg_query_free(request);
-}
-
-const Parser direct_query_parser = {parse_multi, discard_multi};
-
-/* NULL: there is none, or get_by_request would refuse it. */
-static MsgQuery *take_preparsed(Api *api, const Message *message, const GetOptions *options) {
-    ApiCall *call = preparsed_call(api, message);
-    if (!call || get_options_are_of_one_message(options))
-        return NULL;
-    MsgQuery *request = call->parsed;
-    call->parsed = NULL;
-    return request;
-}
-
 void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
                   const GetOptions *options) {
-    const MsgQuery *preparsed = rest.len ? NULL : take_preparsed(api, message, options);
     MsgQuery request = {0};
 
-    if (preparsed) {
-        get_by_request(api, stream, preparsed, message->reply, options);
-        return;
-    }
     if (rest.len == 0 && message->payload.len == 0) {
         api_send_status(api, stream->account, message->reply, empty_request);
         return;

@@ -6,10 +6,7 @@
 #include "jetstream/message/stream_read.h"
 
 /* The body asks for several messages: by batch or multi_last. */
-bool direct_query_is_of_many(Api *api, const Message *message);
-
-/* Of a long multi_last. direct_query finds the result in ApiPorts.long_get. */
-extern const struct Parser direct_query_parser;
+bool direct_query_is_of_many(Arena *arena, Slice body);
 
 /* Answers by what the stream holds now. rest: the subject behind the stream's name, or empty: then
  * the body says what is asked for. */

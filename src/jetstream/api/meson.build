@@ -21,8 +21,8 @@ jetstream_sources += files(
   'subjects_page.c',
 )
 world_tests += files(
+  'long_config_test.c',
   'api_test.c',
   'direct_get_test.c',
-  'preparse_test.c',
   'subjects_page_test.c',
 )

@@ -2,7 +2,6 @@
 
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/stream_route.h"
 #include "jetstream/message/stream_read.h"
@@ -45,17 +44,6 @@ static void set_stream(ApiCall *call, Slice stream, const Message *message) {
     call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
 }
 
-bool plain_call_preparse(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
-    ApiCall *call = is_from_leaf(message) ? NULL : new_call(port, endpoint, message);
-
-    if (!call)
-        return false;
-    if (preparse_call(call, endpoint->run))
-        return true;
-    api_drop(call);
-    return false;
-}
-
 bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stream,
                           const Message *message) {
     ApiCall *call = message->reply.len ? new_call(port, endpoint, message) : NULL;
@@ -82,9 +70,11 @@ static void on_catalog(Wait *wait, WaitEnd end) {
 
 bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
     JetStream *js = port->api->js;
-    ApiCall *call = jetstream_awaits_catalog(js) && !is_from_leaf(message)
-                        ? new_call(port, endpoint, message)
-                        : NULL;
+    /* A leafnode may ask for a stream of another system. After the wait nothing would tell that
+     * its request must get no 503 (send_unknown). */
+    bool is_from_leaf = message->from && message->from->ops->kind == PORT_LEAF;
+    ApiCall *call =
+        jetstream_awaits_catalog(js) && !is_from_leaf ? new_call(port, endpoint, message) : NULL;
 
     if (!call)
         return false;

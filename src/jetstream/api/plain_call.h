@@ -17,6 +17,3 @@ bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const 
 /* The message's stream is in doubt. It waits as long, also if it came over a leafnode link. */
 bool plain_call_after_doubt(ApiPort *port, const ApiEndpoint *endpoint, Slice stream,
                             const Message *message);
-
-/* True: another thread parses the body first (preparse.h), and then the endpoint runs here. */
-bool plain_call_preparse(ApiPort *port, const ApiEndpoint *endpoint, const Message *message);

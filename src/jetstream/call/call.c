@@ -7,7 +7,6 @@
 #include "bus/mail_credit.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/late_answer.h"
-#include "jetstream/call/preparse.h"
 #include "proto/headers.h"
 
 /* The receivers of so long an answer share its memory. Each copy of it would take new pages. */
@@ -17,8 +16,6 @@ static void free_call(ApiCall *call) {
     ASSERT_HOME(call);
     if (call->js->api) /* not while closing */
         call->js->api->calls--;
-    if (call->parsed)
-        call->endpoint->parser->discard(call->parsed);
     mem_free(call);
 }
 
@@ -152,7 +149,7 @@ void api_attach(ApiCall *call, Worker *here) {
 
 /* A request with a config takes 10 to 20 µs, others take a few. */
 uint32_t api_call_units(const ApiCall *call) {
-    return call->endpoint->parser ? WORKER_BUDGET / 128 : WORKER_BUDGET / 512;
+    return call->endpoint->flags & API_HAS_CONFIG ? WORKER_BUDGET / 128 : WORKER_BUDGET / 512;
 }
 
 static void call_arrived(Worker *here, Mail *mail) {

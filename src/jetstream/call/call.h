@@ -61,8 +61,7 @@ struct ApiCall {
     Slice client;   /* who asks, a JSON object; empty: not known, or nobody listens to advisories */
     Slice presence; /* HW.TOUCH that asks for it: subject with interest while who asks is there */
     Slice stream, consumer,
-        rest;     /* tokens of the subject: stream name, consumer name, the remaining ones */
-    void *parsed; /* NULL, or what endpoint->parser has made of body; run may take it */
+        rest; /* tokens of the subject: stream name, consumer name, the remaining ones */
     uint64_t catalog_index;     /* what the catalog has to have applied before it is looked at */
     const RemoteServer *remote; /* private to api_pass_on */
     uint8_t hops;               /* servers that have passed it on */

@@ -34,6 +34,7 @@ enum {
     API_NO_JSON = 1024, /* api/plain_call.h: every error is "no responders" */
     API_READS = 2048,   /* no change and one answer: it may be sent again (remote_reads.h) */
     API_NAMES_ACCOUNT = 4096, /* of API_SYSTEM; the account that its subject names may ask too */
+    API_HAS_CONFIG = 8192,    /* in its body, so it costs more of the turn's budget */
 };
 
 typedef struct ApiEndpoint {
@@ -44,5 +45,4 @@ typedef struct ApiEndpoint {
     Slice type;         /* behind "io.nats.jetstream.api.v1." */
     Slice error_fields; /* what errors carry too, beginning with a comma */
     void (*run)(ApiCall *call);
-    const struct Parser *parser; /* of a long body (preparse.h), or NULL */
 } ApiEndpoint;

@@ -64,7 +64,6 @@ struct JetStream {
     bool
         awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */
     List catalog_waits;               /* they end with is_starting */
-    List preparses;                   /* preparse.h */
     struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */

@@ -7,7 +7,6 @@ jetstream_sources += files(
   'api_error.c',
   'call.c',
   'cluster_clock.c',
-  'preparse.c',
   'remote_pulls.c',
   'remote_reads.c',
   'remote_request.c',

@@ -22,7 +22,7 @@ static void apply(JournalGroup *group, const Record *record, LogPosition place, 
                   const ProposalContext *context) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
 
-    if (catalog->saving || catalog_preparses(catalog, record)) {
+    if (catalog->saving) {
         journal_apply_again(catalog->js->journal, group);
         return;
     }

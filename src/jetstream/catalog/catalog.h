@@ -66,10 +66,6 @@ void catalog_on_dial_failed(Catalog *catalog, Slice server, bool is_refused);
  * applied. */
 bool catalog_defer(Catalog *catalog, ApiCall *call);
 
-/* Of the bodies of STREAM.CREATE and STREAM.UPDATE. */
-extern const struct Parser catalog_request_parser;
-extern const struct Parser catalog_restore_parser; /* of STREAM.RESTORE */
-
 /* Endpoints of the catalog's home; each takes call. */
 void catalog_on_stream_create(ApiCall *call);
 void catalog_on_stream_update(ApiCall *call);

@@ -138,7 +138,7 @@ static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign
 static void index_subjects(Catalog *catalog, Asset *asset) {
     const StreamConfig *config = asset->config;
     asset->links = filter_index_add_list(&asset->account_assets->subjects, config->subjects,
-                                         config->subject_count, config->lookup, asset);
+                                         config->subject_count, NULL, asset);
     prefix_filter_add(catalog->js->subjects, asset_account(asset), config->subjects,
                       config->subject_count);
 }
@@ -191,16 +191,14 @@ void catalog_note_ready(Catalog *catalog, const Asset *asset) {
 }
 
 void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config) {
-    /* The index borrows the lookup of a config that has one. */
-    bool needs_index = asset->config->lookup ||
-                       !slice_list_equal(asset->config->subjects, asset->config->subject_count,
-                                         config->subjects, config->subject_count);
-    if (needs_index)
+    bool has_new_subjects = !slice_list_equal(asset->config->subjects, asset->config->subject_count,
+                                              config->subjects, config->subject_count);
+    if (has_new_subjects)
         unindex_subjects(catalog, asset);
     count_config(catalog, asset, -1);
     stream_config_free(asset->config);
     asset->config = config;
-    if (needs_index)
+    if (has_new_subjects)
         index_subjects(catalog, asset);
     count_config(catalog, asset, 1);
 }

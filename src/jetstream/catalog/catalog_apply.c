@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
@@ -106,82 +105,37 @@ static void apply_restore(const Applied *applied, const AssetFacts *facts, Strea
         catalog_apply_reveal(catalog, key, facts, applied->call);
 }
 
-/* A parsed entry that has a config. */
-typedef struct Put {
-    Arena *arena; /* has it, and the texts of facts */
-    AssetFacts facts;
-    StreamConfig *config;
-} Put;
-
-static void put_free(void *parsed) {
-    Put *put = parsed;
-    stream_config_free(put->config);
-    arena_free(put->arena);
-}
-
-/* NULL: payload is not understood. */
-static Put *parse_put(Slice payload) {
-    Arena *arena = arena_new();
-    Put *put = arena_zalloc(arena, sizeof *put);
-
-    put->arena = arena;
-    if (asset_facts_read(payload, arena, &put->facts) == OK &&
-        stream_config_parse_stored(put->facts.config, &put->config) == OK)
-        return put;
-    put_free(put);
-    return NULL;
-}
-
-static void *parse_long_put(Slice payload, const ConfigLimits *limits) {
-    Put *put = parse_put(payload);
-    if (put)
-        stream_config_index(put->config);
-    return put;
-}
-
-static const Parser put_parser = {parse_long_put, put_free};
-
-static bool has_config(const Record *record) {
-    return record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT;
-}
-
-bool catalog_preparses(Catalog *catalog, const Record *record) {
-    return catalog->is_started && has_config(record) &&
-           preparse_entry(catalog->js, &catalog->group, record, &put_parser);
-}
-
-/* Takes config. */
-static void apply_config(const Applied *applied, const AssetFacts *facts, StreamConfig *config) {
-    Asset *asset = map_get(&applied->catalog->assets, applied->record->subject);
-
-    /* The id of a refused stream is not used again either. */
-    if (facts->group > applied->catalog->group_last)
-        applied->catalog->group_last = (uint32_t)facts->group;
-    if (applied->record->type == RECORD_ASSIGNMENT)
-        reassign_apply(applied->catalog, facts, config, applied->call);
-    else if (facts->is_hidden || facts->is_reveal)
-        apply_restore(applied, facts, config);
-    else if (facts->is_update)
-        apply_update(applied, asset, facts, config);
-    else
-        apply_create(applied, asset, facts, config);
-}
-
 static void apply_put(const Applied *applied) {
-    const Record *record = applied->record;
-    Put *put = preparse_take(applied->catalog->js, &applied->catalog->group, record, &put_parser);
+    Arena *arena = arena_new();
+    AssetFacts facts;
+    StreamConfig *config = NULL;
+    Status status = asset_facts_read(applied->record->payload, arena, &facts);
 
-    if (!put)
-        put = parse_put(record->payload);
-    if (put && asset_key_fits(record->subject, put->config)) {
-        apply_config(applied, &put->facts, put->config);
-        put->config = NULL;
-    } else {
-        LOG_ERR("catalog entry not understood", "index=%llu", (unsigned long long)record->index);
-        refuse(applied, JSStreamInvalidErr);
+    if (status == OK)
+        status = stream_config_parse_stored(facts.config, &config);
+    if (status == OK && !asset_key_fits(applied->record->subject, config)) {
+        stream_config_free(config);
+        status = ERR_CORRUPT;
     }
-    if (put)
-        put_free(put);
+    if (status != OK) {
+        LOG_ERR("catalog entry not understood", "index=%llu",
+                (unsigned long long)applied->record->index);
+        refuse(applied, JSStreamInvalidErr);
+    } else {
+        Asset *asset = map_get(&applied->catalog->assets, applied->record->subject);
+        /* The id of a refused stream is not used again either. */
+        if (facts.group > applied->catalog->group_last)
+            applied->catalog->group_last = (uint32_t)facts.group;
+        if (applied->record->type == RECORD_ASSIGNMENT)
+            reassign_apply(applied->catalog, &facts, config, applied->call);
+        else if (facts.is_hidden || facts.is_reveal)
+            apply_restore(applied, &facts, config);
+        else if (facts.is_update)
+            apply_update(applied, asset, &facts, config);
+        else
+            apply_create(applied, asset, &facts, config);
+    }
+    arena_free(arena);
 }
 
 static void apply_delete(const Applied *applied) {
@@ -232,7 +186,7 @@ static void apply_delete(const Applied *applied) {
 void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context) {
     Applied applied = {catalog, record, proposal_end(catalog, context ? context->pointer : NULL)};
 
-    if (has_config(record))
+    if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
         apply_put(&applied);
     else if (record->type == RECORD_STREAM_DELETE)
         apply_delete(&applied);

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/slice_list.h"
 #include "io/clock.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/tiers.h"
@@ -164,42 +163,10 @@ static void catalog_propose_create(ApiCall *call, const AssetFacts *facts,
     buf_done(&payload);
 }
 
-typedef struct StreamRequest {
-    StreamConfig *config;
-    bool is_pedantic;
-} StreamRequest;
-
-static void *parse_request(Slice body, const ConfigLimits *limits) {
-    Arena *errors = arena_new_small();
-    StreamRequest request;
-    bool is_good = !api_failed(
-        stream_config_parse(body, limits, errors, &request.config, &request.is_pedantic));
-
-    arena_free(errors);
-    if (!is_good)
-        return NULL;
-    stream_config_precheck_subjects(request.config);
-    stream_config_compare_sources(request.config);
-    return memcpy(arena_alloc(request.config->arena, sizeof request), &request, sizeof request);
-}
-
-static void discard_request(void *request) {
-    stream_config_free(((StreamRequest *)request)->config);
-}
-
-const Parser catalog_request_parser = {parse_request, discard_request};
-
 /* Limits of config checks depend on the storage that the config asks for. */
 static ApiError read_config(ApiCall *call, StreamConfig **out_config, bool *out_pedantic) {
-    const StreamRequest *request = call->parsed;
-
-    if (!request)
-        return stream_config_parse(call->body, &call->js->options->limits, api_arena(call),
-                                   out_config, out_pedantic);
-    call->parsed = NULL;
-    *out_config = request->config;
-    *out_pedantic = request->is_pedantic;
-    return API_OK;
+    return stream_config_parse(call->body, &call->js->options->limits, api_arena(call), out_config,
+                               out_pedantic);
 }
 
 static const StreamConfig *find_config(const void *cookie, Slice name) {

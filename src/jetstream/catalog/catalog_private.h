@@ -177,8 +177,6 @@ Stream *catalog_make_empty_stream(const Catalog *catalog, const Asset *asset);
 void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context);
 void catalog_refuse_entry(Catalog *catalog, const Record *record, const ProposalContext *context,
                           Status why);
-/* True: another thread parses the entry, which is to be applied again. */
-bool catalog_preparses(Catalog *catalog, const Record *record);
 
 /* catalog_save.c: GroupOps.save, .freeze, .load, .give, .take. */
 void catalog_save(JournalGroup *group, Buf *out);

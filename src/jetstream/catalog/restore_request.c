@@ -1,10 +1,5 @@
 #include "jetstream/catalog/restore_request.h"
 
-#include <string.h>
-
-#include "jetstream/call/preparse.h"
-#include "jetstream/catalog/catalog.h"
-
 typedef struct RestoreBody {
     Slice config, state;
 } RestoreBody;
@@ -46,15 +41,16 @@ static uint64_t read_first_seq(Slice state, Arena *arena) {
     return status == OK ? beginning.first_seq : 0;
 }
 
-/* Only an error's text stays in arena. */
-static ApiError parse(Slice text, const ConfigLimits *limits, Arena *arena, RestoreRequest *out) {
+ApiError restore_request_read(ApiCall *call, RestoreRequest *out) {
+    const ConfigLimits *limits = &call->js->options->limits;
+    Arena *arena = api_arena(call);
     const JsonMode mode = limits->is_strict ? JSON_STRICT : JSON_LOOSE;
     RestoreBody body = {0};
     ApiError error = API_OK;
     Buf why = {0};
     bool is_pedantic;
 
-    if (json_read(text, &body_schema, mode, arena, &body, &why) != OK)
+    if (json_read(call->body, &body_schema, mode, arena, &body, &why) != OK)
         error = api_error_with(arena, JSInvalidJSONErr, buf_slice(&why));
     buf_done(&why);
     if (api_failed(error))
@@ -63,31 +59,4 @@ static ApiError parse(Slice text, const ConfigLimits *limits, Arena *arena, Rest
     error = stream_config_parse(body.config.len ? body.config : LIT("{}"), limits, arena,
                                 &out->config, &is_pedantic);
     return api_failed(error) ? in_request(arena, error) : API_OK;
-}
-
-static void *parse_long(Slice text, const ConfigLimits *limits) {
-    Arena *errors = arena_new_small();
-    RestoreRequest request;
-    bool is_good = !api_failed(parse(text, limits, errors, &request));
-
-    arena_free(errors);
-    if (!is_good)
-        return NULL;
-    stream_config_precheck_subjects(request.config);
-    stream_config_compare_sources(request.config);
-    return memcpy(arena_alloc(request.config->arena, sizeof request), &request, sizeof request);
-}
-
-static void discard(void *request) {
-    stream_config_free(((RestoreRequest *)request)->config);
-}
-
-const Parser catalog_restore_parser = {parse_long, discard};
-
-ApiError restore_request_read(ApiCall *call, RestoreRequest *out) {
-    if (!call->parsed)
-        return parse(call->body, &call->js->options->limits, api_arena(call), out);
-    *out = *(const RestoreRequest *)call->parsed;
-    call->parsed = NULL;
-    return API_OK;
 }

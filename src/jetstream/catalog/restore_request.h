@@ -8,5 +8,4 @@ typedef struct RestoreRequest {
     uint64_t first_seq;   /* of the archive's state; 0: not told */
 } RestoreRequest;
 
-/* Takes what catalog_restore_parser has made of the body, or else parses it. */
 ApiError restore_request_read(ApiCall *call, RestoreRequest *out);

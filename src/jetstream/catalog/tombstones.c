@@ -64,7 +64,7 @@ void tombstones_add(Catalog *catalog, Asset *asset, uint64_t index) {
     }
     *tombstone = (Tombstone){.asset = asset, .index = index};
     asset->links = filter_index_add_list(&tombstones->subjects, config->subjects,
-                                         config->subject_count, config->lookup, tombstone);
+                                         config->subject_count, NULL, tombstone);
     vec_push(&tombstones->all, tombstone);
     if (catalog->is_started && catalog_is_here(catalog, asset) && !catalog_is_leading(catalog))
         worker_run_next_turn(catalog->js->home, &tombstones->report);

@@ -4,8 +4,6 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "jetstream/config/consumer_filters.h"
-#include "jetstream/config/priority_groups.h"
 
 /* A config as JSON has it, and around it the request. */
 typedef struct ConsumerJson {
@@ -163,8 +161,6 @@ Status consumer_config_parse_stored(Slice text, ConsumerConfig **out_config) {
 void consumer_config_free(ConsumerConfig *config) {
     if (!config)
         return;
-    consumer_filters_unref(config->indexed);
-    priority_groups_unref(config->indexed_groups);
     arena_free(config->arena);
     mem_free(config);
 }

@@ -46,8 +46,7 @@ typedef struct ConsumerConfig {
     size_t backoff_count;
     Slice *filters; /* filter_subject or filter_subjects; empty = all */
     size_t filter_count;
-    struct ConsumerFilters *indexed; /* NULL unless consumer_config_index has made it */
-    bool filters_are_plural;         /* echoed as filter_subjects */
+    bool filters_are_plural; /* echoed as filter_subjects */
     Slice filter_beside; /* filter_subject, when filter_subjects was given too: refused by the check
                           */
     ReplayPolicy replay_policy;

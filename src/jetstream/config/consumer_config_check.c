@@ -281,8 +281,6 @@ static ApiError check_filters(Check *check) {
 
     if (config->filter_beside.len)
         return api_error(JSConsumerDuplicateFilterSubjects);
-    if (config->indexed)
-        return API_OK;
     for (size_t i = 0; i < config->filter_count; i++)
         if (config->filters[i].len == 0)
             return api_error(JSConsumerEmptyFilter);

@@ -3,16 +3,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "jetstream/config/pattern_clash.h"
-#include "jetstream/config/priority_groups.h"
-#include "proto/subject.h"
 
-ConsumerFilters *consumer_filters_take(const ConsumerConfig *config) {
+ConsumerFilters *consumer_filters_new(const ConsumerConfig *config) {
     size_t count = config->filter_count, bytes = 0;
-    if (config->indexed) {
-        (void)atomic_count_add(&config->indexed->refs, 1);
-        return config->indexed;
-    }
     for (size_t i = 0; i < count; i++)
         bytes += config->filters[i].len;
     if (count == 0)
@@ -20,7 +13,6 @@ ConsumerFilters *consumer_filters_take(const ConsumerConfig *config) {
     ConsumerFilters *filters = mem_alloc(sizeof *filters + count * sizeof(Slice) + bytes);
     char *to = (char *)&filters->patterns[count];
     filters->count = (uint32_t)count;
-    atomic_count_set(&filters->refs, 1);
     filters->is_everything = false;
     filters->are_plural = config->filters_are_plural;
     for (size_t i = 0; i < count; i++) {
@@ -34,8 +26,8 @@ ConsumerFilters *consumer_filters_take(const ConsumerConfig *config) {
     return filters;
 }
 
-void consumer_filters_unref(ConsumerFilters *filters) {
-    if (!filters || atomic_count_sub(&filters->refs, 1) > 0)
+void consumer_filters_free(ConsumerFilters *filters) {
+    if (!filters)
         return;
     filter_lookup_free(filters->lookup);
     mem_free(filters);
@@ -48,14 +40,4 @@ bool consumer_filters_equal(const ConsumerFilters *filters, const ConsumerConfig
         if (!slice_equal(filters->patterns[i], config->filters[i]))
             return false;
     return true;
-}
-
-void consumer_config_index(ConsumerConfig *config) {
-    config->indexed_groups = priority_groups_take(config);
-    for (size_t i = 0; i < config->filter_count; i++)
-        if (!subject_is_valid(config->filters[i]))
-            return;
-    if (config->filter_count > FILTERS_FEW &&
-        !patterns_clash(config->filters, config->filter_count, true))
-        config->indexed = consumer_filters_take(config);
 }

@@ -43,7 +43,6 @@ typedef struct JetStreamOptions {
     int64_t max_memory, max_file;                /* bytes; -1 = no limit of its own */
     uint64_t max_in_flight, max_in_flight_bytes; /* publishes of a stream that wait for their sync;
                                                     0 = STREAM_IN_FLIGHT_MAX, _BYTES_MAX */
-    struct Offload *parsers; /* call/preparse.h; NULL: the workers parse everything */
     bool is_stepped; /* simulation: no log thread; what was appended waits for log_commit_now */
     bool are_streams_replicated; /* simulation: as if other servers had copies of them */
     bool is_deduplicated;        /* equal large payloads are stored once */

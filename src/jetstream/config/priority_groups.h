@@ -8,7 +8,7 @@
 typedef struct PriorityGroups {
     SubjectTable table; /* of names */
     uint64_t hash;      /* of all names, in their order */
-    AtomicCount refs;   /* of options, and of configs, which any thread may free */
+    AtomicCount refs;   /* of options */
     uint32_t count;
     Slice names[]; /* then their text */
 } PriorityGroups;

@@ -175,7 +175,7 @@ typedef struct Repeat {
 static Repeat find_repeat(const StreamConfig *config) {
     Repeat repeat = {0};
 
-    if (config->source_count < 2 || config->are_sources_distinct)
+    if (config->source_count < 2)
         return repeat;
     Seen seen = {.arena = arena_new()};
     seen.keys = arena_alloc(seen.arena, 2 * config->source_count * sizeof *seen.keys);
@@ -190,10 +190,6 @@ static Repeat find_repeat(const StreamConfig *config) {
     buf_done(&seen.key);
     arena_free(seen.arena);
     return repeat;
-}
-
-void stream_config_compare_sources(StreamConfig *config) {
-    config->are_sources_distinct = !find_repeat(config).refusal;
 }
 
 ApiError check_sources(Check *check) {

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/slice_list.h"
-#include "jetstream/config/pattern_clash.h"
 #include "proto/subject.h"
 
 /* What a request holds: the config, and how to check it. */
@@ -131,7 +130,6 @@ static StreamConfig *config_of(const StreamConfig *from, Arena *arena) {
 
     *config = *from;
     config->arena = arena;
-    config->lookup = NULL;
     return config;
 }
 
@@ -191,7 +189,6 @@ Status stream_config_parse_stored(Slice json, StreamConfig **out_config) {
 void stream_config_free(StreamConfig *config) {
     if (!config)
         return;
-    filter_lookup_free(config->lookup);
     arena_free(config->arena);
     mem_free(config);
 }
@@ -201,17 +198,6 @@ StreamConfig *stream_config_copy(const StreamConfig *config) {
 
     json_own(&stored_schema, copy->arena, copy);
     return copy;
-}
-
-void stream_config_precheck_subjects(StreamConfig *config) {
-    for (size_t i = 0; i < config->subject_count; i++)
-        if (!subject_is_valid(config->subjects[i]))
-            return;
-    config->are_subjects_good = !patterns_clash(config->subjects, config->subject_count, false);
-}
-
-void stream_config_index(StreamConfig *config) {
-    config->lookup = filter_lookup_new(config->subjects, config->subject_count);
 }
 
 bool stream_config_equal(const StreamConfig *a, const StreamConfig *b) {

@@ -28,8 +28,6 @@ typedef struct StreamConfig {
     Slice name, description;
     Slice *subjects;
     size_t subject_count;
-    bool are_subjects_good;      /* known to be valid and disjoint */
-    struct FilterLookup *lookup; /* of subjects, owned; NULL unless stream_config_index made it */
     Retention retention;
     int64_t max_consumers, max_msgs, max_bytes, max_age_ns, max_msgs_per_subject, max_msg_size;
     Discard discard;
@@ -45,7 +43,6 @@ typedef struct StreamConfig {
     SourceConfig mirror;
     SourceConfig *sources;
     size_t source_count;
-    bool are_sources_distinct; /* known to be: the check need not compare them */
     bool compression_s2;
     uint64_t first_seq;
     bool has_subject_transform;
@@ -88,13 +85,6 @@ MUST_CHECK Status stream_config_parse_stored(Slice json, StreamConfig **out_conf
 /* NULL-safe. */
 void stream_config_free(StreamConfig *config);
 StreamConfig *stream_config_copy(const StreamConfig *config);
-
-/* The costly work for a config with very many subjects or sources, so that another thread can do
- * it first. They set are_subjects_good, are_sources_distinct, and for a checked config lookup.
- */
-void stream_config_precheck_subjects(StreamConfig *config);
-void stream_config_compare_sources(StreamConfig *config);
-void stream_config_index(StreamConfig *config);
 
 /* Fills defaults and checks for create all but the overlap of subjects with other streams: names,
  * subjects, limits, transforms, flags, origins, cycles... Async persist mode is taken: it allows

@@ -219,12 +219,11 @@ static ApiError check_reserved(Check *check, Slice subject) {
 
 static ApiError check_each_subject(Check *check) {
     const StreamConfig *config = check->config;
-    size_t compared = config->are_subjects_good ? 0 : config->subject_count;
-    PatternClash clash = patterns_find_clash(config->subjects, compared, false);
+    PatternClash clash = patterns_find_clash(config->subjects, config->subject_count, false);
 
     for (size_t i = 0; i < config->subject_count; i++) {
         Slice subject = config->subjects[i];
-        if (!config->are_subjects_good && !subject_is_valid(subject))
+        if (!subject_is_valid(subject))
             return INVALID("invalid subject");
         if (i == clash.with_earlier) {
             size_t k = 0;

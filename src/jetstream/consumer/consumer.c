@@ -171,7 +171,7 @@ static Consumer *new_outside_set(ConsumerSet *set, const ConsumerConfig *config,
     consumer->fetch.done = consumer_on_fetched;
     timer_init(&consumer->timer, consumer_on_timer);
     consumer->options = options;
-    consumer->filters = consumer_filters_take(config);
+    consumer->filters = consumer_filters_new(config);
     make_parts(consumer, config);
     return consumer;
 }
@@ -285,7 +285,7 @@ void consumer_free(Consumer *consumer) {
     forget_acks(consumer);
     mem_free(consumer->acks);
     consumer_options_release(&consumer->set->options, consumer->options);
-    consumer_filters_unref(consumer->filters);
+    consumer_filters_free(consumer->filters);
     mem_free(consumer);
 }
 
@@ -486,7 +486,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
         consumer_stop_search(consumer);
         unindex_filters(consumer);
         old_filters = consumer->filters;
-        consumer->filters = consumer_filters_take(config);
+        consumer->filters = consumer_filters_new(config);
         consumer_doubt_filters(consumer);
     }
     if (consumer->filters)
@@ -501,7 +501,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
         consumer_recount(consumer);
     if (has_new_filters && consumer_set_decides(set))
         stream_on_consumer_gone(set->stream, &before, consumer_first_needed(consumer));
-    consumer_filters_unref(old_filters);
+    consumer_filters_free(old_filters);
     if (!consumer->is_started)
         return;
     consumer_refresh_pause(consumer);

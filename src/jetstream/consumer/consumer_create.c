@@ -30,9 +30,8 @@ typedef struct ConsumerDraft {
 
 /* A name whose creation or update is in flight: key and value of set->creating. */
 typedef struct Creating {
-    FilterLinks *links;       /* in set->in_flight, on a work queue */
-    ConsumerFilters *filters; /* NULL, or those that the links borrow */
-    bool is_reset;            /* the update resets a sourcing consumer: it counts in Delta.resets */
+    FilterLinks *links; /* in set->in_flight, on a work queue */
+    bool is_reset;      /* the update resets a sourcing consumer: it counts in Delta.resets */
     uint16_t name_len;
     char name[];
 } Creating;
@@ -209,14 +208,10 @@ static void set_default_threshold(ConsumerConfig *config, bool is_durable) {
 static void index_in_flight(ConsumerSet *set, Creating *creating, const ConsumerConfig *config) {
     const Slice everything = {0};
     Filters filters = {config->filters, config->filter_count};
-    if (config->indexed) {
-        ConsumerFilters *shared = creating->filters = consumer_filters_take(config);
-        filters = (Filters){shared->patterns, shared->count, shared->lookup};
-    } else if (filters.count == 0) {
+    if (filters.count == 0)
         filters = (Filters){&everything, 1};
-    }
-    creating->links = filter_index_add_list(&set->in_flight, filters.patterns, filters.count,
-                                            filters.lookup, creating);
+    creating->links =
+        filter_index_add_list(&set->in_flight, filters.patterns, filters.count, NULL, creating);
 }
 
 static Creating *note_creating(ConsumerSet *set, const ConsumerConfig *config, Slice name) {
@@ -233,7 +228,6 @@ static void creating_free(ConsumerSet *set, Creating *creating) {
     if (creating == NULL)
         return;
     filter_index_remove_list(&set->in_flight, creating->links);
-    consumer_filters_unref(creating->filters);
     mem_free(creating);
 }
 

@@ -38,7 +38,6 @@ static void pack_config(Packer *packer, const ConsumerConfig *from, ConsumerConf
     to->arena = NULL;
     to->durable_name = to->name = to->deliver_subject = to->filter_beside = (Slice){0};
     to->filters = NULL;
-    to->indexed = NULL;
     to->filters_are_plural = false;
     to->filter_count = 0;
     to->backoff_ns = pack_bytes(packer, from->backoff_ns,

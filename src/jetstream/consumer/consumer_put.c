@@ -2,7 +2,6 @@
 
 #include "base/limits.h"
 #include "base/log.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_delta.h"
 #include "jetstream/consumer/start_search.h"
@@ -129,20 +128,6 @@ static Status parse_put(Slice payload, Put *out_put) {
     return OK;
 }
 
-static void *parse_long_put(Slice payload, const ConfigLimits *limits) {
-    Put put;
-    if (parse_put(payload, &put) != OK)
-        return NULL;
-    consumer_config_index(put.config);
-    return memcpy(arena_alloc(put.config->arena, sizeof put), &put, sizeof put);
-}
-
-static void discard_put(void *put) {
-    consumer_config_free(((Put *)put)->config);
-}
-
-static const Parser put_parser = {parse_long_put, discard_put};
-
 /* An entry that is parsed, and may wait for a search. */
 typedef struct PreparedPut {
     uint64_t index;
@@ -151,16 +136,13 @@ typedef struct PreparedPut {
     Search *search;
 } PreparedPut;
 
-/* Takes preparsed, which may be NULL. */
-static void prepare_put(ConsumerSet *set, const Record *record, const Put *preparsed) {
+static void prepare_put(ConsumerSet *set, const Record *record) {
     const ConsumerSet *serving = set->stream->serving;
     Put *put = &set->prepared->put;
-    if (preparsed)
-        *put = *preparsed;
-    else if (parse_put(record->payload, put) != OK)
+    if (parse_put(record->payload, put) != OK)
         return;
     const Consumer *existing = consumer_set_find(serving, record->subject);
-    if (stream_is_large(set->stream) && put->kind == (existing ? PUT_UPDATE : PUT_CREATE))
+    if (put->kind == (existing ? PUT_UPDATE : PUT_CREATE))
         set->prepared->search = start_search_begin(serving, existing, put->config, NULL, NULL);
 }
 
@@ -184,15 +166,12 @@ bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
     if (set->prepared && set->prepared->index == record->index)
         return is_ready(set->prepared, record);
     consumer_set_forget_prepared(set);
-    if (is_put && preparse_entry(stream->js, &stream->group, record, &put_parser))
-        return false;
-    const Put *preparsed = preparse_take(stream->js, &stream->group, record, &put_parser);
-    if (!preparsed && !stream_is_large(stream))
+    if (!stream_is_large(stream))
         return true;
     set->prepared = mem_zalloc(sizeof *set->prepared);
     set->prepared->index = record->index;
     if (is_put)
-        prepare_put(set, record, preparsed);
+        prepare_put(set, record);
     else
         prepare_reset(set, record);
     return is_ready(set->prepared, record);

@@ -40,9 +40,7 @@ static bool plan_change(const Consumer *consumer, const ConsumerConfig *config,
 
 Search *start_search_begin(const ConsumerSet *set, const Consumer *existing,
                            const ConsumerConfig *config, void (*done)(void *cookie), void *cookie) {
-    SearchWanted wanted = {
-        SEARCH_COUNT,
-        {config->filters, config->filter_count, config->indexed ? config->indexed->lookup : NULL}};
+    SearchWanted wanted = {SEARCH_COUNT, {config->filters, config->filter_count}};
     bool asks = existing ? plan_change(existing, config, &wanted) : plan_new(set, config, &wanted);
     return asks ? search_begin(set->stream, &wanted, done, cookie) : NULL;
 }

@@ -6,7 +6,6 @@
 #include "jetstream/archive/restore.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -311,7 +310,6 @@ void stream_free(Stream *stream) {
     if (!stream->group.is_retired)
         roster_drop(stream->js, stream->group.id);
     journal_remove_group(stream->js->journal, &stream->group);
-    preparse_forget(stream->js, &stream->group);
     if (!stream->group.is_retired)
         map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);

@@ -3,7 +3,6 @@
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/call.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -27,24 +26,12 @@
 #include "jetstream/stream/update_race.h"
 #include "journal/replica.h"
 
-/* NULL: payload is not understood. */
-static void *parse_config(Slice payload, const ConfigLimits *limits) {
-    StreamConfig *config;
-    return stream_config_parse_stored(payload, &config) == OK ? config : NULL;
-}
-
-static void discard_config(void *config) {
-    stream_config_free(config);
-}
-
-static const Parser config_parser = {parse_config, discard_config};
-
 static void apply_config(Stream *stream, const Record *record, const ProposalContext *context) {
     ApiCall *call = context ? context->pointer : NULL;
     if (context)
         stream_config_completed(stream);
-    StreamConfig *config = preparse_take(stream->js, &stream->group, record, &config_parser), *old;
-    if (!config && stream_config_parse_stored(record->payload, &config)) {
+    StreamConfig *config, *old;
+    if (stream_config_parse_stored(record->payload, &config)) {
         LOG_ERR("stream config unreadable", "stream=%.*s index=%llu",
                 SLICE_ARG(stream_name(stream)), (unsigned long long)record->index);
         if (call)
@@ -145,15 +132,6 @@ static bool may_take_steps(const Entry *entry, const Stream *stream) {
     return entry->context || stream->group.replica;
 }
 
-/* False: another thread parses it first. */
-static bool apply_parsed_config(Stream *stream, const Entry *entry) {
-    if (may_take_steps(entry, stream) &&
-        preparse_entry(stream->js, &stream->group, entry->record, &config_parser))
-        return false;
-    apply_config(stream, entry->record, entry->context);
-    return true;
-}
-
 /* False: a search comes first. */
 static bool apply_prepared(Stream *stream, const Entry *entry) {
     const RecordType type = entry->record->type;
@@ -245,7 +223,8 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         counters_apply_base(stream, record);
         break;
     case RECORD_STREAM_CONFIG:
-        return apply_parsed_config(stream, entry);
+        apply_config(stream, record, context);
+        break;
     case RECORD_CONSUMER_PUT:
     case RECORD_CONSUMER_DELETE:
     case RECORD_CONSUMER_STATE:

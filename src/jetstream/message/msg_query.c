@@ -34,24 +34,6 @@ static void index_multi(MsgQuery *query, Arena *arena) {
     query->multi = (Filters){patterns, count, filter_lookup_new(patterns, count)};
 }
 
-MsgQuery *msg_query_parse_multi(Slice body) {
-    Arena *arena = arena_new();
-    MsgQuery *query = arena_zalloc(arena, sizeof *query);
-    if (json_read(body, &MSG_QUERY_SCHEMA, JSON_LOOSE, arena, query, NULL) != OK ||
-        query->multi_last_count == 0) {
-        arena_free(arena);
-        return NULL;
-    }
-    query->arena = arena;
-    index_multi(query, arena);
-    return query;
-}
-
-void msg_query_free(MsgQuery *query) {
-    filter_lookup_free(query->multi.lookup);
-    arena_free(query->arena);
-}
-
 uint64_t msg_query_start(const MsgQuery *query, Stream *stream) {
     return query->has_start_time ? stream_seq_at_time(stream, query->start_time_ns) : query->seq;
 }
@@ -82,8 +64,9 @@ bool msg_query_may_be_long(const MsgQuery *query) {
 /* A query while it waits for the budget of a turn, and while its search is made. */
 typedef struct QueryWait {
     Wait wait;
+    Arena *arena; /* has it, and the query's texts */
     Stream *stream;
-    MsgQuery query; /* its arena has the texts, and the wait */
+    MsgQuery query;
     Search *search;
     MsgQueryDone *done;
     void *cookie;
@@ -103,7 +86,8 @@ static void on_end(Wait *wait, WaitEnd end) {
         leave_queue(waiting);
     waiting->done(waiting->cookie, waiting->stream, &waiting->query, end);
     search_free(waiting->search);
-    msg_query_free(&waiting->query);
+    filter_lookup_free(waiting->query.multi.lookup);
+    arena_free(waiting->arena);
 }
 
 static void on_searched(void *cookie) {
@@ -114,7 +98,6 @@ static void on_searched(void *cookie) {
 
 static void keep_texts(MsgQuery *query, Arena *arena) {
     const Slice *patterns = query->multi_last;
-    query->arena = arena;
     query->last_by_subj = arena_copy(arena, query->last_by_subj);
     query->next_by_subj = arena_copy(arena, query->next_by_subj);
     query->multi_last = arena_alloc(arena, (query->multi_last_count + 1) * sizeof *patterns);
@@ -137,8 +120,8 @@ static SearchWanted wanted_by(const MsgQuery *query, Stream *stream) {
 static void begin(QueryWait *waiting) {
     Stream *stream = waiting->stream;
     const uint64_t looks = stream->messages->looks;
-    if (waiting->query.multi_last_count && !waiting->query.multi.patterns)
-        index_multi(&waiting->query, waiting->query.arena);
+    if (waiting->query.multi_last_count)
+        index_multi(&waiting->query, waiting->arena);
     if (stream_is_large(stream)) {
         const SearchWanted wanted = wanted_by(&waiting->query, stream);
         waiting->search = search_begin(stream, &wanted, on_searched, waiting);
@@ -171,12 +154,11 @@ void msg_queries_init(Stream *stream) {
 /* A connection of this worker yields when the budget is spent. Mail cannot, so its queries wait. */
 void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie) {
     Messages *messages = stream->messages;
-    Arena *arena = query->arena ? query->arena : arena_new_small();
+    Arena *arena = arena_new_small();
     QueryWait *waiting = arena_alloc(arena, sizeof *waiting);
-    *waiting = (QueryWait){{.done = on_end}, stream, *query, NULL, done, cookie};
+    *waiting = (QueryWait){{.done = on_end}, arena, stream, *query, NULL, done, cookie};
     link_init(&waiting->link);
-    if (!query->arena)
-        keep_texts(&waiting->query, arena);
+    keep_texts(&waiting->query, arena);
     if (messages->query_count ? messages->query_count == QUERIES_WAITING_MAX
                               : !worker_is_spent(stream->group.home)) {
         begin(waiting);

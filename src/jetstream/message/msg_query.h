@@ -13,14 +13,9 @@ typedef struct MsgQuery {
     Slice *multi_last;
     size_t multi_last_count;
     Filters multi; /* of multi_last: those that can match something, each once; for MsgQueryDone */
-    Arena *arena;  /* NULL unless it comes from msg_query_parse_multi */
 } MsgQuery;
 
 extern const JsonSchema MSG_QUERY_SCHEMA;
-
-/* Parses and indexes a query with multi_last, on any thread. NULL: body is no such query. */
-MsgQuery *msg_query_parse_multi(Slice body);
-void msg_query_free(MsgQuery *query);
 
 /* Where it begins: seq, or that of start_time. */
 uint64_t msg_query_start(const MsgQuery *query, Stream *stream);
@@ -35,7 +30,6 @@ enum { MULTI_LAST_MAX = 1024 };
 /* Whether the answer may take a scan of subjects, or a search (stream_search.h). */
 bool msg_query_may_be_long(const MsgQuery *query);
 /* Makes that search, and calls done with a copy of query, at once or in a later turn. With
- * WAIT_READY the answer is quick to find during that call. Its scans spend the turn's budget. It
- * takes a query that comes from msg_query_parse_multi. */
+ * WAIT_READY the answer is quick to find during that call. Its scans spend the turn's budget. */
 typedef void MsgQueryDone(void *cookie, Stream *stream, const MsgQuery *query, WaitEnd end);
 void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie);

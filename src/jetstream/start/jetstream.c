@@ -8,7 +8,6 @@
 #include "base/vec.h"
 #include "io/chore.h"
 #include "jetstream/api/api.h"
-#include "jetstream/call/preparse.h"
 #include "jetstream/call/remote_pulls.h"
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/alternates.h"
@@ -47,7 +46,6 @@ static void new_on_worker(const JetStreamOptions *options, Worker *worker) {
     js->usage = mem_zalloc(js->account_count * sizeof *js->usage);
     js->held = usage_table_new(js->account_count);
     list_init(&js->catalog_waits);
-    list_init(&js->preparses);
     worker->jetstream = js;
 }
 
@@ -289,7 +287,6 @@ static void free_on_worker(Worker *worker) {
     chores_abandon(worker, js);
     damage_watch_free(js->damage);
     catalog_free(js->catalog);
-    preparses_done(js);
     step_downs_done(js);
     alternates_done(js);
     for (size_t at = 0; map_next(&js->directory, &at, &key, &value);) {
