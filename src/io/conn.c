@@ -69,7 +69,7 @@ static void on_write_deadline(Timer *timer) {
 
 bool conn_has_paused_input(const Conn *conn) {
     int in_socket = 0;
-    return conn->state == CONN_OPEN && conn->is_reading_paused && conn->ops->on_hung_up &&
+    return conn->state == CONN_OPEN && conn_is_paused(conn) && conn->ops->on_hung_up &&
            (conn->kept.len > 0 || (conn->codec && conn->codec->is_behind) ||
             (ioctl(conn->watch.fd, FIONREAD, &in_socket) == 0 && in_socket > 0));
 }

@@ -80,7 +80,8 @@ struct Conn {
     Link flush_link; /* private: in the worker's list to flush, of the blocked or of the closing */
     Link read_link;  /* private: in the worker's list to read again */
     uint8_t state;   /* private */
-    bool is_reading_paused, is_congested;
+    uint8_t pauses;  /* ConnPause bits; 0: it is read */
+    bool is_congested;
     bool retries_writes; /* any progress renews the write deadline */
     bool is_readable;    /* private: the socket may hold more input */
     bool is_hung_up;     /* private: the peer has shut down its side */
@@ -148,8 +149,23 @@ void conn_want(Conn *conn, size_t n);
  */
 Shared *conn_share_input(Conn *conn, Slice part);
 
-void conn_pause_reading(Conn *conn);
-void conn_resume_reading(Conn *conn);
+/* What a connection that is not read waits for. */
+typedef enum ConnPause {
+    PAUSE_LOGIN = 1 << 0,      /* a password check, an auth callout or its account */
+    PAUSE_REQUEST = 1 << 1,    /* the end of its previous request */
+    PAUSE_CONGESTION = 1 << 2, /* a receiver or stream that is behind with its messages */
+    PAUSE_LEADER = 1 << 3,     /* the leader of the stream that it publishes to */
+    PAUSE_OUTPUT = 1 << 4,     /* its peer, which has responses left to read */
+    PAUSE_MOVE = 1 << 5,       /* its move to another worker */
+} ConnPause;
+
+/* Set and clear one reason; both may be repeated. Reading resumes when no reason is left, never
+ * inside the call. */
+void conn_pause_reading(Conn *conn, ConnPause reason);
+void conn_resume_reading(Conn *conn, ConnPause reason);
+static inline bool conn_is_paused(const Conn *conn) {
+    return conn->pauses != 0;
+}
 
 /* Pending output is dropped. on_closed comes later in this or the next turn. Harmless when closed
  * already. */

@@ -267,7 +267,7 @@ static bool tell_of_handshake(Conn *conn, const char *why) {
 
 void conn_end_with_codec(Conn *conn) {
     if (conn->state == CONN_OPEN && conn->codec && conn->codec->has_seen_end &&
-        !(conn->is_reading_paused && conn->kept.len))
+        !(conn_is_paused(conn) && conn->kept.len))
         conn_end_after_flush(conn, conn->end);
 }
 

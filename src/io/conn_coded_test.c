@@ -83,7 +83,7 @@ static size_t on_data(Conn *of, char *data, size_t len) {
     if (yields && len > 1 && conn_yield(of))
         len = 1;
     if (pauses) {
-        conn_pause_reading(of);
+        conn_pause_reading(of, PAUSE_REQUEST);
         len = 1;
     }
     buf_append_bytes(&got, data, len);
@@ -206,11 +206,11 @@ static void a_codec_that_is_behind_is_asked_again(void **state) {
     assert_int_equal(send(peer, "*", 1, 0), 1);
     worker_turn(all[0], false);
     assert_true(got.len > 0 && got.len < STARS);
-    conn_pause_reading(&conn);
+    conn_pause_reading(&conn, PAUSE_REQUEST);
     size_t before = got.len;
     turns();
     assert_int_equal(got.len, before);
-    conn_resume_reading(&conn);
+    conn_resume_reading(&conn, PAUSE_REQUEST);
     for (int i = 0; i < STARS; i++)
         turns();
     assert_string_equal(buf_text(&got), "*****");
@@ -249,7 +249,7 @@ static void the_end_of_a_codec_waits_for_input_that_a_pause_holds_up(void **stat
     pauses = true;
     say("abc!");
     for (int i = 0; i < 2; i++) {
-        conn_resume_reading(&conn);
+        conn_resume_reading(&conn, PAUSE_REQUEST);
         turns();
     }
     assert_string_equal(buf_text(&got), "ABC");

@@ -42,19 +42,19 @@ static bool is_behind(const Conn *conn) {
     return conn->codec != NULL && conn->codec->is_behind;
 }
 
-void conn_pause_reading(Conn *conn) {
+void conn_pause_reading(Conn *conn, ConnPause reason) {
     ASSERT_HOME(conn);
-    conn->is_reading_paused = true;
+    conn->pauses |= (uint8_t)reason;
     conn->has_yielded = false;
     list_remove(&conn->read_link);
 }
 
-void conn_resume_reading(Conn *conn) {
+void conn_resume_reading(Conn *conn, ConnPause reason) {
     ASSERT_HOME(conn);
-    if (!conn->is_reading_paused)
+    if (!(conn->pauses & reason))
         return;
-    conn->is_reading_paused = false;
-    if (conn->state == CONN_OPEN && (conn->is_readable || conn->is_kept_due || is_behind(conn)))
+    conn->pauses &= (uint8_t)~reason;
+    if (conn_takes_input(conn) && (conn->is_readable || conn->is_kept_due || is_behind(conn)))
         conn_read_later(conn);
 }
 
@@ -255,7 +255,7 @@ static void act(Conn *conn, char *lent, size_t n, size_t room) {
     if (n > 0)
         adapt_read_bytes(loop, n, loop->out.appended - before);
 
-    if (conn->is_reading_paused && conn->kept.len)
+    if (conn_is_paused(conn) && conn->kept.len)
         conn->is_kept_due = true;
     if (status != OK || conn->kept.len > CONN_KEPT_BYTES_MAX)
         conn_close(conn, CONN_END_READ_ERROR);
@@ -287,7 +287,7 @@ void conn_read(Conn *conn) {
         (void)loop_take_mail(loop);
         if (conn_takes_input(conn))
             conn_offer_kept(conn);
-        if (conn->is_reading_paused && conn->kept.len)
+        if (conn_is_paused(conn) && conn->kept.len)
             conn->is_kept_due = true;
         conn_end_with_codec(conn);
         if (conn_takes_input(conn) && (conn->is_readable || is_behind(conn)))

@@ -14,7 +14,7 @@ char *loop_lent(WorkerLoop *loop);
 
 /* True when on_data may be called. */
 static inline bool conn_takes_input(const Conn *conn) {
-    return conn->state == CONN_OPEN && !conn->is_reading_paused;
+    return conn->state == CONN_OPEN && !conn_is_paused(conn);
 }
 
 /* conn_coded.c. When nothing coded is left: codes the next part of what is pending. */

@@ -43,7 +43,7 @@ static void obey(Owner *to, Slice payload) {
     if (slice_equal(payload, LIT("close")))
         conn_close(&to->conn, CONN_END_OURS);
     if (slice_equal(payload, LIT("pause")))
-        conn_pause_reading(&to->conn);
+        conn_pause_reading(&to->conn, PAUSE_REQUEST);
     if (slice_equal(payload, LIT("echo")))
         conn_append(&to->conn, LIT("echoed"));
     if (slice_equal(payload, LIT("last words"))) {
@@ -60,7 +60,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     assert_true(len >= to->wanted);
     to->wanted = 0;
     size_t used = 0;
-    while (conn_is_open(conn) && !conn->is_reading_paused && len - used >= 4) {
+    while (conn_is_open(conn) && !conn_is_paused(conn) && len - used >= 4) {
         uint32_t n;
         memcpy(&n, data + used, 4);
         if (len - used < 4 + (size_t)n) {
@@ -285,13 +285,13 @@ static void nothing_is_offered_while_reading_is_paused(void **state) {
     feed(&owner, buf_slice(&frames), frames.len); /* waits in the socket */
     assert_int_equal(owner.frames, 2);
 
-    conn_resume_reading(&owner.conn);
-    conn_resume_reading(&owner.conn);
+    conn_resume_reading(&owner.conn, PAUSE_REQUEST);
+    conn_resume_reading(&owner.conn, PAUSE_REQUEST);
     assert_int_equal(owner.frames, 2); /* not from inside the call */
     turn();
     turn();
     assert_int_equal(owner.frames, 5);
-    conn_resume_reading(&owner.conn);
+    conn_resume_reading(&owner.conn, PAUSE_REQUEST);
     turn();
     assert_int_equal(owner.frames, 6);
     assert_true(slice_equal(buf_slice(&owner.payloads), LIT("onepausetwoonepausetwo")));
@@ -323,7 +323,7 @@ static void pause_and_leave(Slice kept, Slice late) {
 }
 
 static void resume_until_the_end(const char *payloads) {
-    conn_resume_reading(&owner.conn);
+    conn_resume_reading(&owner.conn, PAUSE_REQUEST);
     for (int i = 0; i < 5; i++)
         turn();
     assert_string_equal(buf_text(&owner.payloads), payloads);
@@ -348,7 +348,7 @@ static void a_peer_that_leaves_no_input_does_not_wait_for_the_end_of_a_pause(voi
 static void pause_arrive(Worker *here, Mail *mail) {
     (void)here;
     (void)mail;
-    conn_pause_reading(&owner.conn);
+    conn_pause_reading(&owner.conn, PAUSE_REQUEST);
 }
 
 /* The first socket's input posts it, so it is taken between the second one's read and what follows.
@@ -368,13 +368,13 @@ static void mail_may_pause_between_read_and_offer(void **state) {
     other.conn.ops = &ops;
     send_frame(&other, LIT("x"));
     turn();
-    assert_true(owner.conn.is_reading_paused == false);
+    assert_true(conn_is_paused(&owner.conn) == false);
     send_frame(&other, LIT("x"));
     send_frame(&owner, LIT("kept"));
     turn();
     turn();
-    assert_true(owner.conn.is_reading_paused);
-    conn_resume_reading(&owner.conn);
+    assert_true(conn_is_paused(&owner.conn));
+    conn_resume_reading(&owner.conn, PAUSE_REQUEST);
     turn();
     turn();
     assert_true(slice_equal(buf_slice(&owner.payloads), LIT("kept")));
@@ -653,8 +653,25 @@ static void the_fullest_is_closed_when_all_hold_too_much(void **state) {
     close_owner(&elsewhere);
 }
 
+static void reading_resumes_when_no_reason_is_left(void **state) {
+    Buf bytes = {0};
+    add_frame(&bytes, LIT("a"));
+    assert_int_equal(write(owner.peer, bytes.ptr, bytes.len), bytes.len);
+    buf_done(&bytes);
+    conn_pause_reading(&owner.conn, PAUSE_LEADER);
+    conn_pause_reading(&owner.conn, PAUSE_CONGESTION);
+    conn_resume_reading(&owner.conn, PAUSE_CONGESTION);
+    conn_resume_reading(&owner.conn, PAUSE_LOGIN);
+    turn();
+    assert_int_equal(owner.frames, 0);
+    conn_resume_reading(&owner.conn, PAUSE_LEADER);
+    turn();
+    assert_int_equal(owner.frames, 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(reading_resumes_when_no_reason_is_left, set_up, tear_down),
         cmocka_unit_test_setup_teardown(input_arrives_whole_however_it_is_cut, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_large_payload_is_not_copied_at_each_read, set_up,
                                         tear_down),

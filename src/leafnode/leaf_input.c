@@ -91,7 +91,7 @@ static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
                 leaf_on_info(leaf, op.args, slice_from(data + at, len - at)))
                 at = len;
             act(leaf, &op);
-            if ((conn->is_reading_paused && may_pause) || conn_yields(conn))
+            if ((conn_is_paused(conn) && may_pause) || conn_yields(conn))
                 break;
             continue;
         }

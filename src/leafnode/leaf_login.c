@@ -241,7 +241,7 @@ static void ask_for_hash(LeafGuest *guest, Slice hash, Slice secret) {
                                    .address = slice_of_text(guest->ip),
                                    .done = on_hash_checked,
                                    .asker = guest};
-    conn_pause_reading(&guest->conn);
+    conn_pause_reading(&guest->conn, PAUSE_LOGIN);
     guest->check = hash_checks_ask(main->facts->hash_checks, main->home, &question);
     if (conn_is_hung_up(&guest->conn))
         hash_check_leave(guest->check);
@@ -253,7 +253,7 @@ static bool ask_for_account(LeafGuest *guest, Slice account) {
     if (guest->has_asked || !facts->find_account)
         return false;
     guest->has_asked = true;
-    conn_pause_reading(&guest->conn);
+    conn_pause_reading(&guest->conn, PAUSE_LOGIN);
     facts->find_account(facts->cookie, account, guest->id);
     return true;
 }
@@ -308,7 +308,7 @@ static bool ask_callout(LeafGuest *guest, const AuthClaim *claim, Slice issuer) 
                                          facts->callout_timeout_ns);
     if (!call)
         return false;
-    conn_pause_reading(&guest->conn);
+    conn_pause_reading(&guest->conn, PAUSE_LOGIN);
     timer_cancel(main->home, &guest->timer); /* the call has a timeout of its own */
     leaf_send_callout(guest, call);
     return true;

@@ -298,7 +298,7 @@ static bool begin_trace(LeafConn *leaf, const LeafOp *op, Message *message) {
 static void on_stream_drained(DrainWait *wait) {
     LeafConn *leaf = CONTAINER_OF(wait, LeafConn, stream_wait);
     leaf->unchecked_messages = LEAF_MESSAGES_PER_STALL_CHECK;
-    conn_resume_reading(&leaf->conn);
+    conn_resume_reading(&leaf->conn, PAUSE_CONGESTION);
 }
 
 /* A stream on a worker that is behind with its mail has not noticed its congestion yet. */
@@ -323,7 +323,7 @@ static void stall_if_congested(LeafConn *leaf, Slice subject, size_t size) {
     if (!bus_is_stream_congested(leaf->account->account, subject) &&
         !is_any_worker_behind(leaf->port.home))
         return;
-    conn_pause_reading(&leaf->conn);
+    conn_pause_reading(&leaf->conn, PAUSE_CONGESTION);
     leaf->stream_wait.drained = on_stream_drained;
     bus_wait_for_drain(leaf->port.home->bus, &leaf->stream_wait);
 }

@@ -37,7 +37,7 @@ void leaf_start_pings(LeafConn *leaf) {
 void leaf_on_ping_interval(LeafConn *leaf) {
     const LeafFacts *facts = leaf->leafnodes->facts;
     Worker *home = leaf->leafnodes->home;
-    if (leaf->conn.is_reading_paused) { /* its PONG would not be read */
+    if (conn_is_paused(&leaf->conn)) { /* its PONG would not be read */
         timer_set(home, &leaf->timer, home->now_ns + facts->ping_interval_ns);
         return;
     }

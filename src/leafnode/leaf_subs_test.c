@@ -143,13 +143,13 @@ static void those_of_a_leafnode_that_has_closed_go_while_its_last_input_waits(vo
     assert_int_equal(send(many, member.ptr, member.len, 0), member.len);
     turn();
     Conn *conn = &all[0]->leafnodes->accounts[0]->leafs.at[0]->conn;
-    conn_pause_reading(conn);
+    conn_pause_reading(conn, PAUSE_CONGESTION);
     assert_int_equal(send(many, last.ptr, last.len, 0), last.len);
     (void)close(many);
     assert_int_equal(bus_publish(account, message.subject, &message, NULL), 1);
     turn();
     assert_int_equal(bus_publish(account, message.subject, &message, NULL), 0);
-    conn_resume_reading(conn);
+    conn_resume_reading(conn, PAUSE_CONGESTION);
     turn();
     assert_int_equal(lines_told(LIT("LS+ last")), 1);
 }

@@ -8,12 +8,12 @@ void client_finish_callout(Client *client) {
     Slice missing = {0};
     const AuthUser *user =
         callout_call_user(client->callout, clients->home, clients->credentials, &missing, &why);
-    client->is_waiting = missing.len > 0 && clients->directory.ask;
-    if (client->is_waiting) {
+    if (missing.len > 0 && clients->directory.ask) {
         clients->directory.ask(clients->directory.cookie, clients->home, client->cid, missing);
     } else if (user) {
         callout_call_free(client->callout);
         client->callout = NULL;
+        conn_resume_reading(&client->conn, PAUSE_LOGIN);
         client_connect_as(client, user);
     } else {
         client_log_refusal(client, buf_text(&why));
@@ -22,8 +22,6 @@ void client_finish_callout(Client *client) {
         client_close(client, CLOSE_AUTH_FAILURE, "Authorization Violation");
     }
     buf_done(&why);
-    if (client_is_open(client) && !client->is_waiting)
-        conn_resume_reading(&client->conn);
 }
 
 static void on_done(void *cookie) {
@@ -52,8 +50,7 @@ bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer) {
                                        options->auth_timeout_ns);
     if (!client->callout)
         return false;
-    client->is_waiting = true;
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_LOGIN);
     callout_call_send(client->callout, clients->home, on_done, client);
     return true;
 }

@@ -212,7 +212,7 @@ bool client_connect_anonymously(Client *client) {
     } else {
         client_refuse(client);
     }
-    return client_is_open(client) && !client->is_waiting;
+    return client_is_open(client) && !client_is_waiting(client);
 }
 
 void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why) {
@@ -247,7 +247,7 @@ static void on_hash_checked(void *asker, const HashQuestion *question, bool matc
     Slice secret;
 
     client->check = NULL;
-    client->is_waiting = false;
+    conn_resume_reading(&client->conn, PAUSE_LOGIN);
     /* Reloaded meanwhile? Then the hash that was checked may not be the right one any more. */
     if (matches &&
         auth_check(client->clients->credentials, &claim, &user, &secret, NULL) == AUTH_CHECK_HASH &&
@@ -259,8 +259,6 @@ static void on_hash_checked(void *asker, const HashQuestion *question, bool matc
                    SLICE_ARG(question->user));
         client_refuse(client);
     }
-    if (client_is_open(client) && !client->is_waiting)
-        conn_resume_reading(&client->conn);
 }
 
 static void ask_for_hash(Client *client, const AuthClaim *claim, Slice hash, Slice secret) {
@@ -270,8 +268,7 @@ static void ask_for_hash(Client *client, const AuthClaim *claim, Slice hash, Sli
                                    .address = client_ip(client),
                                    .done = on_hash_checked,
                                    .asker = client};
-    client->is_waiting = true;
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_LOGIN);
     client->check = hash_checks_ask(client->clients->checks, client->clients->home, &question);
     if (conn_is_hung_up(&client->conn))
         hash_check_leave(client->check);
@@ -389,8 +386,7 @@ void client_connect_as(Client *client, const AuthUser *user) {
                       options->account_limits[user->account].has_max_connections;
     if (is_limited) {
         clients_post_account(clients, client, ACCOUNT_ASK);
-        client->is_waiting = true;
-        conn_pause_reading(&client->conn);
+        conn_pause_reading(&client->conn, PAUSE_LOGIN);
         return;
     }
     finish_connect(client);
@@ -398,17 +394,15 @@ void client_connect_as(Client *client, const AuthUser *user) {
 
 void client_on_account_verdict(Clients *clients, uint64_t cid, bool is_admitted) {
     Client *client = map64_get(&clients->by_cid, cid);
-    if (!client || !client_is_open(client) || !client->is_waiting)
+    if (!client || !client_is_open(client) || !(client->conn.pauses & PAUSE_LOGIN))
         return;
-    client->is_waiting = false;
+    conn_resume_reading(&client->conn, PAUSE_LOGIN);
     if (!is_admitted) {
         client_close(client, CLOSE_MAX_ACCOUNT_CONNECTIONS,
                      "maximum account active connections exceeded");
         return;
     }
     finish_connect(client);
-    if (client_is_open(client) && !client->is_waiting)
-        conn_resume_reading(&client->conn);
 }
 
 static void announce(Client *client) {

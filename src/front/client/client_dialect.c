@@ -38,17 +38,14 @@ Sub *client_find_sub(const Client *client, Slice sid) {
 }
 
 void client_pause(Client *client) {
-    client->is_waiting = true;
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_REQUEST);
 }
 
 void client_resume(Client *client) {
-    if (!client->is_waiting)
+    if (!(client->conn.pauses & PAUSE_REQUEST))
         return;
-    client->is_waiting = false;
     client->conn.last_input_ns = client->conn.home->now_ns;
-    if (!link_is_listed(&client->stall_link))
-        conn_resume_reading(&client->conn);
+    conn_resume_reading(&client->conn, PAUSE_REQUEST);
 }
 
 static void on_timer(Timer *timer) {

@@ -23,8 +23,7 @@ bool client_hold_for_account(Client *client, Slice json, Slice account) {
     client->held = mem_zalloc(sizeof *client->held + json.len);
     client->held->len = json.len;
     memcpy(client->held->json, json.ptr, json.len);
-    client->is_waiting = true;
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_LOGIN);
     clients->directory.ask(clients->directory.cookie, clients->home, client->cid, account);
     return true;
 }
@@ -42,9 +41,7 @@ void clients_retry(Clients *clients, uint64_t cid) {
     /* A copy, as a refusal frees client->held. */
     Slice json = arena_copy(clients->home->turn, slice_from(client->held->json, client->held->len));
     client->held->was_retried = true;
-    client->is_waiting = false;
+    conn_resume_reading(&client->conn, PAUSE_LOGIN);
     client_connect(client, json);
     client_forget_held(client);
-    if (client_is_open(client) && !client->is_waiting)
-        conn_resume_reading(&client->conn);
 }

@@ -32,7 +32,7 @@ static bool act(Client *client, const NatsOp *op) {
         client_close(client, CLOSE_PARSE_ERROR, NULL);
         break;
     }
-    return client_is_open(client) && !client->conn.is_reading_paused && !conn_yields(&client->conn);
+    return client_is_open(client) && !conn_is_paused(&client->conn) && !conn_yields(&client->conn);
 }
 
 /* Secrets may follow a CONNECT, and the brace of one that is garbled or comes after the error. */
@@ -82,7 +82,7 @@ size_t client_on_data(Conn *conn, char *data, size_t len) {
     size_t at = 0;
 
     client->last_ns = conn->home->now_ns;
-    if (!client_is_open(client) || client->is_waiting)
+    if (!client_is_open(client) || client_is_waiting(client))
         return 0;
     if (client->dialect)
         return client->dialect->ops->on_data(client, slice_from(data, len));
@@ -96,7 +96,7 @@ size_t client_on_data(Conn *conn, char *data, size_t len) {
         size_t used;
         if (__builtin_expect(!client->user, 0)) {
             if (!may_begin_with(client, data[at]))
-                return client->is_waiting ? at : len;
+                return client_is_waiting(client) ? at : len;
             parser.payload_max = client->payload_max;
         }
         NatsParse parse = nats_parse(&parser, data + at, len - at, &op, &used);

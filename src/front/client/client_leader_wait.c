@@ -50,7 +50,8 @@ static void end(LeaderWait *wait, bool is_taken) {
     if (!is_taken)
         refuse(wait->client, &wait->message);
     buf_done(&wait->bytes);
-    client_go_on(wait->client);
+    if (client_is_open(wait->client))
+        conn_resume_reading(&wait->client->conn, PAUSE_LEADER);
 }
 
 static void ask_catalog(Client *client, Destination to);
@@ -175,7 +176,7 @@ void client_on_unanswered(Client *client, const Message *message) {
     LeaderWait *wait = client->leader_wait;
 
     keep(wait, message);
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_LEADER);
     wait->awaits_catalog = awaits_catalog(home);
     wait->until_ns = home->now_ns + LEADER_WAIT_NS;
     if (wait->awaits_catalog)

@@ -29,7 +29,7 @@ void client_move(Client *client, Worker *to) {
     ASSERT(!client->user && !client->move);
     client->move = mem_alloc(sizeof *client->move);
     *client->move = (ClientMove){.client = client, .from = home, .to = to, .fd = -1};
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_MOVE);
     timer_cancel(home, &client->timer);
     timer_init(&client->timer, detach);
     timer_set(home, &client->timer, home->now_ns);
@@ -40,7 +40,6 @@ static void arrive(Worker *here, Mail *mail) {
     Client *client = move->client;
 
     client->move = NULL;
-    client->is_waiting = false;
     if (client_settle(client, here->clients, move->fd, move->codec)) {
         conn_unread(&client->conn, buf_slice(&move->unread));
         client_start_timer(client);

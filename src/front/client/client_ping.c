@@ -75,7 +75,7 @@ void client_on_timer(Timer *timer) {
         return;
     }
     bool is_late = client->check && !client->user && now_ns - client->start_ns > HASH_WAIT_NS;
-    if (client->is_waiting && !is_late) { /* our delay, not theirs */
+    if (client_is_waiting(client) && !is_late) { /* our delay, not theirs */
         timer_set(clients->home, timer, now_ns + NS_PER_S);
         return;
     }
@@ -84,7 +84,7 @@ void client_on_timer(Timer *timer) {
         client_close(client, CLOSE_AUTH_TIMEOUT, "Authentication Timeout");
         return;
     }
-    if (client->conn.is_reading_paused) { /* its PONG would not be read */
+    if (conn_is_paused(&client->conn)) { /* its PONG would not be read */
         timer_set(clients->home, timer, now_ns + interval_of(client));
         return;
     }

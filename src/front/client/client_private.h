@@ -85,7 +85,6 @@ struct Client {
     uint8_t protocol;
     bool is_verbose : 1, is_pedantic : 1, has_headers : 1, wants_no_responders : 1;
     bool is_connect_received : 1, is_first_pong_sent : 1, is_token : 1;
-    bool is_waiting : 1;   /* for a hash or an account's permission: reads nothing meanwhile */
     bool is_announced : 1; /* on_connect was called */
     bool is_congested_counted : 1;
     bool is_websocket : 1;
@@ -168,6 +167,10 @@ void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cook
 bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec);
 /* Before its CONNECT. */
 void client_set_peer(Client *client, const char *ip, uint16_t port);
+/* The server works on its login or its request, so the delay is not the client's. */
+static inline bool client_is_waiting(const Client *client) {
+    return (client->conn.pauses & (PAUSE_LOGIN | PAUSE_REQUEST)) != 0;
+}
 static inline bool client_is_websocket(const Client *client) {
     return client->is_websocket;
 }
@@ -273,7 +276,6 @@ void client_update_expiry(Client *client);
 void client_publish(Client *client, const NatsOp *op);
 
 /* client_stall.c */
-void client_go_on(Client *client); /* a stall ends */
 void client_on_stream_drained(DrainWait *wait);
 void client_resume_stalled(Clients *clients);
 void client_on_stall_timer(Timer *timer);

@@ -16,7 +16,7 @@ static bool is_check_due(Client *client, size_t payload_len) {
 /* Until the stream has stored what it has, however long the disk takes. */
 static void wait_for_stream(Client *client) {
     Clients *clients = client->clients;
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_CONGESTION);
     client->stalls++;
     clients->stats.stalled_clients++;
     list_push_back(&clients->waiting_for_streams, &client->stall_link);
@@ -34,7 +34,7 @@ __attribute__((noinline)) static void check_congestion(Client *client, Slice sub
     }
     if (clients->options->no_fast_producer_stall || !bus_is_congested(client->account, subject))
         return;
-    conn_pause_reading(&client->conn);
+    conn_pause_reading(&client->conn, PAUSE_CONGESTION);
     client->stalled_until_ns = clients->home->now_ns + (uint64_t)CLIENT_STALL_MS * NS_PER_MS;
     client->stalls++;
     clients->stats.stalled_clients++;
@@ -48,10 +48,10 @@ void client_stall_if_congested(Client *client, Slice subject, size_t payload_len
         check_congestion(client, subject);
 }
 
-void client_go_on(Client *client) {
+static void end_stall(Client *client) {
     list_remove(&client->stall_link);
-    if (client_is_open(client) && !client->is_waiting)
-        conn_resume_reading(&client->conn);
+    if (client_is_open(client))
+        conn_resume_reading(&client->conn, PAUSE_CONGESTION);
 }
 
 /* Going on may stall again: only those of now. */
@@ -63,7 +63,7 @@ static void resume_all(List *stalled) {
     while ((link = list_pop_front(stalled)))
         list_push_back(&waiting, link);
     while ((link = list_pop_front(&waiting)))
-        client_go_on(CONTAINER_OF(link, Client, stall_link));
+        end_stall(CONTAINER_OF(link, Client, stall_link));
 }
 
 void client_resume_stalled(Clients *clients) {
@@ -91,6 +91,6 @@ void client_on_stall_timer(Timer *timer) {
             timer_set(clients->home, &clients->stall_timer, client->stalled_until_ns);
             return;
         }
-        client_go_on(client);
+        end_stall(client);
     }
 }

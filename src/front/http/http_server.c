@@ -250,7 +250,7 @@ static void on_piece_task(Task *task) {
         return;
     await_request(http, HTTP_IDLE_NS);
     if (http->keep_alive)
-        conn_resume_reading(&http->conn);
+        conn_resume_reading(&http->conn, PAUSE_REQUEST);
 }
 
 static void page_done(Page *page) {
@@ -275,7 +275,7 @@ static void serve_page(HttpConn *http, Slice path, Slice query) {
     *page = (Page){.home = server->home, .query = query, .done = page_done, .door = http};
     http->page = page;
     timer_cancel(server->home, &http->deadline);
-    conn_pause_reading(&http->conn);
+    conn_pause_reading(&http->conn, PAUSE_REQUEST);
     if (!pages_serve(server->pages, path, page))
         page_fail(page, 404, "404 page not found\n");
 }
@@ -367,7 +367,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     size_t used = 0;
     while (used < len && http->page == NULL && conn_is_open(conn)) {
         if (conn_is_congested(conn)) {
-            conn_pause_reading(conn);
+            conn_pause_reading(conn, PAUSE_OUTPUT);
             break;
         }
         used += take_request(http, data + used, len - used);
@@ -376,8 +376,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
 }
 
 static void on_drained(Conn *conn) {
-    if (CONTAINER_OF(conn, HttpConn, conn)->page == NULL)
-        conn_resume_reading(conn);
+    conn_resume_reading(conn, PAUSE_OUTPUT);
 }
 
 static const ConnOps conn_ops = {

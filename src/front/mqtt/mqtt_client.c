@@ -214,7 +214,7 @@ static void on_login(Client *base) {
 static void on_keep_alive(Client *base) {
     const Conn *conn = client_conn(base);
     Worker *home = conn->home;
-    const uint64_t heard_ns = conn->is_reading_paused ? home->now_ns : conn->last_input_ns;
+    const uint64_t heard_ns = conn_is_paused(conn) ? home->now_ns : conn->last_input_ns;
     const uint64_t due_ns = heard_ns + mqtt_of(base)->silence_ns_max;
 
     if (due_ns > home->now_ns) {
@@ -343,7 +343,7 @@ static size_t on_data(Client *base, Slice data) {
                              ? "MQTT clients over websocket must connect to the Websocket port, "
                                "not the MQTT port"
                              : "the first packet should be a CONNECT");
-    while (used && at < data.len && client_is_open(base) && !client_conn(base)->is_reading_paused) {
+    while (used && at < data.len && client_is_open(base) && !conn_is_paused(client_conn(base))) {
         used = read_packet(client, slice_from_at(data, at));
         at += used;
         if (conn_yields(client_conn(base)))
