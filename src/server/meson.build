@@ -50,6 +50,7 @@ server_sources = files(
   'server_log.c',
   'server_monitoring.c',
   'server_mqtt.c',
+  'server_protocols.c',
   'server_rearrange.c',
   'server_rejoin.c',
   'server_reload.c',

@@ -113,32 +113,12 @@ static Status make_workers(Server *server) {
     return OK;
 }
 
-static void on_accept(Listener *listener, int fd) {
-    Server *server = listener_cookie(listener);
-    clients_accept(server->main->clients, fd);
-}
-
 static Status open_doors(Server *server) {
     const Options *options = server->options;
     AuthOptions auth;
     Buf error = {0};
-    char reason[128];
-    Slice host = arena_copy(server->arena, options->host);
 
-    Status status = listener_open(server->main, host.ptr, (int)options->port, on_accept, server,
-                                  &server->listener);
-    if (status != OK) {
-        FATAL("Error listening on port:", "%s:%lld, \"listen tcp %s:%lld: %s%s\"", host.ptr,
-              (long long)options->port, host.ptr, (long long)options->port,
-              status == ERR_NOT_FOUND ? "" : "bind: ",
-              status == ERR_NOT_FOUND ? "no such host" : server_os_error(reason));
-        return status;
-    }
-    server->facts.port = server->varz.port = listener_port(server->listener);
-    server_check_peers(server, options);
-    status = server_open_websocket(server);
-    if (status == OK)
-        status = server_open_mqtt(server);
+    Status status = server_listen(server);
     if (status != OK)
         return status;
     wiring_client_options(options, &server->facts, server->reload, &server->client_options);
@@ -151,10 +131,7 @@ static Status open_doors(Server *server) {
     buf_done(&error);
     if (status != OK)
         return status;
-    status = server_open_cluster(server);
-    if (status != OK)
-        return status;
-    status = server_open_leafnodes(server);
+    status = server_open_links(server);
     if (status != OK)
         return status;
     server_serve_accounts(server);
@@ -173,8 +150,7 @@ static Status start(Server *server) {
     if (status == OK)
         status = make_workers(server);
     if (status == OK)
-        status = server_open_monitoring(server);
-    if (status == OK)
+
         status = open_doors(server);
     if (status == OK)
         status = server_begin_store(server);
@@ -235,12 +211,7 @@ static void stop(Server *server) {
     server_end_backup(server);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
-    listener_close(server->listener);
-    listener_close(server->leaf_listener);
-    listener_close(server->cluster_listener);
-    server_close_mqtt_door(server);
-    websocket_door_close(server->websocket);
-    http_server_close(server->http);
+    server_close_listeners(server, CLOSE_AT_SHUTDOWN);
     signals_close(server->signals);
     offload_stop(server->offload); /* before the owners of its jobs are freed */
     account_directory_stop(server->directory);

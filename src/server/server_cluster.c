@@ -271,11 +271,11 @@ static void send_permissions(Server *server, const PermissionsOptions *now) {
     }
 }
 
-void server_configure_cluster(Server *server, bool has_new_permissions) {
+void server_configure_cluster(Server *server, const Reloaded *reloaded) {
     Cluster *cluster = server->main->cluster;
     if (cluster == NULL)
         return;
-    if (has_new_permissions)
+    if (reloaded->has_new_route_permissions)
         send_permissions(server, &server->options->cluster.permissions);
     cluster_configure(cluster, &server->options->cluster);
     tell_of_self(server);

@@ -161,6 +161,4 @@ void server_compare_leafnodes(const Server *server, Options *now, Buf *out_resta
 void server_close_leafnode_door(Server *server) {
     listener_close(server->leaf_listener);
     server->leaf_listener = NULL;
-    if (server->main != NULL && server->main->leafnodes != NULL)
-        leafnodes_stop_dialling(server->main->leafnodes);
 }

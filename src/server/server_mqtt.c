@@ -41,7 +41,8 @@ static MqttFacts facts_of(Server *server) {
 }
 
 void server_accept_mqtt(Server *server, int fd, ConnCodec *codec) {
-    clients_accept_mqtt(server->main->clients, fd, codec, mqtt_door_dialect(server->mqtt));
+    clients_accept_dialect(server->main->clients, codec ? &CLIENT_MQTT_WEBSOCKET : &CLIENT_MQTT, fd,
+                           codec, mqtt_door_dialect(server->mqtt));
 }
 
 static void on_accept(Listener *listener, int fd) {
@@ -71,7 +72,7 @@ Status server_open_mqtt(Server *server) {
     return OK;
 }
 
-void server_configure_mqtt(Server *server) {
+void server_configure_mqtt(Server *server, const Reloaded *reloaded) {
     const MqttSettings settings = settings_of(server);
     if (server->mqtt)
         mqtt_door_reload(server->mqtt, &settings);

@@ -192,6 +192,23 @@ MUST_CHECK Status server_renew_certificates(Server *server, const Options *optio
 /* Before a connection uses the TLS contexts of options. */
 void server_check_peers(Server *server, const Options *options);
 
+/* server_protocols.c: each of these goes through the table of protocols. */
+typedef enum CloseStage { CLOSE_AT_LAME_DUCK, CLOSE_AT_SHUTDOWN } CloseStage;
+/* What a reload has changed, where the new options alone do not show it. */
+typedef struct Reloaded {
+    bool has_new_route_permissions;
+} Reloaded;
+/* Before the Clients are made, whose INFO names the ports. */
+MUST_CHECK Status server_listen(Server *server);
+/* After that: the protocols between servers. */
+MUST_CHECK Status server_open_links(Server *server);
+/* Names the changes that need a restart, and takes them back in now. */
+void server_compare_protocols(const Server *server, Options *now, Buf *out_restart);
+/* Once the new options are the server's. */
+void server_reload_protocols(Server *server, const Reloaded *reloaded);
+/* Those of this stage and of earlier ones, as far as they are open. */
+void server_close_listeners(Server *server, CloseStage stage);
+
 /* server_console.c: for the monitoring port. */
 HttpConsole server_console(Server *server);
 
@@ -203,7 +220,7 @@ MUST_CHECK Status server_open_mqtt(Server *server);
 /* Takes fd, and codec: that of a WebSocket, or NULL. */
 void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 /* By a reload, once the options are the server's. */
-void server_configure_mqtt(Server *server);
+void server_configure_mqtt(Server *server, const Reloaded *reloaded);
 void server_close_mqtt_door(Server *server);
 
 /* Listens for leafnodes and makes them known to every worker, where the options say so; after the
@@ -215,7 +232,7 @@ MUST_CHECK Status server_configure_leafnodes(Server *server, const Options *opti
 /* The limits of accounts, or what other servers leave of them, may have changed. */
 void server_limit_leafnodes(Server *server, size_t account);
 void server_limit_all_leafnodes(Server *server);
-/* Stops accepting and dialling leafnodes; those that are connected stay. */
+/* Stops accepting leafnodes; those that are connected stay. */
 void server_close_leafnode_door(Server *server);
 
 /* Listens for other servers of the cluster, where the options say so; after the clients were made.
@@ -225,7 +242,7 @@ void server_start_cluster(Server *server);
 /* By a reload: what needs a restart is named and taken back; then the rest, once the options are
  * the server's. */
 void server_compare_cluster(const Server *server, Options *now, Buf *out_restart);
-void server_configure_cluster(Server *server, bool has_new_permissions);
+void server_configure_cluster(Server *server, const Reloaded *reloaded);
 /* The buses have more accounts. While the workers do not run. */
 void server_add_cluster_accounts(const Server *server);
 /* Lame duck: clients, here and at the other servers, no longer hear of this one. */

@@ -229,8 +229,7 @@ static Status compare(Server *server, Options *now, Buf *restart, Buf *changed, 
     if (status != OK)
         return status;
     options_compare(server->options, now, restart, changed);
-    server_compare_leafnodes(server, now, restart);
-    server_compare_cluster(server, now, restart);
+    server_compare_protocols(server, now, restart);
     status = options_check_start(now, error);
     return status == OK ? account_directory_fill(server->directory, now, false, error) : status;
 }
@@ -264,8 +263,8 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
         options_free(now);
     } else {
         server_send_accounts(server);
-        server_configure_cluster(server, has_new_permissions);
-        server_configure_mqtt(server);
+        server_reload_protocols(server,
+                                &(Reloaded){.has_new_route_permissions = has_new_permissions});
         server_write_files(server);
         log_lines(LOG_WARN, "Configuration:", &reload->warnings);
         log_lines(LOG_WARN, "Configuration:", &server->options->oddities);

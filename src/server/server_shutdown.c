@@ -93,6 +93,12 @@ static void leave(void *cookie) {
     gather_start(&server->goodbye, server->main);
 }
 
+static void stop_accepting(Server *server, CloseStage stage) {
+    server_close_listeners(server, stage);
+    if (server->main != NULL && server->main->leafnodes != NULL)
+        leafnodes_stop_dialling(server->main->leafnodes);
+}
+
 void server_shut_down(Server *server) {
     if (server->is_stopping)
         return;
@@ -101,15 +107,7 @@ void server_shut_down(Server *server) {
     LOG_INFO("Initiating Shutdown...", "%s", "");
     if (server->store_fate == STORE_IN_USE) /* else the process goes on */
         service_manager_tell("STOPPING=1\nSTATUS=Stopping");
-    listener_close(server->listener);
-    server_close_leafnode_door(server);
-    server_close_cluster_door(server);
-    server_close_mqtt_door(server);
-    websocket_door_close(server->websocket);
-    http_server_close(server->http);
-    server->listener = NULL;
-    server->websocket = NULL;
-    server->http = NULL;
+    stop_accepting(server, CLOSE_AT_SHUTDOWN);
     if (server->events != NULL)
         events_stop(server->events);
     if (server->heartbeat != NULL)
@@ -133,12 +131,7 @@ static void begin_lame_duck(Server *server) {
     server->is_lame_duck = server->monitor.is_lame_duck = true;
     LOG_INFO("Entering lame duck mode, stop accepting new clients", "%s", "");
     service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
-    listener_close(server->listener);
-    server_close_leafnode_door(server);
-    server_close_mqtt_door(server);
-    websocket_door_close(server->websocket);
-    server->listener = NULL;
-    server->websocket = NULL;
+    stop_accepting(server, CLOSE_AT_LAME_DUCK);
     heartbeat_tell(server->heartbeat, LIT("LAMEDUCK"));
     server_leave_cluster(server);
     hand_over_start(&server->hand_over, server->main, NULL, NULL);

@@ -33,17 +33,19 @@ static void advertise_client(Slice text, ClientOptions *out) {
 }
 
 static ClientTls client_tls(const TlsOptions *tls) {
-    return (ClientTls){.is_on = tls->is_set, .verifies = tls->verify, .maps = tls->map};
+    return (ClientTls){.context = tls->context,
+                       .timeout_ns = (uint64_t)(tls->timeout_s * NS_PER_S),
+                       .is_on = tls->is_set,
+                       .verifies = tls->verify,
+                       .maps = tls->map};
 }
 
 static void wire_mqtt(const MqttOptions *mqtt, const ServerFacts *facts, ClientOptions *out) {
     out->mqtt_port = facts->mqtt_port;
-    out->mqtt_tls_context = mqtt->tls.context;
-    out->mqtt_tls = client_tls(&mqtt->tls);
-    out->mqtt_tls_timeout_ns = (uint64_t)(mqtt->tls.timeout_s * NS_PER_S);
-    out->mqtt_auth_timeout_ns = mqtt->login.timeout_s > 0
-                                    ? (uint64_t)(mqtt->login.timeout_s * NS_PER_S)
-                                    : out->auth_timeout_ns;
+    out->tls[LISTENER_MQTT] = client_tls(&mqtt->tls);
+    out->listener_auth_timeout_ns[LISTENER_MQTT] =
+        mqtt->login.timeout_s > 0 ? (uint64_t)(mqtt->login.timeout_s * NS_PER_S)
+                                  : out->auth_timeout_ns;
 }
 
 void wiring_client_options(const Options *options, const ServerFacts *facts, Arena *arena,
@@ -59,7 +61,8 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->ping_max = (unsigned)options->ping_max;
     out->write_deadline_ns = (uint64_t)options->write_deadline_ns;
     out->auth_timeout_ns = (uint64_t)(options->authorization.timeout_s * NS_PER_S);
-    out->websocket_auth_timeout_ns = (uint64_t)(options->websocket.login.timeout_s * NS_PER_S);
+    out->listener_auth_timeout_ns[LISTENER_WEBSOCKET] =
+        (uint64_t)(options->websocket.login.timeout_s * NS_PER_S);
     out->retries_writes = options->retries_writes;
     out->has_proxy_protocol = options->proxy_protocol;
     out->max_closed_clients = (size_t)options->max_closed_clients;
@@ -68,11 +71,8 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->no_fast_producer_stall = options->no_fast_producer_stall;
     out->no_short_first_ping = options->no_short_first_ping;
     out->trace_headers_only = options->trace_headers;
-    out->tls_context = options->tls.context;
-    out->tls = client_tls(&options->tls);
-    out->websocket_tls_context = options->websocket.tls.context;
-    out->websocket_tls = client_tls(&options->websocket.tls);
-    out->tls_timeout_ns = (uint64_t)(options->tls.timeout_s * NS_PER_S);
+    out->tls[LISTENER_NATS] = client_tls(&options->tls);
+    out->tls[LISTENER_WEBSOCKET] = client_tls(&options->websocket.tls);
     out->tls_fallback_ns = (uint64_t)options->tls.fallback_ns;
     out->tls_rate_limit = limit_of(options->tls.rate_limit);
     out->is_tls_first = options->tls.is_first;

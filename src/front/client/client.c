@@ -57,15 +57,16 @@ bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec) {
     return true;
 }
 
-void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies,
-                 ClientDialect *dialect, uint64_t cid, const char *refusal) {
+void client_open(Clients *clients, const ClientProtocol *protocol, int fd, ConnCodec *codec,
+                 ClientCookies *cookies, ClientDialect *dialect, uint64_t cid,
+                 const char *refusal) {
     Client *client = mem_zalloc(sizeof *client);
-    const bool is_of_client_port = !codec && !dialect;
+    const bool is_of_client_port = protocol->listener == LISTENER_NATS;
 
     client->cid = cid;
     client->cookies = cookies;
     client->dialect = dialect;
-    client->is_websocket = codec != NULL;
+    client->protocol = protocol;
     client->awaits_proxy_header = is_of_client_port && clients->options->has_proxy_protocol;
     client->is_info_due = client->is_tls_first =
         is_of_client_port && clients->options->is_tls_first;
@@ -167,7 +168,7 @@ void client_close(Client *client, CloseReason reason, const char *error) {
     if (error)
         client_send_error(client, "%s", error);
     end(client, reason);
-    if (client->is_websocket && client->conn.codec) {
+    if (client_is_websocket(client) && client->conn.codec) {
         client->conn.codec->close_code = close_reason_websocket_code(reason);
         client->conn.codec->close_reason = close_reason_text(reason);
     }

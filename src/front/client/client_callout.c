@@ -42,7 +42,7 @@ bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer) {
                             .name = client_name(client),
                             .lang = client_lang(client),
                             .version = client_version(client),
-                            .protocol = client->protocol,
+                            .protocol = client->protocol_level,
                             .codec = client->conn.codec,
                             .mqtt_id = client_mqtt_id(client),
                             .connection = client->cid};

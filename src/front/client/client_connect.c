@@ -101,7 +101,7 @@ void client_connect(Client *client, Slice json) {
         .echo = !client->port.no_echo,
         .headers = client->has_headers,
         .no_responders = client->wants_no_responders,
-        .protocol = client->protocol,
+        .protocol = client->protocol_level,
         .name = client_name(client),
         .lang = client_lang(client),
         .version = client_version(client),
@@ -122,7 +122,7 @@ void client_connect(Client *client, Slice json) {
     client->port.no_echo = !args.echo;
     client->has_headers = args.headers && !clients->options->no_header_support;
     client->wants_no_responders = args.no_responders;
-    client->protocol =
+    client->protocol_level =
         args.protocol == 0 || args.protocol == 1 ? (uint8_t)args.protocol : PROTOCOL_INVALID;
     if (!client->rtt_ns && !client->dialect) /* from our INFO to their CONNECT */
         client->rtt_ns = now_ns > client->start_ns ? now_ns - client->start_ns : 1;
@@ -427,7 +427,7 @@ static void finish_connect(Client *client) {
         client->dialect->ops->on_login(client);
         return;
     }
-    if (client->protocol == PROTOCOL_INVALID) {
+    if (client->protocol_level == PROTOCOL_INVALID) {
         client_close(client, CLOSE_BAD_PROTOCOL_VERSION, "invalid client protocol");
         return;
     }

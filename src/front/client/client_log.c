@@ -6,12 +6,6 @@
 #include "proto/json.h"
 #include "proto/url.h"
 
-static const char *id_name(const Client *client) {
-    if (client->dialect)
-        return client_is_websocket(client) ? "mid_ws" : "mid";
-    return client_is_websocket(client) ? "wid" : "cid";
-}
-
 static void append_prefix(Buf *out, const Client *client) {
     Slice ip = client_ip(client), name = client_name(client), lang = client_lang(client),
           version = client_version(client);
@@ -20,7 +14,7 @@ static void append_prefix(Buf *out, const Client *client) {
     if (origin)
         buf_printf(out, strchr(origin, ':') ? "[%s]/" : "%s/", origin);
     url_write_address(out, ip, client->peer_port);
-    buf_printf(out, " - %s:%llu", id_name(client), (unsigned long long)client->cid);
+    buf_printf(out, " - %s:%llu", client->protocol->id_name, (unsigned long long)client->cid);
     if (client_mqtt_id(client).len) {
         buf_append_lit(out, " - ");
         json_go_quote(out, slice_first(client_mqtt_id(client), CLOSED_TEXT_BYTES_MAX));

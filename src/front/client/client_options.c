@@ -14,7 +14,7 @@ ClientOptions client_options_default(void) {
         .ping_max = 2,
         .write_deadline_ns = 10 * second_ns,
         .auth_timeout_ns = 2 * second_ns,
-        .tls_timeout_ns = 2 * second_ns,
+        .tls[LISTENER_NATS].timeout_ns = 2 * second_ns,
         .max_closed_clients = 10000,
         .api_level = 5,
         .system_account = 1,
@@ -68,9 +68,8 @@ static void copy_all(TextCopy *copy, OwnedOptions *owned) {
 OwnedOptions *owned_options_new(const ClientOptions *options) {
     OwnedOptions *owned = mem_zalloc(sizeof *owned);
     owned->options = *options;
-    (void)tls_context_ref(options->tls_context);
-    (void)tls_context_ref(options->websocket_tls_context);
-    (void)tls_context_ref(options->mqtt_tls_context);
+    for (size_t i = 0; i < LISTENER_COUNT; i++)
+        (void)tls_context_ref(options->tls[i].context);
     owned->connect_urls = copy_list(options->connect_urls, options->connect_url_count);
     owned->websocket_urls = copy_list(options->websocket_urls, options->websocket_url_count);
     owned->tags = copy_list(options->tags, options->tag_count);
@@ -96,9 +95,8 @@ OwnedOptions *owned_options_new(const ClientOptions *options) {
 void owned_options_free(OwnedOptions *owned) {
     if (!owned)
         return;
-    tls_context_unref(owned->options.tls_context);
-    tls_context_unref(owned->options.websocket_tls_context);
-    tls_context_unref(owned->options.mqtt_tls_context);
+    for (size_t i = 0; i < LISTENER_COUNT; i++)
+        tls_context_unref(owned->options.tls[i].context);
     mem_free(owned->connect_urls);
     mem_free(owned->websocket_urls);
     mem_free(owned->tags);

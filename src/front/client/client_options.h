@@ -16,8 +16,17 @@ typedef struct AccountLimits {
     bool has_max_connections;
 } AccountLimits;
 
+typedef enum ClientListener {
+    LISTENER_NATS,
+    LISTENER_WEBSOCKET,
+    LISTENER_MQTT,
+    LISTENER_COUNT
+} ClientListener;
+
 /* TLS of one of the doors that clients come by. */
 typedef struct ClientTls {
+    TlsContext *context; /* whoever takes the options has a reference; NULL = no TLS */
+    uint64_t timeout_ns;
     bool is_on, verifies;
     bool maps; /* a client is the user that its certificate names */
 } ClientTls;
@@ -33,10 +42,10 @@ typedef struct ClientOptions {
     uint64_t websocket_ping_interval_ns; /* 0 = the same */
     unsigned ping_max;                   /* unanswered PINGs */
     uint64_t write_deadline_ns;
-    uint64_t auth_timeout_ns;           /* only used when authentication is required */
-    size_t max_closed_clients;          /* remembered for monitoring; not changed by reload */
-    size_t max_traced_bytes;            /* of a payload in a trace line; 0 = all */
-    uint64_t websocket_auth_timeout_ns; /* 0 = the same */
+    uint64_t auth_timeout_ns;  /* only used when authentication is required */
+    size_t max_closed_clients; /* remembered for monitoring; not changed by reload */
+    size_t max_traced_bytes;   /* of a payload in a trace line; 0 = all */
+    uint64_t listener_auth_timeout_ns[LISTENER_COUNT]; /* 0 = auth_timeout_ns */
     bool has_proxy_protocol;
     bool retries_writes; /* write_timeout: retry */
     bool no_header_support;
@@ -44,19 +53,12 @@ typedef struct ClientOptions {
     bool no_short_first_ping;
     bool trace_headers_only; /* MSG_PAYLOAD lines of a trace show headers alone */
 
-    /* By TCP. Whoever takes the options has a reference of the context; NULL = no TLS. */
-    TlsContext *tls_context;
-    TlsContext *websocket_tls_context; /* for its pinned keys */
-    ClientTls tls, websocket_tls;
-    uint64_t tls_timeout_ns;
+    ClientTls tls[LISTENER_COUNT];
+    /* Of LISTENER_NATS only. */
     uint64_t tls_fallback_ns; /* is_tls_first: INFO comes first when no handshake did until then */
     uint64_t tls_rate_limit;  /* handshakes a second; 0 = none */
     bool is_tls_first, is_tls_optional;
 
-    /* The same of the MQTT port. */
-    TlsContext *mqtt_tls_context;
-    ClientTls mqtt_tls;
-    uint64_t mqtt_tls_timeout_ns, mqtt_auth_timeout_ns;
     uint16_t mqtt_port;
 
     /* INFO, in the order of the wire. Empty ones are left out where the protocol says so. */

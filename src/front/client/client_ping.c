@@ -10,9 +10,6 @@
 /* So long the check of a password may wait for those of others. */
 #define HASH_WAIT_NS ((uint64_t)30 * NS_PER_S)
 
-/* An MQTT client gets no PINGs. Where it needs no credentials, it has this long for CONNECT. */
-#define MQTT_CONNECT_WAIT_NS ((uint64_t)60 * NS_PER_S)
-
 static uint64_t interval_of(const Client *client) {
     const ClientOptions *options = client->clients->options;
     return client_is_websocket(client) && options->websocket_ping_interval_ns
@@ -22,13 +19,12 @@ static uint64_t interval_of(const Client *client) {
 
 static uint64_t auth_timeout_of(const Client *client) {
     const ClientOptions *options = client->clients->options;
-    if (client->dialect)
-        return auth_is_required(client->clients->credentials, client_way(client))
-                   ? options->mqtt_auth_timeout_ns
-                   : MQTT_CONNECT_WAIT_NS;
-    return client_is_websocket(client) && options->websocket_auth_timeout_ns
-               ? options->websocket_auth_timeout_ns
-               : options->auth_timeout_ns;
+    const ClientProtocol *protocol = client->protocol;
+    const uint64_t own_ns = options->listener_auth_timeout_ns[protocol->login];
+    if (protocol->anonymous_timeout_ns &&
+        !auth_is_required(client->clients->credentials, protocol->way))
+        return protocol->anonymous_timeout_ns;
+    return own_ns ? own_ns : options->auth_timeout_ns;
 }
 
 /* Where there are users, a client has only so long to log in, also with a no_auth_user. */
@@ -111,7 +107,7 @@ void client_on_ping(Client *client) {
     conn_append(&client->conn, LIT("PONG\r\n"));
     if (client->is_connect_received && !client->is_first_pong_sent) {
         client->is_first_pong_sent = true;
-        if (client->protocol >= 1)
+        if (client->protocol_level >= 1)
             client_send_info(client, INFO_CONNECTED);
     }
 }

@@ -51,17 +51,18 @@ struct Client {
     size_t searched; /* of an incomplete line, see NatsParser */
     uint64_t payload_max;
     SubTable subs;
-    uint32_t subs_max;       /* UINT32_MAX = none */
-    const AuthUser *user;    /* NULL until authenticated */
-    Account *account;        /* NULL until authenticated */
-    Responses *responses;    /* NULL without allow_responses */
-    HashCheck *check;        /* of its password, while it waits for that */
-    HeldConnect *held;       /* its CONNECT, while the resolver looks for its account; else NULL */
-    ClientExpiry *expiry;    /* when its login ends; NULL = never */
-    CalloutCall *callout;    /* NULL: no auth callout is in flight */
-    ClientCookies *cookies;  /* NULL = none */
-    char *proxy;             /* key of the trusted proxy that it came through; NULL = none */
-    ClientDialect *dialect;  /* NULL: it speaks NATS */
+    uint32_t subs_max;      /* UINT32_MAX = none */
+    const AuthUser *user;   /* NULL until authenticated */
+    Account *account;       /* NULL until authenticated */
+    Responses *responses;   /* NULL without allow_responses */
+    HashCheck *check;       /* of its password, while it waits for that */
+    HeldConnect *held;      /* its CONNECT, while the resolver looks for its account; else NULL */
+    ClientExpiry *expiry;   /* when its login ends; NULL = never */
+    CalloutCall *callout;   /* NULL: no auth callout is in flight */
+    ClientCookies *cookies; /* NULL = none */
+    char *proxy;            /* key of the trusted proxy that it came through; NULL = none */
+    ClientDialect *dialect; /* NULL: it speaks NATS */
+    const ClientProtocol *protocol;
     ClientMove *move;        /* NULL: it stays on this worker */
     ClientLeave *leave;      /* NULL, or: it is closed, and some of its subscriptions are left */
     ClientRecheck *recheck;  /* NULL, or: its subscriptions are checked against new rights */
@@ -81,13 +82,12 @@ struct Client {
     Link stall_link;
     Link account_link; /* in Clients.members while it has an account */
     uint16_t ip_len, name_len, lang_len, version_len, claim_len, peer_port;
-    uint8_t reason; /* CloseReason; CLOSE_NONE = open */
-    uint8_t protocol;
+    uint8_t reason;         /* CloseReason; CLOSE_NONE = open */
+    uint8_t protocol_level; /* of its CONNECT */
     bool is_verbose : 1, is_pedantic : 1, has_headers : 1, wants_no_responders : 1;
     bool is_connect_received : 1, is_first_pong_sent : 1, is_token : 1;
     bool is_announced : 1; /* on_connect was called */
     bool is_congested_counted : 1;
-    bool is_websocket : 1;
     bool had_queue : 1; /* it may have members of queue groups */
     bool awaits_proxy_header : 1;
     bool is_opening : 1;   /* with TLS: the handshake is not done */
@@ -161,8 +161,8 @@ struct Clients {
 /* client.c */
 /* Takes fd, codec, cookies and dialect (NULL: none). With a refusal, sends that as -ERR and closes.
  */
-void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies,
-                 ClientDialect *dialect, uint64_t cid, const char *refusal);
+void client_open(Clients *clients, const ClientProtocol *protocol, int fd, ConnCodec *codec,
+                 ClientCookies *cookies, ClientDialect *dialect, uint64_t cid, const char *refusal);
 /* Opens its connection on the worker of clients. False: that failed, and the client is freed. */
 bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec);
 /* Before its CONNECT. */
@@ -172,25 +172,20 @@ static inline bool client_is_waiting(const Client *client) {
     return (client->conn.pauses & (PAUSE_LOGIN | PAUSE_REQUEST)) != 0;
 }
 static inline bool client_is_websocket(const Client *client) {
-    return client->is_websocket;
+    return client->protocol->listener == LISTENER_WEBSOCKET;
 }
 static inline const ClientTls *client_tls(const Client *client) {
-    const ClientOptions *options = client->clients->options;
-    if (client->dialect)
-        return &options->mqtt_tls;
-    return client->is_websocket ? &options->websocket_tls : &options->tls;
+    return &client->clients->options->tls[client->protocol->login];
 }
 static inline AuthConnection client_way(const Client *client) {
-    if (client->dialect)
-        return client_is_websocket(client) ? AUTH_MQTT_WEBSOCKET : AUTH_MQTT;
-    return client_is_websocket(client) ? AUTH_WEBSOCKET : AUTH_STANDARD;
+    return client->protocol->way;
 }
 /* As monitoring calls it. */
 static inline const char *client_type(const Client *client) {
-    return client->dialect ? "mqtt" : client_is_websocket(client) ? "websocket" : "nats";
+    return client->protocol->type;
 }
 static inline Slice client_mqtt_id(const Client *client) {
-    return client->dialect ? client->dialect->id : (Slice){0};
+    return client->protocol->has_mqtt_id ? client->dialect->id : (Slice){0};
 }
 /* Whether the user's allowed_connection_types include this connection's. */
 static inline bool client_may_be(const Client *client, const AuthUser *user) {

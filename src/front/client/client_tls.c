@@ -6,9 +6,12 @@
 /* So long a handshake may wait for its turn, over its time: the server is busy. */
 #define TURN_WAIT_NS ((uint64_t)10 * NS_PER_S)
 
+static const ClientTls *listener_tls(const Client *client) {
+    return &client->clients->options->tls[client->protocol->listener];
+}
+
 static uint64_t timeout_of(const Client *client) {
-    const ClientOptions *options = client->clients->options;
-    return client->dialect ? options->mqtt_tls_timeout_ns : options->tls_timeout_ns;
+    return listener_tls(client)->timeout_ns;
 }
 
 static void fail_handshake(Client *client, const char *why) {
@@ -21,12 +24,12 @@ static void fail_handshake(Client *client, const char *why) {
 bool client_start(Client *client, Slice early) {
     const ClientOptions *options = client->clients->options;
     uint64_t now_ns = client->clients->home->now_ns;
-    TlsContext *context = client->dialect ? options->mqtt_tls_context : options->tls_context;
+    TlsContext *context = listener_tls(client)->context;
     if (!client_is_still_pinned(client)) { /* a WebSocket, whose door did the handshake */
         fail_handshake(client, TLS_NOT_PINNED);
         return false;
     }
-    if (client->is_websocket || context == NULL) {
+    if (client_is_websocket(client) || context == NULL) {
         client_begin(client);
         return true;
     }
@@ -87,10 +90,7 @@ void client_on_handshake(Conn *conn, const char *why) {
 }
 
 bool client_is_still_pinned(const Client *client) {
-    const ClientOptions *options = client->clients->options;
-    const TlsContext *context = client->is_websocket ? options->websocket_tls_context
-                                : client->dialect    ? options->mqtt_tls_context
-                                                     : options->tls_context;
+    const TlsContext *context = listener_tls(client)->context;
     return !client->tls.version || tls_peer_is_pinned(client->conn.codec, context);
 }
 

@@ -8,6 +8,7 @@
 /* A new connection on its way to its worker. */
 typedef struct AcceptMail {
     Mail mail; /* first */
+    const ClientProtocol *protocol;
     int fd;
     ConnCodec *codec;       /* NULL: none */
     ClientCookies *cookies; /* the same */
@@ -106,8 +107,8 @@ void clients_set_directory(Clients *clients, const ClientsDirectory *directory) 
 
 static void accept_arrives(Worker *here, Mail *mail) {
     AcceptMail *accepted = CONTAINER_OF(mail, AcceptMail, mail);
-    client_open(here->clients, accepted->fd, accepted->codec, accepted->cookies, accepted->dialect,
-                accepted->cid, accepted->refusal);
+    client_open(here->clients, accepted->protocol, accepted->fd, accepted->codec, accepted->cookies,
+                accepted->dialect, accepted->cid, accepted->refusal);
     mem_free(accepted);
 }
 
@@ -125,7 +126,7 @@ static unsigned quietest_worker(const Clients *clients) {
 static bool is_too_quick(Clients *main) {
     ClientsMain *own = main->main;
     const ClientOptions *options = main->options;
-    if (options->tls_context == NULL || options->tls_rate_limit == 0)
+    if (options->tls[LISTENER_NATS].context == NULL || options->tls_rate_limit == 0)
         return false;
     if (main->home->now_ns - own->rate_began_ns >= NS_PER_S) {
         own->rate_began_ns = main->home->now_ns;
@@ -145,20 +146,21 @@ static const char *refusal_of(Clients *main, bool is_of_client_port) {
     return NULL;
 }
 
-static void accept_any(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies,
-                       ClientDialect *dialect) {
+static void accept_any(Clients *main, const ClientProtocol *protocol, int fd, ConnCodec *codec,
+                       ClientCookies *cookies, ClientDialect *dialect) {
     ASSERT_HOME(main);
     ClientsMain *own = main->main;
     AcceptMail *accepted = mem_zalloc(sizeof *accepted);
     unsigned to = quietest_worker(main);
 
     accepted->mail.arrive = accept_arrives;
+    accepted->protocol = protocol;
     accepted->fd = fd;
     accepted->codec = codec;
     accepted->cookies = cookies;
     accepted->dialect = dialect;
     accepted->cid = ++own->last_cid;
-    accepted->refusal = refusal_of(main, !codec && !dialect);
+    accepted->refusal = refusal_of(main, protocol->listener == LISTENER_NATS);
     own->open++;
     own->open_by_worker[to]++;
     main->stats.total++;
@@ -171,15 +173,16 @@ uint64_t clients_next_id(Clients *main) {
 }
 
 void clients_accept(Clients *main, int fd) {
-    accept_any(main, fd, NULL, NULL, NULL);
+    accept_any(main, &CLIENT_NATS, fd, NULL, NULL, NULL);
 }
 
 void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies) {
-    accept_any(main, fd, codec, cookies, NULL);
+    accept_any(main, &CLIENT_WEBSOCKET, fd, codec, cookies, NULL);
 }
 
-void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect *dialect) {
-    accept_any(main, fd, codec, NULL, dialect);
+void clients_accept_dialect(Clients *main, const ClientProtocol *protocol, int fd, ConnCodec *codec,
+                            ClientDialect *dialect) {
+    accept_any(main, protocol, fd, codec, NULL, dialect);
 }
 
 const Credentials *clients_credentials(const Clients *clients) {

@@ -16,6 +16,7 @@
 #include "base/slice.h"
 #include "front/client/client_cookies.h"
 #include "front/client/client_options.h"
+#include "front/client/client_protocol.h"
 #include "front/client/sub_table.h"
 #include "io/conn_codec.h"
 #include "io/worker.h"
@@ -48,8 +49,9 @@ uint64_t clients_next_id(Clients *main);
 void clients_accept(Clients *main, int fd);
 /* The same for a connection that became a WebSocket; takes codec and cookies (may be NULL). */
 void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies);
-/* The same for MQTT; takes dialect, and codec, which is that of a WebSocket or NULL. */
-void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect *dialect);
+/* For another protocol; takes dialect, and codec, which is that of a WebSocket or NULL. */
+void clients_accept_dialect(Clients *main, const ClientProtocol *protocol, int fd, ConnCodec *codec,
+                            ClientDialect *dialect);
 
 /* Copies. Clients whose user is gone or changed are closed, and as many as are too many for lowered
  * limits on connections; subscriptions that lost permission are dropped with an -ERR. Nothing

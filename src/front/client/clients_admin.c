@@ -42,7 +42,7 @@ static void send_order(Clients *main, unsigned to, Order *order) {
 /* Libraries take nothing but the PONG as the answer to CONNECT and PING. The INFO that follows that
  * PONG has the news. */
 static void send_info_update(Client *client) {
-    if (client_is_open(client) && client->protocol == 1 && client->is_first_pong_sent)
+    if (client_is_open(client) && client->protocol_level == 1 && client->is_first_pong_sent)
         client_send_info(client, INFO_UPDATE);
 }
 

@@ -1,4 +1,4 @@
-/* ClientDialect: a client that speaks MQTT. The client door does its TLS, login, limits and
+/* ClientDialect: a protocol other than NATS. The client door does its TLS, login, limits and
  * monitoring; the dialect reads and writes its packets. The door sends it no INFO, PING or -ERR. */
 #pragma once
 

@@ -17,6 +17,7 @@ client_sources = files(
   'client_options.c',
   'client_ping.c',
   'client_presence.c',
+  'client_protocol.c',
   'client_proxy_header.c',
   'client_publish.c',
   'client_recheck.c',

@@ -81,7 +81,7 @@ static int set_up(void **state) {
     user = (UserOptions){.name = LIT("u"), .password = LIT("pw")};
     rig.auth.users = &user;
     rig.auth.user_count = 1;
-    rig.options.mqtt_auth_timeout_ns = INT64_MAX;
+    rig.options.listener_auth_timeout_ns[LISTENER_MQTT] = INT64_MAX;
     rig_open(&rig);
     door = mqtt_door_new(rig.all[RIG_WORKERS],
                          &(MqttFacts){.server_name = LIT("name"), .api_timeout_ns = INT64_MAX},
@@ -145,7 +145,7 @@ static void expect(Peer *peer, Slice bytes) {
 static Peer *begin_connect(void) {
     int fds[2];
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
-    clients_accept_mqtt(rig.main, fds[0], NULL, mqtt_door_dialect(door));
+    clients_accept_dialect(rig.main, &CLIENT_MQTT, fds[0], NULL, mqtt_door_dialect(door));
     Peer *peer = mem_zalloc(sizeof *peer);
     *peer = (Peer){.rig = &rig, .fd = fds[1]};
     send_packet(peer, 0x10, LIT("\0\4MQTT\4\xc0\0\0\0\1c\0\1u\0\2pw"));
