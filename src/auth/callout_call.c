@@ -2,27 +2,25 @@
 
 #include "base/mem.h"
 #include "base/nuid.h"
-#include "bus/bus.h"
+#include "bus/request.h"
 #include "io/clock.h"
 #include "io/process.h"
-#include "io/timer.h"
 
 /* A service that starts or reconnects subscribes a moment later: the call asks again for so long.
  */
 #define ASK_AGAIN_NS ((uint64_t)20 * NS_PER_MS)
-enum { ASKS_MAX = 25 };
+enum { RETRIES_MAX = 25 };
 
 struct CalloutCall {
-    Port port;   /* has a home while the call waits */
-    Sub *sub;    /* to the response */
-    Timer timer; /* the timeout; due at once when the response is there */
+    Inbox inbox; /* open while the call waits */
+    BusRequest asking;
     void (*done)(void *cookie);
     void *cookie;
     const ServerKeys *keys;
     size_t account;
-    uint64_t timeout_ns, until_ns;
-    unsigned way, asks;
-    bool is_proxied, is_sealed, is_heard, is_answered;
+    uint64_t timeout_ns;
+    unsigned way;
+    bool is_proxied, is_sealed;
     unsigned readings; /* of the response */
     char user_key[NKEY_TEXT_LEN + 1];
     Buf user, key; /* who the client says it is */
@@ -65,67 +63,37 @@ CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slic
     return NULL;
 }
 
-static void stop_waiting(CalloutCall *call) {
-    if (call->sub)
-        sub_remove(call->sub);
-    if (call->port.home)
-        timer_cancel(call->port.home, &call->timer);
-    call->sub = NULL;
-    call->port.home = NULL;
+static bool is_acceptable(BusRequest *asking, Slice response) {
+    return response.len <= JWT_BYTES_MAX;
 }
 
-static void publish_request(CalloutCall *call) {
-    Worker *here = call->port.home;
-    Buf headers = {0};
-    if (call->is_sealed)
-        buf_printf(&headers, "NATS/1.0\r\nNats-Server-Xkey: %s\r\n\r\n", call->keys->curve_id);
-    const Message message = {.subject = LIT("$SYS.REQ.USER.AUTH"),
-                             .reply = sub_subject(call->sub),
-                             .headers = buf_slice(&headers),
-                             .payload = buf_slice(&call->request)};
-    call->asks++;
-    timer_set(here, &call->timer, call->until_ns);
-    call->is_heard =
-        bus_publish(bus_account(here->bus, call->account), message.subject, &message, NULL) > 0;
-    if (!call->is_heard && here->now_ns + ASK_AGAIN_NS < call->until_ns)
-        timer_set(here, &call->timer, here->now_ns + ASK_AGAIN_NS);
-    buf_done(&headers);
-}
-
-static void on_timer(Timer *timer) {
-    CalloutCall *call = CONTAINER_OF(timer, CalloutCall, timer);
-    if (!call->is_heard && call->asks < ASKS_MAX && call->port.home->now_ns < call->until_ns) {
-        publish_request(call);
-        return;
-    }
-    stop_waiting(call);
+static void on_done(BusRequest *asking) {
+    CalloutCall *call = CONTAINER_OF(asking, CalloutCall, asking);
+    buf_append(&call->response, asking->answer);
+    inbox_close(&call->inbox);
     call->done(call->cookie);
 }
 
-static void on_response(Port *port, Sub *sub, const Message *message) {
-    CalloutCall *call = CONTAINER_OF(port, CalloutCall, port);
-    if (call->is_answered || message->payload.len > JWT_BYTES_MAX)
-        return;
-    call->is_answered = true;
-    buf_append(&call->response, message->payload);
-    timer_set(port->home, &call->timer, port->home->now_ns);
-}
-
 void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cookie), void *cookie) {
-    static const PortOps ops = {.kind = PORT_SYSTEM, .deliver = on_response};
-    Account *account = bus_account(here->bus, call->account);
+    static const InboxOps ops = {.done = on_done,
+                                 .accept = is_acceptable,
+                                 .retries_max = RETRIES_MAX,
+                                 .retry_ns = ASK_AGAIN_NS};
     char id[NUID_LEN];
-    Buf reply = {0};
-    call->port = (Port){.ops = &ops, .home = here};
+    Buf reply = {0}, headers = {0};
     call->done = done;
     call->cookie = cookie;
-    call->until_ns = here->now_ns + call->timeout_ns;
-    timer_init(&call->timer, on_timer);
     nuid_write(&here->rand, id, sizeof id);
     buf_printf(&reply, "$SYS._INBOX.%.*s", NUID_LEN, id);
-    call->sub = sub_add(account, &call->port, buf_slice(&reply), (Slice){0}, (Slice){0}, false);
+    if (call->is_sealed)
+        buf_printf(&headers, "NATS/1.0\r\nNats-Server-Xkey: %s\r\n\r\n", call->keys->curve_id);
+    const Message message = {.subject = LIT("$SYS.REQ.USER.AUTH"),
+                             .headers = buf_slice(&headers),
+                             .payload = buf_slice(&call->request)};
+    inbox_open(&call->inbox, &ops, here, bus_account(here->bus, call->account), buf_slice(&reply));
+    inbox_send(&call->inbox, &call->asking, (Slice){0}, &message, call->timeout_ns);
     buf_done(&reply);
-    publish_request(call);
+    buf_done(&headers);
 }
 
 const AuthUser *callout_call_user(CalloutCall *call, Worker *here, const Credentials *credentials,
@@ -143,9 +111,9 @@ const AuthUser *callout_call_user(CalloutCall *call, Worker *here, const Credent
     Slice still_missing;
     if (call->readings++ > 0)
         out_missing = &still_missing;
-    if (!call->is_heard)
+    if (call->asking.state == REQUEST_UNHEARD)
         buf_append_lit(out_why, "the auth callout service could not be asked");
-    else if (!call->is_answered)
+    else if (call->asking.state == REQUEST_HEARD)
         buf_append_lit(out_why, "The auth callout service did not answer");
     else if (call->response.len == 0)
         buf_printf(out_why, "Auth callout violation: \"no reason supplied\" on account \"%.*s\"",
@@ -165,7 +133,7 @@ size_t callout_call_account(const CalloutCall *call) {
 void callout_call_free(CalloutCall *call) {
     if (!call)
         return;
-    stop_waiting(call);
+    inbox_close(&call->inbox);
     if (call->request.len)
         explicit_bzero(call->request.ptr, call->request.len); /* passwords */
     buf_done(&call->user);
@@ -179,6 +147,6 @@ void callout_call_free(CalloutCall *call) {
 
 void callout_call_discard(CalloutCall *call) {
     if (call)
-        call->sub = NULL; /* the bus frees it */
+        inbox_discard(&call->inbox);
     callout_call_free(call);
 }

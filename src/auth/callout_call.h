@@ -10,7 +10,7 @@ typedef struct CalloutCall CalloutCall;
 /* issuer: out_secret of auth_check. NULL: there is no callout to ask. */
 CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slice issuer,
                               const CalloutAsk *ask, uint64_t timeout_ns);
-/* On a worker with a bus. done runs there in a later turn: when the response is there, when nobody
+/* On a worker with a bus. done runs there, after this call: when the response is there, when nobody
  * has listened for half a second, or at the timeout. */
 void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cookie), void *cookie);
 /* After done: the user that the service granted, as by auth_check with AUTH_GRANTED. NULL: out_why

@@ -3,14 +3,14 @@ bus_sources = files(
   'extensions.c', 'forwards.c', 'group_parts.c', 'import.c', 'interest.c', 'latency.c', 'mapping.c',
   'match_cache.c', 'message.c', 'publish.c', 'query.c', 'ref_table.c', 'reroute.c', 'response.c',
   'service.c', 'shadow.c', 'subject_interest.c', 'trace.c', 'trace_report.c', 'unheard.c',
-  'watch.c',
+  'request.c', 'watch.c',
 )
 bus_lib = static_library('bus', bus_sources, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])
 bus_dep = declare_dependency(link_with: bus_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])
 
 bus_tests = [
   'bus_far_test', 'bus_test', 'bus_threads_test', 'denials_test', 'interest_test', 'mapping_test',
-  'ref_table_test',
+  'ref_table_test', 'request_test',
 ]
 foreach name : bus_tests
   test(name, executable(name, name + '.c', dependencies: [bus_dep, cmocka]), suite: ['unit', 'threads'])

@@ -6,6 +6,7 @@ foreach room : [
   'index',
   'config',
   'call',
+  'client',
   'message',
   'consumer',
   'blob',

@@ -1,152 +1,128 @@
-/* A question goes to worker 0, which publishes it and hears the answers; they come back by
- * mail. Its number is the last part of the reply's subject. */
+/* A question goes by mail to worker 0, which has a bus. Each answer comes back by mail, and then
+ * the question itself. */
 #include "server/account_ask.h"
 
-#include "base/map.h"
 #include "base/mem.h"
 #include "base/nuid.h"
-#include "bus/bus.h"
+#include "bus/request.h"
 #include "proto/jwt.h"
 
 struct AccountAsk {
-    Port port; /* on worker 0 */
+    Inbox inbox; /* on worker 0; closed until somebody asks */
     Worker *main;
     size_t system_account;
-    char inbox[NUID_LEN];
-    Sub *sub; /* on worker 0; NULL until somebody asks */
-    uint64_t last_number;
-    Map64 waiting; /* number -> Question */
 };
 
 typedef struct Question {
-    AccountAsk *ask;
-    uint64_t number;
-    Timer timer;
-    AccountQuestion what;
-    size_t complete; /* servers */
-} Question;
-
-/* To worker 0 with the question, back with an answer. */
-typedef struct AskMail {
     Mail mail; /* first */
     AccountAsk *ask;
-    uint64_t number;
-    Buf subject, text;
-} AskMail;
+    AccountQuestion what;
+    Buf subject, payload;
+    BusRequest request;
+    Buf answer;      /* the one that ended it */
+    size_t complete; /* servers; on the main worker */
+} Question;
 
-static void end_question(AccountAsk *ask, Question *question) {
-    (void)map64_remove(&ask->waiting, question->number);
-    timer_cancel(ask->main, &question->timer);
-    question->what.heard(question->what.cookie, (Slice){0});
+typedef struct AnswerMail {
+    Mail mail; /* first */
+    Question *question;
+    Buf text;
+} AnswerMail;
+
+static void question_free(BusRequest *request) {
+    Question *question = CONTAINER_OF(request, Question, request);
+    buf_done(&question->subject);
+    buf_done(&question->payload);
+    buf_done(&question->answer);
     mem_free(question);
 }
 
-static void free_mail(AskMail *mail) {
-    buf_done(&mail->subject);
-    buf_done(&mail->text);
-    mem_free(mail);
+static void end_arrives(Worker *main, Mail *mail) {
+    Question *question = CONTAINER_OF(mail, Question, mail);
+    if (question->answer.len)
+        question->what.heard(question->what.cookie, buf_slice(&question->answer));
+    question->what.heard(question->what.cookie, (Slice){0});
+    question_free(&question->request);
+}
+
+static void on_done(BusRequest *request) {
+    Question *question = CONTAINER_OF(request, Question, request);
+    buf_append(&question->answer, request->answer);
+    question->mail.arrive = end_arrives;
+    worker_post(request->inbox->port.home, question->ask->main, &question->mail);
 }
 
 static void answer_arrives(Worker *main, Mail *mail) {
-    AskMail *said = CONTAINER_OF(mail, AskMail, mail);
-    Question *question = map64_get(&said->ask->waiting, said->number);
-    if (question && said->text.len > 0) {
-        question->what.heard(question->what.cookie, buf_slice(&said->text));
-        if (question->what.wants_all)
-            timer_set(main, &question->timer, main->now_ns + question->what.timeout_ns);
-        else
-            end_question(said->ask, question);
-    } else if (question && question->what.on_complete) {
-        question->what.on_complete(question->what.cookie, ++question->complete);
-    }
-    free_mail(said);
-}
-
-static void unheard_arrives(Worker *main, Mail *mail) {
-    AskMail *asked = CONTAINER_OF(mail, AskMail, mail);
-    Question *question = map64_get(&asked->ask->waiting, asked->number);
-    if (question && !question->what.wants_all)
-        end_question(asked->ask, question);
-    free_mail(asked);
+    AnswerMail *answer = CONTAINER_OF(mail, AnswerMail, mail);
+    const AccountQuestion *what = &answer->question->what;
+    if (answer->text.len)
+        what->heard(what->cookie, buf_slice(&answer->text));
+    else if (what->on_complete)
+        what->on_complete(what->cookie, ++answer->question->complete);
+    buf_done(&answer->text);
+    mem_free(answer);
 }
 
 /* A server that has no JWT, or no more, sends an empty message. */
-static void deliver(Port *port, Sub *sub, const Message *message) {
-    AccountAsk *ask = CONTAINER_OF(port, AccountAsk, port);
-    size_t dot = message->subject.len;
-    uint64_t number;
-    (void)sub;
-    while (dot > 0 && message->subject.ptr[dot - 1] != '.')
-        dot--;
-    if (message->payload.len > NKEY_TEXT_LEN + 1 + JWT_BYTES_MAX ||
-        slice_parse_u64(slice_from_at(message->subject, dot), &number) != OK)
-        return;
-    AskMail *said = mem_zalloc(sizeof *said);
-    said->mail.arrive = answer_arrives;
-    said->ask = ask;
-    said->number = number;
-    buf_append(&said->text, message->payload);
-    worker_post(port->home, ask->main, &said->mail);
+static bool on_answer(BusRequest *request, Slice text) {
+    Question *question = CONTAINER_OF(request, Question, request);
+    if (text.len > NKEY_TEXT_LEN + 1 + JWT_BYTES_MAX)
+        return false;
+    if (text.len && !question->what.wants_all)
+        return true;
+    if (text.len)
+        bus_request_set_timeout(request, question->what.timeout_ns);
+    AnswerMail *answer = mem_alloc(sizeof *answer);
+    *answer = (AnswerMail){.mail.arrive = answer_arrives, .question = question};
+    buf_append(&answer->text, text);
+    worker_post(request->inbox->port.home, question->ask->main, &answer->mail);
+    return false;
 }
 
-static const PortOps port_ops = {.kind = PORT_SYSTEM, .deliver = deliver};
+/* One listener is this server's own resolver. */
+static bool publish(BusRequest *request, const Message *message) {
+    return bus_publish(request->inbox->account, message->subject, message, NULL) > 1 ||
+           CONTAINER_OF(request, Question, request)->what.wants_all;
+}
+
+static void open_inbox(AccountAsk *ask, Worker *first) {
+    static const InboxOps ops = {
+        .done = on_done, .on_cancel = question_free, .publish = publish, .accept = on_answer};
+    char id[NUID_LEN];
+    Buf subject = {0};
+    nuid_write(&first->rand, id, sizeof id);
+    buf_printf(&subject, "$SYS._INBOX.%.*s.*", NUID_LEN, id);
+    inbox_open(&ask->inbox, &ops, first, bus_account(first->bus, ask->system_account),
+               buf_slice(&subject));
+    buf_done(&subject);
+}
 
 static void question_arrives(Worker *first, Mail *mail) {
-    AskMail *asked = CONTAINER_OF(mail, AskMail, mail);
-    AccountAsk *ask = asked->ask;
-    Account *system = bus_account(first->bus, ask->system_account);
-    Buf inbox = {0}, reply = {0};
-    buf_printf(&inbox, "$SYS._INBOX.%.*s.*", NUID_LEN, ask->inbox);
-    if (!ask->sub)
-        ask->sub = sub_add(system, &ask->port, buf_slice(&inbox), (Slice){0}, (Slice){0}, false);
-    buf_printf(&reply, "$SYS._INBOX.%.*s.%llu", NUID_LEN, ask->inbox,
-               (unsigned long long)asked->number);
-    const Message message = {.subject = buf_slice(&asked->subject),
-                             .reply = buf_slice(&reply),
-                             .payload = buf_slice(&asked->text)};
-    const size_t listeners = bus_publish(system, message.subject, &message, NULL);
-    buf_done(&inbox);
-    buf_done(&reply);
-    if (listeners > 1) { /* one is this server's own resolver */
-        free_mail(asked);
-        return;
-    }
-    asked->mail.arrive = unheard_arrives;
-    worker_post(first, ask->main, &asked->mail);
-}
-
-static void on_late(Timer *timer) {
-    Question *question = CONTAINER_OF(timer, Question, timer);
-    end_question(question->ask, question);
+    Question *question = CONTAINER_OF(mail, Question, mail);
+    AccountAsk *ask = question->ask;
+    const Message message = {.subject = buf_slice(&question->subject),
+                             .payload = buf_slice(&question->payload)};
+    if (!ask->inbox.account)
+        open_inbox(ask, first);
+    inbox_send(&ask->inbox, &question->request, (Slice){0}, &message, question->what.timeout_ns);
 }
 
 AccountAsk *account_ask_new(Worker *main, size_t system_account) {
-    AccountAsk *ask = mem_zalloc(sizeof *ask);
-    ask->port = (Port){.ops = &port_ops, .home = main->all[0]};
-    ask->main = main;
-    ask->system_account = system_account;
-    nuid_write(&main->rand, ask->inbox, NUID_LEN);
+    AccountAsk *ask = mem_alloc(sizeof *ask);
+    *ask = (AccountAsk){.main = main, .system_account = system_account};
     return ask;
 }
 
 void account_ask_free(AccountAsk *ask) {
-    if (!ask)
-        return;
-    map64_done_with_values(&ask->waiting);
+    if (ask)
+        inbox_discard(&ask->inbox);
     mem_free(ask);
 }
 
 void account_ask_send(AccountAsk *ask, const AccountQuestion *what) {
     Question *question = mem_alloc(sizeof *question);
-    *question = (Question){.ask = ask, .number = ++ask->last_number, .what = *what};
-    (void)map64_put(&ask->waiting, question->number, question);
-    timer_init(&question->timer, on_late);
-    timer_set(ask->main, &question->timer, ask->main->now_ns + what->timeout_ns);
-    AskMail *asked = mem_zalloc(sizeof *asked);
-    asked->mail.arrive = question_arrives;
-    asked->ask = ask;
-    asked->number = question->number;
-    buf_append(&asked->subject, what->subject);
-    buf_append(&asked->text, what->payload);
-    worker_post(ask->main, ask->main->all[0], &asked->mail);
+    *question = (Question){.mail.arrive = question_arrives, .ask = ask, .what = *what};
+    buf_append(&question->subject, what->subject);
+    buf_append(&question->payload, what->payload);
+    worker_post(ask->main, ask->main->all[0], &question->mail);
 }

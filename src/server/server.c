@@ -231,6 +231,7 @@ static void stop(Server *server) {
         clients_free(server->all[i]->clients);
     }
     mqtt_door_free(server->mqtt);
+    account_ask_free(server->directory_facts.ask);
     for (unsigned i = 0; server->all != NULL && i < server->main->count; i++)
         if (server->all[i]->bus != NULL)
             bus_free(server->all[i]->bus);
@@ -243,7 +244,6 @@ static void stop(Server *server) {
         pages_free(server->pages);
     events_free(server->events);
     claims_service_free(server->claims);
-    account_ask_free(server->directory_facts.ask);
     account_directory_free(server->directory);
     heartbeat_free(server->heartbeat);
     services_free(server->services);

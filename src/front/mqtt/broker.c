@@ -6,6 +6,9 @@
 #include "jetstream/call/jetstream_root.h"
 #include "proto/subject.h"
 
+/* Answers come to "$MQTT.JSA.<asker>.<kind>.<number>". */
+#define REQUESTS_INBOX "$MQTT.JSA."
+
 /* The subject is "$MQTT.JSA.<asker>.SP.<hash of the client ID>.<number>". */
 static void on_save(Port *port, Sub *sub, const Message *message) {
     Broker *broker = CONTAINER_OF(port, Broker, saves);
@@ -57,7 +60,8 @@ Broker *broker_of(Brokers *brokers, Account *account) {
     broker->brokers = brokers;
     broker->domain = streams_domain(brokers, account);
     broker->saves = (Port){.ops = &ops, .home = brokers->home};
-    requests_init(&broker->requests, brokers->home, account, domain, facts->api_timeout_ns);
+    requests_init(&broker->requests, brokers->home, account, REQUESTS_INBOX, domain,
+                  facts->api_timeout_ns);
     job_init(&broker->setup, &broker->requests, broker_on_setup);
     list_init(&broker->waiting);
     (void)sub_add(account, &broker->saves, LIT(REQUESTS_INBOX "*." REPLY_SESSION ".*.*"),

@@ -4,7 +4,7 @@
 
 #include "front/mqtt/layout.h"
 #include "front/mqtt/mqtt_door.h"
-#include "front/mqtt/requests.h"
+#include "jetstream/client/requests.h"
 
 typedef struct Session Session;
 typedef struct Sweeper Sweeper;

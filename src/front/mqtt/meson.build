@@ -5,7 +5,6 @@ mqtt_sources = files(
   'mqtt_client.c',
   'mqtt_door.c',
   'outbound.c',
-  'requests.c',
   'retained.c',
   'scan.c',
   'session.c',

@@ -2,7 +2,7 @@
  * Zero-initialised is a scan that has ended. */
 #pragma once
 
-#include "front/mqtt/requests.h"
+#include "jetstream/client/requests.h"
 
 typedef struct Scan {
     Job *job;

@@ -45,7 +45,7 @@ static size_t replicas_of(const Broker *broker) {
 static void fail(Broker *broker, const char *verb, Slice why) {
     buf_printf(&broker->setup_error, "%s %s stream for account \"%.*s\": %.*s", verb,
                STREAMS[broker->checked - 1].purpose,
-               SLICE_ARG(account_name(broker->requests.account)), SLICE_ARG(why));
+               SLICE_ARG(account_name(broker->requests.inbox.account)), SLICE_ARG(why));
 }
 
 static void on_created(void *cookie, const Answer *answer) {
@@ -60,7 +60,7 @@ static void create(Broker *broker, size_t i) {
 
     if (i == 0)
         LOG_INFO("Creating MQTT streams/consumers", "with replicas %zu for account \"%.*s\"",
-                 replicas_of(broker), SLICE_ARG(account_name(broker->requests.account)));
+                 replicas_of(broker), SLICE_ARG(account_name(broker->requests.inbox.account)));
     buf_printf(&config, "{\"name\":\"%s\",\"storage\":\"file\",%s", STREAMS[i].name,
                STREAMS[i].policy);
     json_add_list(&config, "subjects", &subjects, 1);
@@ -108,7 +108,7 @@ static void check_config(Broker *broker, size_t i, Slice config) {
                     "%s stream replicas mismatch: current is %llu but configuration is %u for "
                     "'%.*s > %s'",
                     STREAMS[i].purpose, (unsigned long long)replicas, wanted,
-                    SLICE_ARG(account_name(broker->requests.account)), STREAMS[i].name);
+                    SLICE_ARG(account_name(broker->requests.inbox.account)), STREAMS[i].name);
     if (slice_equal(subjects, LIT("[\"$MQTT.rmsgs\"]")))
         fail(broker, "use",
              LIT("it has the layout of nats-server before 2.10: let an MQTT client connect to a "

@@ -49,7 +49,7 @@ static void post(const Broker *from, Worker *to, void (*arrive)(Worker *, Mail *
     SweepMail *sweep = mem_alloc(sizeof *sweep + id.len);
     *sweep = (SweepMail){.mail.arrive = arrive,
                          .all = from->brokers->all,
-                         .account = account_index(from->requests.account),
+                         .account = account_index(from->requests.inbox.account),
                          .seq = seq,
                          .id_len = id.len};
     memcpy(sweep->id, id.ptr, id.len);
@@ -74,7 +74,8 @@ static void retry_later(Sweeper *sweeper, bool *has_failed, Slice error) {
     Worker *home = job_home(&sweeper->job);
     if (!*has_failed)
         LOG_WARNING("MQTT could not sweep", "%s of account \"%.*s\": %.*s", sweeper->scan.stream,
-                    SLICE_ARG(account_name(sweeper->broker->requests.account)), SLICE_ARG(error));
+                    SLICE_ARG(account_name(sweeper->broker->requests.inbox.account)),
+                    SLICE_ARG(error));
     *has_failed = true;
     if (timer_is_set(&sweeper->retry))
         return;
@@ -163,8 +164,8 @@ static void watch_retained(Sweeper *sweeper) {
         "\"mem_storage\":true,\"inactive_threshold\":%llu}}",
         SLICE_ARG(inbox), (unsigned long long)WATCH_LINGER_S * NS_PER_S);
     sweeper->watch = (Port){.ops = &ops, .home = home};
-    (void)sub_add(sweeper->job.requests->account, &sweeper->watch, inbox, (Slice){0}, (Slice){0},
-                  false);
+    (void)sub_add(sweeper->job.requests->inbox.account, &sweeper->watch, inbox, (Slice){0},
+                  (Slice){0}, false);
     job_call(&sweeper->job, NULL, NULL, body, "CONSUMER.CREATE." RETAINED_STREAM);
 }
 
@@ -212,7 +213,7 @@ static void leftovers_arrive(Worker *here, Mail *mail) {
 }
 
 void sweeper_start(Broker *broker) {
-    Worker *home = account_home(broker->requests.account);
+    Worker *home = account_home(broker->requests.inbox.account);
     post(broker, home, start_arrives, LIT(""), 0);
     if (broker->has_leftovers)
         post(broker, home, leftovers_arrive, LIT(""), 0);

@@ -1,6 +1,8 @@
 #include "jetstream/takeover/takeover_driver.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "bus/request.h"
 #include "jetstream/catalog/catalog.h"
 #include "journal/progress.h"
 #include "proto/json.h"
@@ -107,18 +109,18 @@ static void end_stream(TakeoverDriver *driver, TakeoverStream *stream) {
     worker_run_next_turn(driver->home, &driver->task);
 }
 
-static void on_answer(Port *port, Sub *sub, const Message *message) {
-    TakeoverDriver *driver = CONTAINER_OF(port, TakeoverDriver, port);
+/* The request to restore one stream. The driver ends only after all of them. */
+typedef struct Asking {
+    Inbox inbox;
+    BusRequest request;
+    TakeoverDriver *driver;
+    TakeoverStream *stream;
+} Asking;
+
+static void take_answer(TakeoverDriver *driver, TakeoverStream *stream, Slice json) {
     Takeover *takeover = driver->takeover;
     Answer answer = {0};
-    uint64_t at;
-    (void)sub;
-    if (slice_parse_u64(slice_from_at(message->subject, reply_prefix.len), &at) != OK ||
-        at >= takeover->streams.len)
-        return;
-    TakeoverStream *stream = &takeover->streams.at[at];
-    if (json_read(message->payload, &answer_schema, JSON_LOOSE, driver->home->turn, &answer,
-                  NULL) != OK ||
+    if (json_read(json, &answer_schema, JSON_LOOSE, driver->home->turn, &answer, NULL) != OK ||
         !(answer.has_error || answer.has_state))
         answer = (Answer){.has_error = true, .why = LIT("no answer that is understood")};
     if (answer.has_error) {
@@ -130,7 +132,17 @@ static void on_answer(Port *port, Sub *sub, const Message *message) {
         stream->bytes = answer.bytes;
         log_stream(stream);
     }
-    end_stream(driver, stream);
+}
+
+static void on_done(BusRequest *request) {
+    Asking *asking = CONTAINER_OF(request, Asking, request);
+    if (request->state == REQUEST_ANSWERED)
+        take_answer(asking->driver, asking->stream, request->answer);
+    else
+        buf_append_lit(&asking->stream->refusal, "no stream can have that name");
+    end_stream(asking->driver, asking->stream);
+    inbox_close(&asking->inbox);
+    mem_free(asking);
 }
 
 /* ---- requests ---- */
@@ -149,17 +161,17 @@ static void write_request(TakeoverStream *stream, Buf *out) {
 }
 
 static void ask(TakeoverDriver *driver, TakeoverStream *stream, size_t at) {
+    static const InboxOps ops = {.done = on_done};
     Buf subject = {0}, reply = {0}, body = {0};
     Account *account = bus_account_by_name(driver->home->bus, stream->dir->account);
     buf_printf(&subject, "$JS.API.STREAM.RESTORE.%.*s", SLICE_ARG(stream->dir->name));
     buf_printf(&reply, "%.*s%zu", SLICE_ARG(reply_prefix), at);
     write_request(stream, &body);
-    Message message = {
-        .subject = buf_slice(&subject), .reply = buf_slice(&reply), .payload = buf_slice(&body)};
-    if (bus_publish(account, message.subject, &message, NULL) == 0)
-        buf_append_lit(&stream->refusal, "no stream can have that name");
-    if (stream->refusal.len)
-        end_stream(driver, stream);
+    const Message message = {.subject = buf_slice(&subject), .payload = buf_slice(&body)};
+    Asking *asking = mem_alloc(sizeof *asking);
+    *asking = (Asking){.driver = driver, .stream = stream};
+    inbox_open(&asking->inbox, &ops, driver->home, account, buf_slice(&reply));
+    inbox_send(&asking->inbox, &asking->request, (Slice){0}, &message, REQUEST_NO_TIMEOUT);
     buf_done(&subject);
     buf_done(&reply);
     buf_done(&body);
@@ -207,18 +219,10 @@ static void run(Task *task) {
 
 static void on_start(Worker *here, Mail *mail) {
     TakeoverDriver *driver = CONTAINER_OF(mail, TakeoverDriver, start);
-    Buf subject = {0};
-    buf_printf(&subject, "%.*s*", SLICE_ARG(reply_prefix));
-    for (size_t i = 0; i < bus_account_count(here->bus); i++)
-        (void)sub_add(bus_account(here->bus, i), &driver->port, buf_slice(&subject), (Slice){0},
-                      (Slice){0}, false);
-    buf_done(&subject);
     worker_run_next_turn(here, &driver->task);
 }
 
 /* ---- set-up ---- */
-
-static const PortOps port_ops = {.kind = PORT_SYSTEM, .deliver = on_answer};
 
 void takeover_driver_init(TakeoverDriver *driver, Takeover *takeover, Worker **all,
                           void (*ended)(TakeoverDriver *driver)) {
@@ -226,7 +230,6 @@ void takeover_driver_init(TakeoverDriver *driver, Takeover *takeover, Worker **a
         .archives = {.open = open_archive},
         .takeover = takeover,
         .home = all[0],
-        .port = {.ops = &port_ops, .home = all[0]},
         .start = {.arrive = on_start},
         .ended = ended,
     };

@@ -10,7 +10,6 @@ typedef struct TakeoverDriver {
     LocalArchives archives; /* first; for the options of its JetStream */
     Takeover *takeover;
     Worker *home;
-    Port port;
     Task task;
     Mail start, end;
     void (*ended)(struct TakeoverDriver *driver); /* on the main worker */

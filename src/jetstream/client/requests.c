@@ -1,5 +1,6 @@
-#include "front/mqtt/requests.h"
+#include "jetstream/client/requests.h"
 
+#include <limits.h>
 #include <stdarg.h>
 
 #include "base/mem.h"
@@ -21,16 +22,13 @@ enum { CALLS_MAX = 4096 };
 #define KIND_CALL LIT("API")
 
 typedef struct Request {
-    Link link, unheard_link;
+    BusRequest base;
     Job *job;
     OnAnswer *done;
     void *cookie;
-    uint64_t number, due_ns;
-    Arena *arena;  /* of copy */
-    Message *copy; /* while it is unheard */
-    char *answer;  /* NULL = none came */
-    size_t answer_len;
     bool is_call;
+    bool is_unheard; /* it counts in Job.unheard */
+    bool is_counted; /* in Requests.calls */
 } Request;
 
 static const JsonField ERROR_FIELDS[] = {
@@ -126,7 +124,7 @@ Slice turn_printf(Worker *home, const char *format, ...) {
 /* A subscriber of `#` does not stand in for JetStream. But where JetStream lies behind an import of
  * `>`, it never shows under its own subjects, and every request goes out. */
 static bool is_jetstream_away(Requests *requests, Slice subject) {
-    const bool is_there = bus_has_named_interest(requests->account, subject);
+    const bool is_there = bus_has_named_interest(requests->inbox.account, subject);
     requests->has_seen_jetstream |= is_there;
     return !is_there && requests->has_seen_jetstream;
 }
@@ -134,181 +132,92 @@ static bool is_jetstream_away(Requests *requests, Slice subject) {
 /* A leafnode may share the API (default_js_domain). Its JetStream would answer too, about other
  * streams of the same names. */
 static bool is_for_own_jetstream(const Requests *requests, Slice subject) {
-    const JetStream *js = requests->port.home->jetstream;
+    const JetStream *js = requests->inbox.port.home->jetstream;
     return js && slice_starts_with(subject, LIT("$JS.API.")) &&
-           js->options->account_is_enabled[account_index(requests->account)];
+           js->options->account_is_enabled[account_index(requests->inbox.account)];
 }
 
 /* False: nobody listens. The account's mappings apply, which may send the API elsewhere. */
 static bool publish(Requests *requests, Message message) {
-    Slice mapped = account_map_subject(requests->account, message.subject);
+    Slice mapped = account_map_subject(requests->inbox.account, message.subject);
     if (mapped.len == 0 || (message.reply.len && is_jetstream_away(requests, mapped)))
         return false;
     if (mapped.ptr != message.subject.ptr)
-        message.subject = arena_copy(requests->port.home->turn, mapped);
+        message.subject = arena_copy(requests->inbox.port.home->turn, mapped);
     else if (is_for_own_jetstream(requests, mapped))
         message.via = VIA_NO_LEAFNODE;
-    requests->is_sending = true;
-    size_t receivers = bus_publish(requests->account, message.subject, &message, NULL);
-    requests->is_sending = false;
-    return receivers > 0;
+    return bus_publish(requests->inbox.account, message.subject, &message, NULL) > 0;
 }
 
 bool requests_reach_own_stream(const Requests *requests, const char *stream) {
-    Worker *home = requests->port.home;
+    Worker *home = requests->inbox.port.home;
     const Slice call = turn_printf(home, "$JS.API.STREAM.INFO.%s", stream);
     return requests->domain.len == 0 && home->jetstream &&
-           jetstream_find(home->jetstream, requests->account, slice_of_text(stream)) &&
-           slice_equal(account_map_subject(requests->account, call), call);
+           jetstream_find(home->jetstream, requests->inbox.account, slice_of_text(stream)) &&
+           slice_equal(account_map_subject(requests->inbox.account, call), call);
 }
 
 void requests_tell(Requests *requests, Slice subject, Slice payload) {
     (void)publish(requests, (Message){.subject = subject, .payload = payload});
 }
 
-static void request_free(Request *request) {
-    arena_free(request->arena);
-    mem_free(request->answer);
-    mem_free(request);
+static void request_free(BusRequest *base) {
+    mem_free(CONTAINER_OF(base, Request, base));
 }
 
-static bool try_to_send(Requests *requests, const Request *request, const Message *message) {
-    return !(request->is_call && requests->calls >= CALLS_MAX) && publish(requests, *message);
+static void set_unheard(Request *request, bool is_unheard) {
+    request->job->unheard -= request->is_unheard;
+    request->job->unheard += is_unheard;
+    request->is_unheard = is_unheard;
 }
 
-static void mark_heard(Request *request) {
-    if (!link_is_listed(&request->unheard_link))
-        return;
-    request->job->unheard--;
-    request->job->requests->calls += request->is_call;
-    list_remove(&request->unheard_link);
+static bool try_to_send(BusRequest *base, const Message *message) {
+    Request *request = CONTAINER_OF(base, Request, base);
+    Requests *requests = request->job->requests;
+    const bool must_wait = (request->job->unheard > 0 && !request->is_unheard) ||
+                           (request->is_call && requests->calls >= CALLS_MAX);
+    const bool is_heard = !must_wait && publish(requests, *message);
+    const bool is_open = base->state != REQUEST_ANSWERED;
+
+    set_unheard(request, is_open && !is_heard);
+    request->is_counted = is_open && is_heard && request->is_call;
+    requests->calls += request->is_counted;
+    return is_heard;
 }
 
-static void finish(Requests *requests, Request *request) {
-    map64_remove(&requests->by_number, request->number);
-    mark_heard(request);
-    requests->calls -= request->is_call;
-    list_remove(&request->link);
-    list_push_back(&requests->answered, &request->link);
-    /* A job whose answers come at once must not have the turn to itself. */
-    if (requests->is_sending)
-        worker_run_next_turn(requests->port.home, &requests->task);
-    else
-        worker_run_this_turn(requests->port.home, &requests->task);
+static void on_done(BusRequest *base) {
+    Request *request = CONTAINER_OF(base, Request, base);
+    Worker *home = job_home(request->job);
+    Answer answer = {.error = LIT("timeout: JetStream did not answer within js_api_timeout")};
+
+    set_unheard(request, false);
+    request->job->requests->calls -= request->is_counted;
+    if (base->state == REQUEST_ANSWERED)
+        answer_parse(base->answer, home->turn, &answer);
+    if (answer.code)
+        answer.error =
+            turn_printf(home, "%.*s (%lld)", SLICE_ARG(answer.error), (long long)answer.code);
+    if (request->done)
+        request->done(request->cookie, &answer);
+    job_release(request->job);
+    request_free(base);
 }
 
-static void deliver(Port *port, Sub *sub, const Message *message) {
-    Requests *requests = CONTAINER_OF(port, Requests, port);
-    const char *dot = memrchr(message->subject.ptr, '.', message->subject.len);
-    uint64_t number;
-
-    if (!dot || slice_parse_u64(slice_from_at(message->subject, dot + 1 - message->subject.ptr),
-                                &number) != OK)
-        return;
-    Request *request = map64_get(&requests->by_number, number);
-    if (!request)
-        return;
-    request->answer = mem_copy(message->payload.ptr, message->payload.len);
-    request->answer_len = message->payload.len;
-    finish(requests, request);
-}
-
-static void hand_out_answers(Task *task) {
-    Requests *requests = CONTAINER_OF(task, Requests, task);
-    for (Link *link; (link = list_pop_front(&requests->answered));) {
-        Request *request = CONTAINER_OF(link, Request, link);
-        Answer answer = {.error = LIT("timeout: JetStream did not answer within js_api_timeout")};
-        if (request->answer)
-            answer_parse(slice_from(request->answer, request->answer_len),
-                         requests->port.home->turn, &answer);
-        if (answer.code)
-            answer.error = turn_printf(requests->port.home, "%.*s (%lld)", SLICE_ARG(answer.error),
-                                       (long long)answer.code);
-        if (request->done)
-            request->done(request->cookie, &answer);
-        job_release(request->job);
-        request_free(request);
-    }
-}
-
-static void wake_by(Requests *requests, uint64_t due_ns) {
-    if (!timer_is_set(&requests->timer) || due_ns < requests->timer.due_ns)
-        timer_set(requests->port.home, &requests->timer, due_ns);
-}
-
-static void on_timer(Timer *timer) {
-    Requests *requests = CONTAINER_OF(timer, Requests, timer);
-    const uint64_t now_ns = requests->port.home->now_ns;
-
-    LIST_FOR_EACH(link, &requests->waiting) {
-        Request *request = CONTAINER_OF(link, Request, link);
-        if (request->due_ns > now_ns) {
-            wake_by(requests, request->due_ns);
-            break;
-        }
-        finish(requests, request);
-    }
-    LIST_FOR_EACH(link, &requests->unheard) {
-        Request *request = CONTAINER_OF(link, Request, unheard_link);
-        if (try_to_send(requests, request, request->copy))
-            mark_heard(request);
-        else
-            wake_by(requests, now_ns + RETRY_NS);
-    }
-}
-
-static void retry_later(Requests *requests, Request *request, const Message *message) {
-    Arena *arena = request->arena = arena_new_small();
-    request->copy = arena_alloc(arena, sizeof *request->copy);
-    *request->copy = (Message){.subject = arena_copy(arena, message->subject),
-                               .reply = arena_copy(arena, message->reply),
-                               .headers = arena_copy(arena, message->headers),
-                               .payload = arena_copy(arena, message->payload),
-                               .via = message->via};
-    request->job->unheard++;
-    requests->calls -= request->is_call;
-    list_push_back(&requests->unheard, &request->unheard_link);
-    wake_by(requests, requests->port.home->now_ns + RETRY_NS);
-}
-
-static Buf *begin_reply(Requests *requests, Slice kind) {
-    Buf *reply = &requests->reply;
-    buf_clear(reply);
-    buf_append_lit(reply, REQUESTS_INBOX);
-    buf_append_bytes(reply, requests->asker, sizeof requests->asker);
-    buf_append_char(reply, '.');
-    buf_append(reply, kind);
-    return reply;
-}
-
-void requests_init(Requests *requests, Worker *home, Account *account, Slice domain,
-                   uint64_t timeout_ns) {
-    static const PortOps ops = {.kind = PORT_SYSTEM, .deliver = deliver};
-    *requests = (Requests){.port = {.ops = &ops, .home = home},
-                           .account = account,
-                           .domain = domain,
-                           .timeout_ns = timeout_ns};
+void requests_init(Requests *requests, Worker *home, Account *account, const char *prefix,
+                   Slice domain, uint64_t timeout_ns) {
+    static const InboxOps ops = {.done = on_done,
+                                 .on_cancel = request_free,
+                                 .publish = try_to_send,
+                                 .retries_max = UINT_MAX,
+                                 .retry_ns = RETRY_NS};
+    *requests = (Requests){.domain = domain, .timeout_ns = timeout_ns};
     nuid_write(&home->rand, requests->asker, sizeof requests->asker);
-    list_init(&requests->waiting);
-    list_init(&requests->answered);
-    list_init(&requests->unheard);
-    timer_init(&requests->timer, on_timer);
-    task_init(&requests->task, hand_out_answers);
-    Slice inbox = buf_slice(begin_reply(requests, LIT(">")));
-    (void)sub_add(account, &requests->port, inbox, (Slice){0}, (Slice){0}, false);
+    inbox_open(&requests->inbox, &ops, home, account,
+               turn_printf(home, "%s%.*s.>", prefix, REQUESTS_ASKER_LEN, requests->asker));
 }
 
 void requests_done(Requests *requests) {
-    LIST_FOR_EACH(link, &requests->waiting) {
-        request_free(CONTAINER_OF(link, Request, link));
-    }
-    LIST_FOR_EACH(link, &requests->answered) {
-        request_free(CONTAINER_OF(link, Request, link));
-    }
-    timer_cancel(requests->port.home, &requests->timer);
-    task_cancel(&requests->task);
-    map64_done(&requests->by_number);
-    buf_done(&requests->reply);
+    inbox_discard(&requests->inbox);
 }
 
 void job_init(Job *job, Requests *requests, void (*run)(Task *task)) {
@@ -332,26 +241,10 @@ void job_wake(Job *job) {
 void job_store(Job *job, OnAnswer *done, void *cookie, Slice kind, const Message *message) {
     Requests *requests = job->requests;
     Request *request = mem_alloc(sizeof *request);
-    *request = (Request){.job = job,
-                         .done = done,
-                         .cookie = cookie,
-                         .is_call = slice_equal(kind, KIND_CALL),
-                         .number = ++requests->last_number,
-                         .due_ns = job_home(job)->now_ns + requests->timeout_ns};
-    link_init(&request->unheard_link);
-    list_push_back(&requests->waiting, &request->link);
-    map64_put(&requests->by_number, request->number, request);
-    wake_by(requests, request->due_ns);
+    *request = (Request){
+        .job = job, .done = done, .cookie = cookie, .is_call = slice_equal(kind, KIND_CALL)};
     job_hold(job);
-    requests->calls += request->is_call;
-
-    Buf *reply = begin_reply(requests, kind);
-    buf_append_char(reply, '.');
-    buf_append_u64(reply, request->number);
-    Message asking = *message;
-    asking.reply = buf_slice(reply);
-    if (job->unheard > 0 || (!try_to_send(requests, request, &asking) && !request->answer))
-        retry_later(requests, request, &asking);
+    inbox_send(&requests->inbox, &request->base, kind, message, requests->timeout_ns);
 }
 
 void job_call(Job *job, OnAnswer *done, void *cookie, Slice body, const char *format, ...) {

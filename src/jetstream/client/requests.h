@@ -1,19 +1,16 @@
-/* Requests: what the MQTT door asks of JetStream in one account. They go over the bus like a
- * client's, so the streams may be on this server, in its cluster or behind a leafnode.
+/* Requests: what a front end asks of JetStream in one account. They go over the bus like a
+ * client's, so the streams may be on this server, in its cluster or behind a leafnode. No user's
+ * permissions are checked.
  *
  * Each request ends exactly once, with its answer or with an error, and never inside the call that
  * made it or inside a delivery of the bus. */
 #pragma once
 
-#include "bus/bus.h"
-#include "io/timer.h"
-
-/* Answers come to "$MQTT.JSA.<asker>.<kind>.<number>". */
-#define REQUESTS_INBOX "$MQTT.JSA."
+#include "bus/request.h"
 
 enum { REQUESTS_ASKER_LEN = 8 };
 
-/* The errors of the JetStream API that the door tells apart. */
+/* The errors of the JetStream API that callers tell apart. */
 enum {
     CODE_NO_CONSUMER = 10014,
     CODE_NO_MESSAGE = 10037,
@@ -26,19 +23,12 @@ enum {
 };
 
 typedef struct Requests {
-    Port port;
-    Account *account;
+    Inbox inbox;
     char asker[REQUESTS_ASKER_LEN];
     Slice domain; /* of the API; empty = the account's own JetStream */
-    uint64_t timeout_ns, last_number;
-    Map64 by_number;
-    List waiting, answered; /* oldest first */
-    List unheard;           /* of those waiting: nobody has listened yet */
-    size_t calls;           /* of the API, heard and not answered */
-    Timer timer;
-    Task task;
-    Buf reply;
-    bool is_sending, has_seen_jetstream;
+    uint64_t timeout_ns;
+    size_t calls; /* of the API, heard and not answered */
+    bool has_seen_jetstream;
 } Requests;
 
 /* Work in steps: task runs whenever the job has nothing more to wait for. */
@@ -66,9 +56,9 @@ typedef struct Answer {
 /* May be NULL wherever one is passed. */
 typedef void OnAnswer(void *cookie, const Answer *answer);
 
-/* domain is borrowed until requests_done. */
-void requests_init(Requests *requests, Worker *home, Account *account, Slice domain,
-                   uint64_t timeout_ns);
+/* Answers come to "<prefix><asker>.<kind>.<number>". domain is borrowed until requests_done. */
+void requests_init(Requests *requests, Worker *home, Account *account, const char *prefix,
+                   Slice domain, uint64_t timeout_ns);
 /* After workers_join: open requests are dropped. */
 void requests_done(Requests *requests);
 /* Whether this server or its cluster has the stream and answers for it, so that the extensions of
@@ -89,7 +79,7 @@ Slice turn_printf(Worker *home, const char *format, ...) __attribute__((format(p
 
 void job_init(Job *job, Requests *requests, void (*run)(Task *task));
 static inline Worker *job_home(const Job *job) {
-    return job->requests->port.home;
+    return job->requests->inbox.port.home;
 }
 /* The job waits for something else than a request, until job_release. */
 void job_hold(Job *job);
