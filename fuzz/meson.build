@@ -4,6 +4,7 @@ foreach name : [
   'archive_fuzz',
   'asset_facts_fuzz',
   'base64_fuzz',
+  'bucket_fuzz',
   'bus_frame_fuzz',
   'cert_names_fuzz',
   'conf_fuzz',

@@ -2,6 +2,7 @@
 
 #include "bus/bus_private.h"
 #include "bus/rights.h"
+#include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/json.h"
 #include "proto/subject.h"
@@ -107,12 +108,9 @@ static Slice api_prefix(Slice subject) {
     return slice_starts_with(subject, plain_api) ? plain_api : (Slice){0};
 }
 
-static bool is_of_bucket(Slice subject) {
-    return slice_starts_with(subject, LIT("$KV.")) || slice_starts_with(subject, LIT("$OBJ."));
-}
-
 static Slice name_under(const Use *use, Slice api, Slice tail) {
-    return is_of_bucket(tail) && slice_equal(api, plain_api) ? tail : JOIN(use, api, tail);
+    return bucket_is_domain_subject(tail) && slice_equal(api, plain_api) ? tail
+                                                                         : JOIN(use, api, tail);
 }
 
 /* Of a subject behind the API's prefix. This server's own API has two names: either may allow, and
@@ -142,8 +140,9 @@ static bool may_ask(Use *use, Slice verb, Slice rest) {
 
 static bool may_publish(Use *use, Slice subject) {
     use->lacking = subject;
-    return (is_of_bucket(subject) ? grant_of(use, subject)
-                                  : use->rights->grant(use->from, subject)) >= GRANT_ALLOWED;
+    return (bucket_is_domain_subject(subject)
+                ? grant_of(use, subject)
+                : use->rights->grant(use->from, subject)) >= GRANT_ALLOWED;
 }
 
 /* A publisher learns of subscribers by "no responders". */
@@ -189,9 +188,11 @@ static Verdict decide_txn(Use *use) {
     const Named named = read_body(use, &txn_schema);
     for (use->op = 0; use->op < named.op_count; use->op++) {
         const Named *op = &named.ops[use->op];
-        const Slice subject =
-            op->bucket.len ? JOIN(use, LIT("$KV."), op->bucket, LIT("."), op->key) : op->subject;
-        use->stream = op->bucket.len ? JOIN(use, LIT("KV_"), op->bucket) : op->stream;
+        const Slice subject = op->bucket.len
+                                  ? bucket_kv_subject(use->from->home->turn, op->bucket, op->key)
+                                  : op->subject;
+        use->stream =
+            op->bucket.len ? bucket_kv_stream(use->from->home->turn, op->bucket) : op->stream;
         if (slice_equal(op->op, LIT("check")) &&
             (may_ask(use, msg_get, all) || may_ask(use, direct_get, subject)))
             continue;
@@ -223,7 +224,7 @@ static Verdict decide(Use *use) {
     case EXTENSION_KEYS:
         return decide_keys(use);
     case EXTENSION_OBJECT:
-        use->stream = JOIN(use, LIT("OBJ_"), use->stream);
+        use->stream = bucket_object_stream(use->from->home->turn, use->stream);
         return decide_read(use, all);
     case EXTENSION_RESET: /* it reaches messages before the consumer's start */
         return permit_if(may_ask(use, consumer_create, use->rest) ||

@@ -1,6 +1,7 @@
 /* Enters the other side's interest into the bus, as subscriptions of the connection's port. */
 #include "io/chore.h"
 #include "leafnode/leaf_private.h"
+#include "proto/bucket.h"
 #include "proto/subject.h"
 
 static Slice key_of(Slice subject, Slice queue, Buf *room) {
@@ -40,8 +41,7 @@ static bool is_permitted(LeafConn *leaf, Slice subject, bool *out_may_match) {
 
 /* What domains of JetStream keep apart is no violation: the other side tells of it all the same. */
 static bool is_of_jetstream(Slice subject) {
-    return slice_starts_with(subject, LIT("$JS.")) || slice_starts_with(subject, LIT("$KV.")) ||
-           slice_starts_with(subject, LIT("$OBJ."));
+    return slice_starts_with(subject, LIT("$JS.")) || bucket_is_domain_subject(subject);
 }
 
 static bool has_room_for(const LeafConn *leaf, Slice key) {

@@ -2,6 +2,7 @@ proto_sources = files(
   'archive.c',
   'archive_v1.c',
   'base64.c',
+  'bucket.c',
   'bus_frame.c',
   'conf_clean.c',
   'conf_parse.c',

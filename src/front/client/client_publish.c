@@ -4,6 +4,7 @@
 #include "bus/extensions.h"
 #include "bus/trace.h"
 #include "front/client/client_private.h"
+#include "proto/bucket.h"
 #include "proto/subject.h"
 
 void client_count_in(Client *client, size_t size) {
@@ -126,7 +127,7 @@ static Slice without_domain(const Client *client, Slice subject) {
         !slice_starts_with(slice_from_at(subject, js.len + domain.len), api))
         return subject;
     const Slice rest = slice_from_at(subject, js.len + domain.len + api.len);
-    if (slice_starts_with(rest, LIT("$KV.")) || slice_starts_with(rest, LIT("$OBJ.")))
+    if (bucket_is_domain_subject(rest))
         return rest;
     const Slice prefix = LIT("$JS.API.");
     char *plain = arena_alloc(client->clients->home->turn, prefix.len + rest.len);

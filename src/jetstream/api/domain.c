@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "proto/bucket.h"
 
 typedef struct Republish {
     Mail mail;
@@ -57,7 +58,7 @@ static void republish(ApiPort *port, Slice subject, const Message *message, bool
 }
 
 static bool is_of_bucket(Slice tail) {
-    return slice_starts_with(tail, LIT("$KV.")) || slice_starts_with(tail, LIT("$OBJ."));
+    return bucket_is_domain_subject(tail);
 }
 
 void domain_on_request_of_others(ApiPort *port, const Message *message) {

@@ -1,6 +1,7 @@
 #include "jetstream/api/shared_request.h"
 
 #include "jetstream/catalog/stream_route.h"
+#include "proto/bucket.h"
 #include "proto/subject.h"
 
 Slice shared_request_stream(const ApiPort *port, Slice tail) {
@@ -10,14 +11,8 @@ Slice shared_request_stream(const ApiPort *port, Slice tail) {
         return subject_token(tail, 2);
     if (slice_starts_with(tail, LIT("CONSUMER.MSG.NEXT.")))
         return subject_token(tail, 3);
-    if (slice_starts_with(tail, LIT("$KV."))) {
-        Buf name = {0};
-        buf_append_lit(&name, "KV_");
-        buf_append(&name, subject_token(tail, 1));
-        stream = arena_copy(port->port.home->turn, buf_slice(&name));
-        buf_done(&name);
-        return stream;
-    }
+    if (slice_starts_with(tail, LIT(KV_SUBJECT_PREFIX)))
+        return bucket_kv_stream(port->port.home->turn, subject_token(tail, 1));
     const ApiEndpoint *endpoint = api_find_endpoint(tail, &stream, &consumer, &rest);
     return endpoint && endpoint->scope == API_STREAM ? stream : (Slice){0};
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/slice_list.h"
+#include "proto/bucket.h"
 #include "proto/subject.h"
 
 /* What a request holds: the config, and how to check it. */
@@ -137,7 +138,7 @@ static bool is_object_store(Slice json, Arena *arena) {
     StreamConfig config = {0};
 
     return json_read(json, &name_schema, JSON_LOOSE, arena, &config, NULL) == OK &&
-           slice_starts_with(config.name, LIT("OBJ_"));
+           bucket_is_object_stream(config.name);
 }
 
 ApiError stream_config_parse(Slice json, const ConfigLimits *limits, Arena *error_arena,

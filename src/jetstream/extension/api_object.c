@@ -10,6 +10,7 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/expired.h"
 #include "proto/base64.h"
+#include "proto/bucket.h"
 #include "proto/headers.h"
 
 /* HW.OBJECT.GET: a range of an object's bytes. The stream's index says how long each chunk is, so
@@ -35,29 +36,6 @@ static const JsonField body_rows[] = {
     JSON_ROW(ObjectBody, length, "length", JSON_UINT),
 };
 static const JsonSchema body_schema = JSON_SCHEMA("ObjectGetRequest", body_rows);
-
-/* The part of an object's description that is needed here. */
-typedef struct ObjectMeta {
-    Slice nuid, digest;
-    uint64_t size, chunks;
-    bool deleted, has_options, is_link;
-    Slice link_bucket;
-} ObjectMeta;
-
-static const JsonField link_rows[] = {JSON_ROW(ObjectMeta, link_bucket, "bucket", JSON_STRING)};
-static const JsonSchema link_schema = JSON_SCHEMA("ObjectLink", link_rows);
-static const JsonField option_rows[] = {
-    JSON_OBJECT_ROW("link", &link_schema, offsetof(ObjectMeta, is_link))};
-static const JsonSchema options_schema = JSON_SCHEMA("ObjectMetaOptions", option_rows);
-static const JsonField meta_rows[] = {
-    JSON_ROW(ObjectMeta, nuid, "nuid", JSON_STRING),
-    JSON_ROW(ObjectMeta, digest, "digest", JSON_STRING),
-    JSON_ROW(ObjectMeta, size, "size", JSON_UINT),
-    JSON_ROW(ObjectMeta, chunks, "chunks", JSON_UINT),
-    JSON_ROW(ObjectMeta, deleted, "deleted", JSON_BOOL),
-    JSON_OBJECT_ROW("options", &options_schema, offsetof(ObjectMeta, has_options)),
-};
-static const JsonSchema meta_schema = JSON_SCHEMA("ObjectInfo", meta_rows);
 
 typedef struct ObjectRead {
     Wait wait;
@@ -124,7 +102,7 @@ static Step take_meta(ObjectRead *read, Slice text) {
     ObjectMeta meta = {0};
     Arena *turn = read->call->home->turn;
 
-    if (json_read(text, &meta_schema, JSON_LOOSE, turn, &meta, NULL))
+    if (object_meta_parse(text, turn, &meta) != OK)
         return over(read, damaged);
     if (meta.deleted)
         return over(read, not_found);
@@ -137,8 +115,8 @@ static Step take_meta(ObjectRead *read, Slice text) {
     if (read->left > meta.size - read->offset)
         read->left = meta.size - read->offset;
 
-    Slice name = slice_from_at(stream_name(stream), 4);
-    buf_printf(&read->chunk_subject, "$O.%.*s.C.%.*s", SLICE_ARG(name), SLICE_ARG(meta.nuid));
+    object_subject_write(&read->chunk_subject, bucket_of_object_stream(stream_name(stream)),
+                         OBJECT_CHUNK, meta.nuid);
     const SubjectEntry *entry =
         subject_index_live(&stream->subjects, buf_slice(&read->chunk_subject));
     read->seq = entry ? entry->first : 0;
@@ -276,7 +254,7 @@ static ObjectRead *new_read(ApiCall *call, Stream *stream, const ObjectBody *bod
 /* "$O.<bucket>.M.<name>", the newest message of it. */
 static uint64_t find_meta(Stream *stream, Slice bucket, Slice name) {
     Buf subject = {0};
-    buf_printf(&subject, "$O.%.*s.M.", SLICE_ARG(bucket));
+    object_subject_write(&subject, bucket, OBJECT_META, LIT(""));
     base64_write_url(&subject, name);
     uint64_t seq = stream_last_of(stream, buf_slice(&subject));
     buf_done(&subject);
@@ -347,7 +325,7 @@ static void send_to_leader(ApiCall *call, Slice name) {
  * replica answers, as it answers direct gets. */
 void api_on_hw_object_get(ApiCall *call) {
     Buf name = {0};
-    buf_append_lit(&name, "OBJ_");
+    buf_append_lit(&name, OBJECT_STREAM_PREFIX);
     buf_append(&name, call->stream);
     StreamRef *ref = jetstream_find(call->js, call->account, buf_slice(&name));
     Route route = stream_route(call->js, ref, NEED_LEADER);

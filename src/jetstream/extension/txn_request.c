@@ -2,6 +2,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/extension/txn.h"
 #include "proto/base64.h"
+#include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/json.h"
 #include "proto/subject.h"
@@ -49,15 +50,6 @@ void txn_refuse(ApiCall *call, size_t number, ApiError error, const uint64_t *cu
     api_finish(call, &out);
 }
 
-static Slice joined(Arena *arena, const Slice *parts, size_t count) {
-    Buf text = {0};
-    for (size_t i = 0; i < count; i++)
-        buf_append(&text, parts[i]);
-    Slice copy = arena_copy(arena, buf_slice(&text));
-    buf_done(&text);
-    return copy;
-}
-
 static bool is_header(const JsonPair *pair) {
     for (size_t i = 0; i < pair->key.len; i++)
         if (pair->key.ptr[i] <= ' ' || pair->key.ptr[i] == ':' || pair->key.ptr[i] == 127)
@@ -69,14 +61,12 @@ static bool is_header(const JsonPair *pair) {
 }
 
 static Slice stream_of(Arena *arena, const OpRow *row) {
-    return row->bucket.len ? joined(arena, (const Slice[]){LIT("KV_"), row->bucket}, 2)
-                           : arena_copy(arena, row->stream);
+    return row->bucket.len ? bucket_kv_stream(arena, row->bucket) : arena_copy(arena, row->stream);
 }
 
 static Slice subject_of(Arena *arena, const OpRow *row) {
-    return row->bucket.len
-               ? joined(arena, (const Slice[]){LIT("$KV."), row->bucket, LIT("."), row->key}, 4)
-               : arena_copy(arena, row->subject);
+    return row->bucket.len ? bucket_kv_subject(arena, row->bucket, row->key)
+                           : arena_copy(arena, row->subject);
 }
 
 /* What is wrong, or NULL. */
@@ -89,7 +79,7 @@ static const char *read_headers(Arena *arena, const OpRow *row, TxnOp *op) {
     Buf block = {0};
     header_begin(&block, (Slice){0});
     if (is_delete || is_purge)
-        header_append(&block, LIT("KV-Operation"), is_delete ? LIT("DEL") : LIT("PURGE"));
+        header_append(&block, LIT(KV_OPERATION), is_delete ? LIT(KV_DELETE) : LIT(KV_PURGE));
     if (is_purge)
         header_append(&block, LIT("Nats-Rollup"), LIT("sub"));
     for (size_t i = 0; i < row->header_count && !wrong; i++) {

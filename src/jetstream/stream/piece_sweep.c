@@ -80,14 +80,14 @@ static void end(Stream *stream) {
 
 static Status read_one(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
-    ObjectPieces object;
+    ObjectMeta object;
     StoredMsg msg;
     Status status = stream_read(stream, sweep->seqs[sweep->at], &msg);
     if (status == ERR_NOT_FOUND)
         return OK; /* another took its place: it is listed next */
     if (status != OK)
         return status;
-    status = upload_read_description(stream, msg.payload, &object);
+    status = object_meta_parse(msg.payload, stream->group.home->turn, &object);
     if (status == OK && object.nuid.len)
         map64_put(&sweep->named, hash_slice(object.nuid), sweep);
     stored_msg_done(&msg);
@@ -230,8 +230,8 @@ static void begin(Stream *stream) {
     sweep->wait.done = on_fetched;
     task_init(&sweep->task, run_some);
     timer_init(&sweep->timer, on_retry);
-    buf_printf(&sweep->names, "$O.%.*s.M.>", SLICE_ARG(bucket));
-    buf_printf(&sweep->pieces, "$O.%.*s.C.*", SLICE_ARG(bucket));
+    object_subject_write(&sweep->names, bucket, OBJECT_META, LIT(">"));
+    object_subject_write(&sweep->pieces, bucket, OBJECT_CHUNK, LIT("*"));
     worker_run_next_turn(stream->group.home, &sweep->task);
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/bucket.h"
 #include "proto/timefmt.h"
 
 enum { NS_PER_SECOND = 1000000000 };
@@ -106,9 +107,9 @@ void pub_headers_parse(Slice block, PubHeaders *out_headers) {
         Slice name = slice_first(line, colon), value = slice_trim(slice_from_at(line, colon + 1));
         if (name.ptr[0] != 'K') {
             take_field(out_headers, &seen, name, value);
-        } else if (!has_operation && slice_equal(name, LIT("KV-Operation"))) {
-            out_headers->is_purge_operation = slice_equal(value, LIT("PURGE"));
-            out_headers->is_delete_operation = slice_equal(value, LIT("DEL"));
+        } else if (!has_operation && slice_equal(name, LIT(KV_OPERATION))) {
+            out_headers->is_purge_operation = slice_equal(value, LIT(KV_PURGE));
+            out_headers->is_delete_operation = slice_equal(value, LIT(KV_DELETE));
             has_operation = true;
         }
     }

@@ -4,9 +4,8 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
+#include "proto/bucket.h"
 #include "proto/subject.h"
-
-enum { CHUNK_PREFIX_TOKENS = 3 };
 
 /* SubjectEntry.count has 32 bits; the rest of them is for what is in flight. */
 static const uint64_t SUBJECT_MESSAGES_MAX = 4000ull * 1000 * 1000;
@@ -253,13 +252,6 @@ static ApiError check_headers(const PubCase *pub, PubVerdict *verdict) {
 
 /* ---- limits ---- */
 
-/* "$O.<bucket>.C.<nuid>" */
-static bool is_object_chunk(Slice subject) {
-    if (!slice_starts_with(subject, LIT("$O.")))
-        return false;
-    return slice_equal(subject_token(subject, CHUNK_PREFIX_TOKENS - 1), LIT("C"));
-}
-
 /* Bytes of the subject's live messages. Remembered for the objects that are being written, so that
  * a blob costs O(1). */
 static uint64_t subject_bytes(Stream *stream, Slice subject) {
@@ -336,7 +328,7 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
 
 static bool is_object_too_large(Stream *stream, const Record *message, const BatchView *view) {
     const StreamConfig *config = stream->config;
-    if (config->object_value_size_max <= 0 || !is_object_chunk(message->subject))
+    if (config->object_value_size_max <= 0 || !object_subject_is_chunk(message->subject))
         return false;
     const BatchSubject *earlier = view ? batch_view_find(view, message->subject) : NULL;
     return subject_bytes(stream, message->subject) + (earlier ? earlier->bytes : 0) +

@@ -4,6 +4,7 @@
  * other servers have replicas, whose clocks may differ. */
 #include "io/clock.h"
 #include "jetstream/stream/stream_parts.h"
+#include "proto/bucket.h"
 
 enum {
     TICK_NS = 20 * 1000000, /* at the earliest after now: what is due together goes together */
@@ -59,7 +60,7 @@ static void store_marker(Stream *stream, Slice subject, int64_t now_ns, bool is_
     duration_write(&headers, stream->config->subject_delete_marker_ttl_ns);
     buf_append_lit(&headers, "\r\nNats-Rollup: sub\r\n");
     if (stream_is_bucket(stream)) /* clients that do not know markers know this */
-        buf_append_lit(&headers, "KV-Operation: PURGE\r\n");
+        buf_append_lit(&headers, KV_OPERATION ": " KV_PURGE "\r\n");
     buf_append_lit(&headers, "\r\n");
 
     PubHeaders ask;

@@ -12,6 +12,7 @@
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/batch_view.h"
 #include "jetstream/stream/pub_headers.h"
+#include "proto/bucket.h"
 #include "proto/timefmt.h"
 
 enum {
@@ -187,7 +188,7 @@ void stream_expire_completed(Stream *stream);
  */
 int64_t stream_ttl_flags(const PubHeaders *ask, int64_t time_ns, uint32_t *size);
 static inline bool stream_is_bucket(const Stream *stream) {
-    return slice_starts_with(stream_name(stream), LIT("KV_"));
+    return bucket_is_kv_stream(stream_name(stream));
 }
 static inline bool stream_has_markers(const Stream *stream) {
     return stream->config->subject_delete_marker_ttl_ns > 0;

@@ -3,23 +3,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/stream/stream_batch.h"
-#include "proto/json.h"
-
-static const JsonField description_rows[] = {
-    JSON_ROW(ObjectPieces, nuid, "nuid", JSON_STRING),
-    JSON_ROW(ObjectPieces, chunks, "chunks", JSON_UINT),
-    JSON_ROW(ObjectPieces, size, "size", JSON_UINT),
-    JSON_ROW(ObjectPieces, deleted, "deleted", JSON_BOOL),
-};
-static const JsonSchema description_schema = JSON_SCHEMA("ObjectInfo", description_rows);
-
-Status upload_read_description(Stream *stream, Slice json, ObjectPieces *out_object) {
-    ObjectPieces object = {0};
-    if (json_read(json, &description_schema, JSON_LOOSE, stream->group.home->turn, &object, NULL))
-        return ERR_CORRUPT;
-    *out_object = object;
-    return OK;
-}
 
 Pieces upload_stored_pieces(Stream *stream, Slice subject) {
     SubjectState state;
@@ -33,16 +16,9 @@ Pieces upload_stored_pieces(Stream *stream, Slice subject) {
     return pieces;
 }
 
-/* Whether the subject begins with "$O.<bucket>" and then with kind. */
-static bool is_of_kind(const Stream *stream, Slice subject, Slice kind) {
-    Slice bucket = object_store_bucket(stream);
-    return slice_starts_with(subject, LIT("$O.")) &&
-           slice_starts_with(slice_from_at(subject, 3), bucket) &&
-           slice_starts_with(slice_from_at(subject, 3 + bucket.len), kind);
-}
-
 static void note_message(Stream *stream, const Record *message, int sign) {
-    if (message->type != RECORD_PUBLISH || !is_of_kind(stream, message->subject, LIT(".C.")))
+    if (message->type != RECORD_PUBLISH ||
+        !object_subject_is(message->subject, object_store_bucket(stream), OBJECT_CHUNK))
         return;
     Map64 *flying = &stream->parts->uploads.flying;
     uint64_t key = hash_slice(message->subject);
@@ -65,7 +41,7 @@ void upload_note_entry(Stream *stream, const Record *record, int sign) {
 }
 
 /* The sizes must be short too: a client that only counts its pieces otherwise is not refused. */
-static uint64_t count_missing(Stream *stream, Slice subject, const ObjectPieces *object) {
+static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *object) {
     const Pieces *flying = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
     Pieces all = flying ? *flying : (Pieces){0};
     SubjectState stored;
@@ -86,13 +62,14 @@ static bool may_have_lost_pieces(const Stream *stream) {
 }
 
 ApiError upload_check(Stream *stream, const Record *draft) {
-    ObjectPieces object;
-    if (!is_of_kind(stream, draft->subject, LIT(".M.")) || !may_have_lost_pieces(stream) ||
-        upload_read_description(stream, draft->payload, &object) != OK || object.deleted)
+    ObjectMeta object;
+    if (!object_subject_is(draft->subject, object_store_bucket(stream), OBJECT_META) ||
+        !may_have_lost_pieces(stream) ||
+        object_meta_parse(draft->payload, stream->group.home->turn, &object) != OK ||
+        object.deleted)
         return API_OK;
     Buf subject = {0};
-    buf_printf(&subject, "$O.%.*s.C.", SLICE_ARG(object_store_bucket(stream)));
-    buf_append(&subject, object.nuid);
+    object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, object.nuid);
     uint64_t missing = count_missing(stream, buf_slice(&subject), &object);
     buf_done(&subject);
     return missing ? api_error_with_u64(stream->group.home->turn, HWObjectIncompleteF, missing)

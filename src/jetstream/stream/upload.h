@@ -6,6 +6,7 @@
 
 #include "jetstream/call/api_error.h"
 #include "jetstream/message/stream_read.h"
+#include "proto/bucket.h"
 
 /* Embedded in StreamParts. */
 typedef struct Uploads {
@@ -16,22 +17,13 @@ typedef struct Pieces {
     uint64_t count, bytes;
 } Pieces;
 
-/* The fields of a description that say which pieces the object has. */
-typedef struct ObjectPieces {
-    Slice nuid;
-    uint64_t chunks, size;
-    bool deleted;
-} ObjectPieces;
-
 static inline bool stream_is_object_store(const Stream *stream) {
-    return slice_starts_with(stream_name(stream), LIT("OBJ_"));
+    return bucket_is_object_stream(stream_name(stream));
 }
 static inline Slice object_store_bucket(const Stream *stream) {
-    return slice_from_at(stream_name(stream), 4);
+    return bucket_of_object_stream(stream_name(stream));
 }
 
-/* The nuid may lie in the turn's arena. ERR_CORRUPT: no client writes such a description. */
-MUST_CHECK Status upload_read_description(Stream *stream, Slice json, ObjectPieces *out_object);
 /* The stored messages of a subject. It visits each of them. */
 Pieces upload_stored_pieces(Stream *stream, Slice subject);
 
