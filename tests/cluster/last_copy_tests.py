@@ -45,11 +45,14 @@ def a_distant_witness_is_heard_before_a_rolled_back_server_votes(context):
             cluster.until_healthy()
             create(cluster, "S")
             roll_back_behind_n2(cluster, [b"precious"] * 5)
-            line.delay_s = 0.8
+            line.delay_s = 0.7
+            before = len(n1.log_text())
             n1.start()
             n2.start()
             n1.until_logged("the store is older than another server remembers it")
             line.delay_s = 0
+            unaware = n1.log_text()[before:].partition("the store is older")[0]
+            assert not re.search("new .*leader", unaware), unaware
             assert [data for _, data in contents(n1, "S")[1]] == [b"precious"] * 5
             assert "replica stopped" not in far.log_text()
             assert "replica is healed account=$G stream=S from=n" in n1.log_text()

@@ -67,18 +67,18 @@ static void copied_store_has_no_witness(void) {
     cluster_finish();
 }
 
-/* A has restarted too. Its pulses arrive, but its lanes keep breaking. */
+/* A has restarted too. Its pulses arrive, but its lanes bring nothing. */
 static void only_witness_is_slow(void) {
     forget_behind_c(fault_roll_back, FAILOVER_MS);
     fault_heal_all();
     link_sim_cut(a, c, true);
-    for (uint64_t until_ms = world.now_ms + 2700; world.now_ms < until_ms;) {
-        for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
-            link_sim_break_lane(a, b, lane);
+    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+        link_sim_slow_lane(a, b, lane, true);
+    for (uint64_t until_ms = world.now_ms + 2700; world.now_ms < until_ms; world_step(1))
         if (pick(100) == 0)
             (void)client_publish(c, book);
-        world_step(1);
-    }
+    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+        link_sim_slow_lane(a, b, lane, false);
     cluster_finish();
 }
 
