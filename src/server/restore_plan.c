@@ -199,7 +199,7 @@ static void write_missing(Buf *out, const Plan *plan) {
     }
     if (needs_rescue(plan))
         buf_append_lit(out, "Most servers are missing. When all run, a system user has to run "
-                            "`nats server cluster rescue`.\n");
+                            "`nats server cluster rescue` and answer 1.\n");
 }
 
 static void write_text(Buf *out, const Plan *plan) {
