@@ -8,8 +8,28 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+/* The processor's CRC-32C instructions. CRC_TARGET lets one function use them. */
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#define CRC_TARGET         __attribute__((target("sse4.2")))
+#define CRC_IS_SUPPORTED() __builtin_cpu_supports("sse4.2")
+#define CRC_U8             _mm_crc32_u8
+#define CRC_U64            _mm_crc32_u64
+typedef uint64_t CrcRegister;
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
+#define CRC_IS_SUPPORTED() (getauxval(AT_HWCAP) & HWCAP_CRC32)
+#if defined(__clang__) /* before version 16, its arm_acle.h ignores a function's target */
+#define CRC_TARGET __attribute__((target("crc")))
+#define CRC_U8     __builtin_arm_crc32cb
+#define CRC_U64    __builtin_arm_crc32cd
+#else
+#include <arm_acle.h>
+#define CRC_TARGET __attribute__((target("+crc")))
+#define CRC_U8     __crc32cb
+#define CRC_U64    __crc32cd
+#endif
+typedef uint32_t CrcRegister;
 #endif
 
 #include "base/assert.h"
@@ -130,7 +150,7 @@ static uint32_t crc32c_by_table(uint32_t crc, const unsigned char *at, size_t le
     return crc;
 }
 
-#if defined(__x86_64__)
+#ifdef CRC_TARGET
 static uint32_t skip_lane(uint64_t crc) {
     return crc_skip[0][crc & 0xff] ^ crc_skip[1][crc >> 8 & 0xff] ^ crc_skip[2][crc >> 16 & 0xff] ^
            crc_skip[3][crc >> 24];
@@ -142,38 +162,36 @@ static uint64_t load_u64(const unsigned char *at) {
     return word;
 }
 
-__attribute__((target("sse4.2"))) static uint64_t crc32c_of_lanes(uint64_t crc,
-                                                                  const unsigned char *at) {
-    uint64_t second = 0, third = 0;
+CRC_TARGET static CrcRegister crc32c_of_lanes(CrcRegister crc, const unsigned char *at) {
+    CrcRegister second = 0, third = 0;
     for (int i = 0; i < CRC_LANE_BYTES; i += 8) {
         if (i % 64 == 0)
             for (int lane = 3; lane < 6; lane++)
-                _mm_prefetch((const char *)at + lane * CRC_LANE_BYTES + i, _MM_HINT_T0);
-        crc = _mm_crc32_u64(crc, load_u64(at + i));
-        second = _mm_crc32_u64(second, load_u64(at + CRC_LANE_BYTES + i));
-        third = _mm_crc32_u64(third, load_u64(at + 2 * CRC_LANE_BYTES + i));
+                __builtin_prefetch(at + lane * CRC_LANE_BYTES + i);
+        crc = CRC_U64(crc, load_u64(at + i));
+        second = CRC_U64(second, load_u64(at + CRC_LANE_BYTES + i));
+        third = CRC_U64(third, load_u64(at + 2 * CRC_LANE_BYTES + i));
     }
     return skip_lane(skip_lane(crc) ^ second) ^ third;
 }
 
-__attribute__((target("sse4.2"))) static uint32_t
-crc32c_by_sse(uint32_t crc, const unsigned char *at, size_t len) {
-    uint64_t wide = crc;
+CRC_TARGET static uint32_t crc32c_by_processor(uint32_t crc, const unsigned char *at, size_t len) {
+    CrcRegister wide = crc;
     for (; len >= 3 * CRC_LANE_BYTES; len -= 3 * CRC_LANE_BYTES, at += 3 * CRC_LANE_BYTES)
         wide = crc32c_of_lanes(wide, at);
     for (; len >= 8; len -= 8, at += 8)
-        wide = _mm_crc32_u64(wide, load_u64(at));
+        wide = CRC_U64(wide, load_u64(at));
     crc = (uint32_t)wide;
     for (; len; len--)
-        crc = _mm_crc32_u8(crc, *at++);
+        crc = CRC_U8(crc, *at++);
     return crc;
 }
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t len) {
-#if defined(__x86_64__)
-    if (__builtin_cpu_supports("sse4.2"))
-        return ~crc32c_by_sse(~crc, bytes, len);
+#ifdef CRC_TARGET
+    if (CRC_IS_SUPPORTED())
+        return ~crc32c_by_processor(~crc, bytes, len);
 #endif
     return ~crc32c_by_table(~crc, bytes, len);
 }

@@ -486,6 +486,10 @@ Status disk_free_bytes(const char *path, uint64_t *out_free, uint64_t *out_total
         return status_of_errno();
     *out_free = (uint64_t)info.f_bavail * info.f_frsize;
     *out_total = (uint64_t)info.f_blocks * info.f_frsize;
+    /* ramfs and some FUSE file systems report no size. They count as an empty terabyte, so that
+     * only max_file or a failed write stops the store. */
+    if (*out_total == 0)
+        *out_free = *out_total = UINT64_C(1) << 40;
     return OK;
 }
 

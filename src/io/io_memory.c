@@ -2,13 +2,12 @@
 
 #include <stdint.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 
-enum { PAGE_BYTES = 4096 };
-
 static size_t align_of(size_t bytes) {
-    return bytes >= IO_MEMORY_HUGE_BYTES ? IO_MEMORY_HUGE_BYTES : PAGE_BYTES;
+    return bytes >= IO_MEMORY_HUGE_BYTES ? IO_MEMORY_HUGE_BYTES : (size_t)getpagesize();
 }
 
 static size_t round_up(size_t bytes) {
@@ -24,7 +23,7 @@ static void unmap(char *at, size_t bytes) {
 }
 
 char *io_memory_new(size_t bytes) {
-    size_t align = align_of(bytes), len = round_up(bytes), more = align - PAGE_BYTES;
+    size_t align = align_of(bytes), len = round_up(bytes), more = align - (size_t)getpagesize();
     ASSERT(bytes > 0);
     char *mapped =
         mmap(NULL, len + more, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);

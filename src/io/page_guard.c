@@ -16,7 +16,6 @@
 #include "io/file_lease.h"
 
 enum {
-    PAGE = 4096,
     PAGES_PER_SUM = 64,
     SUMS_MIN = 16, /* so many pages in a row may fail */
 };
@@ -24,6 +23,7 @@ enum {
 struct PageGuard {
     PageGuard *next; /* of those that watch */
     char *path;
+    size_t page_bytes; /* the kernel's: it maps and loses whole pages */
     uint64_t bytes, page_count, sum_count;
     char *sums; /* page i belongs to sum i % sum_count */
     const char *mapped;
@@ -53,11 +53,12 @@ PageGuard *page_guard_new(const char *path, uint64_t bytes) {
     guard->path = mem_copy(path, strlen(path));
     guard->lease = file_lease_open(path, on_lease_break);
     guard->bytes = bytes;
-    guard->page_count = (bytes + PAGE - 1) / PAGE;
+    guard->page_bytes = (size_t)getpagesize();
+    guard->page_count = (bytes + guard->page_bytes - 1) / guard->page_bytes;
     guard->sum_count = (guard->page_count + PAGES_PER_SUM - 1) / PAGES_PER_SUM;
     if (guard->sum_count < SUMS_MIN)
-        guard->sum_count = SUMS_MIN;
-    guard->sums = mem_zalloc(guard->sum_count * PAGE);
+        guard->sum_count = guard->page_count < SUMS_MIN ? guard->page_count : SUMS_MIN;
+    guard->sums = mem_zalloc(guard->sum_count * guard->page_bytes);
     return guard;
 }
 
@@ -69,8 +70,10 @@ static void add_to(char *sum, const char *bytes, size_t len) {
 void page_guard_add(PageGuard *guard, const void *bytes, size_t len, uint64_t at) {
     const char *from = bytes;
     while (len) {
-        size_t skip = (size_t)(at % PAGE), n = PAGE - skip < len ? PAGE - skip : len;
-        add_to(guard->sums + at / PAGE % guard->sum_count * PAGE + skip, from, n);
+        size_t skip = (size_t)(at % guard->page_bytes),
+               n = guard->page_bytes - skip < len ? guard->page_bytes - skip : len;
+        add_to(guard->sums + at / guard->page_bytes % guard->sum_count * guard->page_bytes + skip,
+               from, n);
         from += n;
         at += n;
         len -= n;
@@ -80,22 +83,29 @@ void page_guard_add(PageGuard *guard, const void *bytes, size_t len, uint64_t at
 /* ---- in the handler: calls of the system alone ---- */
 
 static size_t bytes_of(const PageGuard *guard, uint64_t page) {
-    uint64_t left = guard->bytes - page * PAGE;
-    return left < PAGE ? (size_t)left : PAGE;
+    uint64_t left = guard->bytes - page * guard->page_bytes;
+    return left < guard->page_bytes ? (size_t)left : guard->page_bytes;
+}
+
+static bool add_from_file(char *sum, int fd, uint64_t at, size_t len) {
+    static char piece[4096]; /* of whoever has taken the lock */
+    for (size_t done = 0; done < len; done += sizeof piece) {
+        size_t n = len - done < sizeof piece ? len - done : sizeof piece;
+        if (pread(fd, piece, n, (off_t)(at + done)) != (ssize_t)n)
+            return false;
+        add_to(sum + done, piece, n);
+    }
+    return true;
 }
 
 static bool make_again(const PageGuard *guard, uint64_t lost, char *to) {
-    static char other[PAGE]; /* of whoever has taken the lock */
     int fd = open(guard->path, O_RDONLY | O_CLOEXEC);
     bool is_made = fd >= 0;
-    memcpy(to, guard->sums + lost % guard->sum_count * PAGE, PAGE);
+    memcpy(to, guard->sums + lost % guard->sum_count * guard->page_bytes, guard->page_bytes);
     for (uint64_t page = lost % guard->sum_count; page < guard->page_count && is_made;
          page += guard->sum_count) {
-        size_t len = bytes_of(guard, page);
-        if (page == lost)
-            continue;
-        is_made = pread(fd, other, len, (off_t)(page * PAGE)) == (ssize_t)len;
-        add_to(to, other, len);
+        if (page != lost)
+            is_made = add_from_file(to, fd, page * guard->page_bytes, bytes_of(guard, page));
     }
     if (fd >= 0)
         (void)close(fd);
@@ -104,7 +114,7 @@ static bool make_again(const PageGuard *guard, uint64_t lost, char *to) {
 
 /* The pages take the place of the mapped ones at once: other threads may be reading there. */
 static bool replace(PageGuard *guard, uint64_t first, char *pages, size_t len) {
-    void *address = (void *)(uintptr_t)(guard->mapped + first * PAGE);
+    void *address = (void *)(uintptr_t)(guard->mapped + first * guard->page_bytes);
     if (mprotect(pages, len, PROT_READ) != 0 ||
         mremap(pages, len, len, MREMAP_MAYMOVE | MREMAP_FIXED, address) == MAP_FAILED)
         return false;
@@ -113,13 +123,14 @@ static bool replace(PageGuard *guard, uint64_t first, char *pages, size_t len) {
 }
 
 static bool repair(PageGuard *guard, const char *at) {
-    uint64_t lost = (uint64_t)(at - guard->mapped) / PAGE;
-    char *page = mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    uint64_t lost = (uint64_t)(at - guard->mapped) / guard->page_bytes;
+    char *page =
+        mmap(NULL, guard->page_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (page == MAP_FAILED)
         return false;
-    if (make_again(guard, lost, page) && replace(guard, lost, page, PAGE))
+    if (make_again(guard, lost, page) && replace(guard, lost, page, guard->page_bytes))
         return true;
-    (void)munmap(page, PAGE);
+    (void)munmap(page, guard->page_bytes);
     return false;
 }
 
@@ -137,7 +148,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context) {
     bool is_repaired = false;
     take();
     for (PageGuard *guard = watching; guard && !is_repaired; guard = guard->next)
-        if (at >= guard->mapped && at < guard->mapped + guard->page_count * PAGE) {
+        if (at >= guard->mapped && at < guard->mapped + guard->page_count * guard->page_bytes) {
             is_repaired = repair(guard, at);
             if (!is_repaired)
                 tell_lost(guard);
@@ -154,12 +165,13 @@ static void on_bus_error(int number, siginfo_t *info, void *context) {
 static bool read_all(PageGuard *guard, char *to) {
     for (uint64_t page = 0; page < guard->page_count; page++) {
         size_t len = bytes_of(guard, page);
-        if (pread(guard->lease, to + page * PAGE, len, (off_t)(page * PAGE)) != (ssize_t)len &&
-            !make_again(guard, page, to + page * PAGE))
+        if (pread(guard->lease, to + page * guard->page_bytes, len,
+                  (off_t)(page * guard->page_bytes)) != (ssize_t)len &&
+            !make_again(guard, page, to + page * guard->page_bytes))
             return false;
     }
     page_guard_add(guard, to, guard->bytes, 0);
-    for (size_t i = 0; i < guard->sum_count * PAGE; i++)
+    for (size_t i = 0; i < guard->sum_count * guard->page_bytes; i++)
         if (guard->sums[i])
             return false;
     return true;
@@ -168,7 +180,7 @@ static bool read_all(PageGuard *guard, char *to) {
 static void copy_if_lease_is_broken(PageGuard *guard) {
     if (guard->lease < 0 || !file_lease_is_broken(guard->lease))
         return;
-    size_t len = guard->page_count * PAGE;
+    size_t len = guard->page_count * guard->page_bytes;
     char *copy = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (copy == MAP_FAILED || !read_all(guard, copy) || !replace(guard, 0, copy, len)) {
         LOG_AT(LOG_FATAL, "mapped file is written to and cannot be copied: the server ends",

@@ -15,28 +15,33 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "base/rand.h"
 #include "io/disk.h"
 
-enum { PAGES = 200, PAGE_BYTES = 4096, BYTES = PAGES * PAGE_BYTES - 100 };
+enum { PAGES = 200 };
+#define PAGE_BYTES ((size_t)getpagesize())
+#define BYTES      (PAGES * PAGE_BYTES - 100)
 
 static char path[64];
-static char want[BYTES];
+static char *want;
 
 static int set_up(void **state) {
     (void)state;
     Rand rand;
     rand_init(&rand, 7);
-    for (size_t i = 0; i < sizeof want; i++)
+    want = mem_alloc(BYTES);
+    for (size_t i = 0; i < BYTES; i++)
         want[i] = (char)rand_u64(&rand);
     (void)snprintf(path, sizeof path, "/tmp/page_guard_test.XXXXXX");
     int fd = mkstemp(path);
-    bool is_written = fd >= 0 && write(fd, want, sizeof want) == (ssize_t)sizeof want;
+    bool is_written = fd >= 0 && write(fd, want, BYTES) == (ssize_t)BYTES;
     return is_written && close(fd) == 0 ? 0 : -1;
 }
 
 static int tear_down(void **state) {
     (void)state;
+    mem_free(want);
     return unlink(path);
 }
 

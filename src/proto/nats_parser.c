@@ -2,9 +2,9 @@
 
 #ifdef __SSE2__
 #include <emmintrin.h>
+#endif
 
 #include "base/ascii.h"
-#endif
 
 enum { TOKENS_MAX = 4 }; /* of the longest line, HPUB */
 

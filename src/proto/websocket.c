@@ -184,7 +184,7 @@ static void begin_inflating(WebSocket *socket) {
 
 /* What the sender left off at the end of a message. */
 static void inflate_tail(WebSocket *socket) {
-    static const char tail[4] = "\0\0\xff\xff";
+    static const uint8_t tail[] = {0, 0, 0xff, 0xff};
     socket->is_tail = true;
     socket->inflater->next_in = (Bytef *)(uintptr_t)tail;
     socket->inflater->avail_in = sizeof tail;

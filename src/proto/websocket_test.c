@@ -16,7 +16,7 @@ enum { TEXT = 1, BINARY = 2, CLOSE = 8, PING = 9 };
 
 /* As a client writes it. */
 static void add_frame(Buf *to, Frame frame, Slice payload) {
-    static const char mask[4] = "abcd";
+    static const char mask[] = {'a', 'b', 'c', 'd'};
     buf_append_char(to, (char)((frame.is_open ? 0 : 0x80) | frame.rsv << 4 | frame.opcode));
     unsigned masked = frame.is_unmasked ? 0 : 0x80;
     if (payload.len < 126) {
