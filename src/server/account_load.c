@@ -1,5 +1,8 @@
 #include "server/account_load.h"
 
+#include <errno.h>
+#include <string.h>
+
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/thread.h"
@@ -29,11 +32,13 @@ static void take_file(void *cookie, Slice key, Slice text) {
 static Status read_folder(AccountBook *book, const OperatorOptions *operators, Buf *error) {
     Loading loading = {.book = book, .operators = operators};
     char *dir = slice_to_text(operators->resolver.dir);
+    char reason[128];
     Status status = account_folder_open(dir);
     if (status == OK)
         status = account_folder_each(dir, take_file, &loading);
     if (status != OK)
-        buf_printf(error, "the resolver's dir %s can not be used: %s", dir, status_text(status));
+        buf_printf(error, "the resolver's dir %s can not be used: %s", dir,
+                   strerror_r(errno, reason, sizeof reason));
     mem_free(dir);
     return status;
 }

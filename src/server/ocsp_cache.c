@@ -1,5 +1,8 @@
 #include "server/ocsp_cache.h"
 
+#include <errno.h>
+#include <string.h>
+
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -139,13 +142,15 @@ static void prepare_save(OcspCache *cache) {
 static void save(OffloadJob *job) {
     OcspCache *cache = CONTAINER_OF(job, OcspCache, save);
     Buf *path = &cache->saved_dir;
+    char reason[128];
     Status status = disk_make_dirs(buf_text(path));
     buf_append_lit(path, "/cache.json");
     if (status == OK)
         status = disk_write_file(buf_text(path), buf_slice(&cache->saved_text), 0600);
     cache->has_save_failed = status != OK;
     if (status != OK)
-        LOG_ERR("Unable to save OCSP peer cache:", "%s: %s", buf_text(path), status_text(status));
+        LOG_ERR("Unable to save OCSP peer cache:", "%s: %s", buf_text(path),
+                strerror_r(errno, reason, sizeof reason));
     buf_done(path);
     buf_done(&cache->saved_text);
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/config/stream_config_private.h"
 #include "proto/subject.h"
@@ -326,9 +327,12 @@ static ApiError check_placement(Check *check) {
 }
 
 static ApiError check_single_server(Check *check) {
-    return check->config->num_replicas > 1 && !check->limits->is_clustered
-               ? api_error(JSStreamReplicasNotSupportedErr)
-               : API_OK;
+    if (check->config->num_replicas <= 1 || check->limits->is_clustered)
+        return API_OK;
+    LOG_INFO("replicas need a cluster, and this server runs alone", "stream=%.*s %s",
+             SLICE_ARG(check->config->name),
+             "use one replica, or configure a cluster (./run --cluster starts one to try)");
+    return api_error(JSStreamReplicasNotSupportedErr);
 }
 
 /* The bus takes no subscription whose subject has more than UINT16_MAX bytes. */
