@@ -3,10 +3,18 @@ project(
   'c',
   version: '0.2.0',
   license: 'Apache-2.0',
-  default_options: ['c_std=gnu17', 'buildtype=release', 'warning_level=2', 'werror=true', 'b_ndebug=false'],
+  meson_version: '>=1.0',
+  default_options: ['c_std=gnu17', 'buildtype=release', 'warning_level=2', 'b_ndebug=false'],
 )
 
 cc = meson.get_compiler('c')
+if host_machine.system() != 'linux' or not cc.has_header('gnu/libc-version.h')
+  error('Holdwater needs Linux with glibc. docs/guide/install.md shows how to run it in a container.')
+endif
+# A plain char is signed on amd64, where all tests run, and by default unsigned on arm64.
+if host_machine.cpu_family() != 'x86_64'
+  add_project_arguments('-fsigned-char', language: 'c')
+endif
 add_project_arguments(
   cc.get_supported_arguments(
     '-Wshadow',
@@ -25,15 +33,7 @@ add_project_arguments(
   language: 'c',
 )
 if get_option('buildtype') == 'release'
-  add_project_arguments('-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', language: 'c')
-endif
-
-# With link-time optimisation only the server is made by it: each test would cost its code anew. So objects hold
-# both kinds of code, and tests, which depend on `plain` (mostly by way of cmocka), take the ready one.
-plain = declare_dependency()
-if get_option('b_lto') and get_option('fat_lto') and cc.has_argument('-ffat-lto-objects')
-  add_project_arguments('-ffat-lto-objects', language: 'c')
-  plain = declare_dependency(compile_args: '-fno-lto', link_args: '-fno-lto')
+  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', language: 'c')
 endif
 
 # Profile-guided builds (tools/build-trained). Threads share the counters, and code that the training does not reach
@@ -52,12 +52,16 @@ inc = include_directories('src')
 test_inc = include_directories('tests') # tests/rig: the world that unit tests share
 fs = import('fs')
 threads = dependency('threads')
-cmocka = declare_dependency(dependencies: [dependency('cmocka'), plain])
+cmocka = dependency('cmocka', method: 'pkg-config', required: false, disabler: true) # without it, no tests
+libnats = dependency('libnats', method: 'pkg-config', required: false) # without it, no holdwater-client
 jansson = dependency('jansson')
 openssl = dependency('openssl')
-crypt = cc.find_library('crypt')
+crypt = dependency('libcrypt')
 xxhash = dependency('libxxhash')
-wslay = cc.find_library('wslay')
+wslay = dependency('libwslay', method: 'pkg-config', required: false)
+if not wslay.found() # Debian ships no .pc file
+  wslay = cc.find_library('wslay', has_headers: 'wslay/wslay.h')
+endif
 zlib = dependency('zlib')
 lz4 = dependency('liblz4')
 sodium = dependency('libsodium')
@@ -90,7 +94,6 @@ subdir('src/front/websocket')
 subdir('src/move')
 subdir('src/server')
 subdir('packaging')
-subdir('tests/lib')
 subdir('tests/rig')
 subdir('tests/sim')
 subdir('tests/faults')

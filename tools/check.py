@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Installs what is missing, builds everything and runs every test: ./check.
+"""Installs what is missing, builds and runs the tests: ./check.
 
-  ./check                 all steps; half an hour on two idle cores
+  ./check                 one build, then: {basic}
+  ./check --all           all steps, with more seeds and on the binary of ./run; CI runs this
   ./check STEP ...        only these
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
-  ./check --suites        the client projects' whole test suites instead of an eighth of them
+  ./check --suites        --all, with the client projects' whole suites instead of an eighth
 
 Steps: {steps}.
 
@@ -25,7 +26,7 @@ from collections.abc import Iterator
 from checking import changes
 from checking.build import builds
 from checking.command import ROOT, end_all
-from checking.steps import COMPUTING, WAITING, Context, Step, suites
+from checking.steps import BASIC, COMPUTING, WAITING, Context, Step, suites
 from checking.tally import KEPT, Tally
 
 STEPS = {**COMPUTING, **WAITING}
@@ -76,19 +77,20 @@ def finish(tally: Tally) -> int:
 
 def main() -> int:
     words = sys.argv[1:]
-    unknown = [w for w in words if w not in STEPS and w not in ("--changed", "--suites")]
+    unknown = [w for w in words if w not in STEPS and w not in ("--all", "--changed", "--suites")]
     if unknown:
-        print((__doc__ or "").replace("{steps}", " ".join(STEPS)))
+        print((__doc__ or "").format(basic=" ".join(BASIC), steps=" ".join(STEPS)))
         if unknown[0] not in ("-h", "--help"):
             print(f"\nnot a step: {unknown[0]}", file=sys.stderr)
             return 2
         return 0
-    if subprocess.run([ROOT / "tools/install", "all"]).returncode:
+    needs = "test" if set(words) <= set(BASIC) else "all"
+    if subprocess.run([ROOT / "tools/install", needs]).returncode:
         return 1
     shutil.rmtree(KEPT, ignore_errors=True)
     tally, began = Tally(), time.monotonic()
-    context = Context(tally, builds(tally))
-    steps = {name: step for name, step in STEPS.items() if name in words}
+    context = Context(tally, builds(tally), is_brief=not words or "--changed" in words)
+    steps = {name: step for name, step in STEPS.items() if name in (words or BASIC)}
     if "--changed" in words:
         steps = changes.select(context)
     if "--suites" in words:

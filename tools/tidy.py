@@ -21,7 +21,7 @@ MAY_INCLUDE = {  # docs/ARCHITECTURE.md has the same table with the reasons
     "front/mqtt": ["base", "proto", "io", "bus", "auth", "jetstream", "front/client"],
     "front/websocket": ["base", "proto", "io", "tls"],
     "move": ["base", "proto", "io"],
-    "server": ["move", "base", "proto", "io", "tls", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/websocket"],
+    "server": ["base", "proto", "io", "tls", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/websocket"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a room above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same room, and tests, include these

@@ -149,13 +149,6 @@ static int back_up(Side *side, json_t *servers, bool is_json) {
 
 /* ---- the command ---- */
 
-bool cluster_backup_is(int argc, char **argv) {
-    for (int i = 2; i < argc; i++)
-        if (strcmp(argv[1], "backup") == 0 && strcmp(argv[i], "--cluster") == 0)
-            return true;
-    return false;
-}
-
 static bool parse(int argc, char **argv, Side *side, bool *out_is_json) {
     for (int i = 2; i < argc; i++) {
         const char **value = strcmp(argv[i], "--cluster") == 0   ? &side->urls

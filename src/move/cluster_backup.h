@@ -2,8 +2,5 @@
  * all at the same time, and waits for them. */
 #pragma once
 
-#include <stdbool.h>
-
-bool cluster_backup_is(int argc, char **argv);
 /* Returns the worst exit code of the backups; a server that does not answer counts as 2. */
 int cluster_backup_run(int argc, char **argv);

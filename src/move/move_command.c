@@ -32,10 +32,6 @@ typedef struct Command {
     Buf error;
 } Command;
 
-bool move_command_is(const char *word) {
-    return strcmp(word, "move") == 0;
-}
-
 static bool read_flags(Command *command, int argc, char **argv) {
     Side *from = &command->from, *to = &command->to;
     const struct {

@@ -2,7 +2,4 @@
  * (docs/MOVE.md). Exit codes: 0 all are moved; 1 some are not; 2 nothing was tried. */
 #pragma once
 
-#include <stdbool.h>
-
-bool move_command_is(const char *word);
 int move_command_run(int argc, char **argv);

@@ -3,8 +3,7 @@
 
 #include "base/slice.h"
 #include "io/process.h"
-#include "move/cluster_backup.h"
-#include "move/move_command.h"
+#include "server/client_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
 #include "server/import_command.h"
@@ -98,14 +97,12 @@ int main(int argc, char **argv) {
     CommandLine line;
     int code = 0;
 
-    if (cluster_backup_is(argc, argv))
-        return cluster_backup_run(argc, argv);
+    if (client_command_is(argc, argv))
+        return client_command_run(argv);
     if (argc > 1 && store_command_is(argv[1]))
         return store_command_run(argc, argv);
     if (argc > 1 && import_command_is(argv[1]))
         return import_command_run(argc, argv);
-    if (argc > 1 && move_command_is(argv[1]))
-        return move_command_run(argc, argv);
     Status status = command_line_parse(argc, argv, &text, &line);
 
     if (status != OK) {

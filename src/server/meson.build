@@ -1,7 +1,7 @@
 subdir('config')
 
 # http_client.c loads libcurl when it is needed, so only its header is used here.
-cc.has_header_symbol('curl/curl.h', 'CURLOPT_QUICK_EXIT', required: true)
+curl_header = dependency('libcurl', version: '>=7.87').partial_dependency(compile_args: true)
 
 server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, websocket_dep, options_dep]
 
@@ -28,6 +28,7 @@ server_sources = files(
   'certificates.c',
   'check_command.c',
   'claims_service.c',
+  'client_command.c',
   'events.c',
   'hand_over.c',
   'heartbeat.c',
@@ -75,7 +76,19 @@ server_sources = files(
   'varz_settings.c',
   'wiring.c',
 )
-holdwater = executable('holdwater', server_sources, include_directories: inc, dependencies: server_deps + [move_dep, openssl], install: true)
+# The server looks for this program in its own directory, so building the server builds it too.
+helpers = []
+if libnats.found()
+  helpers += executable('holdwater-client', move_sources, dependencies: move_deps, install: true)
+endif
+holdwater = executable(
+  'holdwater',
+  server_sources,
+  include_directories: inc,
+  dependencies: server_deps + [curl_header, openssl],
+  link_depends: custom_target(output: 'helpers.stamp', command: ['touch', '@OUTPUT@'], depends: helpers),
+  install: true,
+)
 # The other name it answers to.
 custom_target(
   'nats-server',

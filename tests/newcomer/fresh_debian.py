@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""The first hour on a fresh Debian 12 (debootstrap), as an ordinary user with sudo: every code
-block of the README as printed, then the package on a second fresh system: installed, used,
-upgraded, removed.
+"""The first hour on a fresh Debian 12 and 13 (debootstrap), as an ordinary user with sudo: every
+code block of the README as printed. Then, on a second fresh system, the tarball is run and the
+package is installed, used, upgraded and removed. Those of an older release must work on a newer.
 
 Needs root, debootstrap, the package registries, and ports 4222 and 8222 free. It tests the last
-commit, and takes a quarter of an hour on two cores."""
+commit, and takes a quarter of an hour for each release on two cores."""
 
 import argparse
 import shlex
@@ -16,6 +16,7 @@ from pathlib import Path
 from page import ROOT, blocks
 
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
+RELEASES = ["bookworm", "trixie"]
 INTERPRETERS = {"python": "python3 -c", "js": "node --input-type=module -e"}
 
 # What a person does with a command that does not return: leaves it in another terminal.
@@ -29,6 +30,16 @@ serve() {{
 }}
 """
 
+TARBALL = """
+mkdir unpacked
+tar -xf /holdwater.tar.gz -C unpacked --strip-components=1
+unpacked/bin/holdwater move --help
+serve unpacked/bin/holdwater -js -a 127.0.0.1 -m 8222
+nats kv add config
+nats kv put config color blue
+kill $server; wait $server
+"""
+
 # No systemd runs in a chroot: the unit's command is started by hand, as the unit's user.
 PACKAGE = """
 unit() { sed -n "s/^$1=//p" /usr/lib/systemd/system/holdwater.service; }
@@ -39,6 +50,10 @@ has_its_data() { start; [ "$(nats kv get config color --raw)" = blue ]; stop; }
 sudo apt-get update -qq
 sudo apt-get install -y -qq /holdwater.deb
 holdwater --version
+holdwater move --help
+[ "$(stat -c '%a %G' /etc/holdwater/holdwater.conf)" = "640 holdwater" ]
+enabled=/etc/systemd/system/multi-user.target.wants/holdwater.service
+[ -L $enabled ]
 start
 nats kv add config
 nats kv put config color blue
@@ -52,7 +67,9 @@ has_its_data
 
 sudo apt-get purge -y -qq holdwater
 [ ! -e /usr/bin/holdwater ]
+[ ! -L $enabled ]
 sudo apt-get install -y -qq /holdwater.deb
+[ -L $enabled ]
 has_its_data
 """
 
@@ -90,31 +107,43 @@ def readme_script(has_check):
         for line in code.splitlines():
             if line.startswith("./run"):
                 lines += ['[ -z "$server" ] || { kill $server; wait $server; }', f"serve {line}"]
-            elif has_check or not line.startswith("./check"):
+            elif not line.startswith("./check --all" if has_check else "./check"):
                 lines.append(line)
-    return "\n".join([*lines, 'cp "$(command -v nats)" build-package/*.deb /tmp\n'])
+    lines.append("[ -d build-package ] || ./package")
+    return "\n".join([*lines, 'cp "$(command -v nats)" build-package/*.{deb,tar.gz} /tmp\n'])
+
+
+def try_packages(base, root, made):
+    """`made` has the package, the tarball and the nats tool."""
+    fresh_system(base, root)
+    for ending in ("deb", "tar.gz"):
+        shutil.copy(next(made.glob(f"*.{ending}")), root / f"holdwater.{ending}")
+    shutil.copy(made / "nats", root / "usr/local/bin")
+    inside(root, TARBALL + PACKAGE)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--release", choices=RELEASES, help="only this one")
     parser.add_argument("--base", type=Path, help="keep what debootstrap makes here, or reuse it")
     parser.add_argument("--check", action="store_true", help="run the README's ./check too")
     options = parser.parse_args()
+    passed, builders = 0, []
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        base = options.base or folder / "base"
-        if not base.exists():
-            tools = "--include=sudo,ca-certificates,git"
-            run("debootstrap", "--variant=minbase", tools, "bookworm", base)
-        first = fresh_system(base, folder / "first")
-        run("git", "-C", ROOT, "bundle", "create", first / "holdwater.bundle", "HEAD")
-        inside(first, readme_script(options.check))
-
-        second = fresh_system(base, folder / "second")
-        shutil.copy(next(first.glob("tmp/*.deb")), second / "holdwater.deb")
-        shutil.copy(first / "tmp/nats", second / "usr/local/bin")
-        inside(second, PACKAGE)
-    print("2 passed, 0 failed")
+        for release in [options.release] if options.release else RELEASES:
+            base = (options.base or folder / "base") / release
+            if not base.exists():
+                tools = "--include=sudo,ca-certificates,git"
+                run("debootstrap", "--variant=minbase", tools, release, base)
+            root = fresh_system(base, folder / release)
+            run("git", "-C", ROOT, "bundle", "create", root / "holdwater.bundle", "HEAD")
+            inside(root, readme_script(options.check))
+            builders.append(root)
+            for builder in builders:
+                try_packages(base, folder / f"{builder.name}-on-{release}", builder / "tmp")
+            passed += 1 + len(builders)
+    print(f"{passed} passed, 0 failed")
 
 
 if __name__ == "__main__":

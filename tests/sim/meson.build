@@ -91,7 +91,7 @@ if has_clusters
     sim_sources,
     include_directories: sim_inc,
     link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls),
-    dependencies: [cluster_dep, plain],
+    dependencies: [cluster_dep],
   )
   test('cluster_sim_test scenarios', cluster_sim_test, args: 'scenarios', suite: 'sim')
   test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
@@ -125,5 +125,5 @@ executable(
   mutated_sources,
   sim_sources,
   include_directories: sim_inc,
-  dependencies: [jetstream_dep, plain],
+  dependencies: [jetstream_dep],
 )

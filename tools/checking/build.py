@@ -1,4 +1,4 @@
-"""The three builds: what users get, and two whose sanitizers watch."""
+"""The builds: one with the test programs, the server of ./run, and two with sanitizers."""
 
 import json
 import os
@@ -24,10 +24,12 @@ SANITIZED = (
     "-Db_lundef=false",
     "-Db_lto=false",
 )
-# Meson finds ccache itself only for a compiler that it chose.
-CLANG = "ccache clang-14" if shutil.which("ccache") else "clang-14"
 SERVER = "src/server/holdwater"
-SERVER_WITHOUT_LTO = "tests/lib/holdwater"
+
+
+def llvm(tool: str) -> str:
+    """Version 14, which CI has, or else the system's."""
+    return f"{tool}-14" if shutil.which(f"{tool}-14") else tool
 
 
 @dataclass
@@ -38,7 +40,6 @@ class Build:
     name: str
     options: tuple[str, ...]
     env: dict[str, str] = field(default_factory=dict)
-    server_target: str = SERVER
     _done: dict[tuple[str, ...], bool] = field(default_factory=dict)
 
     turn = threading.Lock()
@@ -50,8 +51,10 @@ class Build:
     def make(self, *targets: str) -> bool:
         """All by default. What was made before is not looked at again; a failure is told once."""
         with Build.turn:
+            if not self._done:
+                print(f"building in {self.name}", flush=True)
             if targets not in self._done:
-                self._done[targets] = self._set_up() and self._make(targets)
+                self._done[targets] = self._make(targets)
             return self._done[targets]
 
     def _run(self, what: str, command: list[str]) -> bool:
@@ -64,16 +67,21 @@ class Build:
     def _set_up(self) -> bool:
         if (self.folder / "build.ninja").exists():
             return True
-        return self._run("set up", ["meson", "setup", self.name, *self.options])
+        always = ["-Dwerror=true", "-Dclusters=enabled"]
+        return self._run("set up", ["meson", "setup", self.name, *always, *self.options])
+
+    def set_up(self) -> bool:
+        with Build.turn:
+            return self._set_up()
 
     def _make(self, targets: tuple[str, ...]) -> bool:
-        return self._run("build", ["ninja", "-k", "0", "-C", self.name, *targets])
+        command = ["ninja", "-k", "0", "-C", self.name, *targets]
+        return self._set_up() and self._run("build", command)
 
     def tests(self, wanted: Callable[[set[str]], bool]) -> list[str]:
         """Targets of the tests whose suites are wanted."""
-        with Build.turn:
-            if not self._set_up():
-                return []
+        if not self.set_up():
+            return []
         told = run(["meson", "introspect", "--tests", self.name], env=self.env)
         return [
             os.path.relpath(test["cmd"][0], self.folder)
@@ -83,25 +91,35 @@ class Build:
 
     def server(self) -> str | None:
         """The binary, made when it is not there."""
-        return str(self.folder / self.server_target) if self.make(self.server_target) else None
+        return str(self.folder / SERVER) if self.make(SERVER) else None
+
+
+class ReleaseBuild(Build):
+    """Only the server, with link-time optimisation, as ./run makes it."""
+
+    def _make(self, targets: tuple[str, ...]) -> bool:
+        assert targets == (SERVER,)
+        return self._run("build", ["tools/build", self.name, *self.options])
 
 
 @dataclass
 class Builds:
+    plain: Build
     release: Build
     asan: Build
     tsan: Build
 
 
 def sanitized(tally: Tally, name: str, sanitizers: str, *options: str) -> Build:
-    return Build(tally, name, (*SANITIZED, f"-Db_sanitize={sanitizers}", *options), {"CC": CLANG})
+    # Meson finds ccache itself only for a compiler that it chose.
+    clang = f"ccache {llvm('clang')}" if shutil.which("ccache") else llvm("clang")
+    return Build(tally, name, (*SANITIZED, f"-Db_sanitize={sanitizers}", *options), {"CC": clang})
 
 
 def builds(tally: Tally) -> Builds:
     return Builds(
-        release=Build(
-            tally, "build", ("--buildtype=release", "-Db_lto=true", "-Dclusters=enabled")
-        ),
+        plain=Build(tally, "build-check", ("--buildtype=release", "-Dc_args=-g1")),
+        release=ReleaseBuild(tally, "build", ("-Dclusters=enabled",)),
         asan=sanitized(tally, "build-asan", "address,undefined", "-Dfuzz=true"),
         tsan=sanitized(tally, "build-tsan", "thread"),
     )

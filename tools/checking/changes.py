@@ -3,7 +3,6 @@ tests that would notice."""
 
 import re
 
-from checking.build import SERVER_WITHOUT_LTO
 from checking.command import run
 from checking.steps import COMPUTING, WAITING, Context, Step
 
@@ -13,7 +12,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r".*", {"tidy": ""}),
     (r".*\.py", {"lint": ""}),
     (r".*\.rs|.*Cargo\.\w+", {"lint": ""}),
-    (r".*\.[ch]", {"format": "", "analyse": ""}),
+    (r".*\.[ch]", {"format": "", "analyse": "", "arm64": ""}),
     (r"(src|tests/(sim|rig))/.*|.*meson.build", {"unit": ""}),
     (r"src/.*", {"blackbox": "process", "oracle": "core"}),
     (r"(src/(store|journal|jetstream|cluster|consensus)|tests/sim)/.*", {"sim": ""}),
@@ -63,17 +62,18 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/server/.*(reload|rearrange|cluster).*", {"cluster": "member reload"}),
     (r"src/server/.*(ocsp|staples).*", {"oracle": "ocsp"}),
     (r"src/server/.*(account_book|claims|resolver).*", {"oracle": "account operator"}),
-    (r"packaging/.*|meson.build|meson_options.txt", {"blackbox": "install"}),
+    (r"packaging/.*|tools/install|meson(.build|_options.txt)", {"blackbox": "install platform"}),
     (r"tools/train\.py", {"blackbox": "training"}),
-    (r"docs/(ACCOUNTS|CONFIGURATION|PROMISES).md", {"blackbox": "promise"}),
-    (r"docs/CONSOLE.md", {"console": ""}),
+    (r"docs/(operations|reference)/.*", {"blackbox": "promise"}),
+    (r"docs/guide/console.md", {"console": ""}),
     (r"tests/(blackbox|oracle|cluster)/(\w+)_(tests|scenarios)\.py", {r"\1": r"\2"}),
     (r"tests/cluster/.*", {"cluster": "option"}),  # so that a file that is gone leaves a test
     (r"tests/cluster/(?!\w+_tests\.py).*", {"cluster": ""}),
     (r"tests/(interop|chaos|upgrade|faults|crash)/.*", {r"\1": ""}),
     (r"tests/(lib|blackbox|oracle)/.*", {"blackbox": "process", "oracle": "core"}),
     (r"tests/takeover/.*", {"blackbox": "takeover"}),
-    (r"tests/examples.py", {"examples": ""}),
+    (r"(examples|tests/examples|docs/guide)/.*", {"examples": ""}),
+    (r"tests/examples.py", {"outside": ""}),
     (r"tests/suites.py", {"quick": ""}),
     (r"fuzz/.*", {"fuzz": ""}),
 ]
@@ -104,7 +104,6 @@ def tests_of(changed: list[str]) -> dict[str, set[str]]:
 def select(context: Context) -> dict[str, Step]:
     """Steps that the change can have broken; context is told of the tests within them."""
     context.changed = files()
-    context.builds.release.server_target = SERVER_WITHOUT_LTO
     wanted = tests_of(context.changed)
     context.parts = {step: sorted(parts) for step, parts in wanted.items() if "" not in parts}
     steps = {name: step for name, step in {**COMPUTING, **WAITING}.items() if name in wanted}

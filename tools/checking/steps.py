@@ -3,15 +3,18 @@ again."""
 
 import json
 import os
+import platform
 import re
+import shlex
 import sys
+import sysconfig
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from checking.build import SANITIZE, SERVER, Build, Builds
+from checking.build import SANITIZE, SERVER, Build, Builds, llvm
 from checking.command import DEPS, PYTHON, ROOT, run
 from checking.tally import Tally, repeat
 
@@ -28,8 +31,13 @@ TOTALS = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", re.M)
 class Context:
     tally: Tally
     builds: Builds
+    is_brief: bool  # one build, and few seeds
     changed: list[str] = field(default_factory=list)  # files that count; empty: all
     parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
+
+    def server(self) -> str | None:
+        """The binary under test; None if it does not build."""
+        return (self.builds.plain if self.is_brief else self.builds.release).server()
 
 
 # ---- kinds of tests ----
@@ -136,9 +144,8 @@ def _only_changed(context: Context, files: list[str]) -> list[str]:
 def format(context: Context) -> None:
     files = _only_changed(context, c_files(".c", ".h"))
     if files:
-        command(
-            context, "format", "clang-format", ["clang-format-14", "--dry-run", "--Werror", *files]
-        )
+        words = [llvm("clang-format"), "--dry-run", "--Werror", *files]
+        command(context, "format", "clang-format", words)
 
 
 def _ours(pattern: str) -> list[str]:
@@ -173,16 +180,17 @@ def alerts(context: Context) -> None:
 
 def analyse(context: Context) -> None:
     """clang-tidy on the product's files; .clang-tidy has the checks."""
-    if not context.builds.release.server():
+    build = context.builds.plain
+    if not build.set_up():
         return
     files = [file for file in _only_changed(context, c_files(".c")) if file.startswith("src/")]
     files = [file for file in files if not file.endswith("_test.c")]
     share = max(1, -(-len(files) // (4 * JOBS)))
     words = [
-        "clang-tidy-14",
+        llvm("clang-tidy"),
         "--quiet",
         "-p",
-        "build",
+        build.name,
         "--extra-arg=-Wno-ignored-optimization-argument",
         "--warnings-as-errors=*",
     ]
@@ -191,17 +199,39 @@ def analyse(context: Context) -> None:
     commands(context, "analyse", named)
 
 
+def arm64(context: Context) -> None:
+    """Checks the syntax of the product for arm64, with this machine's headers of the libraries."""
+    build = context.builds.plain
+    if platform.machine() == "aarch64" or not build.set_up():
+        return
+    wanted = set(_only_changed(context, c_files(".c")))
+    by_flags: dict[tuple[str, ...], list[str]] = {}
+    for entry in json.loads((build.folder / "compile_commands.json").read_text()):
+        file = entry["file"].removeprefix("../")
+        if file in wanted and file.startswith("src/") and not file.endswith("_test.c"):
+            wanted.remove(file)
+            kept = ("-D", "-W", "-std", "-isystem")
+            flags = tuple(word for word in shlex.split(entry["command"]) if word.startswith(kept))
+            by_flags.setdefault(flags, []).append(file)
+    words = ["aarch64-linux-gnu-gcc", "-fsyntax-only", "-fsigned-char", "-O1", "-Isrc"]
+    for folder in ("", sysconfig.get_config_var("MULTIARCH")):
+        words.append(f"-idirafter/usr/include/{folder}")
+    named = {f"from {files[0]}": [*words, *flags, *files] for flags, files in by_flags.items()}
+    commands(context, "arm64", named)
+
+
 def _make_tests(context: Context) -> bool:
-    """For a change only the test programs are built; else everything, benchmarks too."""
-    build = context.builds.release
-    if not context.changed:
+    """A brief run builds only the test programs; any other builds everything."""
+    build = context.builds.plain
+    if not context.is_brief:
         return build.make()
-    return build.make("tests/sim/mutation_sim_test", *build.tests(lambda suites: True))
+    mutations = ["tests/sim/mutation_sim_test"] if context.changed else []
+    return build.make(SERVER, *mutations, *build.tests(lambda suites: True))
 
 
 def unit(context: Context) -> None:
     if _make_tests(context):
-        meson(context, "unit", context.builds.release, ["--no-suite", "sim"])
+        meson(context, "unit", context.builds.plain, ["--no-suite", "sim"])
 
 
 def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[str, list[str]]:
@@ -218,11 +248,11 @@ def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[
 
 
 def sim(context: Context) -> None:
-    build = context.builds.release
+    build = context.builds.plain
     if not _make_tests(context):
         return
     meson(context, "sim", build, ["--suite", "sim"])
-    if context.changed:  # the few hundred seeds of each program must do
+    if context.is_brief:  # the few hundred seeds of each program must do
         return
     half = SIM_SEEDS // 2
     seeds = _seeds(
@@ -244,8 +274,8 @@ def sim(context: Context) -> None:
 
 
 def _server_step(context: Context, step: str, *words: str) -> None:
-    """A runner that is given the release binary last."""
-    binary = context.builds.release.server()
+    """A runner that is given the binary last."""
+    binary = context.server()
     if binary:
         runner(context, step, [PYTHON, *words, binary])
 
@@ -263,13 +293,13 @@ def blackbox(context: Context) -> None:
 
 
 def console(context: Context) -> None:
-    binary = context.builds.release.server()
+    binary = context.server()
     if binary:
         runner(context, "console", ["node", "console/tests/run.js", "--binary", binary])
 
 
 def oracle(context: Context) -> None:
-    binary = context.builds.release.server()
+    binary = context.server()
     if binary:
         words = [PYTHON, "tests/oracle/oracle.py", "--jobs", "6", "--ours", _as_genuine(binary)]
         runner(context, "oracle", words)
@@ -287,7 +317,7 @@ def logins(context: Context) -> None:
 
 def cluster(context: Context) -> None:
     genuine = str(Path(PYTHON).with_name("nats-server"))
-    build = context.builds.release
+    build = context.builds.plain
     if build.make("tests/faults/libfaults.so"):
         layer = str(build.folder / "tests/faults/libfaults.so")
         words = ["tests/cluster/run.py", "--genuine", genuine, "--layer", layer]
@@ -303,7 +333,7 @@ def _rounds(context: Context, variable: str, usual: int) -> str:
 
 
 def crash(context: Context) -> None:
-    binary = context.builds.release.server()
+    binary = context.server()
     if not binary:
         return
     kills = [PYTHON, "tests/crash/crash.py", "--binary", binary, "--rounds"]
@@ -331,7 +361,7 @@ def upgrade(context: Context) -> None:
 
 
 def faults(context: Context) -> None:
-    build = context.builds.release
+    build = context.builds.plain
     if build.make("tests/faults/libfaults.so"):
         layer = str(build.folder / "tests/faults/libfaults.so")
         words = ["tests/faults/faults.py", "--layer", layer, "--rounds"]
@@ -341,7 +371,7 @@ def faults(context: Context) -> None:
 
 def chaos(context: Context) -> None:
     """A few faults once; with CHAOS_ROUNDS all of them, so many times."""
-    build = context.builds.release
+    build = context.builds.plain
     if build.make("tests/faults/libfaults.so"):
         layer = str(build.folder / "tests/faults/libfaults.so")
         count = os.environ.get("CHAOS_ROUNDS")
@@ -360,15 +390,20 @@ def _shared(context: Context, step: str, folder: str) -> Path | None:
 
 
 def examples(context: Context) -> None:
-    folder = _shared(context, "examples", "examples")
+    _server_step(context, "examples", "tests/examples/run.py", "--binary")
+
+
+def outside(context: Context) -> None:
+    """Example programs that are kept outside this repository."""
+    folder = _shared(context, "outside", "examples")
     if folder:
         words = ["tests/examples.py", "--examples", str(folder), "--home", str(DEPS / "examples")]
-        _server_step(context, "examples", *words, "--cli", str(DEPS / "nats"), "--binary")
+        _server_step(context, "outside", *words, "--cli", str(DEPS / "nats"), "--binary")
 
 
 def _client_suites(context: Context, step: str, *more: str) -> None:
     folder = _shared(context, step, "conformance")
-    binary = context.builds.release.server() if folder else None
+    binary = context.server() if folder else None
     if binary:
         words = [PYTHON, "tests/suites.py", "--binary", _as_genuine(binary)]
         labs = ["--conformance", str(folder), "--lab", str(DEPS / "conformance")]
@@ -424,6 +459,7 @@ def fuzz(context: Context) -> None:
 
 
 Step = Callable[[Context], None]
+BASIC = ("unit", "sim", "blackbox", "cluster", "upgrade", "examples")  # of a plain ./check
 # Those that mostly wait and those that mostly compute run side by side, each in this order.
 # The lane that ends first takes steps from the end of the other.
 WAITING: dict[str, Step] = {
@@ -437,6 +473,7 @@ WAITING: dict[str, Step] = {
     "operations": operations,
     "chaos": chaos,
     "examples": examples,
+    "outside": outside,
     "upgrade": upgrade,
     "blackbox": blackbox,
     "console": console,
@@ -447,6 +484,7 @@ COMPUTING: dict[str, Step] = {
     "lint": lint,
     "alerts": alerts,
     "analyse": analyse,
+    "arm64": arm64,
     "unit": unit,
     "sim": sim,
     "asan": asan,

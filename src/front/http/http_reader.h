@@ -1,7 +1,7 @@
 /* HttpReader: reads the requests of one connection, one at a time. Codec only. */
 #pragma once
 
-#include <llhttp/llhttp.h>
+#include <llhttp.h>
 
 #include "base/status.h"
 #include "front/http/http_message.h"

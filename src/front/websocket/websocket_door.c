@@ -1,6 +1,6 @@
 #include "front/websocket/websocket_door.h"
 
-#include <llhttp/llhttp.h>
+#include <llhttp.h>
 #include <stdio.h>
 
 #include "base/log.h"

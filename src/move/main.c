@@ -1,0 +1,18 @@
+/* holdwater-client: the commands that are clients of running servers. holdwater starts this program
+ * for them, so that the server does not link libnats. */
+#include <stdio.h>
+#include <string.h>
+
+#include "move/cluster_backup.h"
+#include "move/move_command.h"
+
+int main(int argc, char **argv) {
+    if (argc > 1 && strcmp(argv[1], "move") == 0)
+        return move_command_run(argc, argv);
+    if (argc > 1 && strcmp(argv[1], "backup") == 0)
+        return cluster_backup_run(argc, argv);
+    (void)fputs("This program is a part of holdwater: run \"holdwater move\" or "
+                "\"holdwater backup --cluster\".\n",
+                stderr);
+    return 2;
+}
