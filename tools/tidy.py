@@ -3,7 +3,7 @@
 import os, re, sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
-MAY_INCLUDE = {  # docs/ARCHITECTURE.md has the same table with the reasons
+MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the reasons
     "base": [],
     "proto": ["base"],
     "io": ["base"],

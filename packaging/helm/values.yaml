@@ -15,7 +15,7 @@ config:
       maxSize: 256Mi
     fileStore:
       # The chart's default is the whole volume, but the log needs room beside the messages
-      # (docs/storage/space.md). Change both sizes together.
+      # (docs/internals/space.md). Change both sizes together.
       maxSize: 6Gi
       pvc:
         size: 10Gi

@@ -1,5 +1,5 @@
-/* Permissions for extensions (docs/EXTENSIONS.md): an extension grants no more than the standard
- * requests that its sender may make.
+/* Permissions for extensions (docs/reference/extensions.md): an extension grants no more than the
+ * standard requests that its sender may make.
  *
  * Only the worker where a message comes in knows the sender. So the check runs there, before the
  * message reaches the JetStream API, another worker or another server. */

@@ -1,5 +1,6 @@
 /* MoveCommand: `holdwater move` brings the streams of one account from running servers to others
- * (docs/MOVE.md). Exit codes: 0 all are moved; 1 some are not; 2 nothing was tried. */
+ * (docs/operations/migration.md). Exit codes: 0 all are moved; 1 some are not; 2 nothing was tried.
+ */
 #pragma once
 
 int move_command_run(int argc, char **argv);

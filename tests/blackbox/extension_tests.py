@@ -1,4 +1,4 @@
-"""What is ours beyond the API that clients know (docs/EXTENSIONS.md), asked with nats-py."""
+"""The extensions (docs/reference/extensions.md), asked with nats-py."""
 import asyncio, base64, json, os, time
 from run import Skip, test
 from server import HANG_S, Server, until as until_now

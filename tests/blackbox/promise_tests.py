@@ -1,4 +1,4 @@
-"""What docs/PROMISES.md and docs/CONFIGURATION.md promise is there."""
+"""What docs/reference/compatibility.md and docs/reference/configuration.md promise is there."""
 
 import os
 import re
@@ -36,7 +36,8 @@ def every_promised_option_is_taken(context):
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "all.conf")
         Certs(folder).make("server")
-        for text in blocks(page("CONFIGURATION.md") + page("ACCOUNTS.md"), "conf"):
+        names = "reference/configuration.md", "operations/accounts.md", "operations/cluster.md"
+        for text in blocks("".join(map(page, names)), "conf"):
             with open(path, "w", encoding="utf-8") as file:
                 file.write(text.replace("/etc/holdwater", folder))
             done = ended(context, "-t", "-c", path)
@@ -45,7 +46,7 @@ def every_promised_option_is_taken(context):
 
 @test()
 def every_promised_flag_is_known(context):
-    for flag in block(page("PROMISES.md"), "flags").split():
+    for flag in block(page("reference/compatibility.md"), "flags").split():
         said = ended(context, f"-{flag}=0", "-no_such_flag")  # the first that is not known ends it
         assert said.returncode == 2 and "not defined: -no_such_flag" in said.stdout, said.stdout
 
@@ -53,7 +54,7 @@ def every_promised_flag_is_known(context):
 @test()
 def every_promised_subject_answers(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
-        for subject in block(page("PROMISES.md"), "subjects").split():
+        for subject in block(page("reference/compatibility.md"), "subjects").split():
             wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
             wire.api("CONSUMER.DURABLE.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit"}})
             answer = wire.request("$JS.API." + subject, b"{}")
@@ -62,7 +63,7 @@ def every_promised_subject_answers(context):
 
 @test()
 def every_promised_page_has_its_fields(context):
-    rows = re.findall(r"^\| `(/\w+)` \| (.*) \|$", page("PROMISES.md"), re.M)
+    rows = re.findall(r"^\| `(/\w+)` \| (.*) \|$", page("reference/compatibility.md"), re.M)
     assert len(rows) > 10
     with Server(context.binary, monitor=True) as server:
         for path, fields in rows:

@@ -431,7 +431,7 @@ static void on_read(const Request *request, const Answer *answer) {
 }
 
 /* The least sequence that a read may give. A server that has missed the deletion of an earlier
- * stream of that name answers from that one (docs/CLUSTER.md). */
+ * stream of that name answers from that one (docs/reference/guarantees.md). */
 static uint64_t read_floor(unsigned via, const Book *book, unsigned key) {
     return server_group_of(via, book->name) < book->group ? 0 : book->last_of_key[key];
 }

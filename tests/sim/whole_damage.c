@@ -51,8 +51,8 @@ static bool is_like(const LedgerStream *stream, uint64_t seq, const SeenMsg *hav
 }
 
 /* An entry that was refused when it was applied, and is lost, counts as its messages: those behind
- * it are so many further on (docs/STORAGE.md). An expiry whose time is not believed makes no
- * markers. */
+ * it are so many further on (docs/internals/write-path.md). An expiry whose time is not believed
+ * makes no markers. */
 static bool is_near(const LedgerStream *stream, uint64_t seq, const SeenMsg *have) {
     for (uint64_t at = seq > LOST_MAX ? seq - LOST_MAX : 1; at < seq + LOST_MAX; at++)
         if (is_like(stream, at, have))
@@ -61,7 +61,7 @@ static bool is_near(const LedgerStream *stream, uint64_t seq, const SeenMsg *hav
 }
 
 /* It was refused for want of room, which is there when the message that took it is lost
- * (docs/STORAGE.md). */
+ * (docs/internals/write-path.md). */
 static bool was_refused(unsigned s, const SeenMsg *have) {
     const LedgerStream *stream = &whole.now.streams[s];
     bool was_sent = have->number < NUMBERS_MAX && have->subject < LEDGER_SUBJECTS &&

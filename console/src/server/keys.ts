@@ -1,4 +1,4 @@
-// The subjects of a stream, page by page (HW.KEYS in docs/EXTENSIONS.md).
+// The subjects of a stream, page by page (HW.KEYS in docs/reference/extensions.md).
 import { hasWildcard } from "../lib/subject";
 import { api, hasCode } from "./api";
 

@@ -1,5 +1,5 @@
 /* Where MQTT's state lies in an account: the streams, subjects and headers of nats-server, so that
- * either server goes on with what the other has stored. docs/MQTT.md describes them. */
+ * either server goes on with what the other has stored. docs/reference/mqtt.md describes them. */
 #pragma once
 
 #define MQTT_PREFIX "$MQTT."

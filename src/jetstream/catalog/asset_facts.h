@@ -1,5 +1,5 @@
 /* AssetFacts: what the catalog's entries and its saved state say of one stream. JSON; see
- * docs/storage/format.md. */
+ * docs/internals/format.md. */
 #pragma once
 
 #include "jetstream/config/assignment.h"

@@ -24,7 +24,7 @@ typedef struct Reading {
     uint64_t saved_index;
 } Reading;
 
-/* ---- the catalog's state and entries (docs/storage/format.md) ---- */
+/* ---- the catalog's state and entries (docs/internals/format.md) ---- */
 
 static StreamSummary *new_stream(Arena *arena, Slice key, const AssetFacts *facts) {
     StreamSummary *stream = arena_alloc(arena, sizeof *stream);

@@ -8,7 +8,7 @@
 
 #include "rig/world.h"
 
-/* What is ours beyond nats-server's API (docs/EXTENSIONS.md), end to end. */
+/* What is ours beyond nats-server's API (docs/reference/extensions.md), end to end. */
 
 #define API    "$JS.API."
 #define H(...) "NATS/1.0\r\n" __VA_ARGS__ "\r\n"

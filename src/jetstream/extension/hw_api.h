@@ -1,4 +1,4 @@
-/* Endpoints of $JS.API.HW.> (docs/EXTENSIONS.md) beside transactions; each takes call. */
+/* Endpoints of $JS.API.HW.> (docs/reference/extensions.md) beside transactions; each takes call. */
 #pragma once
 
 #include "bus/extensions.h"

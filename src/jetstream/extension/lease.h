@@ -1,5 +1,5 @@
 /* Leases: messages that are deleted when nobody refreshes them, or when nobody listens any more on
- * a subject that they name (docs/EXTENSIONS.md).
+ * a subject that they name (docs/reference/extensions.md).
  *
  * Which leases there are, their time and what they are bound to follows from the entries alone. The
  * end of one is an ordinary publish of a delete marker that the server makes, on the condition that

@@ -1,4 +1,4 @@
-# What Holdwater has beyond nats-server (docs/EXTENSIONS.md): transactions, leases, refreshed
+# Extensions (docs/reference/extensions.md): transactions, leases, refreshed
 # times to live, keys in pages, ranges of objects. May include catalog/ and what is below it.
 jetstream_sources += files(
   'api_keys.c',

@@ -1,5 +1,5 @@
 /* Touch: gives the newest message of a subject another time to live, without writing it again
- * (docs/EXTENSIONS.md). */
+ * (docs/reference/extensions.md). */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -1,5 +1,5 @@
 /* Transactions: writes and conditions on several streams of an account, all or nothing
- * ($JS.API.HW.TXN, docs/EXTENSIONS.md).
+ * ($JS.API.HW.TXN, docs/reference/extensions.md).
  *
  * Worker 0 runs one after the other. It holds the catalog's group, then those of all streams that
  * take part: what comes in meanwhile waits, so that each home decides on a state that stays. When

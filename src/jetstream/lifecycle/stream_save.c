@@ -1,4 +1,4 @@
-/* The stream's part of a checkpoint (docs/storage/format.md). All numbers packed (packed.h):
+/* The stream's part of a checkpoint (docs/internals/format.md). All numbers packed (packed.h):
  *   config, counts, messages and duplicates (stream_state.c) | consumers (len, bytes) | sections:
  *   count, then tag and bytes of each
  */

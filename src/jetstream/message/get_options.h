@@ -1,5 +1,5 @@
 /* GetOptions: what headers of a get (DIRECT.GET, STREAM.MSG.GET) ask beyond nats-server's API
- * (docs/EXTENSIONS.md). Without such headers nothing of it is looked at. */
+ * (docs/reference/extensions.md). Without such headers nothing of it is looked at. */
 #pragma once
 
 #include <stdbool.h>

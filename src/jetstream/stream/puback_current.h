@@ -1,5 +1,5 @@
 /* The refusal of a publish whose expected sequence is wrong, for whoever asked what is there
- * instead (HW-Want-Current, docs/EXTENSIONS.md). */
+ * instead (HW-Want-Current, docs/reference/extensions.md). */
 #pragma once
 
 #include "jetstream/stream/puback.h"

@@ -3,7 +3,7 @@
  * takes no memory of the process but what is touched, and that can be dropped again.
  *
  * Every byte is checked when it is opened; a PageGuard keeps it unchanged from then on.
- * docs/storage/format.md draws the format. */
+ * docs/internals/format.md draws the format. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* How an index file looks on disk. Private to store/. docs/storage/format.md explains it. */
+/* How an index file looks on disk. Private to store/. docs/internals/format.md explains it. */
 #pragma once
 
 #include <string.h>

@@ -3,7 +3,7 @@
  *
  * Workers submit batches of whole records; the log thread packs all that wait into one commit
  * block, writes and syncs it, and mails each batch back with its place. One sync in flight; what
- * arrives meanwhile forms the next block. docs/storage/format.md draws the formats. */
+ * arrives meanwhile forms the next block. docs/internals/format.md draws the formats. */
 #pragma once
 
 #include <stdbool.h>

@@ -8,7 +8,7 @@
 #include "store/log/log_private.h"
 
 enum {
-    /* The saved form (docs/storage/format.md). */
+    /* The saved form (docs/internals/format.md). */
     SAVED_HEAD_BYTES = 16,
     SAVED_ERASER_BYTES = 16,
     SAVED_TRACE_BYTES = 24,

@@ -1,4 +1,4 @@
-/* Traces: which segments hold bytes that an erasure must remove (docs/storage/space.md).
+/* Traces: which segments hold bytes that an erasure must remove (docs/internals/space.md).
  *
  * A message lies in one segment, and cleaning may have left dead copies of it in others. For each
  * segment the log keeps the range of the times of such copies, and that of the messages that were

@@ -1,5 +1,5 @@
 /* BackupMark: the file BACKUP of a target, which a run writes last. It says what the runs have left
- * there, so that a check can tell a loss from a gap in the history (docs/storage/format.md). */
+ * there, so that a check can tell a loss from a gap in the history (docs/internals/format.md). */
 #pragma once
 
 #include <stdbool.h>

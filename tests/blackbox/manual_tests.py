@@ -1,0 +1,83 @@
+"""The manual's links lead somewhere, and its configuration reference matches the option tables."""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from run import test
+
+ROOT = Path(__file__).resolve().parents[2]
+TABLE = re.compile(r"const Directive (\w+)\[\] = \{(.*?)\};", re.S)
+# A row is a macro or braces. Its names, "a|b", come first or after the type of its struct.
+ROW = re.compile(r'(?:[A-Z]\(|\{)\s*(?:\w+,\s*)?"([a-z0-9_|]+)"')
+WITHOUT_EFFECT = "Options without effect"
+# The sections that document the tables of options_<file>.c, by "file" or "file.table".
+SECTIONS = {
+    "tables.top_rows": ["Server", "Operators"],
+    "tables": ["JetStream"],
+    "accounts": ["Users and accounts"],
+    "callout": ["Users and accounts"],
+    "exports": ["Users and accounts"],
+    "cluster": ["Cluster"],
+    "compression": ["Leafnodes"],
+    "leafnodes": ["Leafnodes"],
+    "gateway": [],
+    "logins.login_rows": ["WebSocket", "MQTT"],
+    "logins": ["Server"],
+    "mqtt": ["MQTT"],
+    "ocsp": ["OCSP"],
+    "operator": ["Operators"],
+    "tls": ["TLS"],
+    "websocket": ["WebSocket"],
+}
+
+
+def options():
+    """For each row of the server's tables: its spellings, and the sections that may have it."""
+    for path in sorted(ROOT.glob("src/server/config/**/options_*.c")):
+        file = path.stem.removeprefix("options_")
+        for table, body in TABLE.findall(path.read_text("utf-8")):
+            rows = ROW.findall(body)
+            assert rows, (path, table)
+            sections = SECTIONS.get(f"{file}.{table}", SECTIONS[file])
+            for names in rows:
+                yield set(names.split("|")), [*sections, WITHOUT_EFFECT]
+
+
+def documented():
+    """For each section of the reference, the names in the first column of its tables."""
+    page = (ROOT / "docs/reference/configuration.md").read_text("utf-8")
+    names = {}
+    for section in page.split("\n## ")[1:]:
+        cells = " ".join(re.findall(r"^\| (`[^|]*)\|", section, re.M))
+        code = " ".join(re.findall(r"`([^`]*)`", cells))
+        names[section.split("\n")[0]] = set(re.findall(r"\w+", code))
+    return names
+
+
+@test()
+def the_reference_has_every_option(context):
+    page = documented()
+    missing = [
+        (sections[0], names)
+        for names, sections in options()
+        if not any(names & page[section] for section in sections)
+    ]
+    assert not missing, missing
+
+
+@test()
+def the_reference_has_only_options_that_exist(context):
+    unknown = documented()
+    for names, sections in options():
+        for section in sections:
+            unknown[section] -= names
+    assert not any(unknown.values()), unknown
+
+
+@test()
+def links_and_page_names_lead_to_existing_pages(context):
+    command = [sys.executable, ROOT / "tools/check_links.py"]
+    done = subprocess.run(command, check=False, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
