@@ -53,6 +53,15 @@ def a_server_without_a_memory_store_gets_no_memory_stream(context):
 
 
 @test(only_ours=True)
+def the_log_says_how_much_room_a_refused_stream_lacks(context):
+    with healthy_cluster(context.binary, room="max_file: 1000000000") as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "A", 3, max_bytes=600_000_000)
+        assert error_of(wire, "STREAM.CREATE.B", {"name": "B", "num_replicas": 3, "max_bytes": 500_000_000}) == 10005
+        logs = "".join(cluster[name].log_text() for name in ("n1", "n2", "n3"))
+        assert "stream=B replicas=3 max_bytes=500000000" in logs and " n2=400000000" in logs, logs
+
+
+@test(only_ours=True)
 def max_ha_assets_limits_the_streams_with_several_replicas(context):
     with healthy_cluster(context.binary, room="limits { max_ha_assets: 1 }") as cluster, cluster["n1"].wire() as wire:
         configure(wire, "CREATE", "A", 3)

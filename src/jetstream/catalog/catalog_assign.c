@@ -1,4 +1,5 @@
 /* Chooses the servers of a stream's replicas, and counts what each server has. */
+#include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
 
@@ -156,6 +157,30 @@ static void put_leader_first(const ApiCall *call, const Servers *all, uint32_t *
     servers[0] = leader;
 }
 
+/* The client's error is that of nats-server, which has no figures. */
+static void log_lack_of_room(const Servers *all, Slice account, const StreamConfig *config) {
+    const uint64_t bytes = stream_config_reserves(config);
+    Buf free_bytes = {0};
+    size_t lacking = 0;
+
+    for (size_t i = 0; i < all->count; i++) {
+        const PlacementServer *server = &all->at[i];
+        if (!server->has_reported)
+            continue;
+        lacking += server->lacks_storage || server->free_bytes < bytes;
+        buf_printf(&free_bytes, " %.*s=%llu", SLICE_ARG(server->name),
+                   (unsigned long long)server->free_bytes);
+    }
+    if (lacking)
+        LOG_WARNING("Too few servers have room for a stream:",
+                    "account=%.*s stream=%.*s replicas=%lld max_bytes=%llu; unreserved bytes:%s; "
+                    "lower max_bytes or raise %s",
+                    SLICE_ARG(account), SLICE_ARG(config->name), (long long)config->num_replicas,
+                    (unsigned long long)bytes, buf_text(&free_bytes),
+                    config->storage == STORAGE_MEMORY ? "max_memory_store" : "max_file_store");
+    buf_done(&free_bytes);
+}
+
 ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
     const PlacementGoal goal = {.account = account_name(call->account),
                                 .count = (size_t)config->num_replicas,
@@ -166,8 +191,10 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFa
         return API_OK;
     Servers all = list_servers(call->js->catalog, config->storage);
     ApiError error = choose_among(call->js->catalog, all, config, &goal, servers);
-    if (api_failed(error))
+    if (api_failed(error)) {
+        log_lack_of_room(&all, goal.account, config);
         return error;
+    }
     put_leader_first(call, &all, servers, goal.count);
     (void)assignment_want(&facts->assignment, servers, goal.count);
     return API_OK;
