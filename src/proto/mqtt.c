@@ -1,6 +1,7 @@
 #include "proto/mqtt.h"
 
 #include "base/utf8.h"
+#include "proto/subject.h"
 
 enum { LENGTH_BYTES_MAX = 4, PROTOCOL_LEVEL = 4, ANY = -1 };
 
@@ -91,12 +92,12 @@ static Slice read_topic(Reader *reader) {
     return topic;
 }
 
-/* A client ID becomes one token of a subject. */
+/* A client ID becomes part of a subject, followed by exactly one token, so it may have dots. */
 static bool is_client_id(Slice id) {
     for (size_t i = 0; i < id.len; i++)
-        if (strchr(" \t\r\n\f.*>", id.ptr[i]))
+        if (strchr(" \t\r\n\f*>", id.ptr[i]))
             return false;
-    return is_text(id);
+    return is_text(id) && (id.len == 0 || subject_is_valid(id));
 }
 
 static void read_version(Reader *reader) {

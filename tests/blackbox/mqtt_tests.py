@@ -500,6 +500,22 @@ def mqtt_messages_of_qos_2_keep_their_order_beyond_the_cache(context):
 
 
 @test()
+def mqtt_client_ids_with_dots_have_sessions_of_their_own(context):
+    with broker(context) as server:
+        one, sender = device(server), device(server, "pi.1", clean=False)
+        one.subscribe(("a", 1))
+        sender.send(publish_packet("a", "held", 2, 1))
+        assert sender.next() == (mq.PUBREC, mq.number(1))
+        other = device(server, "pi", clean=False)
+        other.send(publish_packet("a", "discarded", 2, 1))
+        assert other.next() == (mq.PUBREC, mq.number(1))
+        other = device(server, "pi")
+        sender = device(server, "pi.1", clean=False, present=True)
+        sender.send(mq.packet(mq.PUBREL, mq.number(1)))
+        assert one.receive().payload == b"held"
+
+
+@test()
 def mqtt_acknowledges_nothing_that_jetstream_refuses(context):
     with broker(context) as server, Wire(server.port) as wire:
         wire.api("STREAM.CREATE.$MQTT_msgs", {"name": "$MQTT_msgs", "subjects": ["$MQTT.msgs.>"], "max_msg_size": 100, "max_consumers": 1})

@@ -79,7 +79,7 @@ def mqtt_connects_that_are_refused(trial):
         "empty user": connect_packet(user=""),
         "user not UTF-8": connect_packet(user=b"\xff"),
         "no ID, persistent": connect_packet(clean=False),
-        **{f"ID {name!r}": connect_packet(name) for name in ("a.b", "a b", "*", "a\0", b"\xf1")},
+        **{f"ID {name!r}": connect_packet(name) for name in ("a..b", ".a", "a.", "a b", "*", "a\0", b"\xf1")},
         "too large": connect_packet("x" * 1000),
         "PINGREQ first": packet(mq.PINGREQ),
         "HTTP": b"GET /mqtt HTTP/1.1\r\n\r\n",
