@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks what a machine can check of the house rules: layers, sizes, banned calls, atomics, headers. Exit 1 with one line per finding."""
-import os, re, sys
+import functools, os, re, sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the reasons
@@ -29,9 +29,9 @@ BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|atof|alloca|gets|u
 ATOMIC = r"\b(_Atomic|atomic_(?!count_)\w+|__atomic_\w+|pthread_\w+|volatile)\b"
 ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
 FILE_LINES, FUNCTION_LINES = 1000, 70  # tests may hold longer tables
+FOLDER_FILES = 45  # .c files of the product
 
 findings = []
-ROOMS = {}
 
 
 def report(path, line, text):
@@ -43,6 +43,7 @@ def layer_of(path):
     return "/".join(part[:2]) if part[0] == "front" else part[0]
 
 
+@functools.cache
 def rooms_of(layer):
     """A folder's rooms, lowest first, as its meson.build names them: a room includes only those before it."""
     with open(os.path.join(ROOT, "src", layer, "meson.build"), encoding="utf-8") as file:
@@ -51,12 +52,16 @@ def rooms_of(layer):
     return re.findall(r"'(\w+)'", match[1]) if match else re.findall(r"^subdir\('(\w+)'\)", text, re.M)
 
 
+def room_of(path):
+    """A subfolder that is no room belongs to the folder above it."""
+    layer, room = layer_of(path), path.split("/")[2]
+    return (layer, room if room in rooms_of(layer) else None)
+
+
 def check_room(path, number, included, upward):
     """A path right below its folder stands above all rooms."""
     layer, room = layer_of(path), path.split("/")[2]
-    if layer not in ROOMS:
-        ROOMS[layer] = rooms_of(layer)
-    rooms = ROOMS[layer]
+    rooms = rooms_of(layer)
     other = included.split("/")[1]
     if room not in rooms or other in rooms[:rooms.index(room) + 1]:
         return
@@ -81,7 +86,7 @@ def check_includes(path, lines, upward):
         if not match or path.endswith("_test.c"):
             continue
         other = layer_of("src/" + match[1])
-        if match[1].endswith(PRIVATE) and os.path.dirname("src/" + match[1]) != os.path.dirname(path):
+        if match[1].endswith(PRIVATE) and room_of("src/" + match[1]) != room_of(path):
             report(path, number, f"{match[1]} is private to its room")
         elif other == layer:
             check_room(path, number, match[1], upward)
@@ -155,6 +160,9 @@ def main():
     check_rooms()
     for top in ("src", "fuzz", "tests"):
         for folder, _, names in os.walk(os.path.join(ROOT, top)):
+            count = sum(name.endswith(".c") and not name.endswith("_test.c") for name in names)
+            if top == "src" and count > FOLDER_FILES:
+                report(os.path.relpath(folder, ROOT), 1, f"{count} .c files (at most {FOLDER_FILES})")
             for name in sorted(names):
                 if name.endswith((".c", ".h")):
                     check(os.path.relpath(os.path.join(folder, name), ROOT), upward)

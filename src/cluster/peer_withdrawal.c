@@ -1,7 +1,7 @@
 /* The leader of a stream withdraws its interest before it steps down, and stores what still comes.
  * Other workers may have mailed publishes for it to the account's home. So they hear of the
  * withdrawal first, and the home keeps the subscription until a round has passed them all. The
- * leader's barrier (jetstream/catalog/barrier.h) is confirmed after a later round. */
+ * leader's barrier (jetstream/catalog/meta/barrier.h) is confirmed after a later round. */
 #include "cluster/peer_private.h"
 #include "io/round.h"
 

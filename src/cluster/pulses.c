@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 /* Silence is counted in our own pulses: a server that was paused does not blame the others. */
 enum { PULSE_MS = 200, SILENT_PULSES_MAX = 5 };

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "jetstream/call/jetstream_root.h"
-#include "jetstream/catalog/members.h"
+#include "jetstream/catalog/meta/members.h"
 #include "jetstream/message/stream_read.h"
 
 enum { FRAME_REPLICA = FRAME_LOG_FIRST };

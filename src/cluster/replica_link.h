@@ -4,7 +4,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/pulses.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 typedef struct ReplicaLink ReplicaLink;
 

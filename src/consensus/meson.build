@@ -1,4 +1,4 @@
-# The engine of replicated groups: Rust behind journal/consensus.h.
+# The engine of replicated groups: Rust behind journal/raft/consensus.h.
 cargo = find_program('cargo', version: '>=1.85', required: get_option('clusters'))
 has_clusters = cargo.found()
 if has_clusters
@@ -8,11 +8,11 @@ if has_clusters
     output: 'libconsensus.a',
     command: [files('build.sh'), cargo, '@OUTPUT@'],
   )
-  consensus_status_lib = static_library('consensus_status', '../journal/consensus_status.c', include_directories: inc)
+  consensus_status_lib = static_library('consensus_status', '../journal/raft/consensus_status.c', include_directories: inc)
   consensus_dep = declare_dependency(link_with: [consensus_lib, consensus_status_lib])
 else
   consensus_dep = declare_dependency(
-    link_with: static_library('consensus_none', '../journal/consensus_none.c', include_directories: inc),
+    link_with: static_library('consensus_none', '../journal/raft/consensus_none.c', include_directories: inc),
   )
 endif
 summary('clusters', has_clusters ? 'yes' : 'no: they need cargo 1.85 or newer (tools/install cluster)')

@@ -8,7 +8,7 @@
 #include "base/vec.h"
 #include "journal/index_dir.h"
 #include "journal/journal_private.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 #include "store/log/log_space.h"
 
 /* A checkpoint for the sake of space follows at least so many times its own size in log. */

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 
 enum { SCRATCH_BYTES = 16 * 1024, HAND_OVER_BYTES = 64 * 1024, LARGE_BYTES = 32 * 1024 };
 

@@ -7,8 +7,8 @@
 #include "io/timer.h"
 #include "journal/journal.h"
 #include "journal/progress.h"
-#include "journal/replica_fill.h"
-#include "journal/replica_quiet.h"
+#include "journal/raft/replica_fill.h"
+#include "journal/raft/replica_quiet.h"
 #include "store/format/checkpoint.h"
 #include "store/log/log_traces.h"
 

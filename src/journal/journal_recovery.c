@@ -5,7 +5,7 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "journal/journal_private.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 #include "store/format/block.h"
 #include "store/format/witness_file.h"
 

@@ -18,7 +18,7 @@
 #include "io/dir_rig.h"
 #include "io/offload.h"
 #include "journal/journal.h"
-#include "journal/scrubber.h"
+#include "journal/maintenance/scrubber.h"
 
 enum { WORKERS = 2, LIVE_MAX = 64 };
 

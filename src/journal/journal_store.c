@@ -5,7 +5,7 @@
 #include "io/disk.h"
 #include "io/page_guard.h"
 #include "journal/journal_private.h"
-#include "journal/scrubber.h"
+#include "journal/maintenance/scrubber.h"
 
 /* Two segments, or on small disks a twentieth. */
 static uint64_t space_to_leave(const JournalOptions *options) {

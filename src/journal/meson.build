@@ -1,9 +1,7 @@
+# raft/: Replicated groups: Raft around the engine of src/consensus, snapshots, rollback detection.
+# maintenance/: Reclaims, compresses, erases and scrubs the log.
 journal_sources = files(
   'checkpointer.c',
-  'clean_erase.c',
-  'clean_pack.c',
-  'clean_round.c',
-  'cleaner.c',
   'index_dir.c',
   'journal.c',
   'journal_backlog.c',
@@ -11,35 +9,39 @@ journal_sources = files(
   'journal_recovery.c',
   'journal_store.c',
   'progress.c',
-  'replica.c',
-  'replica_apply.c',
-  'replica_reappend.c',
-  'replica_digest.c',
-  'replica_engine.c',
-  'replica_entries.c',
-  'replica_fetch.c',
-  'replica_fill.c',
-  'replica_fill_receive.c',
-  'replica_fill_send.c',
-  'replica_greet.c',
-  'replica_log.c',
-  'replica_lost.c',
-  'replica_notice.c',
-  'replica_quiet.c',
-  'replica_renew.c',
-  'replica_room.c',
-  'replica_send.c',
-  'replica_slow_disk.c',
-  'replica_start.c',
-  'replica_status.c',
-  'replica_state.c',
-  'replica_tail.c',
-  'replica_ticks.c',
-  'replica_urgency.c',
-  'replica_witness.c',
   'retire.c',
-  'scrubber.c',
-  'witness_save.c',
+  'maintenance/clean_erase.c',
+  'maintenance/clean_pack.c',
+  'maintenance/clean_round.c',
+  'maintenance/cleaner.c',
+  'maintenance/scrubber.c',
+  'raft/replica.c',
+  'raft/replica_apply.c',
+  'raft/replica_digest.c',
+  'raft/replica_engine.c',
+  'raft/replica_entries.c',
+  'raft/replica_fetch.c',
+  'raft/replica_fill.c',
+  'raft/replica_fill_receive.c',
+  'raft/replica_fill_send.c',
+  'raft/replica_greet.c',
+  'raft/replica_log.c',
+  'raft/replica_lost.c',
+  'raft/replica_notice.c',
+  'raft/replica_quiet.c',
+  'raft/replica_reappend.c',
+  'raft/replica_renew.c',
+  'raft/replica_room.c',
+  'raft/replica_send.c',
+  'raft/replica_slow_disk.c',
+  'raft/replica_start.c',
+  'raft/replica_state.c',
+  'raft/replica_status.c',
+  'raft/replica_tail.c',
+  'raft/replica_ticks.c',
+  'raft/replica_urgency.c',
+  'raft/replica_witness.c',
+  'raft/witness_save.c',
 )
 journal_lib = static_library('journal', journal_sources, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep, store_dep])
 journal_dep = declare_dependency(link_with: journal_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep, store_dep, consensus_dep])
@@ -50,12 +52,13 @@ journal_tests = [
   'journal_pause_test',
   'journal_recovery_test',
   'journal_test',
-  'replica_tail_test',
-  'scrubber_test',
+  'maintenance/scrubber_test',
+  'raft/replica_tail_test',
 ]
 if has_clusters
-  journal_tests += 'consensus_test'
+  journal_tests += 'raft/consensus_test'
 endif
-foreach name : journal_tests
-  test(name, executable(name, name + '.c', dependencies: [journal_dep, cmocka]), suite: ['unit', 'threads'])
+foreach path : journal_tests
+  name = fs.name(path)
+  test(name, executable(name, path + '.c', dependencies: [journal_dep, cmocka]), suite: ['unit', 'threads'])
 endforeach

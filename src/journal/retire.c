@@ -1,7 +1,7 @@
 #include "journal/retire.h"
 
-#include "journal/replica_private.h"
-#include "journal/replica_renew.h"
+#include "journal/raft/replica_private.h"
+#include "journal/raft/replica_renew.h"
 
 void journal_retire_group(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);

@@ -1,6 +1,6 @@
 /* /clusterz: the servers of the cluster, and the streams that are not healthy. */
 #include "base/mem.h"
-#include "jetstream/catalog/diagnosis_text.h"
+#include "jetstream/catalog/health/diagnosis_text.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"

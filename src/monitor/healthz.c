@@ -1,11 +1,11 @@
 /* /healthz: whether the server, an account's stream or its consumer is healthy. */
 #include "base/mem.h"
 #include "jetstream/call/group_view.h"
-#include "jetstream/catalog/diagnosis_text.h"
-#include "jetstream/catalog/health.h"
+#include "jetstream/catalog/health/diagnosis_text.h"
+#include "jetstream/catalog/health/health.h"
 #include "jetstream/consumer/consumer_set.h"
+#include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
-#include "journal/scrubber.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
@@ -16,7 +16,7 @@
 enum { NAMES_MAX = 16 };
 
 typedef enum Probe {
-    PROBE_CLUSTER,   /* the next server may be taken away (catalog/health.h) */
+    PROBE_CLUSTER,   /* the next server may be taken away (catalog/health/health.h) */
     PROBE_READINESS, /* js-server-only: clients can use it, if only to read and to purge */
     PROBE_LIVENESS,  /* js-enabled-only: it has no fault that a restart could repair */
 } Probe;

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "jetstream/catalog/health.h"
+#include "jetstream/catalog/health/health.h"
 #include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
 #include "monitor/gather.h"

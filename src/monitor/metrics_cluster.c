@@ -1,6 +1,6 @@
 #include "monitor/metrics_cluster.h"
 
-#include "jetstream/catalog/diagnosis_text.h"
+#include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/lifecycle/stream.h"
 #include "monitor/metrics_text.h"
 

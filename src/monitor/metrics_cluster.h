@@ -1,8 +1,8 @@
 /* The stats of replication on /metrics: holdwater_cluster_*. */
 #pragma once
 
-#include "jetstream/catalog/diagnosis.h"
-#include "jetstream/catalog/meta_view.h"
+#include "jetstream/catalog/health/diagnosis.h"
+#include "jetstream/catalog/meta/meta_view.h"
 
 /* Of the replicas of streams on this server. */
 typedef struct ReplicationStats {

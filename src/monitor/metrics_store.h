@@ -2,7 +2,7 @@
 #pragma once
 
 #include "jetstream/start/jetstream.h"
-#include "journal/scrubber.h"
+#include "journal/maintenance/scrubber.h"
 #include "store/log/log_stats.h"
 
 typedef struct StoreStats {

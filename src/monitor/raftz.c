@@ -3,7 +3,7 @@
  */
 #include "base/mem.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/meta_view.h"
+#include "jetstream/catalog/meta/meta_view.h"
 #include "jetstream/lifecycle/stream.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"

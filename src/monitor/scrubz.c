@@ -1,6 +1,6 @@
 /* /scrubz: what the scrubber has read, where it is, what it found. */
 #include "base/mem.h"
-#include "journal/scrubber.h"
+#include "journal/maintenance/scrubber.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"

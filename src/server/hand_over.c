@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/catalog/step_down.h"
+#include "jetstream/catalog/meta/step_down.h"
 
 #define LOOK_NS ((uint64_t)15 * NS_PER_MS)
 /* Groups that are still led here by then elect when the server is gone. */

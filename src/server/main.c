@@ -3,14 +3,14 @@
 
 #include "base/slice.h"
 #include "io/process.h"
-#include "server/client_command.h"
+#include "server/command/client_command.h"
+#include "server/command/import_command.h"
+#include "server/command/signal_command.h"
+#include "server/command/store_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
-#include "server/import_command.h"
 #include "server/server.h"
 #include "server/server_check.h"
-#include "server/signal_command.h"
-#include "server/store_command.h"
 
 static void print(FILE *to, const Buf *text) {
     if (text->len > 0)

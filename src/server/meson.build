@@ -1,3 +1,7 @@
+# resolver/: Finds, stores and serves the JWTs of accounts.
+# system/: The system account: its events and services, /varz and /accountz.
+# ocsp/: OCSP: staples, and the certificates of peers.
+# command/: The commands other than serving.
 subdir('config')
 
 # http_client.c loads libcurl when it is needed, so only its header is used here.
@@ -6,40 +10,21 @@ curl_header = dependency('libcurl', version: '>=7.87').partial_dependency(compil
 server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
-foreach name : ['account_book', 'log_sink', 'signal_command', 'store_dir']
+foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command', 'store_dir']
+  name = fs.name(path)
   test(
     name + '_test',
-    executable(name + '_test', name + '_test.c', name + '.c', dependencies: [options_dep, store_dep, cmocka]),
+    executable(name + '_test', path + '_test.c', path + '.c', dependencies: [options_dep, store_dep, cmocka]),
     suite: 'unit',
   )
 endforeach
 
 server_sources = files(
-  'account_ask.c',
-  'account_book.c',
-  'account_directory.c',
-  'account_folder.c',
-  'account_load.c',
-  'account_request.c',
-  'account_search.c',
-  'account_sync.c',
-  'accountz.c',
-  'accountz_exports.c',
   'certificates.c',
-  'check_command.c',
-  'claims_service.c',
-  'client_command.c',
-  'events.c',
   'hand_over.c',
-  'heartbeat.c',
   'http_client.c',
-  'ocsp_cache.c',
-  'ocsp_fetch.c',
-  'ocsp_peers.c',
-  'import_command.c',
   'log_sink.c',
   'main.c',
-  'restore_plan.c',
   'server.c',
   'server_accounts.c',
   'server_backup.c',
@@ -56,25 +41,45 @@ server_sources = files(
   'server_rejoin.c',
   'server_reload.c',
   'server_shutdown.c',
-  'server_stats.c',
   'server_store.c',
   'server_takeover.c',
   'server_tls.c',
   'server_urls.c',
   'server_websocket.c',
-  'service_request.c',
-  'services.c',
-  'signal_command.c',
-  'staples.c',
-  'store_command.c',
   'store_dir.c',
   'store_needs.c',
-  'system_backlog.c',
-  'system_publish.c',
-  'varz.c',
-  'varz_metrics.c',
-  'varz_settings.c',
   'wiring.c',
+  'command/check_command.c',
+  'command/client_command.c',
+  'command/import_command.c',
+  'command/restore_plan.c',
+  'command/signal_command.c',
+  'command/store_command.c',
+  'ocsp/ocsp_cache.c',
+  'ocsp/ocsp_fetch.c',
+  'ocsp/ocsp_peers.c',
+  'ocsp/staples.c',
+  'resolver/account_ask.c',
+  'resolver/account_book.c',
+  'resolver/account_directory.c',
+  'resolver/account_folder.c',
+  'resolver/account_load.c',
+  'resolver/account_request.c',
+  'resolver/account_search.c',
+  'resolver/account_sync.c',
+  'resolver/claims_service.c',
+  'system/accountz.c',
+  'system/accountz_exports.c',
+  'system/events.c',
+  'system/heartbeat.c',
+  'system/server_stats.c',
+  'system/service_request.c',
+  'system/services.c',
+  'system/system_backlog.c',
+  'system/system_publish.c',
+  'system/varz.c',
+  'system/varz_metrics.c',
+  'system/varz_settings.c',
 )
 # The server looks for this program in its own directory, so building the server builds it too.
 helpers = []

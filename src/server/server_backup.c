@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "io/thread.h"
 #include "proto/json_members.h"
-#include "server/check_command.h"
+#include "server/command/check_command.h"
+#include "server/command/store_command.h"
 #include "server/server_private.h"
-#include "server/store_command.h"
 
 typedef struct ServerBackup {
     Thread *thread;

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "server/account_load.h"
 #include "server/http_client.h"
-#include "server/staples.h"
+#include "server/ocsp/staples.h"
+#include "server/resolver/account_load.h"
 #include "server/wiring.h"
 
 static Status check_logins(const Options *options, Buf *out_error) {

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "journal/consensus.h"
+#include "journal/raft/consensus.h"
 #include "server/config/version.h"
 #include "server/server_check.h"
 #include "server/server_private.h"

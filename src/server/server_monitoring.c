@@ -4,11 +4,11 @@
 #include "front/client/accstatz.h"
 #include "front/client/connz.h"
 #include "io/clock.h"
-#include "jetstream/catalog/server_summary.h"
+#include "jetstream/catalog/health/server_summary.h"
 #include "proto/url.h"
-#include "server/accountz.h"
 #include "server/config/version.h"
 #include "server/server_private.h"
+#include "server/system/accountz.h"
 
 /* "", or with a slash in front and none behind. */
 static Slice base_path_of(Server *server) {

@@ -4,7 +4,7 @@
  * group at a time. */
 #pragma once
 
-#include "journal/consensus.h"
+#include "journal/raft/consensus.h"
 
 /* What replicas promised in an earlier test is forgotten. None is open. */
 void consensus_fake_reset(void);

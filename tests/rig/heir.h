@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/call/group_view.h"
-#include "jetstream/catalog/step_down.h"
+#include "jetstream/catalog/meta/step_down.h"
 #include "rig/wrap.h"
 
 static bool has_heir;

@@ -5,7 +5,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/stream/stream_parts.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 #include "rig/world.h"
 
 typedef struct ScriptEntry {

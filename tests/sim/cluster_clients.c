@@ -11,7 +11,7 @@
 #include "cluster_watchers.h"
 #include "io/clock.h"
 #include "jetstream_sim.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 #include "proto/archive.h"
 #include "proto/s2.h"
 

@@ -4,9 +4,9 @@
 #include "base/hash.h"
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/roster.h"
-#include "jetstream/stream/schedules.h"
-#include "jetstream/stream/stream_repair.h"
+#include "jetstream/stream/schedule/schedules.h"
 #include "link_sim.h"
 
 enum { TEXT_BYTES = 256 };

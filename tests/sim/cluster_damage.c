@@ -6,7 +6,7 @@
 #include "cluster_world.h"
 #include "file_damage.h"
 #include "journal/journal_private.h"
-#include "journal/scrubber.h"
+#include "journal/maintenance/scrubber.h"
 #include "machine_sim.h"
 
 /* A rotten last block looks like a torn write, and a running server may soon be alone with it. */

@@ -1,6 +1,6 @@
 /* Runs in which messages are erased under faults: in the end no server's files have them. */
 #include "cluster_stage.h"
-#include "journal/erase.h"
+#include "journal/maintenance/erase.h"
 #include "marks_sim.h"
 
 enum { STEPS = 120, ERASE_MS = 20 * 60 * 1000 };

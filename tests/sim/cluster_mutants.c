@@ -6,12 +6,12 @@
 #include "cluster_retention.h"
 #include "cluster_world.h"
 #include "io/clock.h"
-#include "jetstream/catalog/census.h"
-#include "jetstream/catalog/health.h"
+#include "jetstream/catalog/health/health.h"
+#include "jetstream/catalog/meta/census.h"
 #include "jetstream/stream/puback.h"
-#include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 #include "store/format/witness_file.h"
 
 ClusterMutation cluster_mutation;

@@ -7,7 +7,7 @@
 #include "cluster_sim.h"
 #include "cluster_watch.h"
 #include "io/clock.h"
-#include "jetstream/catalog/health.h"
+#include "jetstream/catalog/health/health.h"
 #include "machine_sim.h"
 
 enum { OPERATIONS = 10, SERVERS_MIN = 3, PATIENCE_MS = 60 * 1000, POLL_MS = 100 };

@@ -1,5 +1,5 @@
 /* An operator who replaces, restarts, restores, adds and removes servers while clients write, and
- * who goes on the moment that /healthz would answer 200 (catalog/health.h). */
+ * who goes on the moment that /healthz would answer 200 (catalog/health/health.h). */
 #pragma once
 
 #include "cluster_ledger.h"

@@ -15,7 +15,7 @@
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 
 enum {
     STEPS = 200,

@@ -13,7 +13,7 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/stream_write.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
 

@@ -9,7 +9,7 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 #include "machine_sim.h"
 
 enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #include "base/vec.h"
-#include "journal/consensus.h"
+#include "journal/raft/consensus.h"
 #include "store/format/record.h"
 
 enum { MEMBERS_MAX = 12 };

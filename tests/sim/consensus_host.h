@@ -1,10 +1,10 @@
-/* ConsensusHost: one server's replica of a group, kept as journal/replica.c keeps it: the real
+/* ConsensusHost: one server's replica of a group, kept as journal/raft/replica.c keeps it: the real
  * engine and the real tail on a model of the log, with a number for the bytes of each entry. */
 #pragma once
 
 #include "consensus_disk.h"
-#include "journal/consensus.h"
-#include "journal/replica_tail.h"
+#include "journal/raft/consensus.h"
+#include "journal/raft/replica_tail.h"
 
 /* Rules that are read loosely: each must be caught. */
 typedef enum Careless {

@@ -10,7 +10,7 @@
 #include "io/clock.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
-#include "journal/erase.h"
+#include "journal/maintenance/erase.h"
 #include "lead_sim.h"
 #include "machine_sim.h"
 #include "offload_sim.h"

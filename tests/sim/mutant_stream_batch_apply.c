@@ -3,4 +3,4 @@
 
 #define stream_store_and_notify(...)                                                               \
     (mutant_strikes(HALF_BATCH) ? (void)0 : stream_store_and_notify(__VA_ARGS__))
-#include "jetstream/stream/stream_batch_apply.c"
+#include "jetstream/stream/batch/stream_batch_apply.c"

@@ -1,5 +1,5 @@
 #include "jetstream/stream/lease_ops.h"
-#include "jetstream/stream/schedules.h"
+#include "jetstream/stream/schedule/schedules.h"
 #include "mutants.h"
 
 static Status load_schedules(Stream *stream, Slice bytes) {

@@ -13,7 +13,7 @@
 #include "clock_sim.h"
 #include "disk_sim.h"
 #include "io/worker.h"
-#include "journal/replica_private.h"
+#include "journal/raft/replica_private.h"
 
 enum { TURN_NS = 100 * 1000 * 1000, ENTRIES_MAX = 16, FOUNDING = CONSENSUS_FOUNDING_INDEX };
 

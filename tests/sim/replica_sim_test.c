@@ -22,7 +22,7 @@
 #include "clock_sim.h"
 #include "disk_sim.h"
 #include "io/worker.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 #include "random_sim.h"
 #include "rig/consensus_fake.h"
 #include "seeds_sim.h"

@@ -1,4 +1,4 @@
-//! What src/journal/consensus.h declares, field by field. src/journal/consensus_test.c compares the
+//! What src/journal/raft/consensus.h declares, field by field. src/journal/raft/consensus_test.c compares the
 //! sizes.
 
 use std::ffi::c_void;
@@ -16,7 +16,7 @@ pub const ERR_CORRUPT: Status = 6;
 pub const ERR_BUSY: Status = 7;
 
 extern "C" {
-    static consensus_statuses: [u32; 8]; // src/journal/consensus_status.c
+    static consensus_statuses: [u32; 8]; // src/journal/raft/consensus_status.c
 }
 
 /// What base/status.h calls it.

@@ -1,4 +1,4 @@
-//! The engine behind src/journal/consensus.h, which is its manual: the crate `raft`, which orders
+//! The engine behind src/journal/raft/consensus.h, which is its manual: the crate `raft`, which orders
 //! numbers and never sees the bytes of an entry.
 
 mod abi;

@@ -14,8 +14,8 @@
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/remote_reads.h"
-#include "jetstream/catalog/barrier.h"
-#include "jetstream/catalog/call_route.h"
+#include "jetstream/catalog/meta/barrier.h"
+#include "jetstream/catalog/route/call_route.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 

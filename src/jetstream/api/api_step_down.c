@@ -3,7 +3,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/step_down.h"
+#include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/consumer/consumer_set.h"
 
 typedef struct StepDownRequest {

@@ -5,7 +5,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
 #include "jetstream/call/remote_pulls.h"
-#include "jetstream/catalog/stream_route.h"
+#include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/consumer/consumer_set.h"
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");

@@ -9,11 +9,11 @@
 #include "jetstream/api/direct_share.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
-#include "jetstream/catalog/stream_route.h"
+#include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/source/mirror_direct.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 #include "proto/headers.h"
 #include "proto/json.h"
 

@@ -1,7 +1,8 @@
 /* ApiCall: a request of $JS.API under way, and its answer.
  *
- * api/ makes it where the request came in, catalog/call_route.h brings it to where its endpoint
- * runs, and that handler owns it: exactly one api_reply_*, api_finish* or api_drop ends it. */
+ * api/ makes it where the request came in, catalog/route/call_route.h brings it to where its
+ * endpoint runs, and that handler owns it: exactly one api_reply_*, api_finish* or api_drop ends
+ * it. */
 #pragma once
 
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"
-#include "journal/replica_status.h"
+#include "journal/raft/replica_status.h"
 
 typedef struct PeerView {
     Slice name; /* of its server; lives as long as JetStream */

@@ -68,7 +68,7 @@ struct JetStream {
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;
-    bool lacks_room[2];      /* by Storage: catalog/unfit.h */
+    bool lacks_room[2];      /* by Storage: catalog/meta/unfit.h */
     struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
     struct BatchCounts *batch_counts; /* batch_counts.h; one for all workers */
     struct PrefixFilter *subjects;    /* of all streams; one for all workers */
@@ -81,7 +81,7 @@ struct JetStream {
     Map64 servers;                    /* number -> RemoteServer: other members of the cluster */
     Account *system;                  /* the system account on this worker */
     Map mirrors;                      /* catalog/alternates.c */
-    Map64 step_downs;                 /* catalog/step_down.c: those under way */
+    Map64 step_downs;                 /* catalog/meta/step_down.c: those under way */
     size_t ending_sets; /* of consumers, which tell their clients of their end in steps */
     /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
     void (*retry_unwritten)(ApiCall *call);
@@ -96,7 +96,7 @@ struct JetStream {
     void (*on_ref)(JetStream *js, const StreamRef *ref, bool is_there);
     /* NULL or: pings the hubs of this worker's leafnode connections, of all accounts. */
     void (*ping_hubs)(JetStream *js);
-    /* NULL or: the indexes of the accounts that are cut off from a hub (catalog/unfit.h). */
+    /* NULL or: the indexes of the accounts that are cut off from a hub (catalog/meta/unfit.h). */
     const Map64 *cut_off;
     uint64_t hubs_pinged_ns;
 };

@@ -6,12 +6,12 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/meta_members.h"
-#include "jetstream/catalog/reassign.h"
-#include "jetstream/catalog/remote_ask.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/route/remote_ask.h"
 #include "jetstream/catalog/tombstones.h"
 #include "jetstream/extension/txn.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 /* A server that founds a cluster brings its streams along, and gets this number. */
 enum { FOUNDER = 1 };

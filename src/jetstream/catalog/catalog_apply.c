@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/meta_members.h"
-#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/tombstones.h"
 
 enum { DELETE_BYTES = 4 };

@@ -5,16 +5,16 @@
 #include "base/mem.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/advisory.h"
-#include "jetstream/catalog/barrier.h"
-#include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/meta/barrier.h"
+#include "jetstream/catalog/route/call_route.h"
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_subscriptions.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 /* A change of the catalog, on its way to the workers. The catalog posts it to all others before the
  * stream's home, which answers the client. So every worker knows it before the client can. */

@@ -6,7 +6,7 @@
 #include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
 #include "jetstream/stream/roster.h"

@@ -1,7 +1,7 @@
 /* Holds API calls back until the catalog has applied the entries that were proposed before them. */
-#include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/route/call_route.h"
 
 /* A client that did not wait for its answers must still see its own changes. So a list waits for
  * all entries of the account in flight, and any other call for those of the stream that it

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "jetstream/catalog/catalog_cluster.h"
-#include "jetstream/catalog/lone_member.h"
-#include "jetstream/catalog/start_wait.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/lone_member.h"
+#include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
 static void start_stream(Catalog *catalog, const Asset *asset) {

@@ -1,6 +1,6 @@
 #include "jetstream/catalog/catalog_takeover.h"
 
-#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/meta/reassign.h"
 
 void catalog_set_takeover(Catalog *catalog, CatalogTakeover *takeover) {
     catalog->takeover = takeover;

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/members.h"
+#include "jetstream/catalog/meta/members.h"
 
 typedef struct CatalogTakeover CatalogTakeover;
 struct CatalogTakeover {

@@ -1,7 +1,7 @@
 #include "jetstream/catalog/listings.h"
 
 #include "base/mem.h"
-#include "jetstream/catalog/call_route.h"
+#include "jetstream/catalog/route/call_route.h"
 #include "jetstream/lifecycle/stream.h"
 
 typedef struct Listings {

@@ -1,7 +1,7 @@
 /* An entry of the catalog between its append and its apply, and what it reserves meanwhile. */
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/meta/reassign.h"
 
 Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call) {
     Proposal *proposal = mem_zalloc(sizeof *proposal);

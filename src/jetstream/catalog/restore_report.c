@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "jetstream/archive/restore.h"
-#include "jetstream/catalog/lone_member.h"
+#include "jetstream/catalog/meta/lone_member.h"
 
 /* Little-endian. */
 typedef struct __attribute__((packed)) RestoreReport {

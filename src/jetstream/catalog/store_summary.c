@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/sort.h"
-#include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/meta/meta_members.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "store/format/checkpoint.h"

@@ -4,7 +4,7 @@
 
 #include "base/map.h"
 #include "base/vec.h"
-#include "jetstream/catalog/members.h"
+#include "jetstream/catalog/meta/members.h"
 #include "store/format/cipher.h"
 #include "store/format/server_file.h"
 

@@ -2,7 +2,7 @@
  * workers of this server, then from the other servers. */
 #pragma once
 
-#include "jetstream/catalog/remote_ask.h"
+#include "jetstream/catalog/route/remote_ask.h"
 
 typedef struct SurveyItem {
     uint32_t group;

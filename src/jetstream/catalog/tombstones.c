@@ -1,7 +1,7 @@
 #include "jetstream/catalog/tombstones.h"
 
 #include "base/mem.h"
-#include "jetstream/catalog/catalog_cluster.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/config/pattern_clash.h"
 
 typedef struct Tombstone {

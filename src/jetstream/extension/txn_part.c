@@ -1,7 +1,7 @@
 /* A transaction's part on the home of one stream: decides it, then stores or drops it. */
 #include "jetstream/extension/stream_txn.h"
 #include "jetstream/message/stream_subjects.h"
-#include "jetstream/stream/stream_batch.h"
+#include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/usage.h"
 
 static Stream *stream_of(const Worker *here, const TxnPart *part) {

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "jetstream/catalog/leader_advisory.h"
-#include "jetstream/catalog/step_down.h"
+#include "jetstream/catalog/health/leader_advisory.h"
+#include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "proto/archive.h"

@@ -15,15 +15,15 @@
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/lease_ops.h"
-#include "jetstream/stream/piece_sweep.h"
+#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_job.h"
-#include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 #include "journal/retire.h"
 
 static uint64_t *reserved_of(Stream *stream) {

@@ -10,7 +10,7 @@
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
-#include "journal/replica_renew.h"
+#include "journal/raft/replica_renew.h"
 
 /* What a failing disk may have refused is tried again after so long. */
 #define RETRY_NS ((uint64_t)10 * NS_PER_S)

@@ -4,7 +4,7 @@
 
 #include "jetstream/config/assignment.h"
 #include "jetstream/lifecycle/stream.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 /* Of a stream whose replicas have changed since it was created. */
 typedef struct StreamAssignment {
@@ -21,7 +21,7 @@ typedef struct StreamAssignment {
     uint64_t checkpoint, checkpoint_ns; /* the one that it waits for; when it asked last */
     uint64_t forced_ns;                 /* when a rescue last made it the only member */
 
-    /* The leader's, while it changes the members (catalog/replica_probe.c). */
+    /* The leader's, while it changes the members (catalog/meta/replica_probe.c). */
     JournalRead read;
     uint64_t asked_term, confirmed_term;
     uint64_t caught_up, caught_up_ns; /* what it had applied then */

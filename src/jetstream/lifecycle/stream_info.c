@@ -3,7 +3,7 @@
 #include "jetstream/blob/stream_blob.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
-#include "jetstream/stream/piece_sweep.h"
+#include "jetstream/stream/object/piece_sweep.h"
 #include "proto/json_members.h"
 
 void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options) {

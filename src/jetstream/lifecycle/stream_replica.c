@@ -1,12 +1,12 @@
-/* A stream as a replica that is filled (journal/fill.h). The state behind its messages is that of a
- * checkpoint (stream_save.c), without the messages and without what only this store knows. */
+/* A stream as a replica that is filled (journal/raft/fill.h). The state behind its messages is that
+ * of a checkpoint (stream_save.c), without the messages and without what only this store knows. */
 #include "base/hash.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/source/source.h"
-#include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/replica/stream_fill.h"
+#include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_group.h"
-#include "jetstream/stream/stream_repair.h"
 
 /* Leaves the messages and the config. */
 static Status reset(Stream *stream) {

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "rig/world_stream.h"
 

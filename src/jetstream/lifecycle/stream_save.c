@@ -11,12 +11,12 @@
 #include "jetstream/message/retained.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/clock_step.h"
-#include "jetstream/stream/counters.h"
+#include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
-#include "jetstream/stream/schedules.h"
+#include "jetstream/stream/schedule/schedules.h"
 #include "jetstream/stream/stream_group.h"
-#include "jetstream/stream/stream_repair.h"
 
 /* What a feature keeps beside the messages. A tag is never used again for something else; a section
  * that is not there leaves the feature as a new stream has it. */

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "jetstream/catalog/step_down.h"
+#include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/start/jetstream.h"
 #include "proto/archive.h"

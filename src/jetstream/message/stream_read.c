@@ -9,7 +9,7 @@
 #include "jetstream/message/frame_read.h"
 #include "jetstream/message/messages_private.h"
 #include "jetstream/message/stream_wait.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 enum {
     UNREADABLE_NS = 1000 * 1000 * 1000,

@@ -4,7 +4,7 @@
 
 #include "io/timer.h"
 #include "jetstream/message/stream_read.h"
-#include "journal/replica.h"
+#include "journal/raft/replica.h"
 
 enum {
     /* Readers that wait for the state of one stream; over it, the next ones are refused. */

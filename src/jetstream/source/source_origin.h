@@ -6,7 +6,7 @@
 #include "io/timer.h"
 #include "jetstream/call/remote_request.h"
 #include "jetstream/source/source.h"
-#include "jetstream/stream/counters.h"
+#include "jetstream/stream/counter/counters.h"
 #include "proto/transform.h"
 
 enum {

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/stream/stream_parts.h"
-#include "journal/scrubber.h"
+#include "journal/maintenance/scrubber.h"
 
 enum {
     SLOTS_PER_TURN = 4096,

@@ -1,6 +1,6 @@
-/* Damage: what the scrubber (journal/scrubber.h) found in the log is marked in the streams whose
- * messages lie there, on their homes, as if somebody had read them: API gets answer that they are
- * damaged, consumers skip them. Each stream that is hit says so in an advisory. */
+/* Damage: what the scrubber (journal/maintenance/scrubber.h) found in the log is marked in the
+ * streams whose messages lie there, on their homes, as if somebody had read them: API gets answer
+ * that they are damaged, consumers skip them. Each stream that is hit says so in an advisory. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

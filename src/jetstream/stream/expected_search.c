@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/message/stream_search.h"
-#include "jetstream/stream/stream_batch.h"
+#include "jetstream/stream/batch/stream_batch.h"
 #include "proto/subject.h"
 
 typedef struct PatternSearch {

@@ -8,9 +8,9 @@
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_base.h"
+#include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_build_private.h"
 #include "jetstream/stream/stream_parts.h"
-#include "jetstream/stream/stream_repair.h"
 
 enum {
     SLICE_NS = 100 * 1000,           /* of a turn */

@@ -1,7 +1,7 @@
 #include "jetstream/stream/stream_erase.h"
 
 #include "jetstream/stream/stream_parts.h"
-#include "journal/erase.h"
+#include "journal/maintenance/erase.h"
 
 void stream_erase_bytes(Stream *stream, uint64_t seq) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);

@@ -1,4 +1,5 @@
-/* Erasing a message: its bytes leave the store's files soon after its removal (journal/erase.h). */
+/* Erasing a message: its bytes leave the store's files soon after its removal
+ * (journal/maintenance/erase.h). */
 #pragma once
 
 #include "jetstream/message/messages.h"

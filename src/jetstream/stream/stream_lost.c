@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/stream/stream_batch.h"
+#include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
 

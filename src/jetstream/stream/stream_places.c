@@ -10,7 +10,7 @@
 #include "base/sort.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/moved_entry.h"
-#include "jetstream/stream/stream_batch.h"
+#include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/stream_parts.h"
 
 void stream_load_in_heap(Stream *stream, uint64_t seq, int64_t time_ns, Slice subject,

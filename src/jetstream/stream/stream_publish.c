@@ -3,11 +3,11 @@
 
 #include "base/limits.h"
 #include "bus/trace.h"
+#include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/puback_current.h"
 #include "jetstream/stream/publish_queue.h"
-#include "jetstream/stream/stream_batch.h"
-#include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/sub_set.h"
 #include "jetstream/stream/update_race.h"

@@ -1,10 +1,10 @@
 /* Stores an accepted message, and notifies its publisher and the consumers. The result depends only
  * on the entry and the state; recovery does the same without notifying anybody. */
 #include "bus/trace.h"
+#include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
-#include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"

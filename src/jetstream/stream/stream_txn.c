@@ -1,6 +1,6 @@
 /* Applies a transaction to a stream's state, live and in recovery. */
 #include "jetstream/index/packed.h"
-#include "jetstream/stream/stream_batch.h"
+#include "jetstream/stream/batch/stream_batch.h"
 
 static void store(Stream *stream, uint64_t index, Slice members, LogPosition place, Shared *owner,
                   bool is_live) {

@@ -10,7 +10,7 @@
 #include "jetstream/message/copy_entry.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/message/messages.h"
-#include "jetstream/stream/batch_view.h"
+#include "jetstream/stream/batch/batch_view.h"
 #include "jetstream/stream/pub_headers.h"
 #include "proto/bucket.h"
 #include "proto/timefmt.h"

@@ -5,7 +5,7 @@
 #include "jetstream/catalog/store_summary.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/takeover/takeover_world.h"
-#include "journal/replica_renew.h"
+#include "journal/raft/replica_renew.h"
 #include "journal/retire.h"
 #include "proto/json_members.h"
 #include "proto/s2.h"

@@ -66,9 +66,9 @@ typedef enum RecordType {
     RECORD_MEMBER = 45,     /* group 0: a server joins the cluster. subject: its name; payload: u32
                                number, u64 store */
     RECORD_CLUSTER = 44,    /* group 0: this server has promised itself to a cluster
-                               (jetstream/catalog/catalog_cluster.c) */
+                               (jetstream/catalog/meta/catalog_cluster.c) */
     RECORD_ASSIGNMENT = 50, /* group 0: the replicas of a stream change. As RECORD_STREAM_PUT */
-    RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta_members.h) */
+    RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta/meta_members.h) */
 } RecordType;
 
 /* A type that this version knows. */

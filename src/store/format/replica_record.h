@@ -1,4 +1,4 @@
-/* What a replicated group adds to the log (journal/replica.h).
+/* What a replicated group adds to the log (journal/raft/replica.h).
  *
  * An entry of it has a term above 0. A record with term 0 and index 0 is a note: what this store
  * alone knows. It takes no index and is never sent. Notes are those below, and records that say
@@ -44,7 +44,7 @@ void replica_note_write(const ReplicaNote *note, Buf *out);
 void replica_note_add_member(Buf *out, uint64_t replica, bool is_learner);
 
 /* Record.flags of RECORD_MEMBERS, an entry: what happens to the replica that the payload names
- * (u64). Values as in journal/consensus.h. */
+ * (u64). Values as in journal/raft/consensus.h. */
 enum { REPLICA_ADD_VOTER = 2, REPLICA_ADD_LEARNER = 3, REPLICA_REMOVE = 4 };
 
 /* Record.flags of RECORD_FILL: the payload is the group's state, with every entry up to the index

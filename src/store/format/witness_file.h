@@ -1,6 +1,6 @@
 /* WITNESS: what a member of a cluster remembers of the logs of the others, and the proof that its
- * own store is no copy (journal/replica_witness.c). Each write makes a new file that holds its own
- * time of birth. No tool can copy that time, so a file that holds another one is a copy.
+ * own store is no copy (journal/raft/replica_witness.c). Each write makes a new file that holds its
+ * own time of birth. No tool can copy that time, so a file that holds another one is a copy.
  *
  *   offset  size  field
  *        0     8  magic "HWWITNS2"

@@ -1,0 +1,300 @@
+#include "jetstream/catalog/health/diagnosis.h"
+
+#include "base/sort.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/meta_members.h"
+
+/* A new stream has so long to elect its first leader. */
+#define FIRST_ELECTION_NS ((int64_t)3 * NS_PER_S)
+
+/* A member, also one that is gone: streams may wait for its store. */
+typedef struct Holder {
+    Slice name;
+    Fault fault;
+    ServerSummary summary;
+} Holder;
+
+typedef struct Inspection {
+    const Catalog *catalog;
+    Diagnosis *diagnosis;
+    Holder *holders; /* by the member's number */
+    size_t holder_count;
+    int64_t now_ns;   /* wall */
+    bool has_suspect; /* some server gives a reason to look at the streams */
+} Inspection;
+
+/* ---- servers ---- */
+
+static Fault fault_of_member(const Catalog *catalog, const Member *member) {
+    const JetStream *js = catalog->js;
+    const RemoteServer *server = member->server;
+    Slice name = member_name(member);
+
+    if (!catalog_is_online(catalog, server->number)) {
+        bool is_replaced =
+            member->state == MEMBER_REPLACED || slice_equal(name, js->options->server_name) ||
+            (catalog->cluster && catalog_hears_other_store(catalog, name, member->store));
+        return is_replaced ? FAULT_OTHER_STORE : FAULT_OFFLINE;
+    }
+    if (member->status.is_damaged)
+        return FAULT_CORRUPT;
+    bool is_unfit = server->number == members_own_number(catalog->members)
+                        ? journal_health(js->journal) != OK
+                        : js->home->now_ns < atomic_count_get(&server->unfit_until_ns);
+    return is_unfit ? FAULT_DISK : FAULT_NONE;
+}
+
+/* A name is listed once, with its newest store. */
+static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t replicas) {
+    const ServerSummary *summary = &holder->summary;
+    size_t at = 0;
+
+    while (at < diagnosis->server_count && !slice_equal(diagnosis->servers[at].name, holder->name))
+        at++;
+    diagnosis->server_count += at == diagnosis->server_count;
+    diagnosis->servers[at] =
+        (ServerDiagnosis){.name = holder->name,
+                          .fault = holder->fault,
+                          .replicas = replicas,
+                          .has_summary = summary->is_fresh,
+                          .identity = {arena_copy(diagnosis->arena, summary->identity.release),
+                                       arena_copy(diagnosis->arena, summary->identity.build),
+                                       arena_copy(diagnosis->arena, summary->identity.monitor_url)},
+                          .file_bytes = summary->file_bytes,
+                          .memory_bytes = summary->memory_bytes};
+}
+
+/* Of ServerDiagnosis and of Awaited, which both begin with the name. */
+static int by_server(const void *a, const void *b) {
+    return slice_compare(*(const Slice *)a, *(const Slice *)b);
+}
+
+static void inspect_servers(Inspection *all) {
+    const Catalog *catalog = all->catalog;
+    Diagnosis *diagnosis = all->diagnosis;
+    const Member *member;
+
+    all->holder_count = (size_t)members_last_number(catalog->members) + 1;
+    all->holders = arena_zalloc(diagnosis->arena, all->holder_count * sizeof *all->holders);
+    diagnosis->servers =
+        arena_alloc(diagnosis->arena, all->holder_count * sizeof *diagnosis->servers);
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
+        Holder *holder = &all->holders[member->server->number];
+        uint32_t replicas = catalog_load_of(catalog, member->server->number).replicas;
+        holder->name = arena_copy(diagnosis->arena, member_name(member));
+        holder->fault = fault_of_member(catalog, member);
+        if (catalog_is_online(catalog, member->server->number))
+            holder->summary = server_summary_of(catalog, holder->name);
+        if (replicas && (holder->fault || !holder->summary.is_fresh || holder->summary.faults.len))
+            all->has_suspect = true;
+        if (!member_is_gone(member))
+            list_server(diagnosis, holder, replicas);
+    }
+    sort_array(diagnosis->servers, diagnosis->server_count, by_server);
+}
+
+/* NULL: the catalog has yet to name that server. */
+static const Holder *holder_of(const Inspection *all, uint32_t server) {
+    return server < all->holder_count && all->holders[server].name.len ? &all->holders[server]
+                                                                       : NULL;
+}
+
+static void inspect_meta_group(Inspection *all) {
+    const JournalGroup *group = &all->catalog->group;
+    const Holder *leader = holder_of(all, replica_server(journal_leader(group)));
+    Diagnosis *diagnosis = all->diagnosis;
+    AwaitedList *awaited = &diagnosis->meta_awaited;
+    ConsensusMember seats[META_SEATS_MAX];
+    size_t voters = 0;
+
+    if (leader) {
+        diagnosis->meta = META_HAS_LEADER;
+        diagnosis->meta_leader = leader->name;
+        return;
+    }
+    size_t count = journal_members(group, seats, META_SEATS_MAX);
+    awaited->at = arena_alloc(diagnosis->arena, META_SEATS_MAX * sizeof *awaited->at);
+    for (size_t i = 0; i < count && i < META_SEATS_MAX; i++) {
+        const Holder *holder = holder_of(all, replica_server(seats[i].replica));
+        voters += !seats[i].is_learner;
+        if (!seats[i].is_learner && holder && holder->fault)
+            awaited->at[awaited->count++] = (Awaited){holder->name, holder->fault};
+    }
+    sort_array(awaited->at, awaited->count, by_server);
+    diagnosis->meta = voters && awaited->count * 2 >= voters ? META_NO_MAJORITY : META_ELECTING;
+}
+
+/* ---- streams ---- */
+
+static bool is_absent(Fault fault) {
+    return fault == FAULT_OFFLINE || fault == FAULT_OTHER_STORE || fault == FAULT_NO_ACCOUNT;
+}
+
+static Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {
+    const Assignment *assignment = &asset->assignment;
+
+    if (holder->fault)
+        return holder->fault;
+    if (assignment->marks[at] & MARK_LOST)
+        return FAULT_CORRUPT;
+    Fault fault = server_summary_fault(&holder->summary, asset->group);
+    if (!assignment_is_replicated(assignment))
+        return fault == FAULT_NO_ACCOUNT ? fault : FAULT_NONE;
+    /* Its server may not even have made it yet. */
+    bool is_added = assignment->change != CHANGE_NONE &&
+                    replica_life(assignment->replicas[at]) > assignment->epoch;
+    return is_added && !fault ? FAULT_CATCHING_UP : fault;
+}
+
+/* NULL: none. The catalog remembers a leader that has died until another one is elected. */
+static const Holder *leader_of(const Inspection *all, const Asset *asset) {
+    const Assignment *assignment = &asset->assignment;
+    bool is_replicated = assignment_is_replicated(assignment);
+    uint32_t server = is_replicated ? leads_server(&all->catalog->leads, asset->group)
+                                    : replica_server(assignment->replicas[0]);
+    const Holder *holder = holder_of(all, server);
+    int at = assignment_find(assignment, server);
+
+    if (!holder || at < 0)
+        return NULL;
+    Fault fault = fault_of_replica(holder, asset, (size_t)at);
+    /* Another server may have restarted since it announced its lead. */
+    if (fault == FAULT_NO_LEADER && server != members_own_number(all->catalog->members))
+        return NULL;
+    return is_absent(fault) || fault == FAULT_CORRUPT ? NULL : holder;
+}
+
+/* During a rescue a server has several replicas of a stream. */
+static void add_awaited(AwaitedList *list, Awaited awaited) {
+    for (size_t i = 0; i < list->count; i++)
+        if (list->at[i].fault == awaited.fault && slice_equal(list->at[i].server, awaited.server))
+            return;
+    list->at[list->count++] = awaited;
+}
+
+/* The result has no names of its own yet, and its list lies in awaited. */
+static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
+                                      Awaited awaited[ASSIGNED_MAX]) {
+    const Assignment *assignment = &asset->assignment;
+    const Holder *leader = leader_of(all, asset);
+    StreamDiagnosis stream = {.leader = leader ? leader->name : (Slice){0},
+                              .created_ns = asset->created_ns,
+                              .replicas = (unsigned)asset->config->num_replicas,
+                              .awaited.at = awaited};
+    bool is_starting = asset->created_ns <= all->now_ns + FIRST_ELECTION_NS &&
+                       asset->created_ns > all->now_ns - FIRST_ELECTION_NS;
+    size_t present = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const Holder *holder = holder_of(all, replica_server(assignment->replicas[i]));
+        /* Nobody waits for a replica that is given up, or that a leader is replacing. */
+        if (!holder || assignment->marks[i] & (leader ? MARK_LOST : MARK_ABANDONED))
+            continue;
+        Fault fault = fault_of_replica(holder, asset, i);
+        present += !is_absent(fault);
+        is_starting &= !fault || fault == FAULT_NO_LEADER || fault == FAULT_CATCHING_UP;
+        if (!fault || (fault == FAULT_NO_LEADER && !leader))
+            stream.current++;
+        else
+            add_awaited(&stream.awaited, (Awaited){holder->name, fault});
+    }
+    if ((leader && stream.current >= stream.replicas) || (is_starting && assignment->epoch == 0))
+        stream.condition = CONDITION_HEALTHY;
+    else if (leader)
+        stream.condition = CONDITION_UNDER_REPLICATED;
+    else if (present && assignment_is_replicated(assignment))
+        stream.condition = CONDITION_NO_QUORUM;
+    else
+        stream.condition = CONDITION_OFFLINE;
+    return stream;
+}
+
+static void list_stream(Inspection *all, const Asset *asset) {
+    Diagnosis *diagnosis = all->diagnosis;
+    Awaited *awaited = arena_alloc(diagnosis->arena, ASSIGNED_MAX * sizeof *awaited);
+    StreamDiagnosis stream = inspect_stream(all, asset, awaited);
+
+    stream.account = arena_copy(diagnosis->arena, asset_account(asset));
+    stream.name = arena_copy(diagnosis->arena, asset->config->name);
+    sort_array(awaited, stream.awaited.count, by_server);
+    diagnosis->streams[diagnosis->stream_count++] = stream;
+}
+
+static int by_condition(const void *a, const void *b) {
+    const StreamDiagnosis *x = a, *y = b;
+
+    if (x->condition != y->condition)
+        return x->condition < y->condition ? -1 : 1;
+    int order = slice_compare(x->account, y->account);
+    return order ? order : slice_compare(x->name, y->name);
+}
+
+static bool matches(const DiagnosisQuery *query, const Asset *asset) {
+    return (!query->account.len || slice_equal(query->account, asset_account(asset))) &&
+           (!query->stream.len || slice_equal(query->stream, asset->config->name));
+}
+
+static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
+    Diagnosis *diagnosis = all->diagnosis;
+    VEC(const Asset *) found[CONDITION_HEALTHY] = {0};
+    Awaited awaited[ASSIGNED_MAX];
+    size_t count = 0;
+    uint64_t group;
+    void *asset;
+
+    for (size_t at = 0; map64_next(&all->catalog->by_group, &at, &group, &asset);) {
+        if (!matches(query, asset))
+            continue;
+        StreamDiagnosis stream = inspect_stream(all, asset, awaited);
+        if (stream.condition == CONDITION_HEALTHY)
+            continue;
+        diagnosis->under_replicated_led_here +=
+            slice_equal(stream.leader, all->catalog->js->options->server_name);
+        if (diagnosis->counts[stream.condition]++ < query->streams_max)
+            vec_push(&found[stream.condition], asset);
+        count += count < query->streams_max;
+    }
+    diagnosis->streams = arena_alloc(diagnosis->arena, (count + 1) * sizeof *diagnosis->streams);
+    for (size_t condition = 0; condition < CONDITION_HEALTHY; condition++) {
+        for (size_t i = 0; i < found[condition].len && diagnosis->stream_count < count; i++)
+            list_stream(all, found[condition].at[i]);
+        vec_done(&found[condition]);
+    }
+    sort_array(diagnosis->streams, diagnosis->stream_count, by_condition);
+}
+
+/* ---- the whole ---- */
+
+Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
+    if (!catalog->members && !catalog_is_founding(catalog))
+        return NULL;
+    Arena *arena = arena_new_small();
+    Diagnosis *diagnosis = arena_zalloc(arena, sizeof *diagnosis);
+    Inspection all = {.catalog = catalog, .diagnosis = diagnosis, .now_ns = clock_wall_ns()};
+
+    diagnosis->arena = arena;
+    if (!catalog->members || !catalog->group.replica || catalog->seat.is_removed) {
+        diagnosis->meta = META_NOT_JOINED;
+        return diagnosis;
+    }
+    inspect_servers(&all);
+    inspect_meta_group(&all);
+    if (all.has_suspect || !list_is_empty(&catalog->unsettled))
+        inspect_streams(&all, &query);
+    return diagnosis;
+}
+
+void diagnosis_free(Diagnosis *diagnosis) {
+    if (diagnosis)
+        arena_free(diagnosis->arena);
+}
+
+bool diagnosis_is_degraded(const Diagnosis *diagnosis) {
+    for (size_t i = 0; i < diagnosis->server_count; i++)
+        if (diagnosis->servers[i].fault)
+            return true;
+    for (size_t i = 0; i < CONDITION_HEALTHY; i++)
+        if (diagnosis->counts[i])
+            return true;
+    return diagnosis->meta != META_HAS_LEADER;
+}

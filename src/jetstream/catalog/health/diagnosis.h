@@ -1,0 +1,77 @@
+/* Diagnosis: which servers are offline, which streams suffer, and whom they wait for. Any member
+ * computes it from its catalog and the summaries of the servers, without a leader. The log,
+ * /healthz, /clusterz, /metrics and the console all show this one view.
+ *
+ * Whether a server passes its health check is another question: health.h.
+ *
+ * Taken on the catalog's worker; any thread may read and free it afterwards. */
+#pragma once
+
+#include "jetstream/catalog/health/server_summary.h"
+
+/* The worst first. */
+typedef enum StreamCondition {
+    CONDITION_OFFLINE,          /* no server can serve it */
+    CONDITION_NO_QUORUM,        /* it has no leader, and refuses writes */
+    CONDITION_UNDER_REPLICATED, /* fewer replicas are current than its config asks for */
+    CONDITION_HEALTHY,
+} StreamCondition;
+
+typedef struct Awaited {
+    Slice server;
+    Fault fault;
+} Awaited;
+
+typedef struct AwaitedList {
+    Awaited *at; /* by name */
+    size_t count;
+} AwaitedList;
+
+typedef struct StreamDiagnosis {
+    Slice account, name;
+    Slice leader; /* empty: it has none */
+    int64_t created_ns;
+    StreamCondition condition;
+    unsigned replicas, current; /* in its config; of those, without a fault */
+    AwaitedList awaited;
+} StreamDiagnosis;
+
+typedef struct ServerDiagnosis {
+    Slice name;
+    Fault fault;
+    uint32_t replicas;
+    bool has_summary; /* else the rest is zero */
+    ServerIdentity identity;
+    uint64_t file_bytes, memory_bytes;
+} ServerDiagnosis;
+
+typedef enum MetaCondition {
+    META_HAS_LEADER,
+    META_ELECTING,
+    META_NO_MAJORITY,
+    META_NOT_JOINED, /* this server knows neither servers nor streams */
+} MetaCondition;
+
+typedef struct Diagnosis {
+    Arena *arena;
+    MetaCondition meta;
+    Slice meta_leader;
+    AwaitedList meta_awaited; /* voters */
+    ServerDiagnosis *servers; /* by name */
+    size_t server_count;
+    size_t counts[CONDITION_HEALTHY]; /* of all streams that the query matches */
+    size_t under_replicated_led_here;
+    StreamDiagnosis *streams; /* that are not healthy; by condition, account and name */
+    size_t stream_count;
+} Diagnosis;
+
+typedef struct DiagnosisQuery {
+    Slice account, stream; /* empty: any */
+    size_t streams_max;    /* to list; the counts have all */
+} DiagnosisQuery;
+
+/* NULL: this server is in no cluster. O(servers) while all is well, else O(streams). */
+Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query);
+void diagnosis_free(Diagnosis *diagnosis); /* NULL-safe */
+
+bool diagnosis_is_degraded(const Diagnosis *diagnosis);

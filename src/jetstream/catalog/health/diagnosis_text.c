@@ -1,0 +1,307 @@
+#include "jetstream/catalog/health/diagnosis_text.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "proto/json_members.h"
+
+static const struct {
+    const char *name, *of_one, *of_many;
+} faults[FAULT_KINDS] = {
+    [FAULT_NONE] = {"online", "is online", "are online"},
+    [FAULT_OFFLINE] = {"offline", "is offline", "are offline"},
+    [FAULT_OTHER_STORE] = {"other_store", "came back with an empty or different store",
+                           "came back with empty or different stores"},
+    [FAULT_NO_ACCOUNT] = {"no_account", "has no JetStream for the account",
+                          "have no JetStream for the account"},
+    [FAULT_CORRUPT] = {"needs_repair", "has restored or corrupt data",
+                       "have restored or corrupt data"},
+    [FAULT_DISK] = {"disk", "has a full, failed or hanging disk",
+                    "have full, failed or hanging disks"},
+    [FAULT_CATCHING_UP] = {"catching_up", "is catching up", "are catching up"},
+    [FAULT_NO_LEADER] = {"no_leader", "does not hear the leader", "do not hear the leader"},
+};
+
+static const struct {
+    const char *name, *of_one, *of_many;
+} conditions[CONDITION_HEALTHY] = {
+    [CONDITION_OFFLINE] = {"offline", "is offline", "are offline"},
+    [CONDITION_NO_QUORUM] = {"no_quorum", "has NO quorum, stalled", "have NO quorum, stalled"},
+    [CONDITION_UNDER_REPLICATED] = {"under_replicated", "is under-replicated",
+                                    "are under-replicated"},
+};
+
+const char *fault_name(Fault fault) {
+    return faults[fault].name;
+}
+
+const char *stream_condition_name(StreamCondition condition) {
+    return conditions[condition].name;
+}
+
+/* ---- lists of servers ---- */
+
+static size_t count_with(AwaitedList list, Fault fault) {
+    size_t count = 0;
+
+    for (size_t i = 0; i < list.count; i++)
+        count += list.at[i].fault == fault;
+    return count;
+}
+
+/* Empty: no server has that fault. */
+static Slice first_with(AwaitedList list, Fault fault) {
+    for (size_t i = 0; i < list.count; i++)
+        if (list.at[i].fault == fault)
+            return list.at[i].server;
+    return (Slice){0};
+}
+
+/* "<before>n1, n2 and n3<after>"; nothing if no server has that fault. */
+static void write_names(Buf *out, const char *before, AwaitedList list, Fault fault,
+                        const char *after) {
+    size_t left = count_with(list, fault);
+
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.at[i].fault != fault)
+            continue;
+        buf_printf(out, "%s%.*s%s", before, SLICE_ARG(list.at[i].server), --left ? "" : after);
+        before = left == 1 ? " and " : ", ";
+    }
+}
+
+static void write_faults(Buf *out, AwaitedList list) {
+    const char *separator = "";
+
+    for (Fault fault = FAULT_OFFLINE; fault < FAULT_KINDS; fault++) {
+        size_t count = count_with(list, fault);
+        if (count == 0)
+            continue;
+        write_names(out, separator, list, fault, " ");
+        buf_printf(out, "%s", count == 1 ? faults[fault].of_one : faults[fault].of_many);
+        separator = "; ";
+    }
+}
+
+/* ---- remedies: each sentence begins with a blank ---- */
+
+static void write_shell_word(Buf *out, Slice word) {
+    bool is_plain = true;
+
+    for (size_t i = 0; i < word.len; i++)
+        is_plain &= isalnum((unsigned char)word.ptr[i]) || memchr("-_.", word.ptr[i], 3);
+    if (is_plain) {
+        buf_append(out, word);
+        return;
+    }
+    buf_append_char(out, '\'');
+    for (size_t i = 0; i < word.len; i++)
+        buf_append(out, word.ptr[i] == '\'' ? LIT("'\\''") : slice_from(word.ptr + i, 1));
+    buf_append_char(out, '\'');
+}
+
+/* The steps that lose nothing. */
+static void write_repairs(Buf *out, AwaitedList list) {
+    write_names(out, " Start or reconnect ", list, FAULT_OFFLINE, ".");
+    write_names(out, " Start ", list, FAULT_OTHER_STORE,
+                count_with(list, FAULT_OTHER_STORE) == 1 ? " with its old store."
+                                                         : " with their old stores.");
+    write_names(out, " Enable JetStream for the account on ", list, FAULT_NO_ACCOUNT, ".");
+    write_names(out, " Free space or repair the disk on ", list, FAULT_DISK, ".");
+}
+
+static void write_server_removal(Buf *out, AwaitedList list) {
+    Slice server = first_with(list, FAULT_OFFLINE);
+
+    if (server.len == 0)
+        return;
+    buf_printf(out, " If %.*s is gone for good, run `nats server cluster peer-remove ",
+               SLICE_ARG(server));
+    write_shell_word(out, server);
+    buf_append_lit(out, "` in the system account; what only that server has is lost.");
+}
+
+/* `nats stream cluster peer-remove` asks for the stream's info first, which an offline one lacks.
+ */
+static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice server) {
+    Buf subject = {0}, body = {0};
+
+    buf_printf(&subject, "$JS.API.STREAM.PEER.REMOVE.%.*s", SLICE_ARG(stream->name));
+    buf_append_char(&body, '{');
+    json_add_text(&body, "peer", server);
+    buf_append_char(&body, '}');
+    buf_append_lit(out, " If that store is lost, run `nats req ");
+    write_shell_word(out, buf_slice(&subject));
+    buf_append_char(out, ' ');
+    write_shell_word(out, buf_slice(&body));
+    buf_append_lit(out, "` in the stream's account; the stream then begins empty.");
+    buf_done(&subject);
+    buf_done(&body);
+}
+
+static void write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
+    Slice replaced = first_with(stream->awaited, FAULT_OTHER_STORE);
+
+    write_repairs(out, stream->awaited);
+    if (diagnosis->meta != META_HAS_LEADER) /* no request would be answered */
+        return;
+    if (stream->condition == CONDITION_UNDER_REPLICATED) {
+        if (stream->awaited.count == 0)
+            buf_append_lit(out, " Add a server that suits its placement, or lower its replicas.");
+        return;
+    }
+    write_server_removal(out, stream->awaited);
+    if (replaced.len && stream->replicas == 1)
+        write_peer_removal(out, stream, replaced);
+    else if (replaced.len)
+        buf_append_lit(out, " If the old data is lost, run `nats req '$JS.API.META.RESCUE' "
+                            "'{\"quorum_needed\":1}'` in the system account; all such streams "
+                            "then go on from the replicas that are left.");
+}
+
+void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
+    Buf text = {0};
+
+    write_remedy(&text, diagnosis, stream);
+    if (text.len)
+        buf_append(out, slice_from_at(buf_slice(&text), 1));
+    buf_done(&text);
+}
+
+void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream) {
+    if (stream->awaited.count)
+        write_faults(out, stream->awaited);
+    else if (stream->current < stream->replicas)
+        buf_printf(out, "only %u of %u replicas have a server", stream->current, stream->replicas);
+    else
+        buf_append_lit(out, "the replicas are online and have not elected a leader yet");
+}
+
+/* ---- the cluster ---- */
+
+static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
+    AwaitedList awaited = diagnosis->meta_awaited;
+
+    if (diagnosis->meta == META_ELECTING) {
+        buf_append_lit(out, "The servers have not elected a meta leader yet.");
+    } else if (diagnosis->meta == META_NO_MAJORITY) {
+        buf_append_lit(out, "The cluster has no majority: ");
+        write_faults(out, awaited);
+        buf_append_char(out, '.');
+        write_repairs(out, awaited);
+        if (count_with(awaited, FAULT_OFFLINE) || count_with(awaited, FAULT_OTHER_STORE))
+            buf_append_lit(out,
+                           " Only if their data is lost for good, run `nats server cluster rescue` "
+                           "in the system account; it goes on from what is left.");
+    }
+}
+
+static void write_servers(Buf *out, const Diagnosis *diagnosis) {
+    AwaitedList list = {mem_alloc((diagnosis->server_count + 1) * sizeof *list.at), 0};
+
+    for (size_t i = 0; i < diagnosis->server_count; i++)
+        if (diagnosis->servers[i].fault)
+            list.at[list.count++] =
+                (Awaited){diagnosis->servers[i].name, diagnosis->servers[i].fault};
+    if (list.count && diagnosis->meta != META_NO_MAJORITY) {
+        write_faults(out, list);
+        buf_append_lit(out, ". ");
+    }
+    buf_printf(out,
+               "Servers: %zu of %zu online. Streams: %zu offline, %zu without quorum, %zu "
+               "under-replicated.",
+               diagnosis->server_count - count_with(list, FAULT_OFFLINE), diagnosis->server_count,
+               diagnosis->counts[CONDITION_OFFLINE], diagnosis->counts[CONDITION_NO_QUORUM],
+               diagnosis->counts[CONDITION_UNDER_REPLICATED]);
+    if (diagnosis->meta == META_HAS_LEADER) {
+        write_repairs(out, list);
+        write_server_removal(out, list);
+    }
+    mem_free(list.at);
+}
+
+void diagnosis_write_summary(Buf *out, const Diagnosis *diagnosis) {
+    write_meta_problem(out, diagnosis);
+    if (diagnosis->meta == META_NOT_JOINED || !diagnosis_is_degraded(diagnosis))
+        return;
+    if (diagnosis->meta != META_HAS_LEADER)
+        buf_append_char(out, ' ');
+    write_servers(out, diagnosis);
+}
+
+/* ---- lines ---- */
+
+/* Streams with the same condition, cause and remedy. */
+typedef struct Line {
+    StreamCondition condition;
+    size_t count;
+    Buf names, explanation;
+} Line;
+typedef VEC(Line) Lines;
+
+static void add_to_line(Lines *lines, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
+    Buf explanation = {0};
+    size_t at = 0;
+
+    diagnosis_write_cause(&explanation, stream);
+    buf_append_char(&explanation, '.');
+    write_remedy(&explanation, diagnosis, stream);
+    while (at < lines->len &&
+           (lines->at[at].condition != stream->condition ||
+            !slice_equal(buf_slice(&lines->at[at].explanation), buf_slice(&explanation))))
+        at++;
+    if (at == lines->len)
+        vec_push(lines, ((Line){.condition = stream->condition, .explanation = explanation}));
+    else
+        buf_done(&explanation);
+    Line *line = &lines->at[at];
+    buf_printf(&line->names, "%s'%.*s > %.*s'", line->count++ ? ", " : "",
+               SLICE_ARG(stream->account), SLICE_ARG(stream->name));
+}
+
+void diagnosis_each_line(const Diagnosis *diagnosis, void (*each)(void *cookie, Slice line),
+                         void *cookie) {
+    Lines lines = {0};
+    Buf text = {0};
+    size_t total = 0;
+
+    buf_append_lit(&text, "is degraded: ");
+    size_t empty = text.len;
+    diagnosis_write_summary(&text, diagnosis);
+    for (size_t i = 0; i < CONDITION_HEALTHY; i++)
+        total += diagnosis->counts[i];
+    if (total > diagnosis->stream_count)
+        buf_printf(&text, " %zu streams follow; /clusterz lists all.", diagnosis->stream_count);
+    if (text.len > empty)
+        each(cookie, buf_slice(&text));
+    for (size_t i = 0; i < diagnosis->stream_count; i++)
+        add_to_line(&lines, diagnosis, &diagnosis->streams[i]);
+    for (size_t i = 0; i < lines.len; i++) {
+        Line *line = &lines.at[i];
+        buf_clear(&text);
+        buf_printf(&text, "stream%s %s %s: %s", line->count == 1 ? "" : "s", buf_text(&line->names),
+                   line->count == 1 ? conditions[line->condition].of_one
+                                    : conditions[line->condition].of_many,
+                   buf_text(&line->explanation));
+        each(cookie, buf_slice(&text));
+        buf_done(&line->names);
+        buf_done(&line->explanation);
+    }
+    vec_done(&lines);
+    buf_done(&text);
+}
+
+static void append_line(void *cookie, Slice line) {
+    Buf *out = cookie;
+    buf_printf(out, "%s" DIAGNOSIS_LINE_SUBJECT " %.*s", out->len ? " " : "", SLICE_ARG(line));
+}
+
+void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream) {
+    Diagnosis *diagnosis =
+        diagnosis_new(catalog, (DiagnosisQuery){account, stream, DIAGNOSIS_NAMED_STREAMS});
+
+    if (diagnosis)
+        diagnosis_each_line(diagnosis, append_line, out);
+    diagnosis_free(diagnosis);
+}

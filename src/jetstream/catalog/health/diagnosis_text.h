@@ -1,0 +1,29 @@
+/* A Diagnosis in words: what is wrong, why, and the next step. Commands stand between
+ * backticks, with names quoted for a shell. */
+#pragma once
+
+#include "jetstream/catalog/health/diagnosis.h"
+
+/* Streams that the log and /healthz name; /clusterz has the others. */
+enum { DIAGNOSIS_NAMED_STREAMS = 16 };
+
+/* As /clusterz and /metrics have them: "no_quorum". */
+const char *fault_name(Fault fault);
+const char *stream_condition_name(StreamCondition condition);
+
+/* Why there is no meta leader, the servers with faults, and the numbers of streams; nothing if all
+ * is well. */
+void diagnosis_write_summary(Buf *out, const Diagnosis *diagnosis);
+
+/* "n2 and n3 are offline" */
+void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream);
+/* Whole sentences; nothing if the stream recovers by itself. */
+void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream);
+
+/* The summary, then one line for all listed streams that share cause and remedy. The caller puts
+ * DIAGNOSIS_LINE_SUBJECT before each. */
+#define DIAGNOSIS_LINE_SUBJECT "JetStream cluster"
+void diagnosis_each_line(const Diagnosis *diagnosis, void (*each)(void *cookie, Slice line),
+                         void *cookie);
+/* Those lines as one text, for /healthz. On the catalog's worker. */
+void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream);

@@ -1,0 +1,205 @@
+#include "jetstream/catalog/health/server_summary.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/sort.h"
+#include "jetstream/call/group_view.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/stream/usage.h"
+
+/* If a server lists so many replicas, the rest of them count as catching up. */
+enum { FAULTS_MAX = 8192 };
+/* Servers come and go under new names. Beyond so many, the silent ones are forgotten. */
+enum { SUMMARIES_MAX = 2 * META_SEATS_MAX };
+
+enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
+
+/* CATALOG_SUMMARY, little-endian. The parts follow; a later release may append more. */
+typedef struct __attribute__((packed)) SummaryHead {
+    uint64_t file_bytes, memory_bytes;
+    uint32_t lengths[PARTS];
+} SummaryHead;
+
+/* PART_FAULTS is a list of these, sorted by group. */
+typedef struct __attribute__((packed)) GroupFault {
+    uint32_t group;
+    uint8_t fault;
+} GroupFault;
+
+typedef struct Received {
+    uint64_t at_ns;
+    ServerSummary summary;
+    char bytes[]; /* the server's name, then the parts */
+} Received;
+
+/* Visits each worker in turn, and ends on the catalog's. */
+typedef struct Sweep {
+    Mail mail; /* first */
+    VEC(GroupFault) faults;
+} Sweep;
+
+static ServerIdentity own_identity;
+
+void server_summary_set_identity(ServerIdentity identity) {
+    own_identity = identity;
+}
+
+static int by_group(const void *a, const void *b) {
+    uint32_t x = ((const GroupFault *)a)->group, y = ((const GroupFault *)b)->group;
+    return (x > y) - (x < y);
+}
+
+/* ---- receiving ---- */
+
+static bool is_fresh(const Catalog *catalog, const Received *received) {
+    return catalog->js->home->now_ns - received->at_ns < SERVER_SILENCE_NS;
+}
+
+/* False: none is silent. */
+static bool forget_one_silent(Catalog *catalog) {
+    Slice name;
+    void *received;
+
+    for (size_t at = 0; map_next(&catalog->summaries, &at, &name, &received);)
+        if (!is_fresh(catalog, received)) {
+            mem_free(map_remove(&catalog->summaries, name));
+            return true;
+        }
+    return false;
+}
+
+void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
+    SummaryHead head;
+    Slice parts[PARTS];
+    uint64_t length = 0;
+
+    if (body.len < sizeof head || server.len == 0)
+        return;
+    memcpy(&head, body.ptr, sizeof head);
+    for (size_t i = 0; i < PARTS; i++)
+        length += head.lengths[i];
+    if (length > body.len - sizeof head)
+        return;
+    mem_free(map_remove(&catalog->summaries, server));
+    if (catalog->summaries.len >= SUMMARIES_MAX && !forget_one_silent(catalog))
+        return;
+
+    Received *received = mem_alloc(sizeof *received + server.len + length);
+    memcpy(received->bytes, server.ptr, server.len);
+    memcpy(received->bytes + server.len, body.ptr + sizeof head, length);
+    for (size_t i = 0, at = server.len; i < PARTS; at += head.lengths[i++])
+        parts[i] = slice_from(received->bytes + at, head.lengths[i]);
+    received->at_ns = catalog->js->home->now_ns;
+    received->summary = (ServerSummary){
+        .identity = {parts[PART_RELEASE], parts[PART_BUILD], parts[PART_MONITOR_URL]},
+        .file_bytes = head.file_bytes,
+        .memory_bytes = head.memory_bytes,
+        .faults = parts[PART_FAULTS],
+        .is_fresh = true};
+    map_put(&catalog->summaries, slice_from(received->bytes, server.len), received);
+}
+
+void server_summaries_done(Catalog *catalog) {
+    map_done_with_values(&catalog->summaries);
+}
+
+ServerSummary server_summary_of(const Catalog *catalog, Slice server) {
+    const Received *received = map_get(&catalog->summaries, server);
+
+    return received && is_fresh(catalog, received) ? received->summary : (ServerSummary){0};
+}
+
+Fault server_summary_fault(const ServerSummary *summary, uint32_t group) {
+    const GroupFault key = {.group = group};
+    size_t count = summary->faults.len / sizeof key;
+    const GroupFault *found =
+        count ? bsearch(&key, summary->faults.ptr, count, sizeof key, by_group) : NULL;
+
+    if (found && found->fault < FAULT_KINDS)
+        return found->fault;
+    return found || count >= FAULTS_MAX ? FAULT_CATCHING_UP : FAULT_NONE;
+}
+
+/* ---- sending ---- */
+
+static void send_summary(Catalog *catalog, Slice faults) {
+    const JetStream *js = catalog->js;
+    Buf body = {0};
+    SummaryHead head = {0};
+
+    for (size_t i = 0; i < js->account_count; i++) {
+        head.file_bytes += usage_of_account(js, i, 0, STORAGE_FILE);
+        head.memory_bytes += usage_of_account(js, i, 0, STORAGE_MEMORY);
+    }
+    const Slice parts[PARTS] = {own_identity.release, own_identity.build, own_identity.monitor_url,
+                                faults};
+    for (size_t i = 0; i < PARTS; i++)
+        head.lengths[i] = (uint32_t)parts[i].len;
+    buf_append_bytes(&body, &head, sizeof head);
+    for (size_t i = 0; i < PARTS; i++)
+        buf_append(&body, parts[i]);
+    js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_SUMMARY, buf_slice(&body));
+    server_summary_on_message(catalog, js->options->server_name, buf_slice(&body));
+    buf_done(&body);
+}
+
+static void add_fault(Sweep *sweep, uint32_t group, Fault fault) {
+    if (sweep->faults.len < FAULTS_MAX)
+        vec_push(&sweep->faults, ((GroupFault){group, (uint8_t)fault}));
+}
+
+static void add_missing_accounts(Sweep *sweep, const Catalog *catalog) {
+    uint64_t group;
+    void *value;
+
+    if (!catalog->group.is_reluctant) /* unfit_tick has found all accounts */
+        return;
+    for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &value);) {
+        const Asset *asset = value;
+        if (!asset->account && catalog_is_here(catalog, asset))
+            add_fault(sweep, asset->group, FAULT_NO_ACCOUNT);
+    }
+}
+
+static void check_replica(JournalGroup *group, void *cookie) {
+    GroupView view;
+
+    if (group->id == 0)
+        return;
+    const Stream *stream = CONTAINER_OF(group, Stream, group);
+    if (journal_is_damaged(group))
+        add_fault(cookie, group->id, FAULT_CORRUPT);
+    else if (!journal_leader(group))
+        add_fault(cookie, group->id, FAULT_NO_LEADER);
+    else if (group_view_take(stream->js, group, &view) && group_view_trouble(&view))
+        add_fault(cookie, group->id, FAULT_CATCHING_UP);
+}
+
+static void on_sweep(Worker *here, Mail *mail) {
+    Sweep *sweep = (Sweep *)mail;
+    Catalog *catalog = here->jetstream->catalog;
+
+    journal_each_awake(here->journal, check_replica, sweep);
+    if (here->index > 0) {
+        worker_post(here, here->all[here->index - 1], mail);
+        return;
+    }
+    if (catalog->cluster) {
+        add_missing_accounts(sweep, catalog);
+        sort_vec(&sweep->faults, by_group);
+        send_summary(catalog, slice_from(sweep->faults.at, sweep->faults.len * sizeof(GroupFault)));
+    }
+    vec_done(&sweep->faults);
+    mem_free(sweep);
+}
+
+void server_summary_share(Catalog *catalog) {
+    Worker *home = catalog->js->home;
+    Sweep *sweep = mem_zalloc(sizeof *sweep);
+
+    sweep->mail.arrive = on_sweep;
+    worker_post(home, home->all[home->count - 1], &sweep->mail);
+}

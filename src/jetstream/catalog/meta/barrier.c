@@ -1,0 +1,213 @@
+#include "jetstream/catalog/meta/barrier.h"
+
+#include "base/bytes.h"
+#include "base/mem.h"
+#include "base/vec.h"
+#include "io/round.h"
+#include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/remote_ask.h"
+
+/* A server that stands still delays the answer by so much. */
+#define BARRIER_WAIT_NS ((uint64_t)500 * NS_PER_MS)
+
+typedef struct Barrier {
+    Mail mail;   /* to the catalog's worker */
+    Round round; /* or round the workers */
+    RemoteAsk ask;
+    size_t account;
+    ApiCall *call; /* NULL: then is called on home */
+    Buf answer;
+    Worker *home;
+    uint32_t group;
+    void (*then)(JetStream *js, uint32_t group);
+} Barrier;
+
+typedef struct RequestMail {
+    Mail mail; /* to the account's home */
+    size_t account;
+    uint64_t ask, catalog_index;
+    uint32_t asker; /* the number of this server, if it wants the answers in line; else 0 */
+    VEC(const RemoteServer *) servers;
+} RequestMail;
+
+static void send_requests(Worker *here, Mail *mail) {
+    RequestMail *all = CONTAINER_OF(mail, RequestMail, mail);
+    const RemoteRequest request = {.subject = BARRIER_SUBJECT,
+                                   .reply = here->jetstream->options->server_name,
+                                   .headers =
+                                       slice_from(&all->asker, all->asker ? sizeof all->asker : 0),
+                                   .payload = slice_from(&all->ask, sizeof all->ask),
+                                   .catalog_index = all->catalog_index};
+
+    for (size_t i = 0; i < all->servers.len; i++)
+        (void)remote_request_send(here->jetstream, bus_account(here->bus, all->account),
+                                  all->servers.at[i], &request);
+    vec_done(&all->servers);
+    mem_free(all);
+}
+
+static void on_passed(Worker *here, Mail *mail) {
+    Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
+
+    barrier->then(here->jetstream, barrier->group);
+    mem_free(barrier);
+}
+
+static void on_end(RemoteAsk *ask) {
+    Barrier *barrier = CONTAINER_OF(ask, Barrier, ask);
+    JetStream *js = ask->catalog->js;
+
+    if (!barrier->call && js->api) { /* without an API the server stops */
+        barrier->mail.arrive = on_passed;
+        worker_post(js->home, barrier->home, &barrier->mail);
+        return;
+    }
+    if (barrier->call)
+        api_finish(barrier->call, &barrier->answer);
+    mem_free(barrier);
+}
+
+static void begin(Worker *here, Mail *mail) {
+    Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
+    Catalog *catalog = here->jetstream->catalog;
+    RequestMail *requests = mem_zalloc(sizeof *requests);
+    const Member *member;
+
+    if (barrier->call)
+        api_attach(barrier->call, here);
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (member->server->number != members_own_number(catalog->members) &&
+            member->status.level >= 2 && remote_server_is_online(member->server, here->now_ns))
+            vec_push(&requests->servers, member->server);
+    Worker *home = account_home(bus_account(here->bus, barrier->account));
+    requests->mail.arrive = send_requests;
+    requests->account = barrier->account;
+    requests->catalog_index = barrier->call ? catalog->group.index_applied : 0;
+    requests->asker = barrier->call ? 0 : members_own_number(catalog->members);
+    barrier->ask.end = on_end;
+    requests->ask =
+        remote_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
+    worker_post(here, home, &requests->mail);
+}
+
+static void start(Worker *here, const Account *account, Barrier draft) {
+    Barrier *barrier = mem_alloc(sizeof *barrier);
+
+    *barrier = draft;
+    barrier->mail.arrive = begin;
+    barrier->account = account_index(account);
+    worker_fence(here); /* the account's home hears of the subscriptions first */
+    worker_post(here, here->all[0], &barrier->mail);
+}
+
+void barrier_pass(JetStream *js, Account *account, uint32_t group,
+                  void (*then)(JetStream *js, uint32_t group)) {
+    start(js->home, account, (Barrier){.home = js->home, .group = group, .then = then});
+}
+
+static void on_workers_passed(Round *round) {
+    on_passed(round->home, &CONTAINER_OF(round, Barrier, round)->mail);
+}
+
+void barrier_pass_workers(JetStream *js, uint32_t group,
+                          void (*then)(JetStream *js, uint32_t group)) {
+    Barrier *barrier = mem_alloc(sizeof *barrier);
+
+    *barrier = (Barrier){.home = js->home, .group = group, .then = then};
+    round_begin(&barrier->round, js->home, on_workers_passed);
+}
+
+void barrier_finish(ApiCall *call, Buf *answer) {
+    if (!jetstream_is_clustered(call->js)) {
+        api_finish(call, answer);
+        return;
+    }
+    api_detach(call);
+    start(call->home, call->account, (Barrier){.call = call, .answer = *answer});
+}
+
+static void confirm(JetStream *js, Slice server, Slice ask) {
+    worker_fence(js->home); /* all workers hear of the change before the answer goes */
+    js->remote_ops->tell(js->remote_ops->cookie, server, CATALOG_ANSWER, ask);
+}
+
+static void confirm_applied(ApiCall *call) {
+    confirm(call->js, call->reply, call->body);
+    api_drop(call);
+}
+
+typedef struct Confirmation {
+    Round round;
+    Account *account;
+    uint32_t asker;
+    uint64_t ask;
+} Confirmation;
+
+static void send_confirmation(Round *round) {
+    Confirmation *confirmation = CONTAINER_OF(round, Confirmation, round);
+    JetStream *js = round->home->jetstream;
+    const RemoteServer *asker = js && js->api ? jetstream_server(js, confirmation->asker) : NULL;
+    const Slice ask = slice_from(&confirmation->ask, sizeof confirmation->ask);
+    const RemoteRequest answer = {.subject = BARRIER_SUBJECT, .payload = ask};
+
+    if (asker && !remote_request_send(js, confirmation->account, asker, &answer))
+        confirm(js, slice_from(asker->name, asker->name_len), ask);
+    mem_free(confirmation);
+}
+
+/* Answers on the account's link, behind the messages that are on their way, also from the other
+ * workers. Older releases ignore that wish. False: the asker has none, or is not known. */
+static bool confirm_in_line(JetStream *js, Account *account, const RemoteRequest *request) {
+    if (request->headers.len != sizeof(uint32_t) || request->payload.len != sizeof(uint64_t))
+        return false;
+    const uint32_t asker = bytes_get_u32(request->headers.ptr);
+    if (!jetstream_server(js, asker))
+        return false;
+    Confirmation *confirmation = mem_alloc(sizeof *confirmation);
+    *confirmation = (Confirmation){
+        .account = account, .asker = asker, .ask = bytes_get_u64(request->payload.ptr)};
+    round_begin(&confirmation->round, js->home, send_confirmation);
+    return true;
+}
+
+typedef struct AnswerMail {
+    Mail mail; /* to the catalog's worker */
+    uint64_t ask;
+} AnswerMail;
+
+static void count_answer(Worker *here, Mail *mail) {
+    AnswerMail *answer = CONTAINER_OF(mail, AnswerMail, mail);
+
+    if (here->jetstream)
+        remote_ask_on_answer(here->jetstream->catalog, answer->ask, (Slice){0});
+    mem_free(answer);
+}
+
+static void on_answer_in_line(Worker *here, Slice ask) {
+    if (ask.len != sizeof(uint64_t))
+        return;
+    AnswerMail *answer = mem_alloc(sizeof *answer);
+    *answer = (AnswerMail){{.arrive = count_answer}, bytes_get_u64(ask.ptr)};
+    worker_fence(here); /* the messages before it reach their streams first */
+    worker_post(here, here->all[0], &answer->mail);
+}
+
+void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request) {
+    static const ApiEndpoint applied = {.scope = API_CATALOG, .run = confirm_applied};
+
+    if (request->reply.len == 0) {
+        on_answer_in_line(js->home, request->payload);
+        return;
+    }
+    if (confirm_in_line(js, account, request))
+        return;
+    if (request->catalog_index == 0 || js->api->calls >= API_CALLS_MAX / 2) {
+        confirm(js, request->reply, request->payload);
+        return;
+    }
+    ApiCall *call = api_call_make(js->api, account, &applied, request->subject, (Slice){0},
+                                  request->reply, request->payload);
+    call->catalog_index = request->catalog_index;
+    call->stage = API_IN_QUESTION; /* it stays on this server */
+    api_move(call, js->home->all[0]);
+}

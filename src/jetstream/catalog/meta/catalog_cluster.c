@@ -1,0 +1,169 @@
+/* A catalog in a cluster: its timer, and the messages of the other servers. */
+#include "jetstream/catalog/meta/catalog_cluster.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/health/leader_advisory.h"
+#include "jetstream/catalog/health/server_summary.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/restore_points.h"
+#include "jetstream/catalog/meta/start_wait.h"
+#include "jetstream/catalog/restore_report.h"
+#include "jetstream/catalog/survey.h"
+#include "jetstream/catalog/tombstones.h"
+
+/* Between two reports to the others. */
+#define REPORT_NS ((uint64_t)1 * NS_PER_S)
+/* The same while there is no cluster yet. */
+#define FOUNDING_REPORT_NS ((uint64_t)200 * NS_PER_MS)
+
+static void on_timer(Timer *timer) {
+    CatalogCluster *cluster = CONTAINER_OF(timer, CatalogCluster, timer);
+    Worker *home = cluster->catalog->js->home;
+
+    promise_judge(cluster);
+    neighbours_tell_report(cluster);
+    if (cluster->catalog->members) {
+        members_await_reports(cluster->catalog->members, home->now_ns);
+        promise_check_founders(cluster);
+        catalog_share_usage(cluster->catalog);
+        server_summary_share(cluster->catalog);
+        diagnosis_log_tick(cluster->catalog);
+        restore_points_tick(cluster->restore_points);
+        restore_report_tick(cluster->catalog);
+        tombstones_tick(cluster->catalog);
+    }
+    advise_lost_quorums(cluster->catalog);
+    unfit_tick(cluster->catalog, &cluster->disk);
+    catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
+    if (!cluster->catalog->members && !cluster->is_promising)
+        promise_consider_founding(cluster);
+    join_tick(cluster);
+
+    timer_set(home, timer,
+              catalog_is_founding(cluster->catalog)
+                  ? home->now_ns + FOUNDING_REPORT_NS
+                  : clock_next_multiple_ns(home->now_ns, REPORT_NS));
+}
+
+/* That server may have restarted, which ends the consumers that mirrors have there. */
+static void tell_back(Catalog *catalog, Slice server) {
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        const Asset *asset = value;
+        if (!asset->account || assignment_is_replicated(&asset->assignment))
+            continue;
+        const RemoteServer *remote = catalog_remote_of(catalog, asset);
+        if (remote && slice_equal(remote_server_name(remote), server))
+            catalog_tell_led(catalog, asset);
+    }
+}
+
+void catalog_on_linked(Catalog *catalog, Slice server) {
+    if (catalog->cluster)
+        neighbours_tell_report(catalog->cluster);
+    if (catalog->cluster && catalog->members) {
+        catalog_tell_own_leads(catalog, server);
+        tell_back(catalog, server);
+    }
+}
+
+void catalog_on_unlinked(Catalog *catalog, Slice server) {
+    if (catalog->members)
+        members_note_lost(catalog->members, server);
+}
+
+void catalog_on_dial_failed(Catalog *catalog, Slice server, bool is_refused) {
+    Member *member = catalog->members ? members_find_peer(catalog->members, server) : NULL;
+
+    if (!member)
+        return;
+    member->is_stopped = is_refused && !catalog_is_online(catalog, member->server->number);
+    catalog_release_for_servers(catalog, NULL);
+}
+
+void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
+    uint64_t number;
+
+    if (!catalog->cluster ||
+        (kind != CATALOG_REPORT && neighbours_is_foreign(catalog->cluster, server)))
+        return;
+    if (kind == CATALOG_REPORT)
+        neighbours_on_report(catalog->cluster, server, body);
+    else if (kind == CATALOG_INVITE)
+        promise_on_invite(catalog->cluster, body);
+    else if (kind == CATALOG_UNFIT && catalog->members)
+        members_note_unfit(catalog->members, server, catalog->js->home->now_ns);
+    else if (kind == CATALOG_LEADS)
+        catalog_on_leads(catalog, body);
+    else if (kind == CATALOG_REPLICA)
+        repair_on_report(catalog, body);
+    else if (kind == CATALOG_SUMMARY)
+        server_summary_on_message(catalog, server, body);
+    else if (kind == CATALOG_SEAT)
+        meta_seat_on_message(catalog, body);
+    else if (kind == CATALOG_USAGE && catalog->members)
+        catalog_on_usage(catalog, server, body);
+    else if (kind == CATALOG_RESTORE && catalog->members)
+        restore_report_on_message(catalog, server, body);
+    else if (kind == CATALOG_TAKEOVER && catalog->takeover)
+        catalog->takeover->on_message(catalog->takeover, server, body);
+    else if (kind == CATALOG_RESTORE_POINT)
+        restore_points_on_message(catalog->cluster->restore_points, server, body);
+    else if (kind == CATALOG_ASK)
+        survey_on_question(catalog, server, body);
+    else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
+        memcpy(&number, body.ptr, sizeof number);
+        remote_ask_on_answer(catalog, number, slice_from_at(body, sizeof number));
+    }
+}
+
+/* Only a report shows that the server of a member's name has that member's store. */
+static void doubt_members(Catalog *catalog) {
+    const Member *member;
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        members_note_lost(catalog->members, member_name(member));
+}
+
+void catalog_join_cluster(Catalog *catalog) {
+    CatalogCluster *cluster = mem_zalloc(sizeof *cluster);
+    Worker *home = catalog->js->home;
+
+    cluster->catalog = catalog;
+    cluster->alone_since_ns = home->now_ns;
+    memcpy(&cluster->store, log_store_id(journal_log(catalog->js->journal)), sizeof cluster->store);
+    cluster->single_id = promise_new_id(cluster);
+    catalog_watch_leads(catalog);
+    timer_init(&cluster->timer, on_timer);
+    timer_set(home, &cluster->timer, home->now_ns);
+    cluster->restore_points = restore_points_new(catalog);
+    catalog->cluster = cluster;
+    start_wait_new(catalog);
+    reconciler_start(catalog);
+    if (catalog->members)
+        doubt_members(catalog);
+    cluster->is_repeating = catalog->members && !catalog->group.replica;
+    if (catalog->assets.len) /* its streams do not wait for the timer */
+        promise_judge(cluster);
+    join_announce(cluster);
+}
+
+void catalog_leave_cluster(Catalog *catalog) {
+    CatalogCluster *cluster = catalog->cluster;
+    if (!cluster)
+        return;
+    timer_cancel(catalog->js->home, &cluster->timer);
+    reconciler_stop(catalog);
+    restore_points_free(cluster->restore_points);
+    start_wait_free(catalog);
+    server_summaries_done(catalog);
+    for (size_t i = 0; i < cluster->count; i++)
+        mem_free((char *)(uintptr_t)cluster->all[i].facts.name.ptr);
+    buf_done(&cluster->trouble);
+    mem_free(cluster);
+    catalog->cluster = NULL;
+}

@@ -1,0 +1,81 @@
+/* The state that a catalog has only in a cluster. Private to catalog/. */
+#pragma once
+
+#include "io/clock.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/founding.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/unfit.h"
+
+/* Without a report for so long, a server is not there. */
+#define NEIGHBOUR_SILENCE_NS ((uint64_t)5 * NS_PER_S)
+/* Nothing is decided for so long after a server has come, as more may be about to. */
+#define NEIGHBOURS_QUIET_NS ((uint64_t)700 * NS_PER_MS)
+
+enum { NEIGHBOURS_MAX = META_SEATS_MAX };
+
+typedef struct Neighbour {
+    FoundingServer facts; /* its name is owned */
+    uint64_t heard_ns;
+    bool has_begun;              /* it has a replica of its cluster's meta group */
+    bool has_leader;             /* of that group */
+    bool is_refused, is_foreign; /* the log has said so */
+} Neighbour;
+
+struct CatalogCluster {
+    Catalog *catalog;
+    struct RestorePoints *restore_points;
+    Timer timer;
+    Neighbour all[NEIGHBOURS_MAX];
+    size_t count;
+    uint64_t alone_since_ns, newest_ns; /* when the last of them came */
+    uint64_t store;
+    DiskWatch disk;
+    uint64_t single_id; /* JetStreamIdentity.id of a single server, and of the cluster it founds */
+    StoreFate store_fate;
+    Buf trouble;         /* catalog_write_join_trouble at the last tick */
+    uint64_t warning_ns; /* when that is logged next */
+    bool is_promising, is_beginning;
+    bool is_repeating; /* the server ended, or lost it, between its promise and the replica */
+};
+
+static inline bool neighbour_is_online(const CatalogCluster *cluster, const Neighbour *other) {
+    return cluster->catalog->js->home->now_ns - other->heard_ns < NEIGHBOUR_SILENCE_NS;
+}
+
+/* catalog_join.c */
+/* Logs why the server has not joined, and gives up a meta group that has to yield. */
+void join_tick(CatalogCluster *cluster);
+/* Tells the links which JetStream this server has. In set-up too. */
+void join_announce(const CatalogCluster *cluster);
+/* Another JetStream is online, and this one must not grow. */
+bool join_is_outnumbered(const CatalogCluster *cluster);
+/* Gives up a meta group without streams, in favour of the JetStream of that server. */
+void join_yield(CatalogCluster *cluster, Slice name);
+
+/* catalog_neighbours.c */
+FoundingServer neighbours_own_facts(const CatalogCluster *cluster);
+/* Sends CATALOG_REPORT to all servers. */
+void neighbours_tell_report(const CatalogCluster *cluster);
+void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body);
+/* This server has a replica of a meta group, or streams. */
+bool neighbours_has_own_jetstream(const CatalogCluster *cluster);
+/* That server has reported another JetStream, whose numbers of servers and groups mean others. */
+bool neighbour_is_foreign(const CatalogCluster *cluster, const Neighbour *other);
+bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name);
+
+/* catalog_promise.c */
+/* A random id for a meta group. */
+uint64_t promise_new_id(const CatalogCluster *cluster);
+/* Sends CATALOG_INVITE, with the members that this server knows. */
+void promise_invite(const CatalogCluster *cluster, Slice name);
+void promise_on_invite(CatalogCluster *cluster, Slice body);
+/* For a server without a promise: it founds a cluster if it is its turn. */
+void promise_consider_founding(CatalogCluster *cluster);
+/* A promise leads to a replica of the meta group, or is given up. */
+void promise_judge(CatalogCluster *cluster);
+/* Of a member without a replica of the catalog: the log has entries of the meta group, and has lost
+ * the first note of that replica. */
+bool promise_has_lost_creation(const Catalog *catalog);
+/* For a member: yields if the other founders have begun without it. */
+void promise_check_founders(CatalogCluster *cluster);

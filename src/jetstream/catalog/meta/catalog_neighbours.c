@@ -1,0 +1,272 @@
+/* What catalogs report to each other each second, and how a server that reports becomes a member.
+ */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/lone_member.h"
+#include "jetstream/catalog/meta/reassign.h"
+
+/* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
+ * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64). */
+typedef struct __attribute__((packed)) ReportHead {
+    uint64_t store, cluster, index_last, max_file, max_memory;
+    uint32_t named;
+    uint16_t tag_count;
+    uint8_t has_streams;
+} ReportHead;
+
+FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
+    const Catalog *catalog = cluster->catalog;
+    return (FoundingServer){
+        .name = lone_member_name(catalog),
+        .store = cluster->store,
+        .cluster = catalog->members ? members_cluster(catalog->members) : 0,
+        .index_last = catalog->group.index_last,
+        .named = catalog->js->remote_ops->named(catalog->js->remote_ops->cookie),
+        .has_streams = catalog->assets.len + catalog->hidden.len > 0,
+    };
+}
+
+static uint64_t limit_bytes(int64_t max) {
+    return max < 0 ? INT64_MAX : (uint64_t)max;
+}
+
+static void append_text(Buf *out, Slice text) {
+    uint16_t len = (uint16_t)text.len;
+    buf_append_bytes(out, &len, sizeof len);
+    buf_append(out, slice_first(text, len));
+}
+
+void neighbours_tell_report(const CatalogCluster *cluster) {
+    const Catalog *catalog = cluster->catalog;
+    const JetStreamOptions *options = catalog->js->options;
+    FoundingServer own = neighbours_own_facts(cluster);
+    Buf body = {0};
+    ReportHead head = {
+        .store = own.store,
+        .cluster = own.cluster,
+        .index_last = own.index_last,
+        .max_file = limit_bytes(options->max_file),
+        .max_memory = limit_bytes(options->max_memory),
+        .named = own.named,
+        .tag_count = (uint16_t)options->tag_count,
+        .has_streams = own.has_streams,
+    };
+    buf_append_bytes(&body, &head, sizeof head);
+    append_text(&body, options->cluster_name);
+    for (size_t i = 0; i < options->tag_count; i++)
+        append_text(&body, options->tags[i]);
+    const MemberStatus status = meta_seat_status(catalog);
+    buf_append_bytes(&body, &status, sizeof status);
+    buf_append_bytes(&body, &catalog->group.index_applied, sizeof(uint64_t));
+    join_announce(cluster);
+    catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
+                                  buf_slice(&body));
+    if (catalog->members) {
+        MemberReport report = {.name = own.name,
+                               .cluster = options->cluster_name,
+                               .tags = options->tags,
+                               .tag_count = options->tag_count,
+                               .store = own.store,
+                               .status = status,
+                               .index_applied = catalog->group.index_applied,
+                               .max_file = head.max_file,
+                               .max_memory = head.max_memory};
+        members_report(catalog->members, &report, catalog->js->home->now_ns);
+    }
+    buf_done(&body);
+}
+
+static bool cut_text(Slice *from, Slice *out) {
+    uint16_t len;
+    if (from->len < sizeof len)
+        return false;
+    memcpy(&len, from->ptr, sizeof len);
+    *from = slice_from_at(*from, sizeof len);
+    if (from->len < len)
+        return false;
+    *out = slice_first(*from, len);
+    *from = slice_from_at(*from, len);
+    return true;
+}
+
+/* Servers come and go under new names. One with streams is awaited until there is a cluster. */
+static void forget_silent_neighbours(CatalogCluster *cluster) {
+    const Catalog *catalog = cluster->catalog;
+    for (size_t i = cluster->count; i-- > 0;) {
+        const Neighbour *one = &cluster->all[i];
+        if (catalog->js->home->now_ns - one->heard_ns < NEIGHBOUR_SILENCE_NS ||
+            (one->facts.has_streams && !catalog->group.replica))
+            continue;
+        mem_free((char *)(uintptr_t)one->facts.name.ptr);
+        cluster->all[i] = cluster->all[--cluster->count];
+        cluster->all[cluster->count] = (Neighbour){0};
+    }
+}
+
+static Neighbour *need_neighbour(CatalogCluster *cluster, Slice name) {
+    for (size_t i = 0; i < cluster->count; i++)
+        if (slice_equal(cluster->all[i].facts.name, name))
+            return &cluster->all[i];
+    if (cluster->count == NEIGHBOURS_MAX)
+        forget_silent_neighbours(cluster);
+    if (cluster->count == NEIGHBOURS_MAX)
+        return NULL;
+    Neighbour *neighbour = &cluster->all[cluster->count++];
+    neighbour->facts.name = slice_of_text(slice_to_text(name));
+    cluster->newest_ns = cluster->catalog->js->home->now_ns;
+    return neighbour;
+}
+
+typedef struct __attribute__((packed)) MemberSaid {
+    uint32_t number;
+    uint64_t store;
+} MemberSaid;
+
+/* Proposes that a server joins. Of two such entries the first counts. */
+static void propose_member(Catalog *catalog, Slice name, uint64_t store) {
+    MemberSaid said = {members_last_number(catalog->members) + 1, store};
+    Record draft = {.type = RECORD_MEMBER,
+                    .time_ns = clock_wall_ns(),
+                    .subject = name,
+                    .payload = slice_from(&said, sizeof said)};
+    ProposalContext context = {0};
+    journal_append(catalog->js->journal, &catalog->group, &draft, &context, true);
+}
+
+void catalog_apply_member(Catalog *catalog, const Record *record) {
+    MemberSaid said;
+    if (record->payload.len != sizeof said || !catalog->members)
+        return;
+    memcpy(&said, record->payload.ptr, sizeof said);
+    if (members_number_of(catalog->members, record->subject, said.store) ||
+        members_find(catalog->members, said.number))
+        return;
+    members_add(catalog->members, said.number, said.store, record->subject);
+    catalog_tell_servers(catalog);
+    reconciler_wake(catalog, NULL);
+    LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(record->subject));
+}
+
+bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t store) {
+    const CatalogCluster *cluster = catalog->cluster;
+
+    for (size_t i = 0; i < cluster->count; i++)
+        if (slice_equal(cluster->all[i].facts.name, name))
+            return cluster->all[i].facts.store != store &&
+                   catalog->js->home->now_ns - cluster->all[i].heard_ns < NEIGHBOUR_SILENCE_NS;
+    return false;
+}
+
+bool catalog_expects_servers(const Catalog *catalog) {
+    const CatalogCluster *cluster = catalog->cluster;
+    uint64_t now_ns = catalog->js->home->now_ns;
+    const Member *member;
+
+    for (size_t i = 0; i < cluster->count; i++) { /* one that is about to join */
+        const Neighbour *one = &cluster->all[i];
+        if (!one->facts.cluster && !one->facts.has_streams && !one->is_refused &&
+            now_ns - one->heard_ns < NEIGHBOUR_SILENCE_NS)
+            return true;
+    }
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (member->state == MEMBER_ACTIVE && member->status.level == 0 &&
+            now_ns - cluster->alone_since_ns < NEIGHBOUR_SILENCE_NS)
+            return true;
+    return false;
+}
+
+static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
+    if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
+        propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
+    } else if (!neighbour->is_refused) {
+        neighbour->is_refused = true;
+        LOG_ERR("server cannot join JetStream until it is upgraded", "name=%.*s",
+                SLICE_ARG(neighbour->facts.name));
+    }
+}
+
+bool neighbours_has_own_jetstream(const CatalogCluster *cluster) {
+    return cluster->catalog->group.replica || neighbours_own_facts(cluster).has_streams;
+}
+
+bool neighbour_is_foreign(const CatalogCluster *cluster, const Neighbour *other) {
+    const Members *members = cluster->catalog->members;
+
+    return (other->has_begun || other->facts.has_streams) &&
+           !(members && other->facts.cluster == members_cluster(members)) &&
+           neighbours_has_own_jetstream(cluster);
+}
+
+bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name) {
+    for (size_t i = 0; i < cluster->count; i++)
+        if (slice_equal(cluster->all[i].facts.name, name))
+            return neighbour_is_foreign(cluster, &cluster->all[i]);
+    return false;
+}
+
+void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
+    Catalog *catalog = cluster->catalog;
+    Arena *arena = catalog->js->home->turn;
+    ReportHead head;
+    MemberReport report = {.name = name, .status.level = 1};
+
+    if (body.len < sizeof head)
+        return;
+    memcpy(&head, body.ptr, sizeof head);
+    body = slice_from_at(body, sizeof head);
+    Slice *tags = arena_alloc(arena, (head.tag_count + 1) * sizeof *tags);
+    bool is_whole = cut_text(&body, &report.cluster);
+    for (size_t i = 0; is_whole && i < head.tag_count; i++)
+        is_whole = cut_text(&body, &tags[i]);
+    Neighbour *neighbour = is_whole ? need_neighbour(cluster, name) : NULL;
+    if (!neighbour)
+        return;
+    bool is_back = catalog->js->home->now_ns - neighbour->heard_ns > NEIGHBOUR_SILENCE_NS;
+    if (is_back) /* after a pause old reports arrive first: nobody founds on these */
+        cluster->newest_ns = catalog->js->home->now_ns;
+    neighbour->heard_ns = catalog->js->home->now_ns;
+    neighbour->facts = (FoundingServer){
+        .name = neighbour->facts.name,
+        .store = head.store,
+        .cluster = head.cluster,
+        .index_last = head.index_last,
+        .named = head.named,
+        .has_streams = head.has_streams,
+    };
+    if (body.len >= sizeof report.status)
+        memcpy(&report.status, body.ptr, sizeof report.status);
+    if (body.len >= sizeof report.status + sizeof report.index_applied)
+        report.index_applied = bytes_get_u64(body.ptr + sizeof report.status);
+    neighbour->has_leader = report.status.has_leader;
+    neighbour->has_begun = head.cluster && (report.status.seat || report.status.level == 1);
+    promise_judge(cluster);
+    if (!catalog->members)
+        return;
+    report.tags = tags;
+    report.tag_count = head.tag_count;
+    report.index_last = head.index_last;
+    report.max_file = head.max_file;
+    report.max_memory = head.max_memory;
+    report.store = head.store;
+    const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
+    if (member) {
+        meta_seat_check(catalog, member);
+        catalog_release_for_servers(catalog, member->server);
+    }
+    if (is_back)
+        catalog_tell_own_leads(catalog, name);
+    if (member && head.cluster != 0 && catalog_is_leading(catalog) &&
+        members_own_number(catalog->members) > catalog->founders)
+        promise_invite(
+            cluster, name); /* it may have missed that this server joined, and then cannot answer */
+    if (head.cluster != 0)
+        return;
+    if (member)
+        promise_invite(cluster, name); /* its promise is all that is missing */
+    else if (!head.has_streams && catalog_is_leading(catalog) && !join_is_outnumbered(cluster))
+        admit(catalog, neighbour, report.status.level);
+}

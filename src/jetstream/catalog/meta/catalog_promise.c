@@ -1,0 +1,285 @@
+/* The promise that makes a server a member of a cluster (founding.h). */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/log.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
+#include "journal/raft/replica.h"
+
+/* A server with streams waits so long for configured servers that are not there. */
+#define FOUNDING_WAIT_NS ((uint64_t)5 * NS_PER_S)
+
+/* Behind it: members_save. */
+typedef struct __attribute__((packed)) InviteHead {
+    uint64_t cluster;
+    uint64_t index;    /* at which the entries of the meta group begin */
+    uint32_t founders; /* servers up to that number were there */
+} InviteHead;
+
+static void write_promise(Buf *out, const Members *members, uint64_t index, uint32_t founders) {
+    InviteHead head = {.cluster = members_cluster(members), .index = index, .founders = founders};
+    buf_append_bytes(out, &head, sizeof head);
+    members_save(members, out);
+}
+
+void promise_invite(const CatalogCluster *cluster, Slice name) {
+    const Catalog *catalog = cluster->catalog;
+    Buf body = {0};
+    write_promise(&body, catalog->members, catalog->founding_index, catalog->founders);
+    catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, name, CATALOG_INVITE,
+                                  buf_slice(&body));
+    buf_done(&body);
+}
+
+/* It counts when it is durable: see catalog_apply_promise. */
+static void promise(CatalogCluster *cluster, Slice payload) {
+    Catalog *catalog = cluster->catalog;
+    Record draft = {.type = RECORD_CLUSTER, .time_ns = clock_wall_ns(), .payload = payload};
+    ProposalContext context = {0};
+    cluster->is_promising = true;
+    journal_note(catalog->js->journal, &catalog->group, &draft, &context, true);
+}
+
+uint64_t promise_new_id(const CatalogCluster *cluster) {
+    return (rand_u64(&cluster->catalog->js->home->rand) >> 1) + 1;
+}
+
+static void found(CatalogCluster *cluster, const FoundingServer *others, const size_t *chosen,
+                  size_t count, size_t own) {
+    const JetStream *js = cluster->catalog->js;
+    uint64_t index = cluster->catalog->group.index_last;
+    /* A server with streams keeps its id, and so its lanes. Its promise is never given up. */
+    uint64_t id =
+        neighbours_has_own_jetstream(cluster) ? cluster->single_id : promise_new_id(cluster);
+    Buf payload = {0};
+
+    Members *members = members_new(id, js->options->server_name, cluster->store);
+    for (size_t i = 0; i < count; i++) {
+        const FoundingServer *one = &others[chosen[i]];
+        if (chosen[i] == own) {
+            members_add(members, (uint32_t)i + 1, cluster->store, js->options->server_name);
+            continue;
+        }
+        members_add(members, (uint32_t)i + 1, one->store, one->name);
+        index = one->index_last > index ? one->index_last : index;
+    }
+    write_promise(&payload, members, index + 1, (uint32_t)count);
+    members_free(members);
+    promise(cluster, buf_slice(&payload));
+    buf_done(&payload);
+}
+
+/* A server with streams can only begin a cluster, not join one. So empty servers wait for it,
+ * however long it is silent. */
+static bool awaits_streams(const CatalogCluster *cluster) {
+    for (size_t i = 0; i < cluster->count; i++)
+        if (cluster->all[i].facts.has_streams)
+            return true;
+    return false;
+}
+
+void promise_consider_founding(CatalogCluster *cluster) {
+    FoundingServer others[NEIGHBOURS_MAX], own = neighbours_own_facts(cluster);
+    size_t count = 0, chosen[NEIGHBOURS_MAX + 1], chosen_count = 0;
+    uint64_t now_ns = cluster->catalog->js->home->now_ns;
+
+    if (now_ns - cluster->newest_ns < NEIGHBOURS_QUIET_NS)
+        return;
+
+    for (size_t i = 0; i < cluster->count; i++)
+        if (neighbour_is_online(cluster, &cluster->all[i]))
+            others[count++] = cluster->all[i].facts;
+    FoundingStep step =
+        founding_decide(&own, others, count, now_ns - cluster->alone_since_ns > FOUNDING_WAIT_NS,
+                        chosen, &chosen_count);
+    if (!own.has_streams && awaits_streams(cluster))
+        return;
+    if (step == FOUNDING_FOUND)
+        found(cluster, others, chosen, chosen_count, count);
+}
+
+bool catalog_is_founding(const Catalog *catalog) {
+    const CatalogCluster *cluster = catalog->cluster;
+    if (!cluster || catalog->members)
+        return false;
+    FoundingServer own = neighbours_own_facts(cluster);
+    return !own.has_streams && (cluster->count > 0 || own.named > 1);
+}
+
+/* Servers of an older release begin without waiting for promises, so the cluster may have been
+ * founded twice. Both meta groups use the same replica ids, so this one must not speak. */
+void promise_check_founders(CatalogCluster *cluster) {
+    Catalog *catalog = cluster->catalog;
+    uint32_t foreign = 0;
+
+    for (size_t i = 0; i < cluster->count; i++) {
+        const FoundingServer *other = &cluster->all[i].facts;
+        uint32_t number = members_number_of(catalog->members, other->name, other->store);
+        foreign += number && number <= catalog->founders && other->cluster &&
+                   other->cluster != members_cluster(catalog->members);
+        if (foreign * 2 >= catalog->founders && catalog->assets.len == 0 && catalog->group.replica)
+            join_yield(cluster, other->name);
+    }
+}
+
+static void learn_servers(Catalog *catalog, Slice body) {
+    uint32_t last = members_last_number(catalog->members);
+    InviteHead head;
+
+    if (body.len < sizeof head)
+        return;
+    memcpy(&head, body.ptr, sizeof head);
+    if (head.cluster == members_cluster(catalog->members) &&
+        members_learn(catalog->members, slice_from_at(body, sizeof head)) == OK &&
+        members_last_number(catalog->members) > last)
+        catalog_tell_servers(catalog);
+}
+
+static bool was_given_up(const Catalog *catalog, Slice invitation) {
+    for (size_t i = 0; invitation.len >= sizeof(InviteHead) && i < catalog->given_up.len; i++)
+        if (members_cluster(catalog->given_up.at[i]) == bytes_get_u64(invitation.ptr))
+            return true;
+    return false;
+}
+
+void promise_on_invite(CatalogCluster *cluster, Slice body) {
+    FoundingServer own = neighbours_own_facts(cluster);
+    if (was_given_up(cluster->catalog, body))
+        return;
+    if (own.cluster == 0 && !own.has_streams && !cluster->is_promising)
+        promise(cluster, body);
+    else if (own.cluster != 0)
+        learn_servers(cluster->catalog, body);
+}
+
+bool promise_has_lost_creation(const Catalog *catalog) {
+    return catalog->group.index_last > catalog->founding_index &&
+           catalog->group.index_last > CONSENSUS_FOUNDING_INDEX;
+}
+
+/* Nothing of the catalog is under way. */
+static void on_drained(JournalGroup *group, void *cookie) {
+    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
+    ConsensusMember list[NEIGHBOURS_MAX];
+    uint32_t own = members_own_number(catalog->members);
+    size_t count = members_founders(catalog->members, catalog->founders, list, NEIGHBOURS_MAX);
+    ReplicaSetup setup = {
+        .replica = replica_of(own, 1),
+        .members = {list, own <= catalog->founders ? count : 0}, /* else it gets a snapshot */
+        .is_later = own > catalog->founders,
+        .index = catalog->founding_index,
+        .stands_first = own == 1,
+        .is_repeat = catalog->cluster->is_repeating,
+    };
+    if (!setup.is_later && group->index_last > setup.index) {
+        setup.index = group->index_last;
+        setup.has_forgotten = promise_has_lost_creation(catalog);
+    }
+    Status status = journal_replicate(catalog->js->journal, group, &setup);
+
+    (void)cookie;
+    if (status != OK)
+        LOG_ERR("JetStream cannot be part of a cluster", "%s", status_text(status));
+    else
+        LOG_INFO("JetStream is part of a cluster", "servers=%zu", count);
+    neighbours_tell_report(catalog->cluster); /* placement knows of it from now on */
+    journal_resume(catalog->js->journal, group);
+}
+
+static FoundingTally count_promises(const CatalogCluster *cluster) {
+    const Catalog *catalog = cluster->catalog;
+    FoundingServer own = neighbours_own_facts(cluster);
+    FoundingTally tally = {.founders = catalog->founders, .named = own.named, .promised = 1};
+
+    tally.has_begun = members_own_number(catalog->members) > catalog->founders || own.has_streams ||
+                      promise_has_lost_creation(catalog);
+    for (size_t i = 0; i < cluster->count; i++) {
+        const Neighbour *other = &cluster->all[i];
+        const Member *member = members_find_peer(catalog->members, other->facts.name);
+        if (catalog->js->home->now_ns - other->heard_ns >= NEIGHBOUR_SILENCE_NS)
+            continue;
+        if (other->facts.cluster == own.cluster) {
+            tally.promised++;
+            tally.has_begun |= other->has_begun;
+        } else {
+            tally.refused +=
+                member && (other->facts.cluster || member->store != other->facts.store);
+            tally.has_other_begun |= other->has_begun;
+        }
+    }
+    return tally;
+}
+
+/* Workers may still point to its servers. */
+static void give_up_promise(Catalog *catalog) {
+    vec_push(&catalog->given_up, catalog->members);
+    catalog->members = NULL;
+}
+
+void promise_judge(CatalogCluster *cluster) {
+    Catalog *catalog = cluster->catalog;
+
+    if (!catalog->members || catalog->group.replica || cluster->is_beginning)
+        return;
+    const FoundingTally tally = count_promises(cluster);
+    FoundingFate fate = founding_judge(&tally);
+    if (fate == FOUNDING_BEGINS) {
+        cluster->is_beginning = true;
+        journal_pause(catalog->js->journal, &catalog->group, on_drained, NULL);
+    } else if (fate == FOUNDING_FAILS) {
+        LOG_INFO("JetStream gives up a cluster that never began", "servers=%u", catalog->founders);
+        give_up_promise(catalog);
+        cluster->is_promising = cluster->is_repeating = false;
+    }
+}
+
+Status catalog_load_promise(Catalog *catalog, Slice *from) {
+    uint64_t store;
+    InviteHead head;
+
+    memcpy(&store, log_store_id(journal_log(catalog->js->journal)), sizeof store);
+    if (from->len < sizeof head)
+        return ERR_CORRUPT;
+    memcpy(&head, from->ptr, sizeof head);
+    *from = slice_from_at(*from, sizeof head);
+    if (catalog->members) { /* more of them: pointers to those that are known are about */
+        Status status = members_load(catalog->members, from);
+        catalog_tell_servers(catalog);
+        return status;
+    }
+    Members *members = members_new(head.cluster, catalog->js->options->server_name, store);
+    if (members_load(members, from) != OK) {
+        members_free(members);
+        return ERR_CORRUPT;
+    }
+    catalog->members = members;
+    catalog->founding_index = head.index;
+    catalog->founders = head.founders;
+    catalog_tell_servers(catalog);
+    return OK;
+}
+
+void catalog_save_promise(const Catalog *catalog, Buf *out) {
+    write_promise(out, catalog->members, catalog->founding_index, catalog->founders);
+}
+
+void catalog_refuse_promise(Catalog *catalog) {
+    catalog->cluster->is_promising = false;
+    if (catalog->group.in_flight == 0) /* the founder has left room for one promise only */
+        catalog->group.index_last = catalog->group.index_applied;
+}
+
+void catalog_apply_promise(Catalog *catalog, const Record *record) {
+    if (catalog->group.replica)
+        return;
+    if (catalog->members) /* in recovery: the promise before was given up */
+        give_up_promise(catalog);
+    Slice promise = record->payload;
+    if (catalog_load_promise(catalog, &promise) != OK) {
+        LOG_ERR("promise to a cluster not understood", "index=%llu",
+                (unsigned long long)record->index);
+    } else if (catalog->cluster) {
+        promise_judge(catalog->cluster);
+        neighbours_tell_report(catalog->cluster);
+    }
+}

@@ -1,0 +1,100 @@
+#include "jetstream/catalog/meta/census.h"
+
+#include "io/clock.h"
+#include "journal/raft/replica_renew.h"
+
+/* Longer than a server with very many streams needs to probe them all. */
+#define REPORT_VALID_NS ((uint64_t)15 * NS_PER_S)
+
+static const ReplicaReport *better_of(const ReplicaReport *best, const ReplicaReport *report) {
+    if (!best)
+        return report;
+    int order = last_entry_compare((LastEntry){report->last_term, report->last_index},
+                                   (LastEntry){best->last_term, best->last_index});
+    return order > 0 || (order == 0 && report->damage < best->damage) ? report : best;
+}
+
+static void count_report(Census *census, const ReplicaReport *report, unsigned bit) {
+    uint64_t term = report->term > report->last_term ? report->term : report->last_term;
+
+    census->term = term > census->term ? term : census->term;
+    if (report->last_index == 0)
+        return;
+    census->best = better_of(census->best, report);
+    if (!(census->unable & bit))
+        census->best_able = better_of(census->best_able, report);
+    if (!report->damage) {
+        census->whole |= bit;
+        census->best_whole = better_of(census->best_whole, report);
+    }
+}
+
+Census census_take(const Assignment *assignment, const ReplicaReports *reports, uint64_t now_ns) {
+    Census census = {0};
+
+    for (int i = 0; i < assignment->count; i++) {
+        unsigned marks = assignment->marks[i], bit = 1u << i;
+        bool is_heard =
+            reports && reports->heard_ns[i] && now_ns - reports->heard_ns[i] < REPORT_VALID_NS;
+        if (marks & MARK_LOST || (is_heard && reports->at[i].damage))
+            census.unable |= bit;
+        if (assignment_find(assignment, replica_server(assignment->replicas[i])) != i)
+            continue; /* it does not exist yet */
+        if (is_heard)
+            count_report(&census, &reports->at[i], bit);
+        else if (!(marks & MARK_LOST))
+            census.silent++;
+        else if (!(marks & MARK_ABANDONED))
+            census.absent |= bit;
+        census.has_seed |= (marks & MARK_SEED) != 0;
+        census.misses_seed |= marks & MARK_SEED && census.absent & bit;
+    }
+    census.misses_seed &= !census.best || census.best->last_term < assignment->rescue_term;
+    return census;
+}
+
+static int count_among(VoterSet voters, unsigned bits) {
+    return __builtin_popcount(voters.bits & bits);
+}
+
+static bool is_majority(VoterSet voters, unsigned bits) {
+    return count_among(voters, bits) * 2 > voters.count;
+}
+
+static bool meets_each_quorum(VoterSet voters, unsigned bits) {
+    return count_among(voters, bits) * 2 >= voters.count;
+}
+
+/* A candidate asks the voters that it knows itself. A later change of members that only a lost or
+ * damaged replica has applied does not help it. And a damaged replica may know only the voters of
+ * long ago, so its word does not stand in for that of a silent one. */
+bool census_has_quorum(const Census *census) {
+    return census->best && is_majority(census->best->voters, ~census->unable) &&
+           (census->best_able ? is_majority(census->best_able->voters, ~census->unable)
+                              : census->silent == 0);
+}
+
+bool census_is_unborn(const Census *census) {
+    return !census->best && !census->has_seed && census->silent == 0;
+}
+
+/* A damaged replica may have forgotten what only it and an absent one had. */
+bool census_is_complete(const Census *census) {
+    const ReplicaReport *best = census->best;
+
+    if (census->silent > 0 || census->misses_seed)
+        return false;
+    return !census->absent || (best && meets_each_quorum(best->voters, census->whole) &&
+                               meets_each_quorum(best->last_voters, census->whole));
+}
+
+/* The replicas without damage have all that was acknowledged if they meet each quorum. A damaged
+ * one may then have a longer log, and yet lack messages. */
+uint64_t census_seed(const Census *census) {
+    const ReplicaReport *best = census->best, *best_whole = census->best_whole;
+    bool has_all = best_whole && meets_each_quorum(best_whole->voters, census->whole) &&
+                   meets_each_quorum(best->voters, census->whole) &&
+                   meets_each_quorum(best->last_voters, census->whole);
+
+    return has_all ? best_whole->replica : best->replica;
+}

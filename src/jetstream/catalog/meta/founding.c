@@ -1,0 +1,56 @@
+#include "jetstream/catalog/meta/founding.h"
+
+#include <string.h>
+
+/* a founds rather than b. */
+static bool goes_before(const FoundingServer *a, const FoundingServer *b) {
+    if (a->has_streams != b->has_streams)
+        return a->has_streams;
+    size_t common = a->name.len < b->name.len ? a->name.len : b->name.len;
+    int order = memcmp(a->name.ptr, b->name.ptr, common);
+    return order != 0 ? order < 0 : a->name.len < b->name.len;
+}
+
+FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
+                             bool is_settled, size_t *out_members, size_t *out_count) {
+    const size_t present = count + 1;
+    uint32_t named = own->named;
+
+    for (size_t i = 0; i < count; i++) {
+        if (others[i].cluster != 0 || others[i].has_streams || !goes_before(own, &others[i]))
+            return FOUNDING_WAIT;
+        named = others[i].named > named ? others[i].named : named;
+    }
+    bool has_enough =
+        present >= named || (own->has_streams && is_settled && present * 2 > own->named);
+    if (count == 0 || !has_enough)
+        return FOUNDING_WAIT;
+    out_members[0] = count;
+    *out_count = 1;
+    for (size_t i = 0; i < count && !own->has_streams; i++)
+        out_members[(*out_count)++] = i;
+    return FOUNDING_FOUND;
+}
+
+/* The founder may have known of fewer servers than this one does. */
+static bool are_enough(const FoundingTally *tally, uint32_t promises) {
+    return promises >= tally->founders ||
+           (promises * 2 > tally->founders && promises * 2 > tally->named);
+}
+
+FoundingFate founding_judge(const FoundingTally *tally) {
+    if (tally->has_begun || are_enough(tally, tally->promised))
+        return FOUNDING_BEGINS;
+    if (tally->has_other_begun || !are_enough(tally, tally->founders - tally->refused))
+        return FOUNDING_FAILS;
+    return FOUNDING_IS_OPEN;
+}
+
+FoundingOutcome founding_compare(FoundingSide own, FoundingSide other) {
+    bool is_smaller =
+        own.servers != other.servers ? own.servers < other.servers : own.cluster < other.cluster;
+
+    if (!own.has_streams && (other.has_streams || is_smaller))
+        return FOUNDING_YIELDS;
+    return own.servers > other.servers ? FOUNDING_STAYS : FOUNDING_IS_APART;
+}

@@ -1,0 +1,147 @@
+/* Members: the servers of the cluster that have JetStream, as the catalog's entries name them, and
+ * what each said of itself last. On the catalog's worker.
+ *
+ * A member has a number, which is never given to another server. Replicas of streams, and of the
+ * catalog itself, have the number of their server in their id (replica_server). */
+#pragma once
+
+#include "base/status.h"
+#include "jetstream/call/remote_request.h"
+#include "jetstream/catalog/meta/placement.h"
+#include "jetstream/config/assignment.h"
+#include "journal/raft/consensus.h"
+
+typedef struct Members Members;
+
+/* The version of the catalog's entries that a release understands. The leader writes no entry that
+ * a member would not understand. 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and
+ * RECORD_SERVER. The levels up to OWN_LEVEL add nothing to the catalog. */
+enum { CATALOG_LEVEL = 2 };
+
+/* The values are stored. */
+typedef enum MemberState {
+    MEMBER_ACTIVE,
+    MEMBER_REMOVED,  /* for good */
+    MEMBER_REPLACED, /* by another store under its name; this one may come back */
+    MEMBER_LEAVING,  /* it is removed when its replicas have moved */
+    MEMBER_UNSEATED, /* a rescue of the meta group went on without it */
+} MemberState;
+
+/* What a server says of its replica of the meta group; on the wire, little-endian. */
+typedef struct __attribute__((packed)) MemberStatus {
+    uint8_t level; /* 0: it has not reported since this server started */
+    uint8_t has_leader, is_damaged;
+    uint32_t seat;
+    uint64_t seat_request; /* not 0: it asks for a new seat */
+    uint64_t term, last_term, last_index;
+} MemberStatus;
+
+/* Valid until the next one is added. */
+typedef struct Member {
+    RemoteServer *server; /* owned; outlives the membership, as workers may point to it */
+    uint64_t store;
+    MemberState state;
+    uint8_t level;
+    bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
+    uint32_t seat;    /* the incarnation of its replica of the meta group */
+    uint64_t seat_request; /* the request that gave it this seat */
+    uint64_t awaited_ns;   /* since when this server expects its reports; 0: not yet */
+    bool is_stopped;       /* its address refuses connections, so it is not merely cut off */
+
+    /* Of its last report. */
+    MemberStatus status;
+    char *cluster; /* owned like the tags */
+    char **tags;
+    Slice *tag_slices;
+    size_t tag_count;
+    uint64_t max_file, max_memory, index_last;
+    uint64_t index_applied; /* of its catalog; 0 below OPERATIONS_LEVEL */
+    Buf usage;              /* cluster_usage.c */
+} Member;
+
+static inline Slice member_name(const Member *member) {
+    return remote_server_name(member->server);
+}
+static inline uint64_t member_replica(const Member *member) {
+    return replica_of(member->server->number, member->seat);
+}
+static inline bool member_is_gone(const Member *member) {
+    return member->state == MEMBER_REMOVED || member->state == MEMBER_REPLACED;
+}
+/* It may have replicas of streams. */
+static inline bool member_is_staying(const Member *member) {
+    return member->state == MEMBER_ACTIVE || member->state == MEMBER_UNSEATED;
+}
+
+/* After its level or state has changed: tells the other workers, by its RemoteServer. */
+void member_share_level(const Member *member);
+
+/* cluster: its id; name, store: of this server. */
+Members *members_new(uint64_t cluster, Slice name, uint64_t store);
+uint64_t members_cluster(const Members *members);
+void members_free(Members *members); /* NULL-safe */
+
+/* Adds the member of an entry, unless it is known. This server recognises its own number by name
+ * and store. */
+void members_add(Members *members, uint32_t number, uint64_t store, Slice name);
+/* These find removed members too. NULL: the number is unknown; the position is past the last. */
+Member *members_find(const Members *members, uint32_t number);
+Member *members_at(const Members *members, size_t position);
+/* By name or peer id, of those that are not gone; NULL: none. */
+Member *members_find_peer(const Members *members, Slice peer);
+/* A member other than `but` that is not known to have CATALOG_LEVEL; NULL: all have it. */
+const Member *members_find_outdated(const Members *members, uint32_t but);
+/* 0: not known, as this server is no member yet. */
+uint32_t members_own_number(const Members *members);
+/* The highest that was ever given. */
+uint32_t members_last_number(const Members *members);
+/* 0: there is none of that name and store. */
+uint32_t members_number_of(const Members *members, Slice name, uint64_t store);
+/* NULL: this server itself, or unknown. */
+const RemoteServer *members_remote(const Members *members, uint32_t number);
+
+/* All that were ever known, without this one; returns how many there are. */
+size_t members_each_remote(const Members *members, const RemoteServer **list, size_t max);
+
+/* The number of the meta leader; 0 = none is known. */
+void members_set_leader(Members *members, uint32_t number);
+uint32_t members_leader(const Members *members);
+/* Since this server started. */
+bool members_have_had_leader(const Members *members);
+
+/* Replicas of the meta group as it was founded: of the servers up to that number. */
+size_t members_founders(const Members *members, uint32_t last, ConsensusMember *list, size_t max);
+
+/* What a member reports each second. members_report copies it. */
+typedef struct MemberReport {
+    Slice name, cluster;
+    const Slice *tags;
+    size_t tag_count;
+    uint64_t index_last, index_applied; /* of its replica of the meta group */
+    uint64_t store, max_file, max_memory;
+    MemberStatus status;
+} MemberReport;
+/* NULL: that store is no member. */
+const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns);
+/* The last index of its last report; 0: it has sent none. */
+uint64_t members_index_last(const Members *members, uint32_t number);
+/* Each second: reports of new members are expected from now on. */
+void members_await_reports(Members *members, uint64_t now_ns);
+/* That other server has been silent for longer than a restart takes, or never came. */
+bool members_is_long_gone(const Members *members, uint32_t number, uint64_t now_ns);
+/* The link to it is down: it is offline until its next report. */
+void members_note_lost(Members *members, Slice name);
+/* It asks to be given no lead (unfit.h). */
+void members_note_unfit(Members *members, Slice name, uint64_t now_ns);
+bool members_has_tag(const Members *members, uint32_t number, Slice tag);
+/* Lists the members for placement; those that have reported in the last seconds are online. The
+ * caller counts replicas and takes reservations off free_bytes. *out is in arena and borrows from
+ * members; out_numbers has the number of each. */
+size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
+                    PlacementServer **out, uint32_t **out_numbers);
+
+/* Part of the catalog's saved state. */
+void members_save(const Members *members, Buf *out);
+MUST_CHECK Status members_load(Members *members, Slice *from);
+/* Only adds the servers that are not known here. */
+MUST_CHECK Status members_learn(Members *members, Slice saved);

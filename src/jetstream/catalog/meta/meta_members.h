@@ -1,0 +1,55 @@
+/* How servers leave the cluster, are replaced and come back, and which of them vote in the meta
+ * group. A server's replica of the meta group is its seat. On the catalog's worker. */
+#pragma once
+
+#include "jetstream/catalog/catalog_private.h"
+#include "journal/raft/replica_renew.h"
+
+enum {
+    /* A rescue raises the term by so much, to be above that of any server that is lost. */
+    RESCUE_TERM_GAP = 1024,
+    META_SEATS_MAX = 64, /* further members get none */
+};
+
+/* The values are stored. */
+typedef enum ServerChangeKind {
+    SERVER_LEVEL = 1,    /* value: OWN_LEVEL of its release */
+    SERVER_EVACUATE = 2, /* its replicas move to others */
+    SERVER_LEAVE = 3,    /* and then it is removed */
+    SERVER_REMOVE = 4,
+    SERVER_REPLACE = 5, /* a server with another store has its name now */
+    SERVER_UNSEAT = 6,  /* a rescue goes on without it. value 1: an operator has given it up */
+    SERVER_SEAT = 7,    /* it is back, and gets a new seat. value: its request */
+    SERVER_GIVE_UP = 8, /* replicated streams stop waiting for its replaced store. Level 7 */
+} ServerChangeKind;
+
+/* The payload of RECORD_SERVER, little-endian. SERVER_LEVEL is a RECORD_MEMBER, which releases of
+ * level 1 pass over. */
+typedef struct __attribute__((packed)) ServerChange {
+    uint32_t number;
+    uint8_t kind;
+    uint64_t value;
+} ServerChange;
+
+/* server_change.c. Each takes call, which may be NULL. */
+void server_change_propose(Catalog *catalog, ServerChange change, ApiCall *call);
+void server_change_apply(Catalog *catalog, const Record *record, ApiCall *call);
+/* Whether a replicated stream has no leader and waits for a store that was replaced. The meta
+ * leader also proposes to give these stores up. name: of their server; empty: any. */
+bool server_change_give_up_stores(Catalog *catalog, Slice name);
+/* Error 10036 while a member other than `but` has a release that cannot change members. */
+ApiError catalog_check_level(const Catalog *catalog, uint32_t but);
+
+/* meta_members.c. For the meta leader. True: a change is under way. */
+bool meta_members_tick(Catalog *catalog);
+
+/* meta_seat.c */
+MemberStatus meta_seat_status(const Catalog *catalog);
+/* A member has reported. Tells it its seat if the catalog knows another one. */
+void meta_seat_check(Catalog *catalog, const Member *member);
+void meta_seat_on_message(Catalog *catalog, Slice body);
+/* GroupOps.accepts */
+bool meta_seat_accepts(const JournalGroup *group, uint64_t from);
+
+/* meta_rescue.c. True: a rescue is asked for, or due soon. */
+bool meta_rescue_tick(Catalog *catalog);

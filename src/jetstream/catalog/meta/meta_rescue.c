@@ -1,0 +1,231 @@
+/* The meta group has lost its quorum for good. Of the servers that are left, the one with the
+ * latest log removes the seats of the others. It does so when an operator asks (META.RESCUE), or by
+ * itself when all voters are online and too many of them are damaged, as waiting cannot bring more.
+ */
+#include "base/log.h"
+#include "io/clock.h"
+#include "jetstream/call/advisory.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/restore_points.h"
+#include "proto/json_members.h"
+
+/* So long an operator's request holds. */
+#define REQUEST_NS ((uint64_t)300 * NS_PER_S)
+/* So long the need must last: reports are up to a second old, and an election may be under way. */
+#define STEADY_NS ((uint64_t)3 * NS_PER_S)
+/* The same after an operator's request, which finds no leader and makes each server report. */
+#define REQUESTED_STEADY_NS ((uint64_t)1500 * NS_PER_MS)
+
+typedef struct Voters {
+    size_t all;
+    size_t present; /* online with their seats */
+    size_t healthy; /* and not damaged */
+    size_t renewed; /* online under their names, with other stores or seats */
+} Voters;
+
+static bool is_present(const Catalog *catalog, const Member *member) {
+    return member && !member_is_gone(member) && member->status.seat >= member->seat &&
+           !member->status.seat_request &&
+           remote_server_is_online(member->server, catalog->js->home->now_ns);
+}
+
+/* Of a voter that is not present. One that has just gone is neither, and may have newer entries. */
+static bool is_renewed(const Catalog *catalog, const Member *member) {
+    return member && (remote_server_is_online(member->server, catalog->js->home->now_ns) ||
+                      catalog_hears_other_store(catalog, member_name(member), member->store));
+}
+
+static Voters count_voters(const Catalog *catalog) {
+    ConsensusMember seats[META_SEATS_MAX];
+    size_t count = journal_members(&catalog->group, seats, META_SEATS_MAX);
+    Voters voters = {0};
+
+    for (size_t i = 0; i < count && i < META_SEATS_MAX; i++) {
+        const Member *member = members_find(catalog->members, replica_server(seats[i].replica));
+        if (seats[i].is_learner)
+            continue;
+        voters.all++;
+        if (is_present(catalog, member) && member->status.seat == replica_life(seats[i].replica)) {
+            voters.present++;
+            voters.healthy += !member->status.is_damaged;
+        } else if (is_renewed(catalog, member)) {
+            voters.renewed++;
+        }
+    }
+    return voters;
+}
+
+static bool goes_before(const Member *a, const Member *b) {
+    int order = last_entry_compare((LastEntry){a->status.last_term, a->status.last_index},
+                                   (LastEntry){b->status.last_term, b->status.last_index});
+    if (order != 0)
+        return order > 0;
+    if (a->status.is_damaged != b->status.is_damaged)
+        return b->status.is_damaged;
+    return a->server->number < b->server->number;
+}
+
+static bool is_rescuer(const Catalog *catalog) {
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    const Member *other;
+
+    if (!is_present(catalog, own) || journal_is_stopped(&catalog->group))
+        return false;
+    for (size_t i = 0; (other = members_at(catalog->members, i)) != NULL; i++) {
+        if (other->status.level < CATALOG_LEVEL && !member_is_gone(other) &&
+            remote_server_is_online(other->server, catalog->js->home->now_ns))
+            return false;
+        if (is_present(catalog, other) && (other->status.has_leader || goes_before(other, own)))
+            return false;
+    }
+    return true;
+}
+
+static void rescue(Catalog *catalog, bool is_requested) {
+    ConsensusMember kept[META_SEATS_MAX];
+    ServerChange changes[META_SEATS_MAX];
+    Record drafts[META_SEATS_MAX];
+    ForcedMembers forced = {.kept = {kept, 0}, .drafts = drafts};
+    /* Whoever restores a cluster from backups does not expect its former stores back. */
+    const bool is_restore = restore_points_cover_all(catalog->cluster->restore_points);
+    const Member *member;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
+        uint32_t number = member->server->number;
+        const MemberStatus *status = &member->status;
+        uint64_t term = status->term > status->last_term ? status->term : status->last_term;
+        if (term + RESCUE_TERM_GAP > forced.term)
+            forced.term = term + RESCUE_TERM_GAP;
+        if (member_is_gone(member) || number == members_own_number(catalog->members) ||
+            forced.kept.count + forced.draft_count == META_SEATS_MAX)
+            continue;
+        if (is_present(catalog, member) && !status->is_damaged) {
+            kept[forced.kept.count++] = (ConsensusMember){.replica = member_replica(member)};
+            continue;
+        }
+        const bool is_given_up =
+            is_requested || member->is_given_up || (is_restore && !is_present(catalog, member));
+        ServerChange *change = &changes[forced.draft_count];
+        *change = (ServerChange){number, SERVER_UNSEAT, is_given_up};
+        drafts[forced.draft_count++] = (Record){.type = RECORD_SERVER,
+                                                .time_ns = clock_wall_ns(),
+                                                .payload = slice_from(change, sizeof *change)};
+    }
+    if (journal_force_members(&catalog->group, &forced) != OK)
+        return;
+    catalog->seat.rescue_due_ns = 0;
+    bool is_restored = !is_requested && journal_is_restoring(catalog->js->journal);
+    LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
+           is_restored ? "the meta group goes on from the backup of this server"
+                       : "the meta group is rescued: the newest changes of streams may be missing",
+           "servers=%zu left_out=%zu", forced.kept.count + 1, forced.draft_count);
+}
+
+bool meta_rescue_tick(Catalog *catalog) {
+    MetaSeat *seat = &catalog->seat;
+    uint64_t now_ns = catalog->js->home->now_ns;
+
+    if (journal_leader(&catalog->group)) {
+        seat->rescue_until_ns = seat->rescue_due_ns = 0;
+        return false;
+    }
+    Voters voters = count_voters(catalog);
+    bool is_requested = now_ns < seat->rescue_until_ns && voters.present >= seat->rescue_quorum;
+    bool is_safe = voters.present + voters.renewed == voters.all &&
+                   voters.renewed * 2 <= voters.all &&
+                   !restore_points_differ(catalog->cluster->restore_points);
+    if (voters.healthy * 2 > voters.all || !(is_requested || is_safe) || !is_rescuer(catalog))
+        seat->rescue_due_ns = 0;
+    else if (!seat->rescue_due_ns)
+        seat->rescue_due_ns = now_ns + (is_requested ? REQUESTED_STEADY_NS : STEADY_NS);
+    else if (now_ns >= seat->rescue_due_ns)
+        rescue(catalog, is_requested);
+    return now_ns < seat->rescue_until_ns || seat->rescue_due_ns != 0;
+}
+
+/* ---- META.RESCUE: every server answers ---- */
+
+typedef struct RescueRequest {
+    int64_t quorum;
+} RescueRequest;
+
+static const JsonField request_rows[] = {
+    JSON_ROW(RescueRequest, quorum, "quorum_needed", JSON_INT, .go_type = "int"),
+};
+static const JsonSchema request_schema = JSON_SCHEMA("JSApiMetaRescueRequest", request_rows);
+
+/* Returns what stands against the rescue; empty: nothing. Under a meta leader only streams can be
+ * in need of one, and it begins at once. */
+static Slice try_rescue(Catalog *catalog, int64_t asked, size_t quorum) {
+    if (asked < 1 || (uint64_t)asked > quorum)
+        return LIT("raft: rescue quorum must be between 1 and current quorum");
+    if (journal_leader(&catalog->group))
+        return server_change_give_up_stores(catalog, (Slice){0}) ? (Slice){0}
+                                                                 : LIT("raft: leader is known");
+    if (journal_is_stopped(&catalog->group))
+        return LIT("raft: not a voting member");
+    return journal_last_entry(&catalog->group).index ? (Slice){0} : LIT("raft: log is empty");
+}
+
+static void answer(ApiCall *call) {
+    JetStream *js = call->js;
+    MetaSeat *seat = &js->catalog->seat;
+    RescueRequest request = {0};
+    Buf out, fields = {0};
+
+    if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
+        return;
+    size_t quorum = count_voters(js->catalog).all / 2 + 1;
+    Slice why = try_rescue(js->catalog, request.quorum, quorum);
+    json_add_text(&fields, "server", js->options->server_name);
+    json_add_text(&fields, "server_id", js->options->server_id);
+    if (json_is_empty_object(call->body)) {
+        api_reply_error_with(call, api_error(JSBadRequestErr), buf_slice(&fields));
+    } else if (why.len) {
+        api_reply_error_with(call, api_error_with(api_arena(call), JSClusterRescueErr, why),
+                             buf_slice(&fields));
+    } else {
+        seat->rescue_quorum = (size_t)request.quorum;
+        seat->rescue_until_ns =
+            journal_leader(&js->catalog->group) ? 0 : js->home->now_ns + REQUEST_NS;
+        if (js->catalog->cluster) /* the last report may still show a leader */
+            neighbours_tell_report(js->catalog->cluster);
+        reconciler_wake(js->catalog, NULL);
+        json_add_u64(&fields, "prev_quorum", quorum);
+        json_add_u64(&fields, "new_quorum", seat->rescue_quorum);
+        api_begin(call, &out);
+        buf_append(&out, buf_slice(&fields));
+        api_finish(call, &out);
+        json_add_text(&fields, "cluster", js->options->cluster_name);
+        api_advisory(js, js->system, LIT("ADVISORY.SERVER.META_RESCUE"), LIT("meta_rescue"),
+                     buf_slice(&fields));
+    }
+    buf_done(&fields);
+}
+
+/* After a start a server has links before it has the reports of the others. */
+static bool may_hear(const RemoteServer *server, uint64_t now_ns) {
+    return atomic_count_get(&server->reported_ns) == 0 || remote_server_is_online(server, now_ns);
+}
+
+static void pass_to_all(ApiCall *call) {
+    const RemoteRequest request = {.subject = call->subject,
+                                   .reply = call->reply,
+                                   .headers = call->headers,
+                                   .payload = call->body,
+                                   .client = call->client,
+                                   .hops = 1};
+    uint64_t number;
+    void *server;
+
+    for (size_t at = 0; call->hops == 0 && map64_next(&call->js->servers, &at, &number, &server);)
+        if (may_hear(server, call->home->now_ns))
+            (void)remote_request_send(call->js, call->account, server, &request);
+    api_continue(call, call->home->all[0], answer);
+}
+
+void catalog_on_meta_rescue(ApiCall *call) {
+    api_continue(call, account_home(call->account), pass_to_all);
+}

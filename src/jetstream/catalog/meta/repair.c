@@ -1,0 +1,226 @@
+/* What the meta leader changes in assignments by itself: it assigns replicas that are missing,
+ * notes what stream leaders have done, and rescues streams whose quorum cannot come back. */
+#include <string.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/call/advisory.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "proto/json_members.h"
+
+/* An entry that is not applied by then is proposed again. */
+#define PROPOSE_AGAIN_NS ((uint64_t)2 * NS_PER_S)
+
+static bool may_propose(const Catalog *catalog, const Asset *asset) {
+    return (!asset->proposed_ns ||
+            catalog->js->home->now_ns - asset->proposed_ns >= PROPOSE_AGAIN_NS) &&
+           !members_find_outdated(catalog->members, 0);
+}
+
+static Assignment next_of(const Asset *asset) {
+    return assignment_next(&asset->assignment, CHANGE_REPLACE, clock_wall_ns());
+}
+
+/* ---- placement ---- */
+
+/* A restart empties such a stream anyway, so it has no reason to wait for a replaced store. */
+static bool ends_with_its_server(const Asset *asset) {
+    return asset->config->storage == STORAGE_MEMORY && asset->config->num_replicas == 1 &&
+           asset->assignment.count == 1;
+}
+
+static bool may_stay(const Catalog *catalog, const Asset *asset, uint32_t server) {
+    const Member *member = members_find(catalog->members, server);
+    if (member && member->state == MEMBER_REPLACED) /* an only replica waits for its store */
+        return !assignment_is_replicated(&asset->assignment) && !ends_with_its_server(asset);
+    return server != asset->assignment.evacuated && member && member_is_staying(member);
+}
+
+/* Returns how many replicas are wanted; goal keeps the servers of those that may stay. */
+static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
+    uint32_t wanted[ASSIGNED_MAX];
+    size_t count = assignment_wanted(&asset->assignment, wanted);
+
+    *goal = (PlacementGoal){
+        .account = asset_account(asset), .avoided = asset->assignment.evacuated, .keeps_all = true};
+    for (size_t i = 0; i < count; i++)
+        if (may_stay(catalog, asset, wanted[i]))
+            goal->kept[goal->kept_count++] = wanted[i];
+    return count;
+}
+
+bool repair_is_due(const Catalog *catalog, const Asset *asset) {
+    PlacementGoal goal;
+    size_t wanted = keep_wanted(catalog, asset, &goal);
+    return goal.kept_count < wanted || wanted < (size_t)asset->config->num_replicas;
+}
+
+static bool has_survivor(const Assignment *assignment) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (!(assignment->marks[i] & MARK_LOST))
+            return true;
+    return false;
+}
+
+bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
+    uint32_t servers[STREAM_REPLICAS_MAX];
+    PlacementGoal goal;
+
+    (void)keep_wanted(catalog, asset, &goal);
+    goal.count = goal.kept_count + 1;
+    return goal.count <= (size_t)asset->config->num_replicas && has_survivor(&asset->assignment) &&
+           !api_failed(catalog_choose(catalog, asset->config, &goal, servers));
+}
+
+/* True: it has proposed to give up the only replica of a memory stream. */
+static bool give_up_memory(Catalog *catalog, Asset *asset) {
+    uint32_t server = replica_server(asset->assignment.replicas[0]);
+    const Member *member = members_find(catalog->members, server);
+
+    if (!ends_with_its_server(asset) || !member || !member_is_gone(member) ||
+        asset->assignment.marks[0] & MARK_ABANDONED)
+        return false;
+    Assignment next = next_of(asset);
+    assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | MARK_ABANDONED);
+    reassign_propose(catalog, asset, &next, NULL, NULL);
+    return true;
+}
+
+static void consider_rescue(Catalog *catalog, Asset *asset);
+
+void repair_placement(Catalog *catalog, Asset *asset) {
+    uint32_t servers[STREAM_REPLICAS_MAX];
+    PlacementGoal goal;
+
+    if (!may_propose(catalog, asset) || give_up_memory(catalog, asset))
+        return;
+    if (!has_survivor(&asset->assignment)) {
+        consider_rescue(catalog, asset);
+        return;
+    }
+    size_t wanted = keep_wanted(catalog, asset, &goal);
+    goal.count = (size_t)asset->config->num_replicas;
+    while (goal.count > 0 && api_failed(catalog_choose(catalog, asset->config, &goal, servers)))
+        goal.count--;
+    if (goal.count == 0 && wanted == 0) /* nowhere to go: what was leaving stays */
+        for (size_t i = 0; i < asset->assignment.count && goal.count == 0; i++)
+            if (!(asset->assignment.marks[i] & MARK_LOST))
+                servers[goal.count++] = replica_server(asset->assignment.replicas[i]);
+    if (goal.count == 0 || goal.count < goal.kept_count ||
+        (goal.count == wanted && goal.kept_count == wanted))
+        return;
+    Assignment next = next_of(asset);
+    if (assignment_want(&next, servers, goal.count))
+        reassign_propose(catalog, asset, &next, NULL, NULL);
+}
+
+/* ---- rescue ---- */
+
+static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, bool is_empty) {
+    Slice server = member_name(members_find(catalog->members, replica_server(seed)));
+    Buf tail = {0}, fields = {0};
+
+    bool is_restored = !is_empty && journal_is_restoring(catalog->js->journal);
+    LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
+           is_restored ? "stream goes on from its newest replica"
+           : is_empty  ? "stream has lost all its replicas and begins empty"
+                       : "stream is rescued from one replica: newer messages may be missing",
+           "account=%.*s stream=%.*s server=%.*s", SLICE_ARG(asset_account(asset)),
+           SLICE_ARG(asset->config->name), SLICE_ARG(server));
+    if (!asset->account)
+        return;
+    buf_printf(&tail, "ADVISORY.STREAM.RESCUED.%.*s", SLICE_ARG(asset->config->name));
+    json_add_text(&fields, "stream", asset->config->name);
+    json_add_text(&fields, "server", server);
+    json_add_true_if(&fields, "empty", is_empty);
+    api_advisory(catalog->js, asset->account, buf_slice(&tail), LIT("stream_rescued"),
+                 buf_slice(&fields));
+    buf_done(&tail);
+    buf_done(&fields);
+}
+
+static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
+    Assignment next = next_of(asset);
+    uint64_t term = leads_term(&catalog->leads, asset->group);
+    uint32_t server;
+
+    term = census->term > term ? census->term : term;
+    term = next.rescue_term > term ? next.rescue_term : term;
+    if (!census->best) {
+        const PlacementGoal goal = {.account = asset_account(asset), .count = 1};
+        if (api_failed(catalog_choose(catalog, asset->config, &goal, &server)))
+            return;
+        next.count = 0;
+        (void)assignment_want(&next, &server, 1);
+    }
+    uint64_t seed = census->best ? census_seed(census) : next.replicas[0];
+    assignment_seed(&next, seed, (uint32_t)(term + RESCUE_TERM_GAP));
+    advise_rescue(catalog, asset, seed, !census->best);
+    reassign_propose(catalog, asset, &next, NULL, NULL);
+}
+
+static bool has_working_seed(const Assignment *assignment) {
+    for (size_t i = 0; assignment->rescue == RESCUE_SEEDED && i < assignment->count; i++)
+        if ((assignment->marks[i] & (MARK_SEED | MARK_LOST)) == MARK_SEED)
+            return true;
+    return false;
+}
+
+/* Three entries: all replicas report; all stand still; the one with the latest log is the seed. */
+static void consider_rescue(Catalog *catalog, Asset *asset) {
+    const Assignment *assignment = &asset->assignment;
+    Census census = census_take(assignment, asset->reports, catalog->js->home->now_ns);
+    Assignment next = next_of(asset);
+
+    if (assignment->rescue == RESCUE_FROZEN) {
+        if (census_is_complete(&census))
+            propose_seed(catalog, asset, &census);
+        return;
+    }
+    if (census_has_quorum(&census) || (!census.unable && !census_is_unborn(&census)) ||
+        has_working_seed(assignment))
+        return;
+    if (census_is_complete(&census))
+        next.rescue = RESCUE_FROZEN;
+    else if (assignment->change != CHANGE_NONE ||
+             __builtin_popcount(census.unable) * 2 < assignment->count)
+        return;
+    reassign_propose(catalog, asset, &next, NULL, NULL);
+}
+
+/* ---- reports ---- */
+
+void repair_on_report(Catalog *catalog, Slice body) {
+    ReplicaReport report;
+
+    if (body.len < sizeof report || !catalog->members || !catalog_is_leading(catalog))
+        return;
+    memcpy(&report, body.ptr, sizeof report);
+    Asset *asset = map64_get(&catalog->by_group, report.group);
+    if (!asset || asset->assignment.epoch != report.epoch || !may_propose(catalog, asset))
+        return;
+    int at = assignment_find(&asset->assignment, replica_server(report.replica));
+    if (at < 0 || asset->assignment.replicas[at] != report.replica ||
+        !members_find(catalog->members, replica_server(report.replica)))
+        return;
+    if (report.leads) {
+        Assignment next = next_of(asset);
+        assignment_advance(&next, report.removed, report.is_done);
+        if (asset->assignment.change != CHANGE_NONE)
+            reassign_propose(catalog, asset, &next, NULL, NULL);
+        return;
+    }
+    if (report.damage == REPLICA_DIVERGED && !(asset->assignment.marks[at] & MARK_LOST)) {
+        Assignment next = next_of(asset);
+        next.marks[at] |= MARK_LEAVING | MARK_LOST;
+        reassign_propose(catalog, asset, &next, NULL, NULL);
+        return;
+    }
+    if (!asset->reports)
+        asset->reports = mem_zalloc(sizeof *asset->reports);
+    asset->reports->at[at] = report;
+    asset->reports->heard_ns[at] = catalog->js->home->now_ns;
+    consider_rescue(catalog, asset);
+}

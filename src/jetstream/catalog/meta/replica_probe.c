@@ -1,0 +1,304 @@
+/* A probe goes from the catalog to a stream's home, where the replica takes the next step of a
+ * change, and comes back with a report for the meta leader. */
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/catalog/meta/membership_step.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/step_down.h"
+#include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/stream/replica/stream_repair.h"
+#include "journal/raft/replica_renew.h"
+
+/* Under load a replica always lacks the newest entries. It has caught up if it gets each within
+ * this time. */
+#define CAUGHT_UP_NS ((uint64_t)1 * NS_PER_S)
+
+enum { MEMBERS_MAX = 2 * ASSIGNED_MAX };
+
+typedef struct Probe {
+    Mail mail;
+    Assignment assignment;
+    uint64_t term;
+    bool has_report; /* on its way back */
+    ReplicaReport report;
+} Probe;
+
+/* ---- on the stream's home ---- */
+
+static void mark_caught_up(Stream *stream) {
+    stream->assigned->caught_up = stream->group.index_applied;
+    stream->assigned->caught_up_ns = stream->js->home->now_ns;
+}
+
+static void on_confirmed(JournalRead *read) {
+    StreamAssignment *assigned = CONTAINER_OF(read, StreamAssignment, read);
+    assigned->confirmed_term = assigned->asked_term;
+}
+
+/* A quorum has confirmed the lead since this assignment came. Without that, a deposed leader could
+ * report members that its successor has changed for an earlier assignment. */
+static bool is_confirmed(Stream *stream, uint64_t term) {
+    StreamAssignment *assigned = stream->assigned;
+
+    if (assigned->asked_term != term) {
+        assigned->asked_term = term;
+        mark_caught_up(stream);
+        assigned->read.ready = on_confirmed;
+        list_remove(&assigned->read.link);
+        journal_confirm(stream->js->journal, &stream->group, &assigned->read);
+    }
+    return assigned->confirmed_term == term;
+}
+
+static MembershipStep next_step(const StreamAssignment *assigned, const ConsensusProgress *members,
+                                size_t count) {
+    const Assignment *assignment = &assigned->assignment;
+    ConsensusMember wanted[ASSIGNED_MAX], spared[ASSIGNED_MAX];
+    MembershipGoal goal = {{wanted, 0}, {spared, 0}, assigned->own, assigned->caught_up};
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const ConsensusMember member = {.replica = assignment->replicas[i]};
+        if (!(assignment->marks[i] & MARK_LEAVING))
+            wanted[goal.wanted.count++] = member;
+        else if (!(assignment->marks[i] & MARK_LOST))
+            spared[goal.spared.count++] = member;
+    }
+    if (goal.wanted.count == 0) /* the meta leader has yet to choose */
+        return (MembershipStep){.action = MEMBERSHIP_CATCH_UP};
+    return membership_step(&goal, members, count);
+}
+
+/* The replicas that go may have the only whole copy of a rotten message. So the leader first
+ * repairs the damage that it knows of, and saves that. If reads_all, it first reads all its
+ * messages to find more. It serves meanwhile. */
+static bool is_verified(Stream *stream, uint64_t round, bool reads_all) {
+    StreamAssignment *assigned = stream->assigned;
+
+    assigned->is_verifying =
+        reads_all ? !stream_repair_verify(stream, round) : stream->may_be_repaired;
+    if (!assigned->is_verifying && stream_repair_take_news(stream)) {
+        assigned->needs_checkpoint = true;
+        assigned->checkpoint = 0;
+    }
+    return !assigned->is_verifying && !assigned->needs_checkpoint;
+}
+
+/* The other survivors are deleted when the seed of a rescue reports. */
+static bool is_seed_verified(Stream *stream) {
+    const Assignment *assignment = &stream->assigned->assignment;
+    uint64_t survivors[ASSIGNED_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const RemoteServer *remote =
+            jetstream_server(stream->js, replica_server(assignment->replicas[i]));
+        if (assignment->marks[i] & MARK_LOST && remote &&
+            remote_server_is_online(remote, stream->js->home->now_ns))
+            survivors[count++] = assignment->replicas[i];
+    }
+    stream_repair_set_survivors(stream, survivors, count);
+    if (count && !is_verified(stream, assignment->rescue_epoch, true))
+        return false;
+    stream_repair_set_survivors(stream, NULL, 0);
+    return true;
+}
+
+/* The step removes a voter that nobody has given up. */
+static bool gives_up_a_copy(const StreamAssignment *assigned, MembershipStep step,
+                            const ConsensusProgress *members, size_t count) {
+    const Assignment *assignment = &assigned->assignment;
+    const ConsensusProgress *member = membership_find(members, count, step.replica);
+
+    return step.action == MEMBERSHIP_CHANGE && step.kind == ENTRY_REMOVE && member &&
+           !member->is_learner && !(assignment_marks(assignment, step.replica) & MARK_LOST);
+}
+
+/* The stream is left with fewer replicas, or with one. Any other change fills a new replica, and
+ * that fill reads all messages. */
+static bool loses_redundancy(const Stream *stream) {
+    const Assignment *assignment = &stream->assigned->assignment;
+    uint32_t servers[ASSIGNED_MAX];
+    size_t wanted = assignment_wanted(assignment, servers);
+
+    return assignment->change == CHANGE_SCALE || wanted == 1 ||
+           wanted < (size_t)stream->config->num_replicas;
+}
+
+/* The former voters commit a change of members. Until a majority of the new ones has that entry,
+ * the leader may be the only one of them with the latest messages. */
+static bool has_majority_caught_up(const Stream *stream, const ConsensusProgress *members,
+                                   size_t count) {
+    size_t voters = 0, caught_up = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].is_learner)
+            continue;
+        voters++;
+        caught_up += members[i].replica == stream->assigned->own ||
+                     members[i].durable >= stream->group.index_applied;
+    }
+    return caught_up * 2 > voters;
+}
+
+/* What fails here is tried again with the next probe. */
+static void lead_change(Stream *stream, Probe *probe) {
+    StreamAssignment *assigned = stream->assigned;
+    const Assignment *assignment = &assigned->assignment;
+    JournalGroup *group = &stream->group;
+    ConsensusProgress members[MEMBERS_MAX];
+    size_t count = journal_progress(group, members, MEMBERS_MAX);
+
+    assigned->is_verifying = false;
+    if (count > MEMBERS_MAX || (assignment->rescue && !is_seed_verified(stream)))
+        return;
+    MembershipStep step = next_step(assigned, members, count);
+    if (stream->js->home->now_ns - assigned->caught_up_ns >= CAUGHT_UP_NS)
+        mark_caught_up(stream);
+    assigned->lacks_quorum = step.action == MEMBERSHIP_QUORUM;
+    if (!has_majority_caught_up(stream, members, count))
+        return;
+    for (size_t i = 0; i < assignment->count; i++)
+        if (assignment->marks[i] & MARK_LEAVING &&
+            !membership_find(members, count, assignment->replicas[i]))
+            probe->report.removed |= (uint16_t)(1u << i);
+    probe->report.leads = true;
+    probe->report.is_done = step.action == MEMBERSHIP_DONE;
+    probe->has_report = probe->report.removed || probe->report.is_done || assignment->rescue;
+    if (assignment->rescue) /* a restart would make the seed the only member again */
+        return;
+    if (gives_up_a_copy(assigned, step, members, count) &&
+        !is_verified(stream, (uint64_t)assignment->since_ns, loses_redundancy(stream)))
+        return;
+    if (step.action == MEMBERSHIP_CHANGE)
+        (void)(journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK);
+    else if (step.action == MEMBERSHIP_HAND_OVER)
+        (void)(step_down(stream->js, group, replica_server(step.replica)) == OK);
+}
+
+static VoterSet voters_of(const Assignment *assignment, const ConsensusMember *members,
+                          size_t count) {
+    VoterSet voters = {0};
+
+    for (size_t k = 0; k < count && k < MEMBERS_MAX; k++) {
+        voters.count += !members[k].is_learner;
+        for (size_t i = 0; !members[k].is_learner && i < assignment->count; i++)
+            if (assignment->replicas[i] == members[k].replica)
+                voters.bits |= (uint16_t)(1u << i);
+    }
+    return voters;
+}
+
+static void describe_log(const JournalGroup *group, Probe *probe) {
+    ReplicaReport *report = &probe->report;
+    ConsensusMember members[MEMBERS_MAX];
+    size_t count = journal_members(group, members, MEMBERS_MAX);
+    LastEntry last = journal_last_entry(group);
+
+    report->voters = voters_of(&probe->assignment, members, count);
+    count = journal_last_members(group, members, MEMBERS_MAX);
+    report->last_voters = voters_of(&probe->assignment, members, count);
+    report->term = journal_term(group);
+    report->last_term = last.term;
+    report->last_index = last.index;
+    report->damage = (uint8_t)journal_damage(group);
+    probe->has_report = true;
+}
+
+static void examine(Stream *stream, Probe *probe) {
+    JournalGroup *group = &stream->group;
+    StreamAssignment *assigned = stream->assigned;
+
+    stream_assignment_tick(stream);
+    if (!group->replica)
+        return;
+    probe->report.replica = journal_replica(group);
+    if (!journal_leader(group) || journal_is_damaged(group)) {
+        describe_log(group, probe);
+        return;
+    }
+    if (assigned && !assigned->needs_checkpoint && journal_term(group) == probe->term &&
+        journal_can_change_members(stream->js->journal, group) && is_confirmed(stream, probe->term))
+        lead_change(stream, probe);
+}
+
+static void probe_returned(Worker *here, Mail *mail);
+
+static void probe_arrived(Worker *here, Mail *mail) {
+    Probe *probe = CONTAINER_OF(mail, Probe, mail);
+    Stream *stream = map64_get(&here->jetstream->streams, probe->report.group);
+
+    if (stream)
+        examine(stream, probe);
+    mail->arrive = probe_returned;
+    worker_post(here, here->all[0], mail);
+}
+
+/* ---- on the catalog's worker ---- */
+
+static void probe_returned(Worker *here, Mail *mail) {
+    Probe *probe = CONTAINER_OF(mail, Probe, mail);
+    Catalog *catalog = here->jetstream->catalog;
+    const RemoteServer *leader = members_remote(catalog->members, members_leader(catalog->members));
+    const RemoteOps *remote = catalog->js->remote_ops;
+    Slice report = slice_from(&probe->report, sizeof probe->report);
+
+    if (probe->has_report && leader)
+        remote->tell(remote->cookie, remote_server_name(leader), CATALOG_REPLICA, report);
+    else if (probe->has_report)
+        repair_on_report(catalog, report);
+    mem_free(probe);
+}
+
+void replica_probe(Catalog *catalog, Asset *asset, uint64_t term) {
+    Worker *here = catalog->js->home;
+    Probe *probe = mem_alloc(sizeof *probe);
+
+    *probe = (Probe){
+        .mail = {.arrive = probe_arrived},
+        .assignment = asset->assignment,
+        .term = term,
+        .report = {.group = asset->group, .epoch = asset->assignment.epoch},
+    };
+    worker_post(here, jetstream_home_of(here, asset->group), &probe->mail);
+}
+
+/* ---- damaged replicas: without a leader they cannot heal ---- */
+
+typedef struct Sweep {
+    Mail mail;
+    VEC(uint32_t) groups;
+} Sweep;
+
+static void sweep_returned(Worker *here, Mail *mail) {
+    Sweep *sweep = CONTAINER_OF(mail, Sweep, mail);
+    Catalog *catalog = here->jetstream->catalog;
+
+    for (size_t i = 0; i < sweep->groups.len; i++) {
+        Asset *asset = map64_get(&catalog->by_group, sweep->groups.at[i]);
+        if (asset)
+            replica_probe(catalog, asset, 0);
+    }
+    vec_done(&sweep->groups);
+    mem_free(sweep);
+}
+
+static void note_damaged(void *cookie, uint32_t group) {
+    Sweep *sweep = cookie;
+    vec_push(&sweep->groups, group);
+}
+
+static void sweep_arrived(Worker *here, Mail *mail) {
+    journal_each_damaged(here->jetstream->journal, note_damaged, CONTAINER_OF(mail, Sweep, mail));
+    mail->arrive = sweep_returned;
+    worker_post(here, here->all[0], mail);
+}
+
+void replica_probe_damaged(Catalog *catalog) {
+    Worker *here = catalog->js->home;
+
+    for (unsigned i = 0; i < here->count; i++) {
+        Sweep *sweep = mem_zalloc(sizeof *sweep);
+        sweep->mail.arrive = sweep_arrived;
+        worker_post(here, here->all[i], &sweep->mail);
+    }
+}

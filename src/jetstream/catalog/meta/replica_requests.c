@@ -1,0 +1,284 @@
+/* Requests that change where a stream's replicas are: an update of num_replicas or placement, a
+ * move and its cancel, the removal of a peer. Each only says which servers are wanted. */
+#include <string.h>
+
+#include "base/slice_list.h"
+#include "io/clock.h"
+#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/tombstones.h"
+
+/* ACCOUNT.STREAM.MOVE and its cancel have the account before the stream. */
+static bool names_account(const ApiCall *call) {
+    return call->endpoint->flags & API_NAMES_ACCOUNT;
+}
+
+Asset *asset_of_call(const ApiCall *call) {
+    return names_account(call)
+               ? catalog_find(call->js->catalog, call->stream, call->consumer)
+               : catalog_find(call->js->catalog, account_name(call->account), call->stream);
+}
+
+Slice call_stream_name(const ApiCall *call) {
+    return names_account(call) ? call->consumer : call->stream;
+}
+
+bool call_names(const ApiCall *call, const Asset *asset) {
+    if (names_account(call))
+        return asset_of_call(call) == asset;
+    return call->account == asset->account && slice_equal(call->stream, asset->config->name);
+}
+
+bool call_is_update(const ApiCall *call) {
+    return call->endpoint->run == catalog_on_stream_update ||
+           call->endpoint->run == catalog_on_stream_move ||
+           call->endpoint->run == catalog_on_cancel_move;
+}
+
+/* Keeps the wanted servers but `avoided`: the leader first, offline ones last. */
+static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, uint32_t avoided) {
+    uint32_t wanted[ASSIGNED_MAX], leader = leads_server(&catalog->leads, asset->group);
+    size_t count = assignment_wanted(&asset->assignment, wanted);
+    PlacementGoal goal = {.account = asset_account(asset),
+                          .count = (size_t)asset->config->num_replicas,
+                          .avoided = avoided,
+                          .keeps_all = true};
+
+    for (int rank = 0; rank < 3; rank++)
+        for (size_t i = 0; i < count; i++) {
+            int has = !catalog_is_online(catalog, wanted[i]) ? 2 : wanted[i] != leader;
+            if (has == rank && wanted[i] != avoided)
+                goal.kept[goal.kept_count++] = wanted[i];
+        }
+    return goal;
+}
+
+static ApiError assign(const Catalog *catalog, const StreamConfig *config,
+                       const PlacementGoal *goal, Assignment *next) {
+    uint32_t servers[STREAM_REPLICAS_MAX];
+    ApiError error = catalog_choose(catalog, config, goal, servers);
+
+    if (api_failed(error))
+        return error;
+    if (!assignment_want(next, servers, goal->count))
+        return api_error(JSStreamReconfigureInProgressErr);
+    return API_OK;
+}
+
+static ApiError check_no_change(const Asset *asset) {
+    if (asset->assignment.change == CHANGE_NONE)
+        return API_OK;
+    return api_error(asset->assignment.change == CHANGE_MOVE ? JSStreamMoveInProgressErr
+                                                             : JSStreamReconfigureInProgressErr);
+}
+
+/* ---- STREAM.UPDATE ---- */
+
+static bool has_same_placement(const StreamConfig *a, const StreamConfig *b) {
+    return slice_equal(a->placement_cluster, b->placement_cluster) &&
+           slice_list_equal(a->placement_tags, a->placement_tag_count, b->placement_tags,
+                            b->placement_tag_count);
+}
+
+static bool is_offline(const Catalog *catalog, const Assignment *assignment) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (catalog_is_online(catalog, replica_server(assignment->replicas[i])))
+            return false;
+    return true;
+}
+
+ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
+                             Assignment *out_next) {
+    const Assignment *now = &asset->assignment;
+    bool is_move = config->has_placement && !has_same_placement(config, asset->config);
+    bool is_scale = config->num_replicas != asset->config->num_replicas;
+
+    *out_next = *now;
+    if (!catalog->members)
+        return API_OK;
+    if (is_offline(catalog, now))
+        return api_error(JSStreamOfflineErr);
+    if (is_move && is_scale)
+        return api_error(JSStreamMoveAndScaleErr);
+    if ((is_move && now->change != CHANGE_NONE) || (is_scale && now->change == CHANGE_MOVE))
+        return check_no_change(asset);
+    if (!is_move && !is_scale) {
+        if (now->evacuated && now->change == CHANGE_NONE && now->count < config->num_replicas) {
+            *out_next = assignment_next(now, CHANGE_REPLACE, clock_wall_ns());
+            out_next->evacuated = 0; /* the evacuated server may get its replica back */
+        }
+        return API_OK;
+    }
+    PlacementGoal goal = goal_to_keep(catalog, asset, 0);
+    Assignment next = assignment_next(now, is_move ? CHANGE_MOVE : CHANGE_SCALE, clock_wall_ns());
+    goal.count = (size_t)config->num_replicas;
+    goal.keeps_all = goal.takes_offline = is_scale;
+    ApiError error = assign(catalog, config, &goal, &next);
+    if (api_failed(error) || (is_move && next.count == now->count)) /* its servers suit */
+        return error;
+    *out_next = next;
+    return catalog_check_level(catalog, 0);
+}
+
+/* ---- the other requests ---- */
+
+/* NULL: the call is answered. */
+static Asset *requested_asset(ApiCall *call) {
+    Asset *asset = asset_of_call(call);
+
+    if (!asset && names_account(call) && !bus_account_by_name(call->home->bus, call->stream))
+        api_reply_error(call, api_error(JSNoAccountErr));
+    else if (!asset)
+        api_reply_error(call, api_error(JSStreamNotFoundErr));
+    return asset;
+}
+
+static void conclude(ApiCall *call, ApiError error, const Assignment *next,
+                     const StreamConfig *config) {
+    if (api_failed(error) || api_failed(error = catalog_check_level(call->js->catalog, 0)))
+        api_reply_error(call, error);
+    else
+        reassign_propose(call->js->catalog, asset_of_call(call), next, config, call);
+}
+
+typedef struct MoveRequest {
+    Slice server, cluster, domain;
+    Slice *tags;
+    size_t tag_count;
+} MoveRequest;
+
+static const JsonField move_rows[] = {
+    JSON_ROW(MoveRequest, server, "server", JSON_STRING),
+    JSON_ROW(MoveRequest, cluster, "cluster", JSON_STRING),
+    JSON_ROW(MoveRequest, domain, "domain", JSON_STRING),
+    JSON_LIST_ROW(MoveRequest, tags, tag_count, "tags", JSON_STRINGS),
+};
+static const JsonSchema move_schema = JSON_SCHEMA("JSApiMetaServerStreamMoveRequest", move_rows);
+
+/* Moves one replica: that of the request's server, or the first. */
+static ApiError plan_move(const Catalog *catalog, const Asset *asset, const MoveRequest *request,
+                          Assignment *next) {
+    const JetStreamOptions *options = catalog->js->options;
+    uint32_t from = replica_server(asset->assignment.replicas[0]);
+    StreamConfig config = *asset->config; /* borrows; with the request's tags too */
+
+    if (request->server.len) {
+        const Member *member = members_find_peer(catalog->members, request->server);
+        if (!member ||
+            (request->cluster.len && !slice_equal(request->cluster, options->cluster_name)) ||
+            (request->domain.len && !slice_equal(request->domain, options->domain)))
+            return api_error(JSClusterServerNotMemberErr);
+        from = member->server->number;
+        if (assignment_find(&asset->assignment, from) < 0)
+            return api_error(JSClusterPeerNotMemberErr);
+    }
+    if (asset->assignment.change != CHANGE_NONE)
+        return check_no_change(asset);
+    config.placement_tag_count += request->tag_count;
+    config.placement_tags =
+        arena_alloc(catalog->js->home->turn, (config.placement_tag_count + 1) * sizeof(Slice));
+    for (size_t i = 0; i < config.placement_tag_count; i++)
+        config.placement_tags[i] = i < request->tag_count
+                                       ? request->tags[i]
+                                       : asset->config->placement_tags[i - request->tag_count];
+    PlacementGoal goal = goal_to_keep(catalog, asset, from);
+    return assign(catalog, &config, &goal, next);
+}
+
+void catalog_on_stream_move(ApiCall *call) {
+    MoveRequest request = {0};
+
+    if (!api_read_body(call, &move_schema, JSON_STRICT, &request))
+        return;
+    const Asset *asset = requested_asset(call);
+    if (!asset)
+        return;
+    Assignment next = assignment_next(&asset->assignment, CHANGE_MOVE, clock_wall_ns());
+    conclude(call, plan_move(call->js->catalog, asset, &request, &next), &next, NULL);
+}
+
+void catalog_on_cancel_move(ApiCall *call) {
+    const Asset *asset = requested_asset(call);
+
+    if (!asset)
+        return;
+    if (!asset->origin) {
+        api_reply_error(call, api_error(JSStreamReconfigureNotInProgressErr));
+        return;
+    }
+    Assignment next = assignment_next(&asset->assignment, CHANGE_MOVE, clock_wall_ns());
+    PlacementGoal goal = {
+        .count = next.origin_count, .kept_count = next.origin_count, .keeps_all = true};
+    StreamConfig config = *asset->config; /* borrows; other updates since then stay */
+    config.num_replicas = asset->origin->num_replicas;
+    config.has_placement = asset->origin->has_placement;
+    config.placement_cluster = asset->origin->placement_cluster;
+    config.placement_tags = asset->origin->placement_tags;
+    config.placement_tag_count = asset->origin->placement_tag_count;
+    memcpy(goal.kept, next.origin, next.origin_count * sizeof *next.origin);
+    conclude(call, assign(call->js->catalog, &config, &goal, &next), &next, &config);
+}
+
+static const JsonField peer_rows[] = {JSON_ROW(MoveRequest, server, "peer", JSON_STRING)};
+static const JsonSchema peer_schema = JSON_SCHEMA("JSApiStreamRemovePeerRequest", peer_rows);
+
+bool catalog_read_peer(ApiCall *call, Slice *out_peer) {
+    MoveRequest request = {0};
+
+    if (!api_read_body(call, &peer_schema, JSON_STRICT, &request))
+        return false;
+    if (request.server.len == 0) {
+        api_reply_error(call, api_error(JSBadRequestErr));
+        return false;
+    }
+    *out_peer = request.server;
+    return true;
+}
+
+/* The first that is not given up yet: a replaced store stands before the one that has its name. */
+static const Member *find_peer(const Catalog *catalog, const Assignment *assignment, Slice peer) {
+    for (size_t i = 0; i < assignment->count; i++) {
+        const Member *member =
+            members_find(catalog->members, replica_server(assignment->replicas[i]));
+        if (member && !(assignment->marks[i] & MARK_ABANDONED) &&
+            remote_server_is_called(member_name(member), peer))
+            return member;
+    }
+    return NULL;
+}
+
+/* gives_up: a peer that is offline is not waited for, unless it may hold acknowledged data that no
+ * other has. Only a store that was replaced is given up with such data. */
+static void replace_peer(ApiCall *call, bool gives_up) {
+    const Catalog *catalog = call->js->catalog;
+    Slice peer;
+
+    if (!catalog_read_peer(call, &peer) ||
+        (gives_up && !asset_of_call(call) && tombstones_release(call, peer)))
+        return;
+    const Asset *asset = requested_asset(call);
+    if (!asset)
+        return;
+    const Member *member = find_peer(catalog, &asset->assignment, peer);
+    if (!member) {
+        api_reply_error(call, api_error(JSClusterPeerNotMemberErr));
+        return;
+    }
+    uint32_t server = member->server->number;
+    Assignment next = assignment_next(&asset->assignment, CHANGE_REPLACE, clock_wall_ns());
+    PlacementGoal goal = goal_to_keep(catalog, asset, server);
+    if (gives_up && !catalog_is_online(catalog, server) &&
+        (asset->assignment.count > 1 || member_is_gone(member)))
+        assignment_mark(&next, server,
+                        MARK_LEAVING | MARK_LOST | (member_is_gone(member) ? MARK_ABANDONED : 0));
+    bool is_assigned = !api_failed(assign(catalog, asset->config, &goal, &next));
+    conclude(call, is_assigned ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
+}
+
+void catalog_on_peer_remove(ApiCall *call) {
+    replace_peer(call, true);
+}
+
+void catalog_on_peer_evacuate(ApiCall *call) {
+    replace_peer(call, false);
+}

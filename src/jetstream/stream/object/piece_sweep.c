@@ -1,0 +1,276 @@
+#include "jetstream/stream/object/piece_sweep.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/stream/stream_parts.h"
+#include "jetstream/stream/stream_propose.h"
+
+enum {
+    LOOKS_PER_TURN = 256, /* at messages */
+    READS_PER_TURN = 32,
+    RETRY_MS = 50, /* while something is on its way to the stream */
+    TIME_SHARE = 100,
+};
+
+struct Sweep {
+    Stream *stream;
+    Task task;
+    Timer timer;
+    Wait wait;
+    bool is_waiting;
+    uint64_t began_ns;
+    Buf names, pieces;             /* the filters */
+    uint64_t names_at, pieces_at;  /* where the two walks go on */
+    uint64_t last_seq;             /* the walk for pieces ends there */
+    uint64_t seqs[LOOKS_PER_TURN]; /* descriptions that are listed, and from at on not read */
+    size_t len, at;
+    Map64 named; /* hashes of their nuids */
+    UnnamedPieces young, old;
+};
+
+static int64_t upload_timeout_ns(const Stream *stream) {
+    int64_t timeout_ns = stream->js->options->upload_timeout_ns;
+    return timeout_ns > 0 ? timeout_ns : (int64_t)12 * 3600 * NS_PER_S;
+}
+
+/* From one sweep to the next, if the stream changed; longer, where one takes more than a hundredth
+ * of that. */
+static uint64_t interval_ns(const Stream *stream) {
+    return (uint64_t)upload_timeout_ns(stream) / 12;
+}
+
+/* Puts the last message of each matching subject among the next ones into out_seqs. */
+static size_t walk_on(Stream *stream, const Buf *filter, uint64_t *at, uint64_t *out_seqs) {
+    Slice pattern = buf_slice(filter);
+    size_t len = stream_some_lasts(stream, &(Filters){&pattern, 1}, at, stream->state.last_seq,
+                                   LOOKS_PER_TURN, out_seqs);
+    if (*at == 0)
+        *at = stream->state.last_seq + 1;
+    return len;
+}
+
+static void sweep_free(Stream *stream) {
+    struct Sweep *sweep = stream->parts->piece_sweep.sweep;
+    if (!sweep)
+        return;
+    if (sweep->is_waiting)
+        wait_cancel(&sweep->wait);
+    task_cancel(&sweep->task);
+    timer_cancel(stream->group.home, &sweep->timer);
+    map64_done(&stream->parts->piece_sweep.removing);
+    map64_done(&sweep->named);
+    buf_done(&sweep->names);
+    buf_done(&sweep->pieces);
+    mem_free(sweep);
+    stream->parts->piece_sweep.sweep = NULL;
+}
+
+static void end(Stream *stream) {
+    PieceSweep *state = &stream->parts->piece_sweep;
+    uint64_t now_ns = clock_mono_ns(), took_ns = now_ns - state->sweep->began_ns;
+    sweep_free(stream);
+    timer_set(stream->group.home, &state->timer,
+              now_ns + (took_ns * TIME_SHARE > interval_ns(stream) ? took_ns * TIME_SHARE
+                                                                   : interval_ns(stream)));
+}
+
+/* ---- what is named ---- */
+
+static Status read_one(struct Sweep *sweep) {
+    Stream *stream = sweep->stream;
+    ObjectMeta object;
+    StoredMsg msg;
+    Status status = stream_read(stream, sweep->seqs[sweep->at], &msg);
+    if (status == ERR_NOT_FOUND)
+        return OK; /* another took its place: it is listed next */
+    if (status != OK)
+        return status;
+    status = object_meta_parse(msg.payload, stream->group.home->turn, &object);
+    if (status == OK && object.nuid.len)
+        map64_put(&sweep->named, hash_slice(object.nuid), sweep);
+    stored_msg_done(&msg);
+    return status;
+}
+
+static bool knows_all_names(const struct Sweep *sweep) {
+    return sweep->at == sweep->len && sweep->names_at > sweep->stream->state.last_seq;
+}
+
+/* ERR_AGAIN: the next description is on the disk only. */
+static Status read_names(struct Sweep *sweep) {
+    if (sweep->at == sweep->len) {
+        sweep->len = walk_on(sweep->stream, &sweep->names, &sweep->names_at, sweep->seqs);
+        sweep->at = 0;
+    }
+    for (unsigned n = 0; n < READS_PER_TURN && sweep->at < sweep->len; n++, sweep->at++) {
+        Status status = read_one(sweep);
+        if (status != OK)
+            return status;
+    }
+    return OK;
+}
+
+static void on_fetched(Wait *wait, WaitEnd end) {
+    if (end != WAIT_READY)
+        return;
+    struct Sweep *sweep = CONTAINER_OF(wait, struct Sweep, wait);
+    sweep->is_waiting = false;
+    worker_run_next_turn(sweep->stream->group.home, &sweep->task);
+}
+
+/* ---- what is not ---- */
+
+static bool is_old(Stream *stream, uint64_t seq) {
+    int64_t now_ns = stream_clock(stream), time_ns = msg_index_get(stream->index, seq)->time_ns;
+    return clock_step_stored_ns(stream, seq, time_ns, now_ns) <= now_ns - upload_timeout_ns(stream);
+}
+
+static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
+    Pieces pieces = upload_stored_pieces(stream, subject);
+    counts->uploads++;
+    counts->messages += pieces.count;
+    counts->bytes += pieces.bytes;
+}
+
+/* All names are known. False: old pieces must wait, as what is in flight may add to them or name
+ * them. */
+static bool sweep_pieces(struct Sweep *sweep) {
+    Stream *stream = sweep->stream;
+    const bool is_quiet = stream->group.in_flight == 0;
+    uint64_t seqs[LOOKS_PER_TURN];
+    size_t len = walk_on(stream, &sweep->pieces, &sweep->pieces_at, seqs);
+    for (size_t i = 0; i < len && seqs[i] <= sweep->last_seq; i++) {
+        Slice subject;
+        if (!msg_index_get(stream->index, seqs[i]) ||
+            stream_subject_of(stream, seqs[i], &subject) != OK ||
+            map64_get(&sweep->named, hash_slice(slice_from_at(subject, sweep->pieces.len - 1))))
+            continue;
+        subject = arena_copy(stream->group.home->turn, subject);
+        if (!is_old(stream, seqs[i])) {
+            count_upload(stream, subject, &sweep->young);
+        } else if (is_quiet) {
+            count_upload(stream, subject, &sweep->old);
+            map64_put(&stream->parts->piece_sweep.removing, hash_slice(subject),
+                      (void *)(uintptr_t)seqs[i]);
+            stream_propose_purge(stream, subject, 0, 0, NULL);
+        } else {
+            sweep->pieces_at = seqs[i];
+            return false;
+        }
+    }
+    return true;
+}
+
+static void finish(struct Sweep *sweep) {
+    Stream *stream = sweep->stream;
+    const UnnamedPieces *old = &sweep->old;
+    stream->parts->piece_sweep.unnamed = sweep->young;
+    /* The log may have refused a purge, so the next sweep looks again. */
+    stream->parts->piece_sweep.swept_seq = old->uploads ? 0 : sweep->last_seq;
+    if (old->uploads)
+        LOG_INFO("pieces of unfinished uploads removed",
+                 "stream=%.*s uploads=%llu messages=%llu bytes=%llu",
+                 SLICE_ARG(stream_name(stream)), (unsigned long long)old->uploads,
+                 (unsigned long long)old->messages, (unsigned long long)old->bytes);
+    end(stream);
+}
+
+static void retry_later(struct Sweep *sweep) {
+    timer_set(sweep->stream->group.home, &sweep->timer,
+              clock_mono_ns() + (uint64_t)RETRY_MS * NS_PER_MS);
+}
+
+static void run_some(Task *task) {
+    struct Sweep *sweep = CONTAINER_OF(task, struct Sweep, task);
+    Stream *stream = sweep->stream;
+    Map64 *removing = &stream->parts->piece_sweep.removing;
+    if (removing->len && stream->group.in_flight) {
+        retry_later(sweep);
+        return;
+    }
+    map64_done(removing);
+    Status status = read_names(sweep);
+    if (status == ERR_AGAIN) {
+        sweep->is_waiting = true;
+        stream_fetch(stream, sweep->seqs[sweep->at], &sweep->wait);
+    } else if (status != OK) { /* what it names is not known */
+        end(stream);
+    } else if (sweep->pieces_at > sweep->last_seq) {
+        finish(sweep);
+    } else if (knows_all_names(sweep) && !sweep_pieces(sweep)) {
+        retry_later(sweep);
+    } else {
+        worker_run_next_turn(stream->group.home, task);
+    }
+}
+
+static void on_retry(Timer *timer) {
+    struct Sweep *sweep = CONTAINER_OF(timer, struct Sweep, timer);
+    worker_run_next_turn(sweep->stream->group.home, &sweep->task);
+}
+
+/* ---- when ---- */
+
+/* One that takes from others has what they have; where nothing may be removed, nothing is. */
+static bool is_swept(const Stream *stream) {
+    const StreamConfig *config = stream->config;
+    return !config->sealed && !config->deny_purge && !stream->sources;
+}
+
+static void begin(Stream *stream) {
+    struct Sweep *sweep = mem_zalloc(sizeof *sweep);
+    Slice bucket = object_store_bucket(stream);
+    stream->parts->piece_sweep.sweep = sweep;
+    sweep->stream = stream;
+    sweep->began_ns = clock_mono_ns();
+    sweep->names_at = sweep->pieces_at = 1;
+    sweep->last_seq = stream->state.last_seq;
+    sweep->wait.done = on_fetched;
+    task_init(&sweep->task, run_some);
+    timer_init(&sweep->timer, on_retry);
+    object_subject_write(&sweep->names, bucket, OBJECT_META, LIT(">"));
+    object_subject_write(&sweep->pieces, bucket, OBJECT_CHUNK, LIT("*"));
+    worker_run_next_turn(stream->group.home, &sweep->task);
+}
+
+static void on_timer(Timer *timer) {
+    PieceSweep *state = CONTAINER_OF(timer, PieceSweep, timer);
+    StreamParts *parts = CONTAINER_OF(state, StreamParts, piece_sweep);
+    Stream *stream = parts->stream;
+    bool has_news = state->swept_seq != stream->state.last_seq || state->unnamed.uploads;
+    if (has_news && is_swept(stream))
+        begin(stream);
+    else
+        timer_set(stream->group.home, timer, clock_mono_ns() + interval_ns(stream));
+}
+
+void piece_sweep_init(Stream *stream) {
+    timer_init(&stream->parts->piece_sweep.timer, on_timer);
+}
+
+void piece_sweep_start(Stream *stream) {
+    if (stream_is_object_store(stream))
+        timer_set(stream->group.home, &stream->parts->piece_sweep.timer,
+                  clock_mono_ns() + interval_ns(stream));
+}
+
+void piece_sweep_done(Stream *stream) {
+    timer_cancel(stream->group.home, &stream->parts->piece_sweep.timer);
+    sweep_free(stream);
+}
+
+bool piece_sweep_is_removing(const Stream *stream, const SubjectState *pieces) {
+    const void *last = map64_get(&stream->parts->piece_sweep.removing, hash_slice(pieces->subject));
+    return last && pieces->first_seq <= (uintptr_t)last;
+}
+
+void piece_sweep_info_write(Buf *out, const Stream *stream) {
+    const UnnamedPieces *unnamed = &stream->parts->piece_sweep.unnamed;
+    if (unnamed->uploads)
+        buf_printf(out,
+                   ",\"hw_unnamed_pieces\":{\"uploads\":%llu,\"messages\":%llu,\"bytes\":%llu}",
+                   (unsigned long long)unnamed->uploads, (unsigned long long)unnamed->messages,
+                   (unsigned long long)unnamed->bytes);
+}

@@ -1,0 +1,190 @@
+#include "jetstream/stream/object/piece_sweep.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "io/clock.h"
+#include "jetstream/stream/stream_propose.h"
+#include "rig/world_stream.h"
+
+#define OBJECTS "{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.C.>\",\"$O.b.M.>\"]"
+static const int64_t hour_ns = 3600ll * NS_PER_S;
+
+static void put(Stream *stream, const char *subject, const char *payload) {
+    (void)world_request(stream, subject, NULL, payload);
+}
+
+static uint64_t count(Stream *stream, const char *subject) {
+    Slice pattern = slice_of_text(subject);
+    Filters filters = {&pattern, 1};
+    return stream_count(stream, &filters, 0);
+}
+
+/* Runs the next sweep until it has proposed something or has ended. Returns its turns. */
+static unsigned begin_sweep(Stream *stream) {
+    unsigned turns = 0;
+    world.wall_ns += hour_ns;
+    world_fire(stream);
+    while (!stream->group.in_flight && world_run_ready())
+        turns++;
+    return turns;
+}
+
+static void end_sweep(Stream *stream) {
+    do
+        world_flush(stream);
+    while (world_run_ready());
+    assert_null(stream->parts->piece_sweep.sweep);
+}
+
+static void sweep(Stream *stream) {
+    (void)begin_sweep(stream);
+    end_sweep(stream);
+}
+
+static void pieces_that_nobody_names_go_after_hours(void **state) {
+    (void)state;
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.C.named", "x");
+    put(stream, "$O.b.C.named", "x");
+    put(stream, "$O.b.C.broken", "x");
+    put(stream, "$O.b.C.broken", "x");
+    put(stream, "$O.b.M.name", "{\"name\":\"n\",\"nuid\":\"named\"}");
+    put(stream, "$O.b.M.link", "{\"name\":\"l\",\"options\":{\"link\":{\"bucket\":\"b\"}}}");
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 2);
+    assert_int_equal(stream->parts->piece_sweep.unnamed.uploads, 1);
+    assert_int_equal(stream->parts->piece_sweep.unnamed.messages, 2);
+    world.wall_ns += 9 * hour_ns;
+    put(stream, "$O.b.C.late", "x"); /* is named much later */
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 2);
+    world.wall_ns += 2 * hour_ns;
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 0);
+    assert_int_equal(count(stream, "$O.b.C.late"), 1);
+    put(stream, "$O.b.M.late", "{\"name\":\"late\",\"nuid\":\"late\"}");
+    world.wall_ns += 100 * hour_ns;
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.late"), 1);
+    assert_int_equal(count(stream, "$O.b.C.named"), 2);
+    assert_int_equal(stream->parts->piece_sweep.unnamed.uploads, 0);
+    stream_free(stream);
+}
+
+static void nothing_goes_where_a_name_cannot_be_read(void **state) {
+    (void)state;
+    static const char *const configs[] = {OBJECTS "}", OBJECTS ",\"deny_purge\":true}"};
+    for (size_t i = 0; i < 2; i++) {
+        Stream *stream = world_stream(configs[i]);
+        put(stream, "$O.b.C.broken", "x");
+        if (i == 0)
+            put(stream, "$O.b.M.name", "not what clients write");
+        world.wall_ns += 100 * hour_ns;
+        sweep(stream);
+        assert_int_equal(count(stream, "$O.b.C.broken"), 1);
+        stream_free(stream);
+    }
+}
+
+static void the_next_sweep_repeats_a_purge_that_the_log_refused(void **state) {
+    (void)state;
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.C.broken", "x");
+    world.wall_ns += 100 * hour_ns;
+    (void)begin_sweep(stream);
+    world_refuse(stream, ERR_FULL);
+    end_sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 1);
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 0);
+    stream_free(stream);
+}
+
+#define OF_TWO "{\"nuid\":\"slow\",\"chunks\":2,\"size\":2}"
+
+static const char *describe(Stream *stream, const char *json) {
+    return world_request(stream, "$O.b.M.name", NULL, json);
+}
+
+static void an_upload_that_goes_on_after_the_sweep_is_refused(void **state) {
+    (void)state;
+    for (unsigned is_purge_applied = 0; is_purge_applied < 2; is_purge_applied++) {
+        Stream *stream = world_stream(OBJECTS "}");
+        put(stream, "$O.b.C.slow", "x");
+        world.wall_ns += 100 * hour_ns;
+        (void)begin_sweep(stream);
+        assert_int_equal(stream->group.in_flight, 1);
+        if (is_purge_applied)
+            end_sweep(stream);
+        world_publish(stream, "$O.b.C.slow", NULL, LIT("y"), "");
+        assert_non_null(strstr(describe(stream, OF_TWO), "chunks missing: 1\""));
+        end_sweep(stream);
+        assert_non_null(strstr(describe(stream, OF_TWO), "19130"));
+        assert_int_equal(count(stream, "$O.b.M.name"), 0);
+        stream_free(stream);
+    }
+}
+
+static void descriptions_of_whole_objects_are_taken(void **state) {
+    (void)state;
+    static const char *const taken[] = {
+        OF_TWO, /* one piece is stored, the other in flight */
+        "{\"nuid\":\"slow\",\"chunks\":3,\"size\":2}",
+        "{\"nuid\":\"slow\",\"chunks\":2,\"size\":9}",
+        "{\"nuid\":\"gone\",\"chunks\":2,\"size\":2,\"deleted\":true}",
+        "{\"nuid\":\"empty\",\"chunks\":0,\"size\":0}",
+        "not what clients write",
+    };
+    Stream *stream = world_stream(OBJECTS "}");
+    assert_null(strstr(describe(stream, OF_TWO), "error")); /* nothing was ever removed */
+    stream_propose_purge(stream, (Slice){0}, 0, 0, NULL);
+    put(stream, "$O.b.C.slow", "x");
+    world_publish(stream, "$O.b.C.slow", NULL, LIT("refused"), "");
+    world_refuse(stream, ERR_FULL);
+    assert_non_null(strstr(describe(stream, OF_TWO), "19130"));
+    world_publish(stream, "$O.b.C.slow", NULL, LIT("y"), "");
+    for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++)
+        assert_null(strstr(describe(stream, taken[i]), "error"));
+    assert_int_equal(count(stream, "$O.b.M.name"), sizeof taken / sizeof taken[0]);
+    assert_int_equal(stream->parts->uploads.flying.len, 0);
+    stream_free(stream);
+}
+
+static void many_uploads_are_swept_in_slices(void **state) {
+    (void)state;
+    enum { UPLOADS = 2000, MOST_PER_TURN = 256 };
+    Stream *stream = world_stream(OBJECTS "}");
+    for (unsigned i = 0; i < UPLOADS; i++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "$O.b.C.%u", i);
+        put(stream, subject, "x");
+    }
+    world.wall_ns += 100 * hour_ns;
+    assert_true(begin_sweep(stream) >= UPLOADS / MOST_PER_TURN);
+    assert_in_range(stream->group.in_flight, 1, MOST_PER_TURN);
+    put(stream, "$O.b.C.1998", "goes on meanwhile");
+    assert_null(strstr(describe(stream, "{\"nuid\":\"1999\",\"chunks\":1,\"size\":1}"), "error"));
+    end_sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.1998"), 2);
+    assert_int_equal(count(stream, "$O.b.C.*"), 3);
+    stream_free(stream);
+}
+
+int main(void) {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(pieces_that_nobody_names_go_after_hours),
+        TEST(nothing_goes_where_a_name_cannot_be_read),
+        TEST(the_next_sweep_repeats_a_purge_that_the_log_refused),
+        TEST(an_upload_that_goes_on_after_the_sweep_is_refused),
+        TEST(descriptions_of_whole_objects_are_taken),
+        TEST(many_uploads_are_swept_in_slices),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,164 @@
+/* The follower stores the chunks of a fill. Limits do not apply: the leader has applied them. */
+#include "base/bytes.h"
+#include "jetstream/index/packed.h"
+#include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/replica/stream_fill.h"
+#include "jetstream/stream/stream_erase.h"
+#include "jetstream/stream/stream_parts.h"
+#include "journal/maintenance/erase.h"
+#include "journal/retire.h"
+
+enum { DROPS_PER_TURN = 4 * STREAM_DROPS_PER_TURN };
+
+Status stream_fill_reset(Stream *stream) {
+    StreamParts *parts = stream->parts;
+    if (parts->build)
+        return ERR_BUSY;
+    stream_settle_places(stream);
+    if (stream->leases)
+        stream->js->leases->free(stream);
+    counters_on_removed_all(stream);
+    schedules_on_removed_all(stream);
+    dup_window_done(&parts->duplicates);
+    ttl_queue_done(&parts->clock_step.dues);
+    parts->clock_step = (ClockStep){0};
+    return OK;
+}
+
+void stream_fill_settle(Stream *stream) {
+    uint64_t seq;
+    void *due_ns;
+    for (size_t at = 0; map64_next(&stream->parts->expiry.given, &at, &seq, &due_ns);)
+        stream_queue_due(stream, seq, (int64_t)(intptr_t)due_ns);
+    stream_settle_places(stream);
+}
+
+/* --- chunks --- */
+
+static Status remove_ranges(Stream *stream, const Record *chunk) {
+    const bool erases = chunk->flags & FILL_ERASES;
+    Slice ranges = chunk->payload;
+    const StreamState *state = &stream->state;
+    unsigned left = DROPS_PER_TURN;
+    uint64_t first, count, seq;
+    if (erases)
+        journal_erase_unapplied(&stream->group);
+    while (ranges.len) {
+        if (!packed_read_u64(&ranges, &first) || !packed_read_u64(&ranges, &count))
+            return ERR_CORRUPT;
+        if (!erases && state->messages && first <= state->first_seq &&
+            count > state->last_seq - first)
+            stream_drop_all(stream, state->last_seq + 1);
+        while ((seq = msg_index_next(stream->index, first)) && seq - first < count) {
+            if (left-- == 0)
+                return ERR_AGAIN;
+            if (erases)
+                stream_erase_bytes(stream, seq);
+            stream_drop(stream, seq, false);
+        }
+    }
+    return OK;
+}
+
+static uint64_t newest_kept(const Record *chunk) {
+    return chunk->subject.len == sizeof(uint64_t) ? bytes_get_u64(chunk->subject.ptr) : 0;
+}
+
+/* A chunk of removals names the newest message that stays, and its time. After a majority has lost
+ * messages, their sequences belong to others. */
+static bool has_same_history(const Stream *stream, const Record *chunk) {
+    uint64_t seq = newest_kept(chunk);
+    if (!seq)
+        return true;
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    return slot && (slot->size & MSG_UNSEEN || slot->time_ns == chunk->time_ns);
+}
+
+/* A replica that took itself for the only one may have stored messages on its own, so the leader
+ * must have its last one. */
+bool stream_fill_fits(const JournalGroup *group, const Record *chunk) {
+    const Stream *stream = (const Stream *)group;
+    return chunk->type == RECORD_DELETE && has_same_history(stream, chunk) &&
+           (!journal_is_only_replica(group) ||
+            newest_kept(chunk) == msg_index_prev(stream->index, stream->state.last_seq));
+}
+
+Status stream_fill_write(JournalGroup *group, const Record *chunk) {
+    Stream *stream = (Stream *)group;
+    if (chunk->type == RECORD_DELETE)
+        return has_same_history(stream, chunk) ? remove_ranges(stream, chunk) : ERR_CORRUPT;
+    if (chunk->type != RECORD_MOVED || chunk->subject.len != sizeof(uint64_t))
+        return ERR_CORRUPT;
+    /* A note that is held back would come after the rest of the snapshot. */
+    if (journal_health(stream->js->journal) != OK || journal_is_paused(group))
+        return ERR_BUSY;
+    journal_note(stream->js->journal, group, chunk, &(ProposalContext){.kind = PROPOSED_FILL},
+                 false);
+    return OK;
+}
+
+/* --- messages --- */
+
+bool stream_fill_is_message(const Stream *stream, const Record *record) {
+    return record->type == RECORD_PUBLISH && !record->flags && record->subject.len &&
+           record->group == stream->group.id &&
+           record->headers.len + record->payload.len <= MSG_LEN_MASK;
+}
+
+static void describe(Stream *stream, const MovedMember *member, MsgSlot *slot) {
+    const Record *record = &member->record;
+    PubHeaders ask;
+    slot->size = (uint32_t)(record->headers.len + record->payload.len);
+    if (!record->headers.len)
+        return;
+    uint32_t size = slot->size | MSG_HAS_HEADERS;
+    pub_headers_parse(record->headers, &ask);
+    stream_await_ttl(stream, member->seq, stream_ttl_flags(&ask, record->time_ns, &size));
+    slot->size = size;
+    slot->is_tombstone = pub_headers_are_tombstone(&ask);
+}
+
+static void describe_damaged(Stream *stream, const Record *record, MsgSlot *slot) {
+    uint32_t size = (uint32_t)record->index & ~(uint32_t)(MSG_IS_COPY | MSG_UNSEEN);
+    slot->size = MSG_DAMAGED | (record->subject.len ? size : MSG_UNSEEN);
+    slot->is_tombstone = record->index >> 32 & 1;
+    stream->parts->expiry.ttl_live += (slot->size & MSG_HAS_TTL) != 0;
+    stream->state.damaged++;
+}
+
+static void add_message(Stream *stream, const MovedMember *member) {
+    const Record *record = &member->record;
+    StreamState *state = &stream->state;
+    SubjectId id = record->subject.len ? subject_index_add(&stream->subjects, record->subject) : 0;
+    MsgSlot *slot = msg_index_add(stream->index, member->seq);
+    slot->time_ns = record->time_ns;
+    if (record->type == RECORD_PUBLISH)
+        describe(stream, member, slot);
+    else
+        describe_damaged(stream, record, slot);
+    stream_count_live(stream, record->subject, slot->size, 1);
+    if (id) {
+        slot->place = member->place;
+        log_add_live(journal_log(stream->js->journal), member->place, member->bytes);
+        stream_link(stream, id, member->seq, slot);
+    }
+    state->last_seq = member->seq;
+    if (state->messages == 1)
+        state->first_seq = member->seq;
+}
+
+static bool is_damaged_message(const Record *record) {
+    return record->type == RECORD_SKIP && !record->headers.len &&
+           record->payload.len == (record->index & MSG_LEN_MASK);
+}
+
+void stream_fill_apply(Stream *stream, const Record *note, LogPosition place) {
+    MovedScan scan;
+    MovedMember member;
+    if (!stream->group.fill_index || bytes_get_u64(note->subject.ptr) != stream->state.last_seq)
+        return; /* the log refused one before it */
+    moved_scan(&scan, note, place);
+    while (moved_next(&scan, false, &member) && member.seq > stream->state.last_seq &&
+           (stream_fill_is_message(stream, &member.record) || is_damaged_message(&member.record)))
+        add_message(stream, &member);
+}

@@ -1,0 +1,167 @@
+/* How replicas catch up and heal, beside the consensus engine. Private to journal/.
+ *
+ * replica_fill_receive.c  the follower's side of a fill (fill.h)
+ * replica_fill_send.c     the leader's side, and the log that it keeps for late followers
+ * replica_digest.c        finds a replica whose state differs from the others
+ * replica_witness.c       finds a store that has lost the end of its log */
+#pragma once
+
+#include "base/vec.h"
+#include "io/timer.h"
+#include "journal/raft/consensus.h"
+#include "journal/raft/fill.h"
+#include "store/format/witness_file.h"
+
+typedef struct Replica Replica;
+
+/* Types of ConsensusMessage that the engine never sees. On the wire: the values stay. Releases that
+ * do not know them ignore them. In those of a fill, `request` names the attempt. */
+enum {
+    /* index, index_term: a committed entry that the snapshot must have. hint: the follower's
+     * position. is_forced: it is damaged. */
+    MESSAGE_FILL_ASK = 32,
+    /* hint: the chunk's number. asker: names the snapshot, of which index, index_term and members
+     * tell. term: the leader's. is_forced: the last chunk. Without a record: hint chunks were sent.
+     * is_rejected: no such fill; hint is the leader, if known. A leader that has committed in its
+     * term adds that term, and as commit its last index. */
+    MESSAGE_FILL_CHUNK = 33,
+    /* hint: so many chunks came. commit: so many may be sent. is_rejected: send again from hint.
+     * index 1: answer, without a record. is_forced: the fill is over. */
+    MESSAGE_FILL_ACK = 34,
+    MESSAGE_TELL = 35,    /* journal_tell */
+    MESSAGE_DIGEST = 36,  /* replica_digest.c */
+    MESSAGE_WITNESS = 37, /* replica_witness.c */
+};
+
+enum {
+    /* Chunks on their way to one worker or not yet durable there; its fills share them. */
+    FILL_WINDOW_CHUNKS = 16,
+    /* Fills that one worker receives at a time; the others wait. */
+    FILLS_MAX = 16,
+    /* Either side gives a fill up after so many ticks without a message from the other. */
+    FILL_SILENCE_TICKS = 200,
+    /* Replicas compare digests at multiples of this index, and when the group is idle. */
+    DIGEST_ENTRIES = 4096,
+};
+
+/* A hash of the checksums of the entries from `first` to `last`, and so of their payloads. */
+typedef struct EntryChain {
+    uint64_t first, last, hash;
+} EntryChain;
+
+/* The chain begins anew after each multiple of DIGEST_ENTRIES, after a start and after a fill. */
+static inline void entry_chain_add(EntryChain *chain, uint64_t index, uint32_t checksum) {
+    if (chain->last + 1 != index || chain->last % DIGEST_ENTRIES == 0)
+        *chain = (EntryChain){.first = index};
+    chain->last = index;
+    chain->hash = (chain->hash + checksum) * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+typedef struct Digest {
+    uint64_t replica, index, hash;
+    EntryChain chain; /* up to index; first is 0 when there is none */
+} Digest;
+
+/* Part of a Replica. */
+typedef struct ReplicaFills {
+    struct FillReceiver *receiver; /* NULL: it needs no fill */
+    VEC(struct FillSender *) senders;
+    bool is_worthless;     /* its data: the next fill starts from nothing */
+    bool has_diverged;     /* replica_diverged */
+    bool is_retaining;     /* the last checkpoint kept log for one of its followers */
+    EntryChain chain;      /* of what it has applied */
+    Digest digest;         /* its own newest */
+    VEC(Digest) digests;   /* the newest of each other member */
+    uint64_t blind_voters; /* witness_blind_voters at its last commit */
+    uint64_t patrolled_index;
+    uint64_t position;        /* of its fill, at the last patrol */
+    unsigned stalled_patrols; /* for so many it has waited there for the disk */
+    Link patrolled;           /* in JournalFills.patrolled */
+} ReplicaFills;
+
+/* Part of a Journal. */
+typedef struct JournalFills {
+    List waiting; /* FillReceiver */
+    unsigned running;
+    Task start;
+    Timer patrol;
+    List patrolled;          /* replicas that are awake, or were a moment ago */
+    bool has_forgotten;      /* its replicas know that the store has lost blocks */
+    VEC(uint32_t) witnessed; /* servers that were sent MESSAGE_WITNESS in this turn */
+    PeerBlocks heard;        /* by this worker, and not in the log yet */
+} JournalFills;
+
+/* replica_fill.c */
+void fills_init(Journal *journal);
+void fills_done(Journal *journal);
+/* In each submit step of a journal that has replicas. */
+void fills_end_turn(Journal *journal);
+/* Sees each message first. True: it is not for the engine. */
+bool replica_fill_on_message(Replica *replica, const ConsensusMessage *message, Slice records);
+/* Entries were applied or records became durable: fills go on in the next turn. */
+void replica_fill_wake(Replica *replica);
+/* Ends the fills that it sends and receives. */
+void replica_fill_cancel(Replica *replica);
+
+/* replica_fill_receive.c */
+/* The replica is partial or damaged. */
+void fill_receiver_want(Replica *replica);
+/* The leader offers a snapshot that the log here lacks. */
+void fill_receiver_on_offer(Replica *replica, const ConsensusMessage *offer);
+void fill_receiver_on_leader(Replica *replica, uint64_t leader);
+/* chunk may be NULL. */
+void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message, const Record *chunk);
+void fill_receiver_wake(Replica *replica);
+void fill_receiver_free(Replica *replica);
+/* JournalFills.start */
+void fill_receivers_start(Task *task);
+/* It neither accepts nor applies entries. */
+bool replica_is_being_filled(const Replica *replica);
+/* Its engine stays closed. */
+bool replica_is_installing(const Replica *replica);
+
+/* replica_fill_send.c */
+void fill_sender_on_ask(Replica *replica, const ConsensusMessage *ask);
+void fill_sender_on_ack(Replica *replica, const ConsensusMessage *ack);
+void fill_senders_wake(Replica *replica);
+void fill_senders_free(Replica *replica);
+bool replica_is_filling(const Replica *replica, uint64_t member);
+/* Late followers need the log from here on; 0: none does, or it would take too much space. */
+LogPosition replica_retained_floor(Replica *replica);
+
+/* replica_digest.c */
+/* Sends the digest of the applied state to the other members. */
+void replica_send_digest(Replica *replica);
+void replica_on_digest(Replica *replica, const ConsensusMessage *message);
+
+/* replica_witness.c, witness_save.c. One for the store; any thread. */
+typedef struct Witness Witness;
+Witness *witness_new(JournalStore *store);
+/* After the offload threads have ended. Saves what is new. */
+void witness_free(Witness *witness);
+/* After recovery: reads the WITNESS file. True: the store is a copy of a cluster member's. */
+bool witness_find_copy(Witness *witness);
+/* For the log: why the replicas count as damaged, if the start has found that they do. */
+const char *witness_why_damaged(const Witness *witness);
+/* After recovery. has_damage: the store has found by itself that it has lost blocks. */
+void witness_start(JournalStore *store, bool has_damage);
+/* The message that tells the server of `to` where both logs stand. */
+ConsensusMessage witness_message(const Replica *replica, uint64_t to);
+void witness_on_message(Replica *replica, const ConsensusMessage *message);
+/* The server has started, and a peer that may remember more of it has not spoken yet. */
+bool witness_is_waiting(const Witness *witness);
+/* In each submit step of a journal that has replicas. */
+void witness_end_turn(Journal *journal);
+/* Marks all replicas of this worker as damaged, once, if the store has lost acknowledged blocks. */
+void witness_check(Journal *journal);
+/* While the catalog is damaged, a replica that seems new may have lived here before. */
+void witness_set_catalog_damaged(Witness *witness, bool is_damaged);
+bool witness_is_catalog_damaged(const Witness *witness);
+/* The machine has booted since the last run, which did not sync all of its writes. */
+bool witness_has_lost_power(const Witness *witness);
+/* How often this run has met a server that had lost blocks, and has voted before it knew that. */
+uint64_t witness_blind_voters(const Witness *witness);
+/* The note for JournalFills.heard, which it borrows. */
+Record witness_note(const Journal *journal);
+/* Recovery: such a note, or REPLICA_PEER_BLOCKS of a checkpoint. */
+MUST_CHECK Status witness_load(Witness *witness, const Record *note);

@@ -1,0 +1,76 @@
+/* A group without a majority holds the log's floor back, and so keeps the segments of all other
+ * groups from being recycled. Its replica therefore appends the waiting entries again at the
+ * head. */
+#include "journal/raft/replica_private.h"
+
+enum {
+    /* Of log between two checkpoints, behind the first entry that waits. */
+    HELD_CHECKPOINTS_MAX = 2,
+    PIECE_BYTES = 1024 * 1024,
+};
+
+/* Whether all waiting entries are durable, so that they can be read and appended again. */
+static bool is_durable(const Replica *replica) {
+    uint64_t last = replica_tail_last(&replica->tail);
+    return last > replica->group->index_applied && replica_place_of(replica, last)->place;
+}
+
+void replica_consider_reappend(Replica *replica) {
+    const JournalStore *store = replica->journal->store;
+    uint64_t applied = replica->group->index_applied;
+    bool is_applying = replica->committed > applied && !replica_is_being_filled(replica);
+    if (replica->reappend_next || is_applying || !is_durable(replica))
+        return;
+    LogPosition floor = replica_floor(replica, applied);
+    if (!floor ||
+        log_bytes_after(store->log, floor) <= HELD_CHECKPOINTS_MAX * store->checkpoint_bytes)
+        return;
+    replica->reappend_next = applied + 1;
+    if (replica->voids_pending) /* else a start looks for what stood between them and the tail */
+        replica_write_void(replica);
+}
+
+static void on_fetched(Replica *replica, Status status) {
+    if (status == ERR_CORRUPT)
+        replica_damage(replica, "an entry cannot be read");
+}
+
+void replica_continue_reappend(Replica *replica) {
+    size_t bytes = 0;
+    if (replica->reappend_next <= replica->group->index_applied)
+        replica->reappend_next = 0; /* it did not have to wait any longer */
+    while (replica->reappend_next && bytes < PIECE_BYTES && !replica->reappend_fetch) {
+        Record record;
+        Shared *owner;
+        uint64_t index = replica->reappend_next;
+        Status status = replica_read(replica, index, &record, &owner);
+        if (status == ERR_AGAIN)
+            replica_fetch(replica, index, &replica->reappend_fetch, on_fetched);
+        else if (status != OK)
+            replica_damage(replica, "an entry cannot be read");
+        if (status != OK)
+            return;
+        log_note_copy(replica->journal->store->log, replica_place_of(replica, index)->place,
+                      LOG_TRACE_ANY);
+        replica_write_raw(replica, record_raw(&record));
+        shared_unref(owner);
+        bytes += record_bytes(&record);
+        replica->reappend_next = index < replica_tail_last(&replica->tail) ? index + 1 : 0;
+    }
+}
+
+void replica_on_reappended(Replica *replica, const Record *record, LogPosition place) {
+    uint64_t next = replica->reappended.first + replica->reappended.places.len;
+    if (record->index != next)
+        vec_clear(&replica->reappended.places);
+    if (replica->reappended.places.len == 0)
+        replica->reappended.first = record->index;
+    vec_push(&replica->reappended.places, place);
+    if (!replica_tail_reappended(&replica->tail, record->index, record->term, place))
+        return;
+    for (size_t i = 0; i < replica->reappended.places.len; i++)
+        if (replica->reappended.first + i >= replica_tail_first(&replica->tail))
+            replica_place_of(replica, replica->reappended.first + i)->place =
+                replica->reappended.places.at[i];
+    vec_clear(&replica->reappended.places);
+}

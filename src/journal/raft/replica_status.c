@@ -1,0 +1,122 @@
+#include "journal/raft/replica_status.h"
+
+#include "io/clock.h"
+#include "journal/raft/replica_private.h"
+
+/* A busy follower always lacks the newest commit. It keeps up while it applies each within this. */
+#define KEEP_UP_NS ((uint64_t)1 * NS_PER_S)
+
+ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer) {
+    const ReplicaContact *contact = &replica->contact;
+    for (size_t i = 0; i < contact->heard.len; i++)
+        if (contact->heard.at[i].replica == peer)
+            return &contact->heard.at[i];
+    return NULL;
+}
+
+static void note_heard(Replica *replica, const ConsensusMessage *message, uint64_t now_ns) {
+    ReplicaContact *contact = &replica->contact;
+    ReplicaHeard *heard = replica_heard_of(replica, message->from);
+
+    if (!heard) {
+        if (contact->heard.len == REPLICA_PEERS_MAX) /* members have come and gone */
+            vec_remove_ordered(&contact->heard, 0);
+        vec_push(&contact->heard, ((ReplicaHeard){.replica = message->from}));
+        heard = &contact->heard.at[contact->heard.len - 1];
+    }
+    heard->at_ns = now_ns;
+    if (message->type == CONSENSUS_APPEND_REPLY)
+        heard->has_readers = message->is_forced;
+    if (message->type == CONSENSUS_HEARTBEAT_REPLY && message->hint)
+        heard->is_reluctant = message->hint == HINT_RELUCTANT;
+}
+
+static void note_commit(Replica *replica, uint64_t commit, uint64_t now_ns) {
+    ReplicaContact *contact = &replica->contact;
+    uint64_t applied = replica->group->index_applied;
+    bool was_in_touch = replica->leader != 0;
+
+    if (!was_in_touch || applied >= contact->goal) {
+        contact->met_goal =
+            was_in_touch && (applied >= contact->commit || now_ns - contact->goal_ns < KEEP_UP_NS);
+        contact->goal = commit;
+        contact->goal_ns = now_ns;
+    }
+    if (commit > contact->commit)
+        contact->commit = commit;
+}
+
+void replica_note_contact(Replica *replica, const ConsensusMessage *message) {
+    uint64_t now_ns = replica->journal->home->now_ns;
+
+    note_heard(replica, message, now_ns);
+    if (message->type == CONSENSUS_APPEND)
+        note_commit(replica, message->commit, now_ns);
+    else if (message->type == CONSENSUS_HEARTBEAT) /* older releases send no hint */
+        note_commit(replica, message->hint ? message->hint : message->commit, now_ns);
+    else if (message->type == CONSENSUS_SNAPSHOT)
+        note_commit(replica, message->index, now_ns);
+}
+
+static bool keeps_up(const Replica *replica) {
+    const ReplicaContact *contact = &replica->contact;
+
+    if (replica->is_leading)
+        return replica->leads;
+    if (!replica->leader || replica->has_failed || replica->group->fill_index != 0)
+        return false;
+    return replica->group->index_applied >= contact->commit ||
+           (contact->met_goal && replica->journal->home->now_ns - contact->goal_ns < KEEP_UP_NS);
+}
+
+static void list_peers(const Replica *replica, ReplicaStatus *status) {
+    ConsensusProgress all[REPLICA_PEERS_MAX];
+    size_t count = journal_progress(replica->group, all, REPLICA_PEERS_MAX);
+
+    status->peer_count = count < REPLICA_PEERS_MAX ? count : REPLICA_PEERS_MAX;
+    for (size_t i = 0; i < status->peer_count; i++) {
+        const ReplicaHeard *heard = replica_heard_of(replica, all[i].replica);
+        status->peers[i] = (ReplicaPeer){.replica = all[i].replica,
+                                         .durable = all[i].durable,
+                                         .heard_ns = heard ? heard->at_ns : 0,
+                                         .is_learner = all[i].is_learner,
+                                         .is_reluctant = heard && heard->is_reluctant,
+                                         .needs_snapshot = all[i].needs_a_state};
+    }
+}
+
+bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status) {
+    const Replica *replica = group->replica;
+    ConsensusView view = {0};
+
+    if (!replica)
+        return false;
+    if (replica->engine && !replica->is_damaged)
+        consensus_view(replica->engine, &view);
+    uint64_t last = replica_tail_last(&replica->tail), told = replica->contact.commit;
+    *out_status = (ReplicaStatus){
+        .role = view.role,
+        .replica = replica->id,
+        .leader = replica->leader,
+        .term = replica->term,
+        .vote = replica->noted.vote,
+        .first = replica_tail_first(&replica->tail),
+        .last = last,
+        .last_term = replica_tail_term(&replica->tail, last),
+        .committed = replica->committed,
+        .applied = group->index_applied,
+        .lag = told > group->index_applied ? told - group->index_applied : 0,
+        .is_damaged = replica->is_damaged,
+        .had_leader = replica->leader != 0 || replica->applied_term > CONSENSUS_FOUNDING_TERM,
+        .keeps_up = keeps_up(replica),
+    };
+    list_peers(replica, out_status);
+    return true;
+}
+
+uint64_t journal_replica_log_bytes(const JournalGroup *group) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; group->replica && i < group->replica->places.len; i++)
+        bytes += group->replica->places.at[i].bytes;
+    return bytes;
+}

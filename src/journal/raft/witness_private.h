@@ -1,0 +1,62 @@
+/* What replica_witness.c and witness_save.c share. */
+#pragma once
+
+#include "io/lock.h"
+#include "journal/raft/replica_private.h"
+
+/* In the id of a run that the file may lack. */
+enum { RUN_UNSAVED = 1 };
+
+typedef struct KnownPeer {
+    PeerBlock last;
+    /* In this run. */
+    bool is_heard;
+    bool has_answered;  /* it has heard from this server too */
+    bool was_missed;    /* this server has voted without its word, in this run or the last */
+    uint64_t blind_run; /* its last run that counts in Witness.blind_voters */
+} KnownPeer;
+
+struct Witness {
+    JournalStore *store;
+    /* As the start has found them. */
+    bool is_copy;
+    uint64_t lost_boot; /* WitnessFile.unsynced_boot, if that was an earlier boot; else 0 */
+    int64_t backup_ns;
+    uint64_t run, start_block, previous_run;
+    OwnRuns runs; /* the earlier ones, and this one */
+
+    AtomicCount has_forgotten, is_catalog_damaged, is_waiting, is_restoring;
+    AtomicCount is_accused; /* a peer remembers more than the store has */
+    AtomicCount blind_voters;
+    Lock lock;
+    VEC(KnownPeer) peers; /* under the lock */
+    bool is_unsaved;      /* under the lock */
+
+    /* The first worker's own. */
+    Timer timer;
+    unsigned waited_ms, connected_ms; /* since the start; since the last handshake */
+    uint64_t unsynced_boot;           /* of this run */
+    bool is_loss_known;               /* to the next start as well */
+    bool is_damage_unsaved;           /* no checkpoint has it: meanwhile the file keeps it */
+    uint64_t checkpoint;              /* which will have it */
+    bool has_told_recovery;
+    bool has_file;  /* the server is a member of a cluster */
+    bool is_saving; /* the rest belongs to the job meanwhile */
+    OffloadJob job;
+    WitnessFile file;
+    Status status;
+};
+
+/* Under the lock. */
+KnownPeer *witness_peer(Witness *witness, uint64_t server);
+/* NULL: the server is no member of a cluster. */
+Replica *witness_catalog(const Witness *witness);
+
+/* Names this run, and saves it before a peer can hear of it. Blocks. */
+void witness_begin_run(Witness *witness);
+/* After the log has stopped. Blocks. */
+void witness_end_run(Witness *witness);
+/* On the first worker: writes the file in the background, if it is out of date. */
+void witness_save(Witness *witness, Journal *journal);
+/* The next records of this worker's replicas take peer along into the log. */
+void witness_log_soon(Journal *journal, const PeerBlock *peer);

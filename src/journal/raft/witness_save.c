@@ -1,0 +1,167 @@
+/* Keeps the Witness over a restart: in the WITNESS file each second, and in notes in the log for a
+ * crash in between. */
+#include "io/disk.h"
+#include "journal/raft/replica_renew.h"
+#include "journal/raft/witness_private.h"
+#include "store/format/restored_file.h"
+
+/* The file forgets older runs. */
+enum { RUNS_MAX = 64 };
+
+/* --- reading --- */
+
+static void take_peers(Witness *witness, const PeerBlocks *peers) {
+    for (size_t i = 0; i < peers->len; i++) {
+        PeerBlock *last = &witness_peer(witness, peers->at[i].server)->last;
+        if (peers->at[i].version >= last->version)
+            *last = peers->at[i];
+    }
+}
+
+Status witness_load(Witness *witness, const Record *note) {
+    size_t each_bytes =
+        note->flags == REPLICA_PEER_BLOCKS ? PEER_BLOCK_V1_BYTES : sizeof(PeerBlock);
+    PeerBlocks peers = {0};
+    bool is_good = peer_blocks_parse(note->payload, each_bytes, &peers);
+    if (is_good)
+        take_peers(witness, &peers);
+    vec_done(&peers);
+    return is_good ? OK : ERR_CORRUPT;
+}
+
+bool witness_find_copy(Witness *witness) {
+    const char *dir = witness->store->dir;
+    RestoredFile restored;
+    WitnessFile file;
+    if (!witness_catalog(witness) || witness_file_read(dir, &file) != OK)
+        return false;
+    take_peers(witness, &file.peers);
+    for (size_t i = file.runs.len >= RUNS_MAX; i < file.runs.len; i++)
+        vec_push(&witness->runs, file.runs.at[i]);
+    witness->previous_run = file.runs.len ? file.runs.at[file.runs.len - 1].id : 0;
+    witness->is_copy = file.is_copy;
+    witness->lost_boot = file.unsynced_boot == disk_boot_id() ? 0 : file.unsynced_boot;
+    witness->is_damage_unsaved = witness->is_copy || witness->lost_boot;
+    witness_file_done(&file);
+    if (restored_file_read(dir, &restored) == OK) {
+        witness->backup_ns = restored.time_ns;
+        atomic_count_set(&witness->is_restoring, true);
+    } else if (witness->is_copy) {
+        LOG_ERR("the store is a copy, and may be older than what this server has acknowledged",
+                "dir=%s", dir);
+    }
+    return witness->is_copy;
+}
+
+bool witness_has_lost_power(const Witness *witness) {
+    return witness->lost_boot != 0;
+}
+
+bool journal_is_restoring(const Journal *journal) {
+    return atomic_count_get(&journal->store->witness->is_restoring);
+}
+
+void journal_end_restoring(Journal *journal) {
+    atomic_count_set(&journal->store->witness->is_restoring, false);
+}
+
+int64_t journal_backup_ns(const Journal *journal) {
+    return journal->store->witness->backup_ns;
+}
+
+/* --- the log --- */
+
+void witness_log_soon(Journal *journal, const PeerBlock *peer) {
+    PeerBlocks *heard = &journal->fills.heard;
+    size_t i = 0;
+    while (i < heard->len && heard->at[i].server != peer->server)
+        i++;
+    if (i < heard->len)
+        heard->at[i] = *peer;
+    else if (journal->store->syncs_always)
+        vec_push(heard, *peer);
+}
+
+Record witness_note(const Journal *journal) {
+    const PeerBlocks *heard = &journal->fills.heard;
+    return (Record){.type = RECORD_REPLICA,
+                    .flags = REPLICA_PEERS_HEARD,
+                    .group = WITNESS_GROUP,
+                    .payload = slice_from(heard->at, heard->len * sizeof *heard->at)};
+}
+
+/* --- the file --- */
+
+/* False: the file on disk is up to date. */
+static bool prepare_file(Witness *witness) {
+    WitnessFile *file = &witness->file;
+    const WitnessFile before = *file;
+
+    lock_take(&witness->lock);
+    bool is_unsaved = witness->is_unsaved || witness->status != OK;
+    witness->is_unsaved = false;
+    vec_clear(&file->peers);
+    /* Without syncs, each server would accuse the others after a power cut of all. */
+    for (size_t i = 0; witness->store->syncs_always && i < witness->peers.len; i++)
+        vec_push(&file->peers, witness->peers.at[i].last);
+    lock_give(&witness->lock);
+    /* A store that has recovered from a loss no longer answers for its earlier runs. */
+    vec_clear(&file->runs);
+    for (size_t i = 0; !witness->has_told_recovery && i < witness->runs.len; i++)
+        vec_push(&file->runs, witness->runs.at[i]);
+    file->is_copy = witness->is_damage_unsaved && witness->is_loss_known;
+    file->unsynced_boot = witness->is_damage_unsaved && witness->lost_boot ? witness->lost_boot
+                                                                           : witness->unsynced_boot;
+    witness->has_file = true;
+    return is_unsaved || file->is_copy != before.is_copy || file->runs.len != before.runs.len ||
+           file->unsynced_boot != before.unsynced_boot;
+}
+
+static void write_file(OffloadJob *job) {
+    Witness *witness = CONTAINER_OF(job, Witness, job);
+    witness->status = witness_file_write(witness->store->dir, &witness->file);
+}
+
+static void on_written(Worker *here, OffloadJob *job) {
+    (void)here;
+    CONTAINER_OF(job, Witness, job)->is_saving = false;
+}
+
+void witness_save(Witness *witness, Journal *journal) {
+    if (witness->is_damage_unsaved && !witness->checkpoint)
+        witness->checkpoint = journal_want_checkpoint(journal);
+    if (witness->is_saving || !prepare_file(witness))
+        return;
+    if (!witness->store->offload) { /* in tests */
+        write_file(&witness->job);
+        return;
+    }
+    witness->is_saving = true;
+    witness->job = (OffloadJob){.run = write_file, .done = on_written, .home = journal->home};
+    offload_submit(witness->store->offload, &witness->job);
+}
+
+void witness_begin_run(Witness *witness) {
+    JournalStore *store = witness->store;
+
+    witness->run = rand_u64(&store->all[0]->rand) & ~(uint64_t)RUN_UNSAVED;
+    witness->unsynced_boot = store->syncs_always ? 0 : disk_boot_id();
+    vec_push(&witness->runs, ((OwnRun){witness->run, witness->start_block}));
+    if (witness_catalog(witness) && prepare_file(witness))
+        write_file(&witness->job);
+    if (witness->status != OK) {
+        witness->run |= RUN_UNSAVED;
+        witness->runs.at[witness->runs.len - 1].id = witness->run;
+    }
+}
+
+void witness_end_run(Witness *witness) {
+    const Log *log = witness->store->log;
+
+    if (!witness->has_file)
+        return;
+    if (witness->unsynced_boot && !log_is_failed(log) && log_sync_from(log, log_floor(log)) == OK)
+        witness->unsynced_boot = 0;
+    if (prepare_file(witness))
+        write_file(&witness->job);
+}

@@ -1,0 +1,36 @@
+#include "server/command/client_command.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+
+bool client_command_is(int argc, char **argv) {
+    for (int i = 2; i < argc; i++)
+        if (strcmp(argv[1], "backup") == 0 && strcmp(argv[i], "--cluster") == 0)
+            return true;
+    return argc > 1 && strcmp(argv[1], "move") == 0;
+}
+
+int client_command_run(char **argv) {
+    char own[PATH_MAX];
+    Buf path = {0};
+
+    if (!realpath((const char *)getauxval(AT_EXECFN), own)) {
+        perror("cannot find the directory of holdwater");
+        return 2;
+    }
+    buf_printf(&path, "%.*s/holdwater-client", (int)(strrchr(own, '/') - own), own);
+    (void)execv(buf_text(&path), argv);
+    (void)fprintf(stderr,
+                  "%s: cannot run %s: %s\n"
+                  "Install it beside holdwater. A build makes it if libnats is installed.\n",
+                  argv[1], buf_text(&path), strerror(errno));
+    buf_done(&path);
+    return 2;
+}

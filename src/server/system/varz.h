@@ -1,0 +1,33 @@
+/* /varz: the server's own stats and settings. */
+#pragma once
+
+#include <stdint.h>
+
+#include "bus/bus.h"
+#include "cluster/cluster.h"
+#include "front/client/client_options.h"
+#include "front/client/clients.h"
+#include "leafnode/leafnodes.h"
+#include "monitor/metrics.h"
+#include "server/config/options.h"
+#include "server/ocsp/ocsp_peers.h"
+#include "server/resolver/account_directory.h"
+
+typedef struct VarzFacts { /* owned by the server; immutable but for what a reload replaces on the
+                              main worker */
+    const MonitorFacts *monitor;
+    const Options *options;       /* the newest */
+    const ClientOptions *clients; /* as in use: what INFO says */
+    const Pages *pages;
+    const OcspPeers *ocsp_peers;
+    const AccountDirectory *directory;
+    int64_t start_ns;                                  /* wall */
+    uint16_t port, http_port, leaf_port, cluster_port; /* as bound */
+} VarzFacts;
+
+/* facts must live on. */
+void varz_add_page(Pages *pages, const VarzFacts *facts);
+/* The stats of /varz for /metrics, and those of accounts (varz_metrics.c). */
+MetricsPart varz_metrics(const VarzFacts *facts);
+/* /statsz: the short form that the system account asks for. */
+void statsz_add_page(Pages *pages, const VarzFacts *facts);
