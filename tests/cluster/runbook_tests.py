@@ -91,6 +91,22 @@ for mix in itertools.combinations_with_replacement(("intact", "restored", "empty
 
 
 @test(only_ours=True)
+def runbook_for_a_stream_that_was_deleted_by_mistake(context):
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        messages = create_filled(wire, "ORDERS", 3)
+        until_on(wire, "ORDERS", 3)
+        runbook.run("Restore from backups")
+        delete(wire, "ORDERS")
+        runbook.run("Get one stream back")
+        spare = cluster.add("spare")
+        spare.text = lambda: f'jetstream {{ store_dir: "{runbook.folder}/spare/store" }}\n{spare.more}'
+        spare.start()
+        runbook.run("Get one stream back", 1)
+        until_on(wire, "ORDERS", 3)
+        assert messages_of(wire, "ORDERS") == messages
+
+
+@test(only_ours=True)
 def runbook_for_a_server_with_streams_of_its_own(context):
     with on_call(context) as (cluster, runbook):
         n3 = cluster["n3"]

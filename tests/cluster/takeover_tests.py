@@ -169,3 +169,20 @@ def accounts_of_a_resolver_are_taken_over_before_a_client_comes(context):
             host.start()
         cluster.until_healthy()
         assert [host.get("/jsz")["messages"] for host in cluster] == [3, 3, 3]
+
+
+@test(only_ours=True)
+def a_partial_takeover_goes_on_without_a_lost_member(context):
+    with healthy_cluster(genuine(context)) as cluster:
+        n1, n2, _ = cluster
+        with n1.wire() as wire:
+            create(wire, "ALL", 3, "abc")
+        swap(cluster, context.binary)
+        cluster.room += ", takeover: partial"
+        for member in n1, n2:
+            member.routes = [n1.route, n2.route]
+            member.start()
+        cluster.until_healthy()
+        with n1.wire() as wire:
+            assert store(wire, "ALL", "d")["seq"] == 4
+            assert messages_of(wire, "ALL") == list("abcd")
