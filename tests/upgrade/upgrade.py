@@ -19,6 +19,7 @@ cluster-roster (as killed; consumers of an empty memory stream, in the checkpoin
 cluster-erased (as killed; the checkpoint names a replicated stream that has erased),
 cluster-operations (as killed, at level 7: a republish position, a source whose origin went back, the tombstone of a deleted stream),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
+named-target is a plain target whose BACKUP names its server and streams.
 Only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
 compressed ones, in the checkpoint and in the log behind it."""
 import argparse, base64, datetime, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
