@@ -49,6 +49,19 @@ static bool has_two_voters(unsigned n) {
            !members[0].is_learner && !members[1].is_learner;
 }
 
+static void replacement_follows_a_scaling(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, 1);
+    must(client_scale(a, book, 2), "a scaling");
+    operator_await_health(a);
+    if (!has_two_voters(a))
+        seed_fail("the only copy of a stream with two replicas is on a healthy server");
+    operator_await_health_of_all();
+    replace(a);
+    cluster_finish();
+}
+
 /* A commits the promotion alone. */
 static void second_voter_lacks_its_promotion(void) {
     world_begin(3);
@@ -106,6 +119,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     {"rescue_is_sudden", cluster_run_sudden_rescue},
     SCENARIO(only_witness_is_far),
     SCENARIO(replacement_follows_a_removal),
+    SCENARIO(replacement_follows_a_scaling),
     SCENARIO(second_voter_lacks_its_promotion),
     SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),

@@ -7,6 +7,7 @@ typedef struct AssignedReplica {
     uint32_t group;
     uint64_t replica;
     UnhealthyStream if_missing;
+    bool is_scaling; /* to several replicas, whose servers may not know of them yet */
 } AssignedReplica;
 
 /* ---- repairs ---- */
@@ -112,8 +113,11 @@ static void check_asset(Health *health, const Catalog *catalog, Membership membe
         report(health, describe(health, asset, own && !asset->account ? no_account : repair));
     } else if (own) {
         const char *why = asset->account ? "replica is not created yet" : no_account;
+        bool is_scaling = asset->assignment.change == CHANGE_SCALE &&
+                          asset->config->num_replicas > 1 &&
+                          !is_stalled_elsewhere(catalog, &asset->assignment);
         vec_push(&health->assigned,
-                 ((AssignedReplica){asset->group, own, describe(health, asset, why)}));
+                 ((AssignedReplica){asset->group, own, describe(health, asset, why), is_scaling}));
     }
 }
 
@@ -148,8 +152,11 @@ static void check_replica(Health *health, const JetStream *js, const AssignedRep
     GroupView view;
 
     if (stream && group_view_take(js, &stream->group, &view) &&
-        view.status.replica == assigned->replica)
+        view.status.replica == assigned->replica) {
         found.why = group_view_trouble(&view);
+        if (!found.why && assigned->is_scaling && view.voters < 2)
+            found.why = "this is the only replica until the stream has been scaled up";
+    }
     if (found.why)
         report(health, found);
 }
