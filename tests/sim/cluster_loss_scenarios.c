@@ -72,6 +72,7 @@ static void only_witness_is_slow(void) {
     forget_behind_c(fault_roll_back, FAILOVER_MS);
     fault_heal_all();
     link_sim_cut(a, c, true);
+    link_sim_set_path(a, b, (LinkPath){.delay_ms = 2}); /* no frame slips between two breaks */
     for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
         link_sim_slow_lane(a, b, lane, true);
     for (uint64_t until_ms = world.now_ms + 2700; world.now_ms < until_ms; world_step(1))
