@@ -10,6 +10,7 @@ import socket
 import ssl
 import subprocess
 import tempfile
+from datetime import datetime
 
 from certs import Certs
 from run import test
@@ -253,3 +254,22 @@ def keys_are_listed_by_folder_and_by_part_of_their_name(context):
                     listed += page["keys"]
                 assert listed == sorted(names, key=lambda name: name.split(".")), query
                 assert wire.api("HW.KEYS.S", {**query, "count_only": True})["count"] == len(names)
+
+
+@test()
+def keys_are_listed_with_their_expiry(context):
+    def lifetime_s(row):
+        span = datetime.fromisoformat(row["expires"]) - datetime.fromisoformat(row["time"])
+        return span.total_seconds()
+
+    config = {"name": "S", "subjects": ["k.*"], "max_age": 7200 * 10**9, "allow_msg_ttl": True}
+    with serve(context, jetstream=True) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", config)
+        for n, ttl in enumerate([None, "1h", "9h", "never", "1h"]):
+            wire.request(f"k.{n}", headers=ttl and {"Nats-TTL": ttl})
+        touch = wire.api("HW.TOUCH.S", {"subject": "k.4", "ttl": "90m"})
+        *rows, forever, touched = wire.api("HW.KEYS.S", {"expiry": True})["keys"]
+        assert [lifetime_s(row) for row in rows] == [7200, 3600, 7200]
+        assert "expires" not in forever
+        assert touched["expires"] == touch["expires"] and "value" not in touched
+        assert "expires" not in wire.api("HW.KEYS.S", {"revisions": True})["keys"][0]

@@ -37,7 +37,7 @@ typedef struct KeysBody {
     Slice filter, prefix, contains, after, from, to;
     uint64_t limit, as_of_seq;
     int64_t as_of_ns;
-    bool has_as_of_time, count_only, values, revisions, deleted, folders;
+    bool has_as_of_time, count_only, values, revisions, expiry, deleted, folders;
 } KeysBody;
 
 static const JsonField keys_rows[] = {
@@ -54,6 +54,7 @@ static const JsonField keys_rows[] = {
     JSON_ROW(KeysBody, count_only, "count_only", JSON_BOOL),
     JSON_ROW(KeysBody, values, "values", JSON_BOOL),
     JSON_ROW(KeysBody, revisions, "revisions", JSON_BOOL),
+    JSON_ROW(KeysBody, expiry, "expiry", JSON_BOOL),
     JSON_ROW(KeysBody, deleted, "deleted", JSON_BOOL),
 };
 static const JsonSchema keys_schema = JSON_SCHEMA("KeysRequest", keys_rows);
@@ -140,7 +141,15 @@ static void write_value(Buf *out, const StoredMsg *msg) {
     buf_append_char(out, '"');
 }
 
-/* msg: NULL without values, or when it is damaged. */
+static void write_expiry(Buf *out, int64_t due_ns) {
+    if (due_ns == INT64_MAX)
+        return;
+    buf_append_lit(out, ",\"expires\":\"");
+    time_write(out, due_ns);
+    buf_append_char(out, '"');
+}
+
+/* msg: NULL when it was not needed, or is damaged. */
 static void write_key(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot *slot,
                       const StoredMsg *msg) {
     Buf *out = &walk->list;
@@ -160,7 +169,9 @@ static void write_key(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot
     buf_append_char(out, '"');
     if (slot->is_tombstone)
         buf_append_lit(out, ",\"deleted\":true");
-    if (msg)
+    if (walk->body.expiry)
+        write_expiry(out, stream_expires_at(walk->stream, seq, msg ? msg->headers : LIT("")));
+    if (msg && walk->body.values)
         write_value(out, msg);
     else if (walk->body.values)
         buf_append_lit(out, ",\"damaged\":true");
@@ -171,7 +182,8 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     StoredMsg msg;
     Status status = ERR_NOT_FOUND;
 
-    if (walk->body.values || stream_is_expired(walk->stream, seq) == EXPIRED_MAYBE) {
+    if (walk->body.values || (walk->body.expiry && slot->size & MSG_HAS_TTL) ||
+        stream_is_expired(walk->stream, seq) == EXPIRED_MAYBE) {
         worker_spend(walk->stream->group.home, UNITS_PER_VALUE);
         status = stream_read_unexpired(walk->stream, seq, &msg);
         if (status == ERR_AGAIN && walk->tries++ < FETCH_TRIES_MAX) {
@@ -186,7 +198,7 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
             return STEP_FAILS; /* the disk may give it later */
         walk->tries = 0;
     }
-    write_key(walk, subject, seq, slot, status == OK && walk->body.values ? &msg : NULL);
+    write_key(walk, subject, seq, slot, status == OK ? &msg : NULL);
     if (status == OK)
         stored_msg_done(&msg);
     walk->count++;
@@ -282,7 +294,7 @@ static void walk_on(KeysWalk *walk) {
     Worker *home = walk->stream->group.home;
     const unsigned parts = worker_is_spent(home) ? SMALL_PARTS : 1;
     const uint64_t count_max =
-        walk->body.values ? walk->count + VALUES_PER_TURN / parts : UINT64_MAX;
+        walk->body.values || walk->body.expiry ? walk->count + VALUES_PER_TURN / parts : UINT64_MAX;
     size_t visits = 0;
     SubjectId id, last = 0;
     Step step = STEP_NEXT;
@@ -391,6 +403,7 @@ void api_on_hw_keys(ApiCall *call) {
         walk->body.limit = KEYS_LIMIT_DEFAULT;
     if (walk->body.limit > KEYS_LIMIT_MAX)
         walk->body.limit = KEYS_LIMIT_MAX;
+    walk->body.revisions |= walk->body.expiry;
     walk->literal = common_begin(&walk->body);
     buf_append(&walk->after, walk->body.after);
     walk_on(walk);

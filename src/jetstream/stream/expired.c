@@ -31,6 +31,23 @@ Expired stream_is_expired(const Stream *stream, uint64_t seq) {
     return !given_ns ? EXPIRED_MAYBE : given_ns <= deadline_ns ? EXPIRED_YES : EXPIRED_NO;
 }
 
+int64_t stream_expires_at(const Stream *stream, uint64_t seq, Slice headers) {
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    const uint32_t flags = slot && stream->config->allow_msg_ttl ? slot->size : 0;
+    const int64_t age_ns = stream->config->max_age_ns;
+    int64_t due_ns = INT64_MAX;
+
+    if (!slot || flags & MSG_NEVER || stream_never_expires(stream))
+        return INT64_MAX;
+    if (flags & MSG_HAS_TTL) {
+        PubHeaders parsed;
+        pub_headers_parse(headers, &parsed);
+        due_ns = stream_ttl_flags(&parsed, slot->time_ns, &(uint32_t){0});
+        due_ns = stream_given_due(stream, seq, due_ns, &(uint32_t){0});
+    }
+    return age_ns > 0 && slot->time_ns < due_ns - age_ns ? slot->time_ns + age_ns : due_ns;
+}
+
 uint64_t stream_skip_aged(Stream *stream, uint64_t seq) {
     const StreamConfig *config = stream->config;
 

@@ -18,6 +18,9 @@ static inline bool stream_may_expire(const Stream *stream) {
 bool stream_has_expired(Stream *stream);
 /* As far as the index tells. EXPIRED_NO if seq is not stored. O(1). */
 Expired stream_is_expired(const Stream *stream, uint64_t seq);
+/* When the stored message seq expires; INT64_MAX: never. headers are its own, and matter only if
+ * its slot has MSG_HAS_TTL. */
+int64_t stream_expires_at(const Stream *stream, uint64_t seq, Slice headers);
 /* The first sequence from seq on that max_age may have left. */
 uint64_t stream_skip_aged(Stream *stream, uint64_t seq);
 
