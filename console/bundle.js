@@ -11,6 +11,9 @@ function bundle(entry) {
     minify: true,
     format: "esm",
     target: "es2022",
+    // Calls of h() are shorter than those of the JSX runtime that tsconfig.json names for the types.
+    tsconfigRaw: { compilerOptions: { jsxFactory: "h", jsxFragmentFactory: "Fragment" } },
+    inject: entry.endsWith(".tsx") ? ["preact"] : [],
     charset: "utf8",
     legalComments: "none",
     metafile: true,

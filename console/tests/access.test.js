@@ -21,7 +21,7 @@ export default {
     await fillShop(server);
     await user.visit("consumers", { item: "ORDERS.billing" });
     await user.seesFact("Pending", "50");
-    await user.reads(user.page.locator("main button"), ["Sign in"]);
+    await user.reads(user.page.locator("main button:not(th *)"), ["Sign in"]);
     await user.follow("Buckets");
     await user.seesColumn("Buckets", ["config"]);
     assert.doesNotMatch(server.log, /authentication error/i);
@@ -68,6 +68,10 @@ export default {
     await user.seesValue(/^text/, "Preview");
     await user.visit("consumers");
     await user.seesColumn("Consumers", ["billing", "shipping"]);
+    await user.visit("clients");
+    await user.sees("Holdwater console");
+    await user.visit("events");
+    await user.sees(/^live$/);
     await user.visit("buckets", { name: "config", tab: "Watch" });
     await user.sees("may not publish to $JS.API.CONSUMER.CREATE.KV_config");
   },

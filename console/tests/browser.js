@@ -56,8 +56,13 @@ export class User {
       .getByLabel(label, { exact: true })
       .and(this.page.locator("input, textarea"))
       .fill(text);
+  choose = (label, option) => this.the("combobox", label).selectOption(option);
   sees = (text) => this.page.getByText(text).filter({ visible: true }).first().waitFor();
   seesNo = (text) => this.page.getByText(text).first().waitFor({ state: "hidden" });
+
+  async select(...rows) {
+    for (const row of rows) await this.the("checkbox", `Select ${row}`).check();
+  }
 
   /** Presses a dialog's button and waits until the dialog is gone. */
   async confirm(name) {

@@ -18,8 +18,8 @@ export default {
     const user = await browse(n0.url);
     const banner = user.the("region", "Cluster health");
     await user.visit("buckets");
-    await user.seesColumn("Buckets", ["3", "1"], 7);
-    await user.seesColumn("Buckets", /^n\d\|n2$/, 8);
+    await user.seesColumn("Buckets", ["3", "1"], 8);
+    await user.seesColumn("Buckets", /^n\d\|n2$/, 9);
     await user.press("Keys");
     await user.seesColumn("Buckets", ["one", "all"]);
     await user.press("Keys");

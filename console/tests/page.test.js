@@ -93,6 +93,10 @@ export default {
       ["Details", "When full"],
       ["Consumers", "billing"],
       ["billing", "Ack floor"],
+      ["Clients", "Holdwater console"],
+      ["Holdwater console", "Library"],
+      ["Messaging", "Subscribe to a subject"],
+      ["Events", "No events yet"],
     ]) {
       await user.follow(link);
       await user.sees(text);

@@ -44,6 +44,20 @@ try {
   await user.visit("streams", { name: "ORDERS", item: id - 2 });
   await user.the("table", "Messages").waitFor();
   await shoot("streams", "light");
+
+  await user.press("Configure");
+  await user.fill("Time to live", "30d");
+  await shoot("configure", "light");
+  await user.confirm("Cancel");
+
+  await user.visit("messaging");
+  await user.fill("Subjects", "orders.>");
+  await user.press("Subscribe");
+  await user.sees(/^live$/);
+  for (let n = 0; n < 12; n++) await order(server.js, ++id);
+  await user.follow("orders.eu.paid");
+  await user.sees("Reply to");
+  await shoot("messaging", "dark");
 } finally {
   await browser.close();
   await server.remove();

@@ -3,8 +3,15 @@ export function hasWildcard(subject: string): boolean {
   return /(^|\.)[*>](\.|$)/.test(subject);
 }
 
+/** Whether one can subscribe to it. */
+export function isPattern(subject: string): boolean {
+  return (
+    !/(^|\.)>\./.test(subject) && subject.split(".").every((token) => /^[^\0- ]+$/.test(token))
+  );
+}
+
 export function isLiteral(subject: string): boolean {
-  return !hasWildcard(subject) && subject.split(".").every((token) => /^[^\0- ]+$/.test(token));
+  return isPattern(subject) && !hasWildcard(subject);
 }
 
 export function matches(pattern: string, subject: string): boolean {

@@ -1,17 +1,18 @@
-// Requests to JetStream, and their failures in words for people.
+// Requests to JetStream and to services, and their failures in words for people.
 import type { PubAck } from "@nats-io/jetstream";
 import {
   headers,
+  type Msg,
   type Payload,
   PermissionViolationError,
   RequestError,
   TimeoutError,
 } from "@nats-io/nats-core";
-import { size } from "../lib/format";
+import { duration, size } from "../lib/format";
 import { LastingError } from "../lib/load";
-import { isLiteral } from "../lib/subject";
+import { isLiteral, isPattern } from "../lib/subject";
 import { diagnosis } from "./cluster";
-import { connection } from "./session";
+import { connection, violation } from "./session";
 
 export const TIMEOUT_MS = 30_000;
 const UNAVAILABLE = 10008;
@@ -59,7 +60,8 @@ function headersOption(list: Header[]) {
 /** Names come from the URL, so they are checked before they go into the protocol. */
 function check(subject: string, payload: Payload): void {
   const max = connection().info?.max_payload ?? Infinity;
-  if (!isLiteral(subject))
+  const mayEndInFilter = subject.startsWith("$JS.API.CONSUMER.CREATE.");
+  if (!(mayEndInFilter ? isPattern : isLiteral)(subject))
     throw new LastingError(
       `"${subject}" is no valid subject: it has a blank, a wildcard or an empty part.`,
     );
@@ -67,20 +69,25 @@ function check(subject: string, payload: Payload): void {
     throw new LastingError(`The server takes at most ${size(max)} in a message.`);
 }
 
-async function request<T>(subject: string, payload: Payload, list: Header[]): Promise<T> {
+async function request(subject: string, payload: Payload, list: Header[]): Promise<Msg> {
   check(subject, payload);
   const reply = await connection()
     .request(subject, payload, { timeout: TIMEOUT_MS, ...headersOption(list) })
     .catch((error: unknown) => Promise.reject(explain(error, subject)));
   if (!reply.string().startsWith("{"))
     throw new Error(`A subscriber of ${subject} answered before JetStream did.`);
-  const answer = reply.json<T & { error?: { err_code: number; description: string } }>();
+  const answer = reply.json<{ error?: { err_code: number; description: string } }>();
   if (answer.error) throw new ApiError(answer.error.err_code, answer.error.description);
-  return answer;
+  return reply;
 }
 
-export function api<T>(call: string, body?: object): Promise<T> {
-  return request(`$JS.API.${call}`, body ? JSON.stringify(body) : "", []);
+/** For JSON whose numbers must stay exact. */
+export async function apiText(call: string, body = ""): Promise<string> {
+  return (await request(`$JS.API.${call}`, body, [])).string();
+}
+
+export async function api<T>(call: string, body?: object): Promise<T> {
+  return JSON.parse(await apiText(call, JSON.stringify(body)));
 }
 
 /** All pages of a list. `missing` names those of which no server has told. */
@@ -102,13 +109,47 @@ export async function apiList<T>(call: string, field: "streams" | "consumers") {
   }
 }
 
-export function publish(subject: string, payload: Payload, list: Header[] = []): Promise<PubAck> {
-  return request(subject, payload, list);
+export async function publish(
+  subject: string,
+  payload: Payload,
+  list: Header[] = [],
+): Promise<PubAck> {
+  return (await request(subject, payload, list)).json();
 }
 
-/** For a stream that sends no acknowledgements. */
-export function send(subject: string, payload: Payload, list: Header[]): Promise<void> {
+/** Publishes without asking for an acknowledgement. */
+export async function send(subject: string, payload: Payload, list: Header[]): Promise<void> {
   check(subject, payload);
-  connection().publish(subject, payload, headersOption(list));
-  return connection().flush();
+  let refusal: unknown;
+  const listener = () => violation.value?.subject === subject && (refusal = violation.value);
+  violation.listeners.add(listener);
+  try {
+    connection().publish(subject, payload, headersOption(list));
+    await connection().flush();
+    await new Promise((resolve) => setTimeout(resolve)); // the client reports errors through a queue
+  } finally {
+    violation.listeners.delete(listener);
+  }
+  if (refusal) throw explain(refusal, subject);
+}
+
+export async function askService(
+  subject: string,
+  payload: Payload,
+  list: Header[],
+  timeoutMs: number,
+): Promise<Msg> {
+  check(subject, payload);
+  try {
+    return await connection().request(subject, payload, {
+      timeout: timeoutMs,
+      ...headersOption(list),
+    });
+  } catch (error) {
+    if (error instanceof RequestError && error.isNoResponders())
+      throw new Error(`Nobody subscribes to ${subject}.`);
+    if (error instanceof TimeoutError)
+      throw new Error(`No reply came within ${duration(timeoutMs * 1e6)}.`);
+    throw explain(error, subject);
+  }
 }

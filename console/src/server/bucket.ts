@@ -10,6 +10,7 @@ export interface Bucket {
   /** Of the keys' subjects. */
   prefix: string;
   isWritable: boolean;
+  allowsKeyTtl: boolean;
   /** Changes with the bucket's contents. */
   version: string;
 }
@@ -21,6 +22,7 @@ export function bucketOf({ config, state }: Stream): Bucket {
     stream: config.name,
     prefix: `$KV.${name.slice("KV_".length)}.`,
     isWritable: !config.mirror && !config.sealed,
+    allowsKeyTtl: !!config.allow_msg_ttl,
     version: `${state.last_seq} ${state.messages}`,
   };
 }
@@ -50,16 +52,18 @@ export async function swap(
   key: string,
   value: Uint8Array | null,
   expected: number,
+  ttl?: string,
 ): Promise<Swap> {
   const headers: Header[] = [["Nats-Expected-Last-Subject-Sequence", String(expected)]];
   if (!value) headers.push(["KV-Operation", "DEL"]);
+  if (ttl) headers.push(["Nats-TTL", ttl]);
   try {
     return { revision: (await publish(bucket.prefix + key, value ?? "", headers)).seq };
   } catch (error) {
     if (!hasCode(error, WRONG_LAST_SEQUENCE)) throw error;
     const current = await latest(bucket, key);
     return expected === 0 && current && removalOf(current)
-      ? swap(bucket, key, value, current.seq)
+      ? swap(bucket, key, value, current.seq, ttl)
       : { lostTo: current };
   }
 }

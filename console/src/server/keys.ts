@@ -2,6 +2,7 @@
 import { hasWildcard } from "../lib/subject";
 import { api, hasCode } from "./api";
 
+const INVALID_JSON = 10025;
 const POINT_NOT_REACHED = 19100;
 
 export interface KeyQuery {
@@ -13,6 +14,7 @@ export interface KeyQuery {
   folders?: boolean;
   deleted?: boolean;
   values?: boolean;
+  expiry?: true;
   as_of_time?: string;
 }
 
@@ -23,6 +25,7 @@ export interface KeyRow {
   time?: string;
   deleted?: boolean;
   value?: string;
+  expires?: string;
 }
 
 export interface KeyPage {
@@ -35,6 +38,9 @@ export interface KeyPage {
 export function listKeys(stream: string, query: KeyQuery): Promise<KeyPage> {
   return api<KeyPage>(`HW.KEYS.${stream}`, { revisions: true, ...query }).catch(
     (error: unknown) => {
+      // During a rolling upgrade, the stream's leader may not know that field.
+      if (query.expiry && hasCode(error, INVALID_JSON))
+        return listKeys(stream, { ...query, expiry: undefined });
       throw hasCode(error, POINT_NOT_REACHED)
         ? new Error("That time is still in the server's future.")
         : error;

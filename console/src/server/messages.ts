@@ -1,5 +1,7 @@
 // Reads stored messages without a consumer, so that looking changes nothing, in a work queue either.
+import type { Msg } from "@nats-io/nats-core";
 import { fromBase64, lossyText } from "../lib/bytes";
+import { errorText } from "../lib/format";
 import { api, hasCode, type Header, NO_MESSAGE } from "./api";
 
 export interface Message {
@@ -22,11 +24,27 @@ export interface Range {
 }
 
 /** Lines of "Name: value"; others are skipped. */
-export function parseHeaders(text: string): Header[] {
+function parseHeaders(text: string): Header[] {
   return [...text.matchAll(/^([^\s:]+):(.*)$/gm)].map(([, name = "", value = ""]) => [
     name,
     value.trim(),
   ]);
+}
+
+/** Throws for a line that is no header. */
+export function typedHeaders(text: string): Header[] {
+  const wrong = text.split("\n").findIndex((line) => line.trim() && !parseHeaders(line).length);
+  if (wrong >= 0) throw new Error(`Line ${wrong + 1} of the headers is not "Name: value".`);
+  return parseHeaders(text);
+}
+
+/** The server passes on malformed headers, for which the client throws. */
+export function headersOf(msg: Msg): Header[] {
+  try {
+    return [...(msg.headers ?? [])].map(([name, values]) => [name, values.join()]);
+  } catch (error) {
+    return [["Malformed headers", errorText(error)]];
+  }
 }
 
 export async function getMessage(stream: string, query: Query): Promise<Message | null> {

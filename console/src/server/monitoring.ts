@@ -40,6 +40,33 @@ export interface Pages {
       sync_ns: number;
     };
   };
+  connz: {
+    total: number;
+    connections?: {
+      cid: number;
+      name?: string;
+      mqtt_client?: string;
+      ip?: string;
+      port?: number;
+      account?: string;
+      authorized_user?: string;
+      lang?: string;
+      version?: string;
+      tls_version?: string;
+      start: string;
+      stop?: string;
+      reason?: string;
+      idle: string;
+      rtt?: string;
+      in_msgs: number;
+      out_msgs: number;
+      in_bytes: number;
+      out_bytes: number;
+      pending_bytes: number;
+      subscriptions: number;
+      subscriptions_list?: string[];
+    }[];
+  };
   clusterz: { cluster?: Diagnosis };
   routez: { routes?: { remote_name: string; ip: string; rtt?: string }[] };
   jsz: {

@@ -4,6 +4,7 @@ import {
   AuthorizationError,
   ConnectionError,
   type NatsConnection,
+  PermissionViolationError,
   wsconnect,
 } from "@nats-io/nats-core";
 import { Cell } from "../lib/cell";
@@ -43,6 +44,15 @@ export function inboxPrefix(): string | undefined {
   return session.value.state === "open" ? session.value.login?.inboxPrefix : undefined;
 }
 
+/** The latest one. A publish without a reply learns in no other way that it was refused. */
+export const violation = new Cell<PermissionViolationError | undefined>(undefined);
+
+async function reportViolations(opened: NatsConnection): Promise<void> {
+  for await (const status of opened.status())
+    if (status.type === "error" && status.error instanceof PermissionViolationError)
+      violation.set(status.error);
+}
+
 function become(next: Session): void {
   const old = currentConnection();
   session.set(next);
@@ -63,6 +73,7 @@ export async function signIn(url: string, login?: Login): Promise<void> {
   });
   become({ state: "open", url, connection: opened, login });
   reloadAll();
+  void reportViolations(opened);
   void opened.closed().then(() => {
     if (currentConnection() === opened) session.set({ state: "open", url, login });
   });

@@ -1,6 +1,7 @@
 // Streams and consumers: by the API with the user's rights, or from monitoring without a login.
-import type { ConsumerInfo, StreamConfig, StreamInfo } from "@nats-io/jetstream";
-import { api, apiList } from "./api";
+import type { ConsumerInfo, StreamInfo } from "@nats-io/jetstream";
+import { type Members, membersOf, mergeEdit, objectText } from "../lib/json";
+import { api, apiList, apiText } from "./api";
 import { diagnosis, isDown, type Trouble } from "./cluster";
 import { page } from "./monitoring";
 import { samples } from "./samples";
@@ -66,8 +67,32 @@ export async function getStream(name: string, account?: string): Promise<Stream>
   return stream;
 }
 
-export function createStream(config: Partial<StreamConfig>): Promise<Stream> {
-  return api(`STREAM.CREATE.${config.name}`, config);
+export function createStream(name: string, config: Members): Promise<unknown> {
+  return apiText(`STREAM.CREATE.${name}`, objectText({ ...config, name: JSON.stringify(name) }));
+}
+
+async function configOf(call: string): Promise<Members> {
+  return membersOf(membersOf(await apiText(call)).config!);
+}
+
+export const streamConfig = (name: string): Promise<Members> => configOf(`STREAM.INFO.${name}`);
+
+/** Changes only the fields in which `after` differs from `before`. */
+export async function updateStream(name: string, before: Members, after: Members): Promise<void> {
+  const config = mergeEdit(before, after, await streamConfig(name));
+  // The server refuses a duplicate window that is longer than the time to live.
+  const age = Number(config.max_age);
+  if (
+    after.duplicate_window === before.duplicate_window &&
+    age > 0 &&
+    Number(config.duplicate_window) > age
+  )
+    config.duplicate_window = config.max_age;
+  await apiText(`STREAM.UPDATE.${name}`, objectText(config));
+}
+
+export function deleteMessage(stream: string, seq: number): Promise<unknown> {
+  return api(`STREAM.MSG.DELETE.${stream}`, { seq, no_erase: true });
 }
 
 export function deleteStream(name: string): Promise<unknown> {
@@ -111,4 +136,35 @@ export async function listConsumers(only?: string): Promise<Consumer[]> {
 /** Without a time, the consumer resumes. */
 export function pauseConsumer({ stream_name, name }: Consumer, until?: Date): Promise<unknown> {
   return api(`CONSUMER.PAUSE.${stream_name}.${name}`, { pause_until: until });
+}
+
+/** With a single filter in `filter_subjects` too. */
+export async function consumerConfig({ stream_name, name }: Consumer): Promise<Members> {
+  const { filter_subject, ...config } = await configOf(`CONSUMER.INFO.${stream_name}.${name}`);
+  return filter_subject ? { ...config, filter_subjects: `[${filter_subject}]` } : config;
+}
+
+/** A single filter goes into the request's subject, where permissions can restrict it. */
+export function putConsumer(
+  stream: string,
+  name: string,
+  action: "create" | "update",
+  config: Members,
+): Promise<unknown> {
+  const filters: string[] | null = JSON.parse(config.filter_subjects ?? "null");
+  if (filters?.length === 1 && !config.filter_subject)
+    config = { ...config, filter_subject: JSON.stringify(filters[0]), filter_subjects: undefined };
+  const filter: string = JSON.parse(config.filter_subject ?? '""');
+  return apiText(
+    `CONSUMER.CREATE.${stream}.${name}${filter ? `.${filter}` : ""}`,
+    objectText({
+      stream_name: JSON.stringify(stream),
+      action: JSON.stringify(action),
+      config: objectText(config),
+    }),
+  );
+}
+
+export function deleteConsumer({ stream_name, name }: Consumer): Promise<unknown> {
+  return api(`CONSUMER.DELETE.${stream_name}.${name}`);
 }

@@ -1,8 +1,8 @@
 // Follows the changes of a bucket with an ephemeral push consumer.
 import { createInbox, type Msg } from "@nats-io/nats-core";
 import { LastingError, rest } from "../lib/load";
-import { api, explain, type Header } from "./api";
-import type { Message } from "./messages";
+import { api, explain } from "./api";
+import { headersOf, type Message } from "./messages";
 import { connection, inboxPrefix } from "./session";
 
 const HEARTBEAT_MS = 5000;
@@ -20,7 +20,8 @@ export interface Watch {
 }
 
 /** The reply subject has 9 tokens, or more with domain and account in front. */
-function messageOf({ subject, reply = "", headers, data }: Msg): Message {
+function messageOf(msg: Msg): Message {
+  const { subject, reply = "", data } = msg;
   const tokens = reply.split(".");
   const [seq, , ns] = tokens.slice(tokens.length === 9 ? 5 : 7);
   return {
@@ -28,7 +29,7 @@ function messageOf({ subject, reply = "", headers, data }: Msg): Message {
     data,
     seq: Number(seq),
     time: new Date(Number(ns) / 1e6).toISOString(),
-    headers: [...(headers ?? [])].map(([name, values]): Header => [name, values.join()]),
+    headers: headersOf(msg),
   };
 }
 

@@ -1,6 +1,8 @@
 // Tables and their pages.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { count } from "../lib/format";
+import { type Deletion, useSelection } from "./selection";
 
 export const PAGE_ROWS = 50;
 
@@ -12,6 +14,19 @@ export type Column<T> = [
   key?: (row: T) => string | number,
 ];
 
+export function textColumn<T>(title: string, of: (row: T) => string, look: string): Column<T> {
+  return [title, of, look, of];
+}
+
+export function numberColumn<T>(
+  title: string,
+  of: (row: T) => number,
+  look = "",
+  format = count,
+): Column<T> {
+  return [title, (row) => format(of(row)), `number ${look}`, of];
+}
+
 type Order = { title: string; direction: "ascending" | "descending" };
 
 interface TableProps<T> {
@@ -22,6 +37,10 @@ interface TableProps<T> {
   /** Makes the whole row a link. */
   link?: (row: T) => string;
   isChosen?: (row: T) => boolean;
+  /** Lets the user select rows and delete them. */
+  deletion?: Deletion<T> | false;
+  /** The part of `rows` that is shown. */
+  page?: T[];
   sorting?: { order?: Order; toggle: (title: string) => void };
 }
 
@@ -35,45 +54,61 @@ function moveFocus(event: KeyboardEvent): void {
   next.querySelector<HTMLElement>("a, button")?.focus();
 }
 
-export function Table<T>({ label, rows, columns, id, link, isChosen, sorting }: TableProps<T>) {
+export function Table<T>({
+  label,
+  rows,
+  columns,
+  id,
+  link,
+  isChosen,
+  deletion,
+  page = rows,
+  sorting,
+}: TableProps<T>) {
+  const selection = useSelection(rows, id, deletion);
   return (
-    <div class="table">
-      <table aria-label={label} onKeyDown={moveFocus}>
-        <thead>
-          <tr>
-            {columns.map(([title, , look, key]) => (
-              <th
-                class={look}
-                aria-sort={sorting?.order?.title === title ? sorting.order.direction : undefined}
-              >
-                {sorting && key ? (
-                  <button onClick={() => sorting.toggle(title)}>{title}</button>
-                ) : (
-                  title
-                )}
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {rows.map((row) => (
-            <tr key={id(row)} aria-current={isChosen?.(row) || undefined}>
-              {columns.map(([, cell, look], i) => (
-                <td class={look}>
-                  {link && i === 0 ? (
-                    <a class="cover" href={link(row)}>
-                      {cell(row)}
-                    </a>
+    <>
+      <div class="table">
+        <table aria-label={label} onKeyDown={moveFocus}>
+          <thead>
+            <tr>
+              {columns.map(([title, , look, key], i) => (
+                <th
+                  class={look}
+                  aria-sort={sorting?.order?.title === title ? sorting.order.direction : undefined}
+                >
+                  {i === 0 && selection?.all}
+                  {sorting && key ? (
+                    <button onClick={() => sorting.toggle(title)}>{title}</button>
                   ) : (
-                    cell(row)
+                    title
                   )}
-                </td>
+                </th>
               ))}
             </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
+          </thead>
+          <tbody>
+            {page.map((row) => (
+              <tr key={id(row)} aria-current={isChosen?.(row) || undefined}>
+                {columns.map(([, cell, look], i) => (
+                  <td class={look}>
+                    {i === 0 && selection?.one(row)}
+                    {link && i === 0 ? (
+                      <a class="cover" href={link(row)}>
+                        {cell(row)}
+                      </a>
+                    ) : (
+                      cell(row)
+                    )}
+                  </td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {selection?.bar}
+    </>
   );
 }
 
@@ -122,15 +157,13 @@ export function PagedTable<T>(props: TableProps<T>) {
     setOrder({ title, direction: isReversed ? "descending" : "ascending" });
   };
   const pages = usePages<number>([order]);
-  const end = (pages.start ?? 0) + PAGE_ROWS;
+  const starts = pages.starts.filter((start) => start < props.rows.length); // rows may have gone
+  const start = starts.at(-1) ?? 0;
+  const end = start + PAGE_ROWS;
   return (
     <>
-      <Table
-        {...props}
-        rows={sorted(props, order).slice(pages.start, end)}
-        sorting={{ order, toggle }}
-      />
-      <Pager pages={pages} next={end < props.rows.length ? end : undefined} />
+      <Table {...props} page={sorted(props, order).slice(start, end)} sorting={{ order, toggle }} />
+      <Pager pages={{ ...pages, starts }} next={end < props.rows.length ? end : undefined} />
     </>
   );
 }

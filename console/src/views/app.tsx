@@ -12,11 +12,14 @@ import { ThemeButton } from "../ui/theme";
 import { Toast } from "../ui/toast";
 import { SessionStatus } from "./access";
 import { buckets } from "./buckets/buckets";
+import { Clients } from "./clients/clients";
 import { Cluster } from "./cluster/cluster";
 import { ClusterBanner } from "./cluster/trouble";
 import { Consumers } from "./consumers/consumers";
 import { KindList } from "./kind-list";
 import { KindPage } from "./kind-page";
+import { Events } from "./messaging/events";
+import { Messaging } from "./messaging/messaging";
 import { objects } from "./objects/objects";
 import { Transfers } from "./objects/transfers";
 import { Overview } from "./overview/overview";
@@ -29,6 +32,9 @@ const VIEWS = [
   ["objects", "Objects"],
   ["streams", "Streams"],
   ["consumers", "Consumers"],
+  ["clients", "Clients"],
+  ["messaging", "Messaging"],
+  ["events", "Events"],
 ] as const;
 
 function View({ at }: { at: Route }) {
@@ -40,6 +46,9 @@ function View({ at }: { at: Route }) {
   if (at.view === "cluster") return <Cluster />;
   if (session.value.state === "starting") return <Loading />;
   if (at.view === "consumers") return <Consumers at={at} />;
+  if (at.view === "clients") return <Clients at={at} />;
+  if (at.view === "messaging") return <Messaging at={at} />;
+  if (at.view === "events") return <Events at={at} />;
   if (!kind) return <Empty title="There is no such page" />;
   return at.name ? (
     <KindPage kind={kind} name={at.name} at={at} />
@@ -66,6 +75,7 @@ export function App() {
   useLayoutEffect(() => {
     document.title = `${at.name ?? VIEWS.find(([view]) => view === at.view)?.[1] ?? "Console"} · Holdwater`;
     main.current?.focus();
+    document.querySelector(".side [aria-current]")?.scrollIntoView({ inline: "center" });
     scrollTo(0, 0);
   }, [at.view, at.name]);
 

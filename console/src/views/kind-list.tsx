@@ -1,12 +1,11 @@
-// All buckets, object stores or streams, and the form for a new one.
+// All buckets, object stores or streams.
 import { useCell } from "../lib/cell";
 import { size } from "../lib/format";
 import { LastingError, useLoad } from "../lib/load";
-import { amend, go, href, type Route } from "../lib/route";
+import { amend, href, type Route } from "../lib/route";
 import { diagnosis, STATES, type Trouble, troubleOf } from "../server/cluster";
-import { samples } from "../server/samples";
 import {
-  createStream,
+  deleteStream,
   hasFigures,
   idOf,
   isOpen,
@@ -14,39 +13,15 @@ import {
   listStreams,
   type Stream,
 } from "../server/streams";
-import { Dialog, type Fields, show } from "../ui/dialog";
-import { Field, Input } from "../ui/inputs";
+import { show } from "../ui/dialog";
+import { Input } from "../ui/inputs";
 import { Badge, Heading, Meter, Time } from "../ui/parts";
 import { Await, Empty } from "../ui/states";
 import { type Column, PagedTable } from "../ui/table";
 import { ReadOnlyNotice } from "./access";
 import { TroubleBadge } from "./cluster/trouble";
 import type { Kind } from "./kind";
-
-function Create({ kind }: { kind: Kind }) {
-  async function submit({ name = "", replicas = "1", ...fields }: Fields) {
-    await createStream({
-      name: kind.prefix + name,
-      num_replicas: Number(replicas),
-      ...kind.config(name, fields),
-    });
-    go(href({ view: kind.view, name }));
-    return `Created ${name}.`;
-  }
-  return (
-    <Dialog title={`New ${kind.noun}`} action="Create" onSubmit={submit}>
-      <Field label="Name" hint="Letters, digits, - and _">
-        <input name="name" pattern="[\w\-]+" autocomplete="off" required />
-      </Field>
-      {kind.fields?.()}
-      {samples.value.at(-1)?.varz.cluster.name && (
-        <Field label="Replicas">
-          <input name="replicas" type="number" min={1} max={5} defaultValue="3" required />
-        </Field>
-      )}
-    </Dialog>
-  );
-}
+import { Create } from "./kind-forms";
 
 /** By the limit that is nearest. */
 function fullness({ config, state }: Stream) {
@@ -81,11 +56,11 @@ function whileUp([title, cell, look, key]: Column<Stream>): Column<Row> {
 
 const FIGURES: Column<Stream>[] = [
   ["Size", ({ state }) => size(state.bytes), "number", ({ state }) => state.bytes],
-  ["Full", fullness, "wide muted"],
+  ["Full", fullness, "widest muted"],
   [
     "Last write",
     ({ state }) => (state.last_seq ? <Time of={state.last_ts} /> : "never"),
-    "wide muted",
+    "wider muted",
     ({ state }) => state.last_ts,
   ],
 ];
@@ -135,6 +110,17 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                 label={kind.title}
                 rows={rows}
                 id={idOf}
+                deletion={
+                  isOpen() && {
+                    noun: kind.noun,
+                    warning: "This removes all their data and consumers. It cannot be undone.",
+                    needsTyping: true,
+                    nameOf,
+                    targetsOf: (row) => [
+                      { name: nameOf(row), remove: () => deleteStream(row.name) },
+                    ],
+                  }
+                }
                 link={(stream) =>
                   href({ view: kind.view, name: nameOf(stream), account: stream.account })
                 }
@@ -147,7 +133,7 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                         {stream.trouble && <TroubleBadge of={stream.trouble} />}
                       </>
                     ),
-                    "grow",
+                    "grow wrap",
                     nameOf,
                   ],
                   ...[...kind.columns, ...FIGURES].map(whileUp),

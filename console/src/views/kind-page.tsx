@@ -11,6 +11,7 @@ import { Await } from "../ui/states";
 import { ReadOnlyNotice } from "./access";
 import { TroubleNotice } from "./cluster/trouble";
 import type { Kind } from "./kind";
+import { configure } from "./kind-forms";
 import { Details } from "./streams/details";
 
 function Delete({ kind, name }: { kind: Kind; name: string }) {
@@ -45,7 +46,17 @@ export function KindPage({ kind, name, at }: { kind: Kind; name: string; at: Rou
       <Heading
         title={name}
         parent={<a href={href({ view: kind.view })}>{kind.title}</a>}
-        actions={stream && isOpen() && <kind.Actions stream={stream} name={name} at={at} />}
+        actions={
+          stream &&
+          isOpen() && (
+            <>
+              {!stream.config.sealed && (
+                <button onClick={() => configure(kind, name)}>Configure</button>
+              )}
+              <kind.Actions stream={stream} name={name} at={at} />
+            </>
+          )
+        }
       >
         {stream && hasFigures(trouble) && kind.summary(stream)}
       </Heading>

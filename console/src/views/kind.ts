@@ -1,9 +1,9 @@
 // Buckets, object stores and plain streams are all streams. A Kind says how one of them is shown.
 import type { StreamConfig } from "@nats-io/jetstream";
-import type { ComponentChildren, FunctionComponent } from "preact";
+import type { FunctionComponent } from "preact";
 import type { Route } from "../lib/route";
 import type { Stream } from "../server/streams";
-import type { Fields } from "../ui/dialog";
+import type { Setting } from "../ui/settings";
 import type { Column } from "../ui/table";
 
 export interface TabProps {
@@ -25,7 +25,9 @@ export interface Kind {
   /** These need a connection. */
   tabs: Record<string, FunctionComponent<TabProps>>;
   Actions: FunctionComponent<TabProps>;
-  /** What the form for a new one asks besides the name, and the stream that it makes. */
-  fields?: () => ComponentChildren;
-  config: (name: string, fields: Fields) => Partial<StreamConfig>;
+  /** What its forms ask besides the name. */
+  settings: Setting[];
+  /** Of a new one. */
+  defaults: Partial<StreamConfig>;
+  subjects?: (name: string) => string[];
 }

@@ -1,9 +1,11 @@
 // Key-value buckets as a kind of stream.
-import { count, plural, size } from "../../lib/format";
+import { count, duration, plural, size } from "../../lib/format";
 import { bucketOf, HISTORY_MAX } from "../../server/bucket";
 import { show } from "../../ui/dialog";
-import { Field } from "../../ui/inputs";
+import { FLAG, SIZE, wholeNumber } from "../../ui/settings";
+import { numberColumn } from "../../ui/table";
 import type { Kind } from "../kind";
+import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
 import { Keys } from "./keys";
 import { Watch } from "./watch";
 import { PutKey } from "./write";
@@ -21,10 +23,18 @@ export const buckets: Kind = {
       "number",
       ({ state }) => state.num_subjects ?? 0,
     ],
-    ["History", ({ config }) => config.max_msgs_per_subject, "number wide"],
+    numberColumn("History", ({ config }) => config.max_msgs_per_subject, "wide"),
+    [
+      "TTL",
+      ({ config }) =>
+        config.max_age ? duration(config.max_age) : config.allow_msg_ttl ? "per key" : "none",
+      "number wide",
+      ({ config }) => config.max_age || Infinity,
+    ],
   ],
   summary: ({ state, config }) =>
-    `${plural(state.num_subjects ?? 0, "key")} (deleted ones included) · ${size(state.bytes)} · history of ${config.max_msgs_per_subject}`,
+    `${plural(state.num_subjects ?? 0, "key")} (deleted ones included) · ${size(state.bytes)} · history of ${config.max_msgs_per_subject}` +
+    (config.max_age ? ` · keys live ${duration(config.max_age)}` : ""),
   tabs: { Keys, Watch },
   Actions({ stream, at }) {
     const bucket = bucketOf(stream);
@@ -39,17 +49,25 @@ export const buckets: Kind = {
       )
     );
   },
-  fields: () => (
-    <Field label="History" hint="Revisions kept of each key">
-      <input name="history" type="number" min={1} max={HISTORY_MAX} defaultValue="10" required />
-    </Field>
-  ),
-  config: (name, { history }) => ({
-    subjects: [`$KV.${name}.>`],
-    max_msgs_per_subject: Number(history),
+  settings: [
+    DESCRIPTION,
+    {
+      field: "max_msgs_per_subject",
+      label: "History",
+      format: wholeNumber(HISTORY_MAX),
+      isRequired: true,
+    },
+    MAX_AGE,
+    { field: "allow_msg_ttl", label: "Allow a TTL per key", format: FLAG },
+    { field: "max_msg_size", label: "Maximum value size", format: SIZE, placeholder: "No limit" },
+    ...STORAGE,
+  ],
+  subjects: (name) => [`$KV.${name}.>`],
+  defaults: {
+    max_msgs_per_subject: 10,
     discard: "new",
     allow_rollup_hdrs: true,
     allow_direct: true,
     deny_delete: true,
-  }),
+  },
 };

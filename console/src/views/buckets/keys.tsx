@@ -1,30 +1,35 @@
 // The keys of a bucket as a tree by their dots, one folder and one page at a time.
 import { useState } from "preact/hooks";
+import { duration } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
-import { bucketOf } from "../../server/bucket";
+import { type Bucket, bucketOf, swap } from "../../server/bucket";
 import { type KeyRow, listKeys, searchFor } from "../../server/keys";
 import { Icon } from "../../ui/icon";
 import { Input, TimeInput } from "../../ui/inputs";
 import { Badge, Time } from "../../ui/parts";
+import { Path } from "../../ui/path";
 import { Await, Empty } from "../../ui/states";
-import { PAGE_ROWS, Pager, Table, usePages } from "../../ui/table";
+import { type Column, PAGE_ROWS, Pager, Table, usePages } from "../../ui/table";
 import type { TabProps } from "../kind";
 import { Key } from "./key";
 
-function Path({ root, folder }: { root: string; folder: string }) {
-  const tokens = folder.match(/[^.]+\./g) ?? [];
-  return (
-    <nav class="path" aria-label="Folder">
-      <a href={hrefWith({ folder: "" })}>{root}</a>
-      {tokens.map((token, i) => (
-        <>
-          {" "}
-          › <a href={hrefWith({ folder: tokens.slice(0, i + 1).join("") })}>{token.slice(0, -1)}</a>
-        </>
-      ))}
-    </nav>
-  );
+const EXPIRY_POLL_MS = 5000; // a touch changes the expiry, but not the bucket's version
+
+async function deleteKey(bucket: Bucket, key: string, revision: number): Promise<void> {
+  if ("lostTo" in (await swap(bucket, key, null, revision)))
+    throw new Error("Somebody changed this key first.");
+}
+
+/** `now` is the server's time: the browser's clock may be wrong. */
+function expiryColumn(now = new Date().toISOString()): Column<KeyRow> {
+  const left = (time: string) => duration(1e6 * Math.max(1000, Date.parse(time) - Date.parse(now)));
+  return [
+    "Expires",
+    ({ expires, seq }) =>
+      expires ? <time dateTime={expires}>in {left(expires)}</time> : seq && "–",
+    "number muted",
+  ];
 }
 
 export function Keys({ stream, name, at: { folder = "", filter = "", item, at } }: TabProps) {
@@ -32,10 +37,12 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
   const [deleted, setDeleted] = useState(false);
   // Times are shown in whole seconds, so a chosen second includes what was written in it.
   const asOf = at?.replace(".000Z", ".999999999Z");
+  const mayExpire = !at && (stream.config.max_age > 0 || bucket.allowsKeyTtl);
   const query = {
     ...searchFor(filter, bucket.prefix + folder),
     folders: !filter,
     deleted,
+    expiry: mayExpire || undefined,
     as_of_time: asOf,
     limit: PAGE_ROWS,
   };
@@ -44,7 +51,10 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
   const loaded = useLoad(
     () => listKeys(bucket.stream, { ...query, after: pages.start }),
     [query, pages.start],
-    { version: filter || at ? "" : bucket.version },
+    {
+      version: filter || at ? "" : bucket.version,
+      everyMs: mayExpire && !filter ? EXPIRY_POLL_MS : undefined,
+    },
   );
   const keyOf = (row: KeyRow) => row.key.slice(bucket.prefix.length);
   return (
@@ -72,10 +82,10 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
           <a href={hrefWith({ at: "" })}>Back to now</a>
         </div>
       )}
-      <div class="split narrow-list">
+      <div class="split">
         <div class="card">
           <header>
-            <Path root={name} folder={folder} />
+            <Path root={name} folder={folder} separator="." />
           </header>
           <Await of={loaded}>
             {({ keys }) =>
@@ -84,24 +94,44 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
                   label="Keys"
                   rows={keys}
                   id={keyOf}
+                  deletion={
+                    bucket.isWritable &&
+                    !at && {
+                      noun: "key",
+                      warning:
+                        "A delete takes one place in a key's history. With a history of 1, the value is gone for good.",
+                      nameOf: keyOf,
+                      targetsOf: (row) =>
+                        row.seq && !row.deleted
+                          ? [
+                              {
+                                name: keyOf(row),
+                                remove: () => deleteKey(bucket, keyOf(row), row.seq!),
+                              },
+                            ]
+                          : [],
+                    }
+                  }
                   isChosen={(row) => keyOf(row) === item}
                   link={(row) => hrefWith(row.seq ? { item: keyOf(row) } : { folder: keyOf(row) })}
                   columns={[
                     [
                       "Key",
                       (row) => (
-                        <span title={keyOf(row)}>
+                        <>
                           <Icon name={row.seq ? "buckets" : "folder"} />
                           {keyOf(row).slice(folder.length)}
-                        </span>
+                        </>
                       ),
-                      "grow mono",
+                      "grow wrap mono",
                     ],
                     [
                       "Revision",
                       (row) => (row.deleted ? <Badge>deleted</Badge> : (row.seq ?? "›")),
-                      "number muted",
+                      mayExpire ? "number wide muted" : "number muted",
                     ],
+                    ["Written", ({ time }) => time && <Time of={time} />, "wider muted"],
+                    ...(mayExpire ? [expiryColumn(stream.ts)] : []),
                   ]}
                 />
               ) : (
@@ -111,13 +141,7 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
           </Await>
           <Pager pages={pages} next={loaded.data?.last} />
         </div>
-        {item ? (
-          <Key key={`${item} ${at}`} bucket={bucket} name={item} asOf={asOf} />
-        ) : (
-          <Empty icon="buckets" title="Choose a key">
-            Its value and history appear here.
-          </Empty>
-        )}
+        {item && <Key key={`${item} ${at}`} bucket={bucket} name={item} asOf={asOf} />}
       </div>
     </>
   );

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { go, hrefWith } from "../../lib/route";
+import { parseAmount, TIME } from "../../lib/units";
 import { type Bucket, removalOf, swap } from "../../server/bucket";
 import type { Message } from "../../server/messages";
 import { Dialog } from "../../ui/dialog";
@@ -54,7 +55,13 @@ interface SwapProps extends Target {
   hasDraft?: boolean;
   /** Absent for a delete. */
   value?: () => Uint8Array;
+  ttl?: string;
   children: ComponentChildren;
+}
+
+/** The header takes seconds, "never" or a Go duration, which has no days. */
+function ttlHeader(text = ""): string {
+  return /^(\d*|never)$/.test(text) ? text : `${Number(parseAmount(text, TIME)) / 1e9}s`;
 }
 
 function SwapDialog({
@@ -66,13 +73,20 @@ function SwapDialog({
   action,
   hasDraft,
   value,
+  ttl,
   children,
 }: SwapProps) {
   const [race, setRace] = useState<Race>();
 
   async function submit() {
     const yours = value?.() ?? null;
-    const result = await swap(bucket, name, yours, (race ? race.theirs : current)?.seq ?? 0);
+    const result = await swap(
+      bucket,
+      name,
+      yours,
+      (race ? race.theirs : current)?.seq ?? 0,
+      ttlHeader(ttl),
+    );
     if ("lostTo" in result) {
       setRace({ theirs: result.lostTo, yours });
       return null;
@@ -105,6 +119,11 @@ function SwapDialog({
 export function PutKey(target: Target) {
   const [name, setName] = useState(target.name);
   const [draft, setDraft] = useState(() => draftOf(target.current?.data));
+  const [ttl, setTtl] = useState(() => {
+    const { bucket, current } = target;
+    const isKept = bucket.allowsKeyTtl && current && !removalOf(current);
+    return (isKept && Object.fromEntries(current.headers)["Nats-TTL"]) || "";
+  });
   const hint = /[^-/=.\w]/.test(name)
     ? "Most clients can only read keys of letters, digits and - / _ = ."
     : "Dots make folders.";
@@ -115,6 +134,7 @@ export function PutKey(target: Target) {
       title={target.current ? `Edit ${name}` : "New key"}
       action="Save"
       hasDraft
+      ttl={ttl.trim()}
       value={() => bytesOf(draft)}
     >
       {!target.current && (
@@ -123,6 +143,14 @@ export function PutKey(target: Target) {
         </Field>
       )}
       <Editor label="Value" draft={draft} onChange={setDraft} />
+      {target.bucket.allowsKeyTtl && (
+        <Field
+          label="Time to live"
+          hint="From now: 30m, 7d or never. If empty, the bucket's applies."
+        >
+          <input value={ttl} onInput={(event) => setTtl(event.currentTarget.value)} />
+        </Field>
+      )}
     </SwapDialog>
   );
 }

@@ -1,14 +1,25 @@
-// One consumer: its lag over time, its position, pause and resume.
+// One consumer: its lag over time, its position, and its actions.
 import { count, duration, errorText } from "../../lib/format";
 import { reloadAll } from "../../lib/load";
-import { href } from "../../lib/route";
-import { type Consumer, isOpen, pauseConsumer } from "../../server/streams";
+import { amend, href } from "../../lib/route";
+import { type Consumer, deleteConsumer, isOpen, pauseConsumer } from "../../server/streams";
 import { Chart } from "../../ui/chart";
+import { DeleteDialog } from "../../ui/deletion";
 import { Dialog, type Fields, show } from "../../ui/dialog";
 import { Field } from "../../ui/inputs";
 import { Detail, Facts, Time } from "../../ui/parts";
+import type { Deletion } from "../../ui/selection";
 import { toast } from "../../ui/toast";
-import { lagOver } from "./lag";
+import { configureConsumer } from "./forms";
+import { idOf, lagOver } from "./lag";
+
+export const DELETION: Deletion<Consumer> = {
+  noun: "consumer",
+  warning:
+    "A consumer's position is lost for good. A stream with interest retention also drops the messages that no other consumer needs.",
+  nameOf: idOf,
+  targetsOf: (consumer) => [{ name: idOf(consumer), remove: () => deleteConsumer(consumer) }],
+};
 
 function Pause({ consumer }: { consumer: Consumer }) {
   async function submit({ minutes }: Fields) {
@@ -33,11 +44,27 @@ export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
       .then(toast)
       .then(reloadAll);
   const pause = () => show(<Pause consumer={consumer} />);
+  const remove = () =>
+    show(
+      <DeleteDialog
+        {...DELETION}
+        targets={DELETION.targetsOf(consumer)}
+        onDone={() => amend({ item: "" })}
+      />,
+    );
   return (
     <Detail
       title={name}
       actions={
-        isOpen() && <button onClick={paused ? resume : pause}>{paused ? "Resume" : "Pause"}</button>
+        isOpen() && (
+          <>
+            <button onClick={() => configureConsumer(consumer)}>Edit</button>
+            <button onClick={paused ? resume : pause}>{paused ? "Resume" : "Pause"}</button>
+            <button class="danger" onClick={remove}>
+              Delete
+            </button>
+          </>
+        )
       }
     >
       {paused && config.pause_until && (

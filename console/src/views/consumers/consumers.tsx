@@ -1,16 +1,17 @@
 // The consumers of all streams, or of one.
 import { useState } from "preact/hooks";
-import { count } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { hrefWith, type Route } from "../../lib/route";
-import { listConsumers } from "../../server/streams";
+import { type Consumer, isOpen, listConsumers } from "../../server/streams";
 import { Sparkline } from "../../ui/chart";
+import { show } from "../../ui/dialog";
 import { Input } from "../../ui/inputs";
 import { Badge, Heading } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
-import { PagedTable } from "../../ui/table";
+import { numberColumn, PagedTable } from "../../ui/table";
 import { ReadOnlyNotice } from "../access";
-import { ConsumerDetail } from "./consumer";
+import { ConsumerDetail, DELETION } from "./consumer";
+import { CreateConsumer } from "./forms";
 import { idOf, lagOver, recordLag } from "./lag";
 
 export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
@@ -24,15 +25,21 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
       <div class="card">
         <header class="row">
           <Input label="Filter by name or stream" value={filter} onChange={setFilter} />
+          {isOpen() && (
+            <button class="primary" onClick={() => show(<CreateConsumer of={stream} />)}>
+              New consumer
+            </button>
+          )}
         </header>
         <Await of={loaded}>
           {(all) =>
             rows.length ? (
-              <PagedTable
+              <PagedTable<Consumer>
                 key={filter}
                 label="Consumers"
                 rows={rows}
                 id={idOf}
+                deletion={isOpen() && DELETION}
                 link={(row) => hrefWith({ item: idOf(row) })}
                 isChosen={(row) => row === chosen}
                 columns={[
@@ -43,7 +50,8 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
                         {name} {paused && <Badge tone="warn">paused</Badge>}
                       </>
                     ),
-                    "grow",
+                    "grow wrap",
+                    ({ name }) => name,
                   ],
                   [
                     "Stream",
@@ -53,12 +61,18 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
                       </>
                     ),
                     "grow wide muted",
+                    ({ stream_name }) => stream_name,
                   ],
-                  ["Pending", (row) => count(row.num_pending), "number"],
-                  ["Unacknowledged", (row) => count(row.num_ack_pending), "number wider"],
-                  ["Redelivered", (row) => count(row.num_redelivered), "number wider"],
-                  ["Waiting", (row) => count(row.num_waiting), "number wider"],
-                  ["Lag", (row) => <Sparkline label="Lag over time" lines={[lagOver(row)]} />],
+                  numberColumn("Pending", (row) => row.num_pending),
+                  numberColumn("Unacknowledged", (row) => row.num_ack_pending, "wider"),
+                  numberColumn("Redelivered", (row) => row.num_redelivered, "wider"),
+                  numberColumn("Waiting", (row) => row.num_waiting, "wider"),
+                  [
+                    "Lag",
+                    (row) => <Sparkline label="Lag over time" lines={[lagOver(row)]} />,
+                    "wider",
+                    (row) => row.num_pending + row.num_ack_pending,
+                  ],
                 ]}
               />
             ) : all.length ? (

@@ -3,31 +3,34 @@ import { useState } from "preact/hooks";
 import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
-import { listObjects } from "../../server/objects";
+import { deleteObject, listObjects } from "../../server/objects";
 import { Icon } from "../../ui/icon";
 import { Input } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
+import { Path } from "../../ui/path";
 import { Await, Empty } from "../../ui/states";
 import { PagedTable } from "../../ui/table";
 import type { Kind, TabProps } from "../kind";
+import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
+import { entriesOf } from "./folders";
 import { ObjectDetail } from "./object";
 import { DropZone, UploadButton } from "./upload";
 
 const OBJECTS_AT_ONCE = 5000;
 
-function Objects({ stream, name: store, at: { filter = "", item } }: TabProps) {
+function Objects({ stream, name: store, at: { folder = "", filter = "", item } }: TabProps) {
   const [limit, setLimit] = useState(OBJECTS_AT_ONCE);
   const version = `${stream.state.last_seq} ${stream.state.messages}`;
   const loaded = useLoad(() => listObjects(store, limit), [limit], { version });
-  const rows =
-    loaded.data?.objects.filter(({ name }) => name.toLowerCase().includes(filter.toLowerCase())) ??
-    [];
+  const rows = entriesOf(loaded.data?.objects ?? [], folder, filter);
+  const total = rows.reduce((sum, { objects }) => sum + objects.length, 0);
   return (
     <div class="split">
       <div class="card">
-        <header class="row">
+        <header class="row tools">
+          <Path root={store} folder={folder} separator="/" />
           <Input label="Filter objects" value={filter} onChange={(filter) => amend({ filter })} />
-          {loaded.data && <span class="muted">{plural(rows.length, "object")}</span>}
+          {loaded.data && <span class="muted">{plural(total, "object")}</span>}
         </header>
         <Await of={loaded}>
           {({ objects, hasMore, unreadable }) => (
@@ -37,52 +40,71 @@ function Objects({ stream, name: store, at: { filter = "", item } }: TabProps) {
               )}
               {hasMore && (
                 <div class="notice">
-                  <p>The list and its filter cover {count(objects.length)} objects so far.</p>
+                  <p>
+                    The list, its folders and its filter cover {count(objects.length)} objects so
+                    far.
+                  </p>
                   <button onClick={() => setLimit(4 * limit)}>Load more</button>
                 </div>
               )}
               {rows.length ? (
                 <PagedTable
-                  key={filter}
+                  key={JSON.stringify([folder, filter])}
                   label="Objects"
                   rows={rows}
                   id={({ name }) => name}
-                  link={({ name }) => hrefWith({ item: name })}
+                  link={({ name, type }) =>
+                    hrefWith(type === "folder" ? { folder: name } : { item: name })
+                  }
                   isChosen={({ name }) => name === item}
+                  deletion={
+                    !stream.config.sealed && {
+                      noun: "object",
+                      nameOf: ({ name }) => name,
+                      targetsOf: ({ objects }) =>
+                        objects.map((object) => ({
+                          name: object.name,
+                          remove: () => deleteObject(object),
+                        })),
+                    }
+                  }
                   columns={[
                     [
                       "Name",
-                      ({ name, options }) => (
-                        <span title={name}>
-                          <Icon name={options?.link ? "link" : "file"} />
-                          {name}
-                        </span>
+                      ({ name, type }) => (
+                        <>
+                          <Icon name={type} />
+                          {name.slice(folder.length) || name}
+                        </>
                       ),
-                      "grow",
+                      "grow wrap",
+                      ({ name }) => name,
                     ],
                     [
                       "Size",
-                      (object) => (object.options?.link ? "link" : size(object.size)),
+                      (row) => (row.type === "link" ? "link" : size(row.size)),
                       "number",
+                      (row) => row.size,
                     ],
-                    ["Written", ({ mtime }) => <Time of={mtime} />, "wide muted"],
+                    [
+                      "Written",
+                      ({ mtime }) => <Time of={mtime} />,
+                      "wider muted",
+                      ({ mtime }) => Date.parse(mtime),
+                    ],
                   ]}
                 />
               ) : (
-                <Empty title={filter ? "No object matches" : "No objects yet"} />
+                <Empty title={filter ? "No object matches" : "No objects yet"}>
+                  Drop files anywhere on this page to upload them.
+                </Empty>
               )}
             </>
           )}
         </Await>
       </div>
-      {item ? (
-        <ObjectDetail key={item} store={store} name={item} version={version} />
-      ) : (
-        <Empty icon="objects" title="Choose an object">
-          Or drop files anywhere on this page to upload them.
-        </Empty>
-      )}
-      <DropZone store={store} />
+      {item && <ObjectDetail key={item} store={store} name={item} version={version} />}
+      <DropZone store={store} folder={folder} />
     </div>
   );
 }
@@ -97,11 +119,13 @@ export const objects: Kind = {
   summary: ({ state, config }) =>
     [size(state.bytes), config.description].filter(Boolean).join(" · "),
   tabs: { Objects },
-  Actions: ({ stream, name }) => !stream.config.sealed && <UploadButton store={name} />,
-  config: (name) => ({
-    subjects: [`$O.${name}.C.>`, `$O.${name}.M.>`],
+  Actions: ({ stream, name, at }) =>
+    !stream.config.sealed && <UploadButton store={name} folder={at.folder ?? ""} />,
+  settings: [DESCRIPTION, MAX_AGE, ...STORAGE],
+  subjects: (name) => [`$O.${name}.C.>`, `$O.${name}.M.>`],
+  defaults: {
     discard: "new",
     allow_rollup_hdrs: true,
     allow_direct: true,
-  }),
+  },
 };

@@ -7,7 +7,10 @@ import { Dialog, show } from "../../ui/dialog";
 import { toast } from "../../ui/toast";
 import { queueTransfer } from "./transfers";
 
-async function upload(store: string, files: File[]): Promise<void> {
+type Place = { store: string; folder: string };
+
+async function upload({ store, folder }: Place, picked: File[]): Promise<void> {
+  const files = picked.map((file) => new File([file], folder + file.name, { type: file.type }));
   try {
     const jobs = await Promise.all(
       files.map(async (file) => ({ file, old: await getObject(store, file.name) })),
@@ -37,7 +40,7 @@ async function upload(store: string, files: File[]): Promise<void> {
   }
 }
 
-export function UploadButton({ store }: { store: string }) {
+export function UploadButton({ store, folder }: Place) {
   const picker = useRef<HTMLInputElement>(null);
   return (
     <>
@@ -50,7 +53,7 @@ export function UploadButton({ store }: { store: string }) {
         multiple
         hidden
         onChange={({ currentTarget }) => {
-          void upload(store, [...(currentTarget.files ?? [])]);
+          void upload({ store, folder }, [...(currentTarget.files ?? [])]);
           currentTarget.value = "";
         }}
       />
@@ -59,7 +62,7 @@ export function UploadButton({ store }: { store: string }) {
 }
 
 /** Covers the page while files are dragged over it. */
-export function DropZone({ store }: { store: string }) {
+export function DropZone({ store, folder }: Place) {
   const [isOver, setOver] = useState(false);
   useLayoutEffect(() => {
     const abort = new AbortController();
@@ -71,16 +74,17 @@ export function DropZone({ store }: { store: string }) {
       if (type !== "drop") return;
       if ([...dataTransfer.items].some((item) => item.webkitGetAsEntry()?.isDirectory))
         toast("Drop files, not folders.");
-      else void upload(store, [...dataTransfer.files]);
+      else void upload({ store, folder }, [...dataTransfer.files]);
     };
     addEventListener("dragover", onDrag, { signal: abort.signal });
     addEventListener("drop", onDrag, { signal: abort.signal });
     return () => abort.abort();
-  }, [store]);
+  }, [store, folder]);
   return (
     isOver && (
       <div class="drop" onDragLeave={() => setOver(false)}>
         Drop to upload to {store}
+        {folder && `/${folder}`}
       </div>
     )
   );

@@ -3,13 +3,15 @@ import { excerpt } from "../../lib/bytes";
 import { useLoad } from "../../lib/load";
 import { amend, go, hrefWith, type Route } from "../../lib/route";
 import { getMessage, type Message, newestOf, oldestOf } from "../../server/messages";
-import type { Stream } from "../../server/streams";
+import { deleteMessage, type Stream } from "../../server/streams";
+import { DeleteDialog, type Target } from "../../ui/deletion";
+import { show } from "../../ui/dialog";
 import { Input, TimeInput } from "../../ui/inputs";
 import { Badge, Detail, Facts, Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
 import { Table } from "../../ui/table";
-import { Value } from "../../ui/value";
 import type { TabProps } from "../kind";
+import { Content } from "../messaging/content";
 
 const ROWS = 20;
 const NEWEST = { from: "", before: "", at: "" };
@@ -30,10 +32,30 @@ async function loadPage(
   return first === undefined ? [] : oldestOf({ ...range, first, last: Infinity }, ROWS);
 }
 
-function MessageDetail({ stream, seq }: { stream: string; seq: number }) {
-  const loaded = useLoad(() => getMessage(stream, { seq }), [seq]);
+const allowsDelete = ({ config }: Stream) => !config.deny_delete && !config.sealed;
+
+function targetsOf({ config }: Stream, { seq, subject }: Message): Target[] {
+  return [{ name: `${seq} ${subject}`, remove: () => deleteMessage(config.name, seq) }];
+}
+
+function MessageDetail({ stream, seq }: { stream: Stream; seq: number }) {
+  const loaded = useLoad(() => getMessage(stream.config.name, { seq }), [seq]);
+  const targets = loaded.data && allowsDelete(stream) && targetsOf(stream, loaded.data);
+  const close = () => amend({ item: "" });
   return (
-    <Detail title={`Message ${seq}`}>
+    <Detail
+      title={`Message ${seq}`}
+      actions={
+        targets && (
+          <button
+            class="danger"
+            onClick={() => show(<DeleteDialog noun="message" targets={targets} onDone={close} />)}
+          >
+            Delete
+          </button>
+        )
+      }
+    >
       <Await of={loaded}>
         {(message) =>
           message ? (
@@ -44,13 +66,7 @@ function MessageDetail({ stream, seq }: { stream: string; seq: number }) {
                   ["Stored", <Time of={message.time} />],
                 ]}
               />
-              <Value data={message.data} />
-              {message.headers.length > 0 && (
-                <>
-                  <h3>Headers</h3>
-                  <Facts of={message.headers} />
-                </>
-              )}
+              <Content {...message} />
             </>
           ) : (
             <Empty title="The stream does not have this message" />
@@ -122,6 +138,13 @@ export function Messages({ stream, at: route }: TabProps) {
                   label="Messages"
                   rows={rows}
                   id={({ seq }) => seq}
+                  deletion={
+                    allowsDelete(stream) && {
+                      noun: "message",
+                      nameOf: ({ seq }) => String(seq),
+                      targetsOf: (row) => targetsOf(stream, row),
+                    }
+                  }
                   link={({ seq }) => hrefWith({ item: String(seq) })}
                   isChosen={({ seq }) => String(seq) === item}
                   columns={[
@@ -140,7 +163,7 @@ export function Messages({ stream, at: route }: TabProps) {
             }
           </Await>
         </div>
-        {item && <MessageDetail stream={stream.config.name} seq={Number(item)} />}
+        {item && <MessageDetail stream={stream} seq={Number(item)} />}
       </div>
     </>
   );

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { matches } from "../../lib/subject";
 import { publish, send } from "../../server/api";
-import { parseHeaders } from "../../server/messages";
+import { typedHeaders } from "../../server/messages";
 import type { Stream } from "../../server/streams";
 import { Dialog, type Fields } from "../../ui/dialog";
 import { bytesOf, draftOf, Editor } from "../../ui/editor";
@@ -14,14 +14,10 @@ export function Publish({ stream: { config } }: { stream: Stream }) {
   async function submit({ subject = "", headers = "" }: Fields) {
     if (!config.subjects.some((pattern) => matches(pattern, subject)))
       throw new Error(`${config.name} does not take the subject "${subject}".`);
-    const wrong = headers
-      .split("\n")
-      .findIndex((line) => line.trim() && !parseHeaders(line).length);
-    if (wrong >= 0) throw new Error(`Line ${wrong + 1} of the headers is not "Name: value".`);
     const ack = await (config.no_ack ? send : publish)(
       subject,
       bytesOf(draft),
-      parseHeaders(headers),
+      typedHeaders(headers),
     );
     if (!ack?.seq) return "Sent, without an acknowledgement from the stream.";
     return ack.duplicate

@@ -2,13 +2,16 @@
 import { count, plural, size } from "../../lib/format";
 import type { Stream } from "../../server/streams";
 import { show } from "../../ui/dialog";
-import { Field } from "../../ui/inputs";
+import { DURATION, FLAG, LIST, oneOf, SIZE, wholeNumber } from "../../ui/settings";
 import { ConsumerList } from "../consumers/consumers";
 import type { Kind } from "../kind";
+import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
 import { Messages } from "./messages";
 import { Publish } from "./publish";
 import { Purge } from "./purge";
 import { Subjects } from "./subjects";
+
+const LIMIT = { format: wholeNumber(), placeholder: "No limit" };
 
 function inputsOf({ config: { subjects = [], mirror, sources = [] } }: Stream): string {
   return mirror
@@ -50,13 +53,18 @@ export const streams: Kind = {
         )}
       </>
     ),
-  fields: () => (
-    <Field label="Subjects" hint="Separated by blanks or commas">
-      <input name="subjects" placeholder="orders.>" required />
-    </Field>
-  ),
-  config: (_, { subjects }) => ({
-    subjects: subjects?.match(/[^\s,]+/g) ?? [],
-    allow_direct: true,
-  }),
+  settings: [
+    { field: "subjects", label: "Subjects", format: LIST, placeholder: "orders.> returns.*" },
+    DESCRIPTION,
+    { field: "retention", label: "Retention", format: oneOf("limits", "interest", "workqueue") },
+    MAX_AGE,
+    { field: "allow_msg_ttl", label: "Allow a TTL per message", format: FLAG },
+    { field: "duplicate_window", label: "Duplicate window", format: DURATION, placeholder: "2m" },
+    { field: "max_msgs", label: "Maximum messages", ...LIMIT },
+    { field: "max_msgs_per_subject", label: "Maximum per subject", ...LIMIT },
+    { field: "max_msg_size", label: "Maximum message size", ...LIMIT, format: SIZE },
+    { field: "discard", label: "When full, discard", format: oneOf("old", "new") },
+    ...STORAGE,
+  ],
+  defaults: { allow_direct: true },
 };
