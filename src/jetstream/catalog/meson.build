@@ -82,6 +82,6 @@ world_tests += files(
 )
 test(
   'stream_route_test',
-  executable('stream_route_test', 'route/stream_route_test.c', 'route/stream_route.c', dependencies: [base_dep, cmocka]),
+  executable('stream_route_test', 'route/stream_route_test.c', 'route/stream_route.c', '../config/assignment.c', dependencies: [base_dep, cmocka]),
   suite: 'unit',
 )
