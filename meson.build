@@ -32,6 +32,9 @@ add_project_arguments(
   '-D_GNU_SOURCE',
   language: 'c',
 )
+if cc.get_id() == 'clang' and cc.version().version_compare('>=15') # named numbers are enums here
+  add_project_arguments('-Wno-enum-float-conversion', language: 'c')
+endif
 if get_option('buildtype') == 'release'
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', language: 'c')
 endif
