@@ -56,11 +56,25 @@ static const char *trouble_of(unsigned n) {
     return is_good ? NULL : text;
 }
 
+static void delete_what_is_lost(void) {
+    enum { STREAM_NOT_FOUND = 10059 };
+    for (Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
+        while (book->is_written_off && book->deleted != YES) {
+            const Request *request = client_delete(pick(world.count), book);
+            if (client_wait(request) || client_error_of(request) == STREAM_NOT_FOUND)
+                book->deleted = YES;
+            wait_a_moment("the deletion of a lost stream");
+        }
+}
+
 /* A slow disk makes a false answer last long enough to do harm. */
 void operator_await_health(unsigned n) {
     world.servers[n].disk_ms = pick(3) ? 0 : pick(100);
-    for (const char *trouble; (trouble = trouble_of(n)) != NULL;)
+    for (const char *trouble; (trouble = trouble_of(n)) != NULL;) {
         wait_a_moment(trouble);
+        if (world.now_ms - began_ms > PATIENCE_MS / 2) /* a stream may wait for its only store */
+            delete_what_is_lost();
+    }
     seed_tell("n%u is healthy\n", n);
 }
 
@@ -78,17 +92,6 @@ static void write_off_single_replicas(unsigned n) {
         if (book->replicas == 1 && server_stream(n, book->name)) {
             ledger_write_off(book);
             watch_forget_group(book->group);
-        }
-}
-
-static void delete_what_is_lost(void) {
-    enum { STREAM_NOT_FOUND = 10059 };
-    for (Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
-        while (book->is_written_off && book->deleted != YES) {
-            const Request *request = client_delete(pick(world.count), book);
-            if (client_wait(request) || client_error_of(request) == STREAM_NOT_FOUND)
-                book->deleted = YES;
-            wait_a_moment("the deletion of a lost stream");
         }
 }
 

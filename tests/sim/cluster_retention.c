@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer.h"
+#include "machine_sim.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
 
@@ -118,7 +119,9 @@ void retention_end_entry(Stream *stream) {
     applying = NULL;
     for (uint64_t seq = last_seq_before + 1; seq <= stream->state.last_seq; seq++)
         note_stored(stream, record, seq);
-    if (book && stream->state.last_seq > book->last_applied)
+    /* A start that reads a damaged log may number messages wrongly, and discards them. */
+    bool is_replay = stream->is_replicated && !world.servers[machine_entered()].is_up;
+    if (book && !is_replay && stream->state.last_seq > book->last_applied)
         book->last_applied = stream->state.last_seq;
     if (book && stream->config->max_age_ns > 0)
         book->max_age_ns = stream->config->max_age_ns;

@@ -231,9 +231,33 @@ static void step(void) {
     let_time_pass();
 }
 
+/* A peer has heard of the block on which the victim's last answer as a leader rests. */
+static bool is_last_answer_witnessed(void) {
+    const SimServer *leader = &world.servers[victim];
+    for (unsigned n = 0; n < world.count && leader->led_block; n++) {
+        if (n == victim || !world.servers[n].is_up)
+            continue;
+        const Replica *peer = catalog_group(world.servers[n].all[0]->jetstream->catalog)->replica;
+        if (peer && witness_message(peer, leader->led_replica).hint >= leader->led_block)
+            return true;
+    }
+    return !leader->led_block;
+}
+
+/* Peers hear of it with the next heartbeat, unless a fault is in the way (README.md). */
+static void await_witness_of_last_answer(void) {
+    enum { HEARTBEATS_MS = 500 };
+    for (unsigned ms = 0; ms < SETTLE_MS && !is_last_answer_witnessed(); ms++) {
+        if (ms == HEARTBEATS_MS)
+            fault_heal_all();
+        world_run(1);
+    }
+}
+
 /* Only peers can tell a server that its log has lost its end. So they are up, though perhaps far
  * away, for as long as it chooses to wait for them. */
 static void damage_with_witnesses(void (*harm)(unsigned n)) {
+    await_witness_of_last_answer();
     server_end(victim, (ServerEnd)pick(3));
     world_run(any_while_ms());
     harm(victim);

@@ -18,7 +18,7 @@ typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT, FLOORS_
 
 /* What was seen of a replica last. */
 typedef struct Seen {
-    uint64_t applied, last, term, led_term;
+    uint64_t applied, last, term, led_term, led_index;
 } Seen;
 
 typedef struct SeenGroup {
@@ -137,6 +137,11 @@ static void watch_replica(unsigned n, const Replica *replica) {
             ledger_check_stream(ledger_book_of(stream), stream);
         if (replica->term > seen->newest_term)
             seen->newest_term = replica->term;
+    }
+    if (replica->leads && group->index_applied != last->led_index) {
+        last->led_index = group->index_applied;
+        world.servers[n].led_block = log_last_block(journal_log(replica->journal));
+        world.servers[n].led_replica = replica->id;
     }
     if (!stream || group->index_applied == last->applied || replica->is_in_steps)
         return;

@@ -17,6 +17,8 @@ typedef struct SimServer {
     unsigned starts;
     Worker **all;
     LogPosition last_block_at;
+    uint64_t led_block; /* its last block when it last applied an entry as a leader */
+    uint64_t led_replica;
     /* The rest is cluster_world.c's own. */
     char name[8];
     JournalStore *store;
