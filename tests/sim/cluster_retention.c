@@ -7,6 +7,7 @@
 #include "proto/timefmt.h"
 
 static const Record *applying; /* NULL: none */
+static Stream *applied_to;
 static uint64_t last_seq_before;
 
 static Fate *fate_of(const Stream *stream, uint64_t seq) {
@@ -90,6 +91,7 @@ static void note_ttl(Fate *fate, int64_t due_ns) {
 void retention_begin_entry(Stream *stream, const Record *record) {
     const char *numbers = record->payload.ptr;
     applying = record;
+    applied_to = stream;
     last_seq_before = stream->state.last_seq;
     if (record->type == RECORD_PURGE)
         note_purge(stream, record->subject, bytes_get_u64(numbers), bytes_get_u64(numbers + 8));
@@ -112,13 +114,17 @@ static void note_stored(Stream *stream, const Record *record, uint64_t seq) {
         note_ttl(fate, duration_parse(ttl, &ttl_ns) == OK ? record->time_ns + ttl_ns : INT64_MAX);
 }
 
+void retention_catch_up(void) {
+    for (uint64_t seq = last_seq_before + 1; applying && seq <= applied_to->state.last_seq; seq++)
+        note_stored(applied_to, applying, seq);
+}
+
 void retention_end_entry(Stream *stream) {
     const Record *record = applying;
     Book *book = ledger_book_of(stream);
     SubjectState of_subject;
+    retention_catch_up();
     applying = NULL;
-    for (uint64_t seq = last_seq_before + 1; seq <= stream->state.last_seq; seq++)
-        note_stored(stream, record, seq);
     /* A start that reads a damaged log may number messages wrongly, and discards them. */
     bool is_replay = stream->is_replicated && !world.servers[machine_entered()].is_up;
     if (book && !is_replay && stream->state.last_seq > book->last_applied)

@@ -8,5 +8,8 @@
 /* Around each call that applies an entry. */
 void retention_begin_entry(Stream *stream, const Record *record);
 void retention_end_entry(Stream *stream);
+/* Notes what the current entry, if any, has stored so far: consumers deliver in the middle of one.
+ */
+void retention_catch_up(void);
 /* Before the message is removed. */
 void retention_on_removal(Stream *stream, uint64_t seq);

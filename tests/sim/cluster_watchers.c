@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cluster_clients.h"
+#include "cluster_retention.h"
 #include "proto/headers.h"
 
 enum { WATCHERS_MAX = 3, HEARTBEAT_MS = 1000, SILENCE_MS = 2500, CATCH_UP_MS = 10 * 1000 };
@@ -120,6 +121,7 @@ static void on_delivery(Watcher *watcher, const Message *message) {
         watcher->resume_ms = 0;
         return;
     }
+    retention_catch_up();
     if (watcher->initial_upto == UINT64_MAX)
         watcher->initial_upto = book->last_applied;
     if (seq <= watcher->stream_seq || seq > next_due(watcher))
