@@ -17,12 +17,12 @@ enum { REDIRECTS_MAX = 10 };
 
 /* ---- what is loaded once, and stays ---- */
 
-#define FUNCTIONS(X)                                                                               \
-    X(global_init)                                                                                 \
-    X(version_info)                                                                                \
-    X(easy_init)                                                                                   \
-    X(easy_setopt) X(easy_perform) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) X(url)         \
-        X(url_set) X(url_get) X(url_cleanup) X(free)
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(global_init) X(version_info) X(free) \
+    X(easy_init) X(easy_setopt) X(easy_perform) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) \
+    X(url) X(url_set) X(url_get) X(url_cleanup)
+/* clang-format on */
 
 #define DECLARE(name) __typeof__(curl_##name) *(name);
 static struct { FUNCTIONS(DECLARE) } curl;
