@@ -1,7 +1,7 @@
 """/healthz answers 200 only when the next server may be taken away."""
 
 from deployment import Deployment
-from replicas import configure, create_filled, messages_of, until_on, wipe
+from replicas import administer, configure, create_filled, messages_of, until_on, wipe
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -73,3 +73,16 @@ def a_memory_stream_begins_empty_each_time_that_its_server_loses_its_disk(contex
             until_on(wire, "M", "n1")
             assert store(wire, "M", data)["seq"] == 1
         assert ask(wire, "STREAM.INFO.M")["config"]["storage"] == "memory"
+
+
+@test(only_ours=True)
+def a_removal_is_not_over_when_its_server_dies_during_the_handover(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, _, n3 = cluster
+        create_filled(wire, "S", 1, ["on:n3"])  # it has nowhere to go
+        administer(n1, "SERVER.REMOVE", {"peer": "n3"})
+        n3.kill()
+        until_unhealthy(n1, "repeat `nats server cluster peer-remove`")
+        cluster.until_whole()
+        administer(n1, "SERVER.REMOVE", {"peer": "n3"})
+        cluster.until_healthy()

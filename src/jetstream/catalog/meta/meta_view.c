@@ -40,6 +40,8 @@ static void add_members(const Catalog *catalog, MetaView *view) {
         view->is_replacing = view->is_replacing || is_replacing(catalog, &view->group, member);
         view->is_shrinking |=
             member->state == MEMBER_REMOVED && has_vote(&view->group, member->server->number);
+        view->is_removal_stalled |=
+            member->state == MEMBER_LEAVING && !catalog_is_online(catalog, member->server->number);
         if (member->state != MEMBER_UNSEATED)
             continue;
         view->is_rescued = view->is_rescued || member->is_given_up;
@@ -101,6 +103,9 @@ const char *meta_view_trouble(const MetaView *view) {
         return "JetStream is waiting for the replicas of its former store";
     if (view->is_shrinking)
         return "JetStream is waiting for a removed server to lose its vote in the meta group";
+    if (view->is_removal_stalled)
+        return "JetStream is removing a server that went offline before it had handed its streams "
+               "over. Start it, or repeat `nats server cluster peer-remove` to give them up";
     if (view->awaits_vote)
         return "JetStream has no vote in the meta group yet";
     if (!view->group.status.keeps_up || view->group.status.is_damaged || view->holds_streams)

@@ -10,11 +10,12 @@ typedef struct MetaView {
     bool is_clustered;                     /* else the rest is zero: the server decides alone */
     bool is_removed;                       /* from the cluster: its JetStream is disabled */
     bool is_shrinking;                     /* a server that was removed still has its vote */
-    bool is_replacing;    /* it has a new store, and the meta group still counts on the old one */
-    bool awaits_vote;     /* in the meta group */
-    bool holds_streams;   /* it has just started: start_wait_holds_streams */
-    bool is_rescued;      /* without servers that have neither come back nor been removed */
-    size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */
+    bool is_replacing; /* it has a new store, and the meta group still counts on the old one */
+    bool awaits_vote;  /* in the meta group */
+    bool is_removal_stalled; /* a server that is leaving is offline */
+    bool holds_streams;      /* it has just started: start_wait_holds_streams */
+    bool is_rescued;         /* without servers that have neither come back nor been removed */
+    size_t rescue_quorum;    /* of a META.RESCUE that waits; 0: none */
     Slice cluster;
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
     size_t pending;                       /* API requests that wait for a leader */
