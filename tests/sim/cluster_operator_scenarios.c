@@ -114,6 +114,40 @@ static void deposed_leader_refuses_a_publish(void) {
     cluster_finish();
 }
 
+static void delay_replicas_of(unsigned leader, unsigned delay_ms) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (n != leader && server_stream(n, book->name))
+            link_sim_set_path(leader, n, (LinkPath){.delay_ms = delay_ms});
+}
+
+/* The old leader wakes up with a committed update that it has yet to apply. The competitor of that
+ * update came later, and the new leader has answered it. */
+static void deposed_leader_ends_a_race(void) {
+    static const char expects_none[] = "Nats-Expected-Last-Subject-Sequence: 0";
+    char subject[16];
+    unsigned outsider = 0;
+
+    begin(4);
+    book = cluster_make_book(BOOK_LOG, 3);
+    watch_until_settled(SETTLE_MS);
+    const unsigned old = watch_leader_of(book);
+    while (server_stream(outsider, book->name))
+        outsider++;
+    (void)snprintf(subject, sizeof subject, "s%u.0", book->number);
+    delay_replicas_of(old, 40);
+    (void)client_ask_with(outsider, book, subject, expects_none, "");
+    world_run(70); /* the followers' replies are on their way */
+    world.servers[old].is_paused = true;
+    delay_replicas_of(old, 2 * ELECTIONS_MS);
+    world_run(ELECTIONS_MS);
+    const Request *late = client_ask_with(outsider, book, subject, expects_none, "");
+    (void)client_wait(late);
+    world.servers[old].is_paused = false;
+    world_run(3 * ELECTIONS_MS);
+    if (client_answer_count(late) != 1)
+        seed_fail("an update gets %u answers", client_answer_count(late));
+}
+
 const ClusterScenario cluster_operator_scenarios[] = {
     {"operator_does_anything", cluster_run_operator},
     {"rescue_is_sudden", cluster_run_sudden_rescue},
@@ -123,5 +157,6 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(second_voter_lacks_its_promotion),
     SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),
+    SCENARIO(deposed_leader_ends_a_race),
     {0},
 };

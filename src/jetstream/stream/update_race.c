@@ -24,7 +24,8 @@ typedef struct Waiting {
     Link link;
     Record draft; /* its bytes are in text, like the reply's; empty: this update has won */
     Slice reply;
-    uint64_t seq; /* of the winning message; 0: not stored yet */
+    uint64_t seq;          /* of the winning message; 0: not stored yet */
+    uint64_t index_before; /* of the newest entry when it came */
     char text[];
 } Waiting;
 
@@ -159,7 +160,7 @@ static Waiting *keep(UpdateRace *race, const Record *draft, Slice reply) {
     const Slice parts[] = {draft->subject, draft->headers, draft->payload, reply};
     size_t bytes = record_bytes(draft) + reply.len;
     Waiting *waiting = mem_alloc(sizeof *waiting + bytes);
-    *waiting = (Waiting){.draft = *draft};
+    *waiting = (Waiting){.draft = *draft, .index_before = race->lines.stream->group.index_last};
     Slice *const kept[] = {&waiting->draft.subject, &waiting->draft.headers,
                            &waiting->draft.payload, &waiting->reply};
     char *to = waiting->text;
@@ -242,7 +243,13 @@ static void refuse(Stream *stream, const Waiting *waiting) {
         verdict.error = api_error_with_u64(texts, JSStreamWrongLastSequenceErrF, waiting->seq);
         verdict.current_seq = waiting->seq;
     }
+    /* Only a later entry proves that this server still led when the update came (puback.c). */
+    Intake *intake = &stream->parts->intake;
+    const bool was_checking = intake->is_checking;
+    intake->is_checking =
+        stream->is_started && stream->group.index_applied <= waiting->index_before;
     stream_refuse(stream, waiting->reply, &ask, &verdict);
+    intake->is_checking = was_checking;
 }
 
 static void answer(Stream *stream, Link *link) {
