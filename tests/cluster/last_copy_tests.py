@@ -10,7 +10,7 @@ from pathlib import Path
 from erase_tests import tool
 from line import Line
 from line_tests import put_behind
-from replicated import call, contents, create, lead, messages_of, publish, publish_many, store_of, three
+from replicated import call, contents, create, lead, messages_of, publish, store_of, three
 from rig import Cluster, hold_port
 from run import test
 from server import HANG_S, Server, until
@@ -27,7 +27,8 @@ def roll_back_behind_n2(cluster, payloads):
     n1.stop()
     shutil.copytree(store_of(n1), f"{n1.dir}/snapshot", ignore=shutil.ignore_patterns("WITNESS"))
     with n1.start().wire() as wire:
-        publish_many(wire, [("S.x", payload) for payload in payloads])
+        for payload in payloads:  # one by one: retries during the election would change their order
+            publish(wire, "S.x", payload)
         for n in range(2):  # with these entries n3 logs how far the log of n1 goes
             call(wire, f"CONSUMER.CREATE.S.c{n}", {"stream_name": "S", "config": {"durable_name": f"c{n}"}})
     n1.kill()

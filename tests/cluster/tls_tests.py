@@ -6,7 +6,7 @@ import signal
 import tempfile
 
 from certs import Certs
-from rig import Cluster
+from rig import Cluster, hold_port
 from run import test
 from server import Server, free_port, until
 from wire import Msg
@@ -99,7 +99,11 @@ def a_gossiped_server_may_have_a_certificate_for_its_address_alone(context):
             if context.is_ours:
                 assert "handshake error" not in two.log_text()
                 stranger = add("n4", "stranger").start()
-                stranger.until_logged("TLS route handshake error")
+                with hold_port() as closed:  # the stranger may have dialled the others first
+                    late = add("n5", "other")
+                    late.block += f', advertise: "127.0.0.1:{closed.getsockname()[1]}"'
+                    late.start()
+                    stranger.until_logged("TLS route handshake error")
 
 
 @test()
