@@ -9,7 +9,9 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "journal/raft/replica_private.h"
+#include "link_sim.h"
 #include "machine_sim.h"
 
 enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };
@@ -239,6 +241,8 @@ static const char *trouble_of(const Book *book) {
     }
     if (!led)
         return book_is_live(book) ? "is gone" : NULL;
+    if (led->group.replica && stream_reach(led) != REACH_CLUSTER)
+        return "has a leader that is stepping down";
     return count == led->config->num_replicas ? NULL : "has another number of replicas";
 }
 
@@ -248,6 +252,9 @@ static const char *trouble_of_catalog(void) {
         const JournalGroup *group = catalog_group(world.servers[n].all[0]->jetstream->catalog);
         if (journal_health(world.servers[n].all[0]->journal) == ERR_IO)
             return "is on a disk that has failed";
+        machine_enter(n);
+        if (link_sim_is_connecting())
+            return "is on a server whose links are not up yet";
         if (!journal_leader(group))
             return "has no leader";
         if (group->index_applied != first->index_last)
