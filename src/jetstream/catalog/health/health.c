@@ -50,6 +50,13 @@ static bool is_stalled_elsewhere(const Catalog *catalog, const Assignment *assig
     return !has_survivor || (is_stalled && !is_own);
 }
 
+static bool has_abandoned_replica(const Assignment *assignment) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (assignment->marks[i] & MARK_ABANDONED)
+            return true;
+    return false;
+}
+
 /* NULL: this server need not wait for the stream. */
 static const char *awaited_repair(const Catalog *catalog, Membership membership,
                                   const Asset *asset) {
@@ -57,6 +64,8 @@ static const char *awaited_repair(const Catalog *catalog, Membership membership,
 
     if (asset->config->num_replicas < 2 || is_stalled_elsewhere(catalog, assignment))
         return NULL;
+    if (has_abandoned_replica(assignment) && catalog_is_here(catalog, asset))
+        return "a replica that was given up still has its vote";
     if (catalog->has_seen_repairs_end) /* the meta leader may be about to choose this server */
         return !catalog_is_here(catalog, asset) && repair_is_coming(catalog, asset)
                    ? "a replica is being placed"
