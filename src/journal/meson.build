@@ -29,6 +29,7 @@ journal_sources = files(
   'raft/replica_lost.c',
   'raft/replica_notice.c',
   'raft/replica_quiet.c',
+  'raft/former_leader.c',
   'raft/replica_reappend.c',
   'raft/replica_renew.c',
   'raft/replica_room.c',

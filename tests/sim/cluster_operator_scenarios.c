@@ -148,6 +148,19 @@ static void deposed_leader_ends_a_race(void) {
         seed_fail("an update gets %u answers", client_answer_count(late));
 }
 
+/* Only B has the last message, and does not know that A had it too. */
+static void leader_loses_its_unwitnessed_block(void) {
+    begin(3);
+    world_run(FAILOVER_MS);
+    server_end(c, END_KILL);
+    fault_back_up(a);
+    publish(a, book, 1);
+    server_end(a, END_POWER_CUT);
+    server_end(b, END_POWER_CUT);
+    fault_roll_back(a);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_operator_scenarios[] = {
     {"operator_does_anything", cluster_run_operator},
     {"rescue_is_sudden", cluster_run_sudden_rescue},
@@ -158,5 +171,6 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),
     SCENARIO(deposed_leader_ends_a_race),
+    SCENARIO(leader_loses_its_unwitnessed_block),
     {0},
 };
