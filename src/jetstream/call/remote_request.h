@@ -13,8 +13,9 @@ enum {
     KEEPS_TIMES_LEVEL = 4,     /* and RECORD_KEEPS_TIMES */
     KEEPS_POSITIONS_LEVEL = 5, /* and SOURCE_KEEPS_POSITIONS */
     RESET_CONSUMES_LEVEL = 6,  /* and the count of DELTA_RESET */
-    OPERATIONS_LEVEL = 7,      /* the entries and messages that release 0.2.0 added */
-    OWN_LEVEL = OPERATIONS_LEVEL,
+    OPERATIONS_LEVEL = 7,      /* tombstones, republish positions and positions of sources */
+    REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
+    OWN_LEVEL = REGIONS_LEVEL,
 };
 
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may
