@@ -2,11 +2,12 @@
 cargo = find_program('cargo', version: '>=1.85', required: get_option('clusters'))
 has_clusters = cargo.found()
 if has_clusters
+  rust_target = meson.is_cross_build() ? [host_machine.cpu_family() + '-unknown-linux-gnu'] : []
   consensus_lib = custom_target(
     'consensus',
     input: ['Cargo.toml', 'Cargo.lock', 'src/abi.rs', 'src/engine.rs', 'src/engine/pump.rs', 'src/engine/reads.rs', 'src/engine/runs.rs', 'src/engine/view.rs', 'src/host.rs', 'src/lib.rs', 'src/message.rs'],
     output: 'libconsensus.a',
-    command: [files('build.sh'), cargo, '@OUTPUT@'],
+    command: [files('build.sh'), cargo, '@OUTPUT@', find_program('strip'), rust_target],
   )
   consensus_status_lib = static_library('consensus_status', '../journal/raft/consensus_status.c', include_directories: inc)
   consensus_dep = declare_dependency(link_with: [consensus_lib, consensus_status_lib])
