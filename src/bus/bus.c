@@ -205,12 +205,17 @@ Slice queue_with_mark(char mark, Slice name, Buf *room) {
     return buf_slice(room);
 }
 
+static char mark_of(const Port *port, Slice origin) {
+    if (port->ops->gateway)
+        return SUB_GATEWAY_MARK;
+    return port->ops->kind == PORT_PEER && origin.len == 0 ? SUB_PEER_MARK : SUB_FAR_MARK;
+}
+
 Sub *sub_add_group(Account *account, Port *port, Slice subject, Slice name, Slice origin,
                    uint32_t members) {
     ASSERT(members > 0 && name.len > 0);
-    bool is_near = port->ops->kind == PORT_PEER && origin.len == 0;
     Buf room = {0};
-    Slice queue = queue_with_mark(is_near ? SUB_PEER_MARK : SUB_FAR_MARK, name, &room);
+    Slice queue = queue_with_mark(mark_of(port, origin), name, &room);
     Sub *sub = add(account, port, subject, queue, origin, false, members);
     buf_done(&room);
     return sub;
@@ -362,8 +367,9 @@ void account_each_server_sub(Account *account, Slice subject, Slice name,
         return;
     }
     Buf room = {0};
-    each_server_sub(account, subject, queue_with_mark(SUB_PEER_MARK, name, &room), each, cookie);
-    each_server_sub(account, subject, queue_with_mark(SUB_FAR_MARK, name, &room), each, cookie);
+    const char marks[] = {SUB_PEER_MARK, SUB_FAR_MARK, SUB_GATEWAY_MARK};
+    for (size_t i = 0; i < sizeof marks; i++)
+        each_server_sub(account, subject, queue_with_mark(marks[i], name, &room), each, cookie);
     buf_done(&room);
 }
 

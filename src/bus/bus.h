@@ -71,7 +71,7 @@ typedef enum PortKind {
     PORT_SYSTEM,
     PORT_IMPORT, /* another account, behind a service import */
     /* Other servers: */
-    PORT_PEER, /* of this cluster */
+    PORT_PEER, /* of this cluster, or of another one behind a gateway */
     PORT_LEAF, /* a leafnode of this one */
     PORT_HUB,  /* this one is a leafnode of it */
 } PortKind;
@@ -131,6 +131,9 @@ typedef struct PortOps {
     /* Optional, of PORT_PEER. The servers of a cluster form a ring, the same for all of them: how
      * far that server lies ahead of this one. */
     uint64_t (*ring_distance)(const Port *port);
+    /* Not NULL for a PORT_PEER of another cluster: the name of that cluster, and the round trip
+     * time to the server. */
+    Slice (*gateway)(const Port *port, uint64_t *out_rtt_ns);
     bool is_unrouted; /* the other servers of the cluster are not told of its subscriptions */
     bool is_untold;   /* nor are the other workers; it still gets what they have mailed */
 } PortOps;
@@ -153,10 +156,12 @@ struct Port {
  * Queue groups of other servers stand apart: their queue is the group's name behind a mark, which
  * no other queue begins with, and their max the number of members there. Members in this cluster
  * count as much as those here (SUB_PEER_MARK); those of leafnodes and hubs, ours or of others in
- * the cluster, get a message only when no other member can have it (SUB_FAR_MARK). sid, of
- * PORT_PEER: the cluster of leafnodes on whose behalf it asks; empty = for itself. */
-#define SUB_PEER_MARK '\t'
-#define SUB_FAR_MARK  ' '
+ * the cluster, get a message only when no other member can have it (SUB_FAR_MARK). Other clusters
+ * come last (SUB_GATEWAY_MARK). sid, of PORT_PEER: the cluster of leafnodes on whose behalf it
+ * asks; empty = for itself. */
+#define SUB_PEER_MARK    '\t'
+#define SUB_FAR_MARK     ' '
+#define SUB_GATEWAY_MARK '\n'
 struct Sub {
     Port *port;
     void *set;              /* private: where it is listed; NULL = the only one of its subject */
@@ -181,7 +186,8 @@ static inline Slice sub_sid(const Sub *sub) {
     return slice_from(sub->text + sub->subject_len + sub->queue_len, sub->sid_len);
 }
 static inline bool queue_is_marked(Slice queue) {
-    return queue.len > 0 && (queue.ptr[0] == SUB_PEER_MARK || queue.ptr[0] == SUB_FAR_MARK);
+    return queue.len > 0 && (queue.ptr[0] == SUB_PEER_MARK || queue.ptr[0] == SUB_FAR_MARK ||
+                             queue.ptr[0] == SUB_GATEWAY_MARK);
 }
 /* Without the mark. */
 static inline Slice queue_name(Slice queue) {

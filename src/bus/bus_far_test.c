@@ -17,13 +17,14 @@ typedef struct Peer {
     unsigned received, last_queues;
     char last_to[32], last_subject[32], queues[64];
     bool is_unwilling;
-    Slice origin;
+    Slice origin, cluster;
+    uint64_t rtt_ns;
 } Peer;
 
 typedef struct Fixture {
     Worker **all;
     Bus *buses[WORKERS];
-    Peer clients[WORKERS][2], leafs[2], peers[2]; /* servers on worker 1 */
+    Peer clients[WORKERS][2], leafs[2], peers[2], gateways[3]; /* servers on worker 1 */
 } Fixture;
 
 static void copy_text(char *out, size_t size, Slice from) {
@@ -76,6 +77,16 @@ static const PortOps peer_ops = {.kind = PORT_PEER,
                                  .objection = on_objection_of_peer,
                                  .origin = origin_of};
 
+static Slice cluster_of(const Port *base, uint64_t *out_rtt_ns) {
+    *out_rtt_ns = ((const Peer *)base)->rtt_ns;
+    return ((const Peer *)base)->cluster;
+}
+
+static const PortOps gateway_ops = {.kind = PORT_PEER,
+                                    .forward = on_forward,
+                                    .objection = on_objection_of_peer,
+                                    .gateway = cluster_of};
+
 static int set_up(void **state) {
     static const Slice names[] = {{"$G", 2}, {"$SYS", 4}};
     Fixture *fixture = mem_zalloc(sizeof *fixture);
@@ -90,6 +101,10 @@ static int set_up(void **state) {
         fixture->leafs[k].port = (Port){.ops = &leaf_ops, .home = fixture->all[1], .no_echo = true};
         fixture->peers[k].port = (Port){.ops = &peer_ops, .home = fixture->all[1]};
     }
+    for (unsigned k = 0; k < 3; k++) /* 0 and 1 are in the nearer cluster, though 1 is slow */
+        fixture->gateways[k] = (Peer){.port = {.ops = &gateway_ops, .home = fixture->all[1]},
+                                      .cluster = k < 2 ? LIT("near") : LIT("far"),
+                                      .rtt_ns = (uint64_t[]){10, 90, 50}[k]};
     *state = fixture;
     return 0;
 }
@@ -164,6 +179,59 @@ static void a_group_has_its_members_here_before_those_elsewhere(void **state) {
     for (unsigned i = 0; i < ROUNDS; i++)
         assert_int_equal(publish(fixture, i % WORKERS, "a"), 1);
     assert_int_equal(leaf->received, ROUNDS);
+}
+
+static Sub *add_members(Fixture *fixture, Peer *server, Slice origin) {
+    return sub_add_group(account_of(fixture, 1), &server->port, LIT("a"), LIT("q"), origin, 1);
+}
+
+static void a_group_prefers_its_cluster_then_leafnodes_then_the_nearest_cluster(void **state) {
+    Fixture *fixture = *state;
+    Peer *gateways = fixture->gateways;
+    const struct {
+        Peer *server;
+        Slice origin;
+    } order[] = {{&fixture->peers[0], {0}},
+                 {&fixture->leafs[0], {0}},
+                 {&gateways[1], {0}},
+                 {&gateways[0], LIT("its leafnodes")},
+                 {&gateways[2], {0}}};
+    enum { COUNT = sizeof order / sizeof order[0] };
+    Sub *subs[COUNT];
+    for (size_t i = COUNT; i-- > 0;)
+        subs[i] = add_members(fixture, order[i].server, order[i].origin);
+    for (size_t i = 0; i < COUNT; i++) {
+        settle(fixture);
+        for (unsigned k = 0; k < ROUNDS; k++)
+            assert_int_equal(publish(fixture, k % WORKERS, "a"), 1);
+        for (size_t k = 0; k < COUNT; k++)
+            assert_int_equal(order[k].server->received, k <= i ? ROUNDS : 0);
+        sub_remove(subs[i]);
+    }
+}
+
+static void the_servers_of_the_nearest_cluster_share_a_group(void **state) {
+    Fixture *fixture = *state;
+    for (unsigned k = 0; k < 3; k++)
+        (void)add_members(fixture, &fixture->gateways[k], (Slice){0});
+    settle(fixture);
+    for (unsigned i = 0; i < ROUNDS; i++)
+        (void)publish(fixture, i % WORKERS, "a");
+    assert_int_equal(fixture->gateways[0].received + fixture->gateways[1].received, ROUNDS);
+    assert_in_range(fixture->gateways[0].received, ROUNDS * 40 / 100, ROUNDS * 60 / 100);
+}
+
+static void a_message_whose_member_has_left_is_rerouted_to_another_cluster(void **state) {
+    Fixture *fixture = *state;
+    const Message message = {.subject = LIT("a"), .payload = LIT("x")};
+    (void)add_members(fixture, &fixture->gateways[0], LIT("its leafnodes"));
+    (void)add_members(fixture, &fixture->gateways[2], (Slice){0});
+    (void)bus_publish_directed(account_of(fixture, 1), message.subject, &message,
+                               &fixture->peers[0].port, &LIT("q"), 1);
+    settle(fixture);
+    assert_int_equal(fixture->gateways[0].received, 0);
+    assert_int_equal(fixture->gateways[2].received, 1);
+    assert_string_equal(fixture->gateways[2].queues, "q ");
 }
 
 static void servers_share_a_group_by_their_members(void **state) {
@@ -439,6 +507,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_message_goes_to_another_server_once),
         TEST(a_group_has_its_members_here_before_those_elsewhere),
+        TEST(a_group_prefers_its_cluster_then_leafnodes_then_the_nearest_cluster),
+        TEST(the_servers_of_the_nearest_cluster_share_a_group),
+        TEST(a_message_whose_member_has_left_is_rerouted_to_another_cluster),
         TEST(servers_share_a_group_by_their_members),
         TEST(what_another_server_sends_goes_to_the_groups_it_names),
         TEST(who_may_have_nothing_is_no_receiver),

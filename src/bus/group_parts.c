@@ -8,7 +8,9 @@
 static void parts_add(Parts *parts, Ref ref, uint32_t hash, Slice name) {
     PartSide side = SIDE_HERE;
     if (queue_is_marked(name)) {
-        side = name.ptr[0] == SUB_PEER_MARK ? SIDE_CLUSTER : SIDE_FAR;
+        side = name.ptr[0] == SUB_PEER_MARK  ? SIDE_CLUSTER
+               : name.ptr[0] == SUB_FAR_MARK ? SIDE_FAR
+                                             : SIDE_GATEWAY;
         name = queue_name(name);
         hash = queue_hash(name);
         parts->has_servers = true;
@@ -166,9 +168,56 @@ static uint64_t ring_distance(const Sub *sub) {
     return port->ops->ring_distance ? port->ops->ring_distance(port) : 0;
 }
 
+static bool is_candidate(const Sub *sub, const GroupChoice *choice) {
+    return sub && !(sub->flags & choice->flags_not) && sub->port != choice->no_echo &&
+           sub_may_have(sub, choice->to, choice->message, choice->from);
+}
+
+/* Members in one other cluster: its own clients, or those of its leafnodes. */
+typedef struct FarMembers {
+    Slice cluster;
+    bool is_of_leafnodes;
+} FarMembers;
+
+static bool is_among(const Sub *sub, FarMembers members) {
+    uint64_t rtt_ns;
+    return (sub->sid_len > 0) == members.is_of_leafnodes &&
+           slice_equal(sub->port->ops->gateway(sub->port, &rtt_ns), members.cluster);
+}
+
+/* The cluster with the shortest round trip. As here, its leafnodes come after its own clients. */
+static FarMembers find_nearest(const Part *parts, size_t count, const GroupChoice *choice) {
+    FarMembers nearest = {0};
+    uint64_t best_ns = 0;
+    for (size_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < part_len(&parts[i]); k++) {
+            const Sub *sub = part_member(&parts[i], k);
+            uint64_t rtt_ns;
+            if (!is_candidate(sub, choice))
+                continue;
+            const Slice cluster = sub->port->ops->gateway(sub->port, &rtt_ns);
+            if (nearest.cluster.len == 0 || rtt_ns < best_ns) {
+                nearest = (FarMembers){cluster, true};
+                best_ns = rtt_ns;
+            }
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < part_len(&parts[i]); k++) {
+            const Sub *sub = part_member(&parts[i], k);
+            if (is_candidate(sub, choice) && is_among(sub, (FarMembers){nearest.cluster, false}))
+                return (FarMembers){nearest.cluster, false};
+        }
+    }
+    return nearest;
+}
+
 Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *choice, Rand *rand,
                          uint64_t *out_weight) {
     const bool is_rerouted = message_reroutes(choice->message) > 0;
+    const bool is_gateway = count > 0 && parts[0].side == SIDE_GATEWAY;
+    const FarMembers nearest =
+        is_gateway && !is_rerouted ? find_nearest(parts, count, choice) : (FarMembers){0};
     Sub *chosen = NULL;
     uint64_t total = 0;
     for (size_t i = 0; i < count; i++) {
@@ -176,8 +225,9 @@ Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *cho
             continue;
         for (uint32_t k = 0; k < part_len(&parts[i]); k++) {
             Sub *sub = part_member(&parts[i], k);
-            if (!sub || (sub->flags & choice->flags_not) || sub->port == choice->no_echo ||
-                !sub_may_have(sub, choice->to, choice->message, choice->from))
+            if (!is_candidate(sub, choice))
+                continue;
+            if (is_gateway && (is_rerouted ? sub->sid_len > 0 : !is_among(sub, nearest)))
                 continue;
             total += sub->max;
             if (!chosen || (is_rerouted ? ring_distance(sub) < ring_distance(chosen)

@@ -8,7 +8,7 @@
 #include "bus/interest.h"
 
 /* Where the members are: the nearer ones come first. */
-typedef enum PartSide { SIDE_HERE, SIDE_CLUSTER, SIDE_FAR } PartSide;
+typedef enum PartSide { SIDE_HERE, SIDE_CLUSTER, SIDE_FAR, SIDE_GATEWAY } PartSide;
 
 /* The members with one subscribed subject, on one side. */
 typedef struct Part {
@@ -60,7 +60,8 @@ unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice);
 Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64_t start,
                          const GroupChoice *choice);
 /* Chooses by weight a subscription of another server that may have the message; or NULL. A rerouted
- * message goes to the next server of the ring instead, and so tries no server twice.
+ * message goes to the next server of the ring instead, and so tries no server twice. Parts of
+ * SIDE_GATEWAY come without others, and only the nearest of their clusters counts.
  * out_weight: of all that may. */
 Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *choice, Rand *rand,
                          uint64_t *out_weight);

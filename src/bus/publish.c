@@ -270,8 +270,11 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
             return;
     }
     size_t near = 0;
-    while (near < count && parts[near].side != SIDE_FAR)
+    while (near < count && parts[near].side < SIDE_FAR)
         near++;
+    size_t far = near;
+    while (far < count && parts[far].side == SIDE_FAR)
+        far++;
     /* A hub does not send by way of our cluster. */
     size_t reached = fanout->message->via & VIA_HUB ? parts_count_here(parts, near) : near;
     const Exchange *exchange = &fanout->account->bus->exchange;
@@ -280,10 +283,13 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
         return;
     if (reached > 0 && deliver_side(fanout, parts, reached, NULL))
         return;
-    if (near < count && message_reroutes(fanout->message) == 0 &&
-        deliver_side(fanout, parts + near, count - near, NULL))
+    if (near < far && message_reroutes(fanout->message) == 0 &&
+        deliver_side(fanout, parts + near, far - near, NULL))
         return;
-    if (fanout->from && fanout->from->ops->kind == PORT_PEER && near > 0)
+    if (far < count && !(fanout->message->via & (VIA_PEER | VIA_HUB)) &&
+        deliver_side(fanout, parts + far, count - far, NULL))
+        return;
+    if (fanout->from && fanout->from->ops->kind == PORT_PEER && (near > 0 || far < count))
         bus_reroute(fanout->account, fanout->to, fanout->message, parts->name);
 }
 

@@ -1,6 +1,6 @@
 /* Rerouting: a worker or server gets a message for a queue group whose members there have left, or
- * may not have it. It chooses another member, on this server or another of the cluster. So a member
- * that drains its subscription costs no message.
+ * may not have it. It chooses another member: on this server or another of the cluster, else in
+ * another cluster. So a member that drains its subscription costs no message.
  *
  * Only that group gets a rerouted message: all others have had it. For that reason it never goes to
  * a leafnode, whose protocol cannot say so. Clients without echo do not get it either, as its

@@ -107,7 +107,7 @@ void interest_watch_add(Account *account, InterestWatch *watch) {
     watch->count = interest_count(&account->interest, watch->subject, watch->queue);
     if (watch->queue.len) {
         Buf room = {0};
-        const char marks[] = {SUB_PEER_MARK, SUB_FAR_MARK};
+        const char marks[] = {SUB_PEER_MARK, SUB_FAR_MARK, SUB_GATEWAY_MARK};
         for (size_t i = 0; i < sizeof marks; i++)
             watch->count += interest_count(&account->interest, watch->subject,
                                            queue_with_mark(marks[i], watch->queue, &room));
