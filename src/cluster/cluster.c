@@ -52,6 +52,7 @@ void cluster_free(Cluster *cluster) {
     vec_done(&cluster->links);
     vec_done(&cluster->peers);
     vec_done(&cluster->ranges);
+    vec_done(&cluster->distances);
     if (cluster->main)
         free_main(cluster);
     mem_free(cluster);
@@ -105,6 +106,7 @@ void cluster_configure(Cluster *cluster, const ClusterOptions *options) {
             slice_to_text(options->name.len ? options->name : slice_from(made_up, sizeof made_up));
     }
     members_check_pins(cluster);
+    members_change_compression(cluster);
     routes_configure(cluster);
     members_tell_news(cluster);
 }
@@ -278,9 +280,10 @@ void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const 
             .last_activity_ns = link->conn.last_input_ns,
             .rtt_ns = link->rtt_ns,
             .pending_bytes = link->conn.pending_bytes,
+            .compression = compression_name(link->level),
             .counts = link->counts,
         };
-        if (link->is_up && !link_is_control(link))
+        if (link->is_up && link->setup->lane < CLUSTER_LANES)
             each(cookie, &info);
     }
 }
@@ -299,7 +302,7 @@ void cluster_stats(const Cluster *cluster, ClusterStats *out) {
     add_counts(&out->counts, &cluster->ended);
     for (size_t i = 0; i < cluster->links.len; i++) {
         const PeerLink *link = cluster->links.at[i];
-        out->lanes += link->is_up && !link_is_control(link);
+        out->lanes += link->is_up && link->setup->lane < CLUSTER_LANES;
         add_counts(&out->counts, &link->counts);
     }
 }

@@ -117,10 +117,11 @@ typedef struct LinkInfo {
     uint64_t last_activity_ns; /* monotonic */
     uint64_t rtt_ns;           /* 0 = not known yet */
     size_t pending_bytes;
+    Slice compression; /* at which this side writes: "s2_fast", "off" */
     LinkCounts counts;
 } LinkInfo;
 
-/* On cluster's worker: its lanes. */
+/* On cluster's worker: its lanes for accounts. */
 void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const LinkInfo *info),
                        void *cookie);
 

@@ -7,6 +7,7 @@
 
 #include "auth/permissions.h"
 #include "base/slice.h"
+#include "compression/compression.h"
 #include "tls/tls_options.h"
 
 /* Where another server of the cluster listens for this one. */
@@ -31,5 +32,6 @@ typedef struct ClusterOptions {
     double auth_timeout_s;          /* 0 = default */
     PermissionsOptions permissions; /* publish: what goes to others; subscribe: what comes */
     int64_t ping_interval_ns, ping_max, write_deadline_ns; /* 0 = default */
+    Compression compression; /* unless is_configured: COMPRESSION_ACCEPT */
     TlsOptions tls;
 } ClusterOptions;

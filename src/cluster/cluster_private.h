@@ -22,6 +22,8 @@ enum {
     CLUSTER_GREETINGS_MAX = 4096,
     IP_TEXT_BYTES = 46,
     LINK_PINGS_MAX = 2,
+    /* The distance of a server is the shortest of so many round trips, the newest. */
+    DISTANCE_PINGS = 4,
 };
 
 #define CLUSTER_AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
@@ -61,6 +63,14 @@ typedef struct LinkPace {
     uint64_t turn_ns; /* of the last turn that sent at once */
 } LinkPace;
 
+/* link_distance.c: of a server that has a control link. */
+typedef struct PeerDistance {
+    uint64_t session;
+    uint64_t name_hash;
+    uint64_t rtt_ns;
+    bool is_far; /* cluster_is_far */
+} PeerDistance;
+
 struct Cluster {
     Worker *home;
     const ClusterFacts *facts;
@@ -69,7 +79,9 @@ struct Cluster {
     VEC(Peer *) peers;
     VEC(PeerLink *) links;
     LinkPace pace;
-    LinkCounts ended; /* of lanes that have closed */
+    VEC(PeerDistance) distances;
+    uint64_t rtt_max_ns; /* of these */
+    LinkCounts ended;    /* of lanes that have closed */
     uint64_t slow_consumers, stale_connections;
     bool is_ending;    /* the server stops: homes post nothing more to the main worker */
     ClusterMain *main; /* NULL on other workers */
@@ -85,13 +97,13 @@ struct Peer {
     uint64_t session; /* names the Member of the main worker */
     unsigned index;
     Slice id, name; /* behind the struct */
-    PeerLink *control, *lanes[CLUSTER_LANES];
+    PeerLink *control, *lanes[LINK_LANES];
     unsigned link_count; /* that refer to it */
 };
 
 /* ---- link.c: a connection after its handshake, on its home ---- */
 
-enum { LANE_CONTROL = CLUSTER_LANES };
+enum { LANE_CONTROL = LINK_LANES };
 
 /* A connection after its handshake, on its way to its home, which owns it. */
 typedef struct LinkSetup {
@@ -104,7 +116,9 @@ typedef struct LinkSetup {
     Slice peer_id, peer_name, ip;
     uint64_t peer_jetstream_id;
     uint16_t port;
-    bool takes_congestion, takes_reroutes, takes_withdrawals, is_dialled;
+    bool takes_congestion, takes_reroutes, takes_withdrawals, takes_raft_lanes, is_dialled;
+    Compression offered;    /* by this side: in the handshake, or since a reload */
+    CompressionMode agreed; /* for this side */
     uint64_t ping_interval_ns, write_deadline_ns;
     bool retries_writes;
     unsigned ping_max;
@@ -120,6 +134,8 @@ struct PeerLink {
     int64_t start_ns; /* wall */
     Timer timer;
     uint64_t rtt_ns, sent_after_ns;
+    uint64_t recent_rtts_ns[DISTANCE_PINGS], pongs; /* of a control link */
+    CompressionMode level;                          /* at which it writes */
     unsigned pings_out;
     uint64_t doubted_ns; /* when link_doubt was called; 0 = it has answered since */
     bool is_up;
@@ -139,6 +155,27 @@ void link_doubt(PeerLink *link);
 void link_discard(PeerLink *link);
 /* Closes the links of that session; with 0, all. */
 void cluster_close_session(Cluster *cluster, uint64_t session, const char *reason);
+
+/* link_distance.c */
+/* The peer has answered a ping on its control link. */
+void link_distance_on_pong(PeerLink *control);
+/* Its control link has ended. */
+void link_distance_forget(PeerLink *control);
+/* The distance of the link's peer; 0: it is not known yet. */
+uint64_t link_distance_ns(const PeerLink *link);
+
+/* link_compression.c */
+/* What a server with these options offers. */
+Compression link_compression_of(const ClusterOptions *options);
+/* Sets setup->agreed, given the mode in the peer's Hello. False: that mode is not known. */
+bool link_compression_agree(LinkSetup *setup, Slice theirs);
+/* Starts the agreed compression behind what the link has sent so far. It takes the early input. */
+void link_compression_begin(PeerLink *link);
+/* The distance of the peer has changed. */
+void link_compression_adapt(PeerLink *link);
+/* On the main worker: the lanes of that session offer `now`. Those that need a new handshake for it
+ * close, and are dialled again. */
+void link_compression_change(Cluster *main, uint64_t session, Compression now);
 
 /* "127.0.0.1:6222 - rid:5 - text" */
 void cluster_log_as(LogLevel level, Slice ip, uint16_t port, uint64_t id, const char *format, ...)
@@ -164,11 +201,12 @@ typedef struct Member {
     /* Dialled: how it was reached. */
     ClusterUrl url;
     DialAddress dialled;
-    unsigned open_links;               /* control, and lanes on their homes */
-    uint8_t open_lanes[CLUSTER_LANES]; /* more than one while the older one ends */
-    bool is_dialling[CLUSTER_LANES];
-    Timer timer;       /* to dial lanes that are down */
-    Arena *news_arena; /* of the newest news; NULL: none yet */
+    unsigned open_links;            /* control, and lanes on their homes */
+    uint8_t open_lanes[LINK_LANES]; /* more than one while the older one ends */
+    bool is_dialling[LINK_LANES];
+    unsigned lane_count; /* older releases have no Raft lanes */
+    Timer timer;         /* to dial lanes that are down */
+    Arena *news_arena;   /* of the newest news; NULL: none yet */
     News news;
     Slice news_text; /* as it came */
     Map counts;      /* of connection_counts.c */
@@ -222,6 +260,8 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
                         const char *reason);
 /* After a reload: members whose key is not in pinned_certs leave. */
 void members_check_pins(Cluster *main);
+/* After a reload: lanes follow the option `compression`. */
+void members_change_compression(Cluster *main);
 /* Gossips the changes to all members, at the end of the turn. */
 void members_tell_news(Cluster *main);
 void members_init(Cluster *main);

@@ -48,6 +48,7 @@ static Greeting *greeting_new(Cluster *main, int fd, ConnCodec *codec, uint64_t 
     }
     greeting->cluster = main;
     greeting->id = main->facts->next_id(main->facts->cookie);
+    greeting->compression = link_compression_of(&main->main->options);
     greeting->arena = arena_new_small();
     greeting->nonce = make_nonce(greeting->arena);
     timer_init(&greeting->timer, on_timer);
@@ -75,6 +76,8 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .congestion = true,
         .reroutes = true,
         .withdrawals = true,
+        .raft_lanes = true,
+        .compression = compression_name(greeting->compression.mode),
         .jetstream_id = main->jetstream_id,
         .nonce = greeting->nonce,
     };
@@ -338,6 +341,8 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .takes_congestion = greeting->hello.congestion,
         .takes_reroutes = greeting->hello.reroutes,
         .takes_withdrawals = greeting->hello.withdrawals,
+        .takes_raft_lanes = greeting->hello.raft_lanes,
+        .offered = greeting->compression,
         .is_dialled = purpose != NULL,
         .ping_interval_ns = ping_interval_ns(options),
         .retries_writes = options->retries_writes,
@@ -349,6 +354,10 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
     };
     if (!tls_peer_is_pinned(greeting->conn.codec, options->tls.context)) {
         turn_down(greeting, TLS_NOT_PINNED);
+        return;
+    }
+    if (!link_compression_agree(setup, greeting->hello.compression)) {
+        turn_down(greeting, "unknown mode of compression: update the older server");
         return;
     }
     Member *member = lane == LANE_CONTROL

@@ -20,9 +20,10 @@ struct Greeting {
     Cluster *cluster;
     uint64_t id;
     GreetingPhase phase;
-    DialPurpose purpose; /* dialled; route and session 0: accepted. url in arena */
-    Arena *arena;        /* owned until it moves on */
-    Hello hello;         /* of the other side */
+    DialPurpose purpose;     /* dialled; route and session 0: accepted. url in arena */
+    Arena *arena;            /* owned until it moves on */
+    Hello hello;             /* of the other side */
+    Compression compression; /* as this side offers it */
     Slice nonce, ip;
     Slice secret; /* dialled: what the answer is to prove */
     uint16_t port;

@@ -117,7 +117,7 @@ void greeting_on_connect(Greeting *greeting, Slice json, Slice early) {
     } else if (!reason && !hello->is_lane) {
         on_control(greeting, early);
     } else if (!reason) {
-        if (hello->lane < 0 || hello->lane >= CLUSTER_LANES ||
+        if (hello->lane < 0 || hello->lane >= LINK_LANES ||
             !member_by_id(cluster->main, hello->server_id))
             greeting_refuse(greeting, "no such lane");
         else

@@ -20,6 +20,8 @@ static const JsonField hello_fields[] = {
     FLAG(congestion),
     FLAG(reroutes),
     FLAG(withdrawals),
+    FLAG(raft_lanes),
+    TEXT(compression),
     FIELD(jetstream_id, JSON_UINT),
     TEXT(nonce),
     FLAG(auth_required),

@@ -29,6 +29,8 @@ typedef struct Hello {
     bool congestion;       /* it understands FRAME_CONGESTION */
     bool reroutes;         /* and FRAME_REROUTED */
     bool withdrawals;      /* and FRAME_WITHDRAWAL */
+    bool raft_lanes;       /* it accepts LANE_RAFT and LANE_BULK */
+    Slice compression;     /* its mode for lanes; empty: it cannot compress */
     uint64_t jetstream_id; /* cluster_set_jetstream_id; older releases send none */
     Slice nonce;
     bool auth_required, agreed;

@@ -11,7 +11,12 @@
 #include "cluster/cluster_private.h"
 #include "proto/url.h"
 
-enum { FRAME_HEAD_BYTES = 5 };
+enum {
+    FRAME_HEAD_BYTES = 5,
+    /* The bulk lane is congested above this backlog, and its socket takes as much that it has not
+     * sent. So each sender's turn comes soon, and the network still has enough to carry. */
+    BULK_BACKLOG_BYTES = 128 * 1024,
+};
 
 static_assert(FRAME_HEAD_BYTES + (size_t)FRAME_BODY_BYTES_MAX <= CONN_KEPT_BYTES_MAX,
               "a whole frame is kept until it is complete");
@@ -222,6 +227,8 @@ static void end(PeerLink *link, const char *reason) {
     if (*slot_of(link) == link)
         *slot_of(link) = NULL;
     timer_cancel(cluster->home, &link->timer);
+    if (link_is_control(link))
+        link_distance_forget(link);
     for (size_t i = 0; i < cluster->ranges.len; i++) {
         const LinkHandler *handler = &cluster->ranges.at[i].handler;
         if (handler->down)
@@ -269,6 +276,10 @@ void link_open(Cluster *cluster, LinkSetup *setup) {
         conn_set_codec(&link->conn, setup->codec);
     link->conn.pending_max = facts->max_pending;
     link->conn.congested_bytes = facts->max_pending / 4;
+    if (setup->lane == LANE_BULK) {
+        link->conn.congested_bytes = BULK_BACKLOG_BYTES;
+        dial_limit_unsent(setup->fd, BULK_BACKLOG_BYTES);
+    }
     link->conn.retries_writes = setup->retries_writes;
     link->conn.write_deadline_ns =
         setup->write_deadline_ns ? setup->write_deadline_ns : facts->write_deadline_ns;
@@ -281,7 +292,10 @@ void link_open(Cluster *cluster, LinkSetup *setup) {
     timer_init(&link->timer, on_timer);
     timer_set(cluster->home, &link->timer, cluster->home->now_ns + LINK_FIRST_PING_NS);
     conn_append(&link->conn, setup->greeting);
+    link_compression_begin(link);
     begin(link);
+    if (link_is_control(link))
+        link_ping(link); /* for the distance */
     take_early(link);
 }
 
@@ -403,6 +417,8 @@ static void on_pong(PeerLink *link, Slice body) {
     memcpy(&sent_ns, body.ptr, sizeof sent_ns);
     link->rtt_ns = now_ns > sent_ns ? now_ns - sent_ns : 1;
     link->sent_after_ns = sent_ns;
+    if (link_is_control(link))
+        link_distance_on_pong(link);
 }
 
 uint64_t link_sent_after_ns(const PeerLink *link) {

@@ -5,6 +5,9 @@
  * and its worker is worker `lane % worker count`, on any server. So what arrives on a lane is where
  * the account lives, and all of an account between two servers keeps its order.
  *
+ * Two more lanes carry no account. Replicated groups use them when the other server is far, so that
+ * a full lane holds up neither their heartbeats nor their small appends.
+ *
  * One Cluster per worker (worker->cluster), the main worker's too; a Peer and its links belong to
  * the worker that knows them. cluster.h finds, dials and admits the peers.
  *
@@ -24,6 +27,13 @@
 typedef struct Cluster Cluster;
 typedef struct Peer Peer;         /* another server of the cluster, as one worker knows it */
 typedef struct PeerLink PeerLink; /* one socket to it: control or a lane */
+
+/* The Raft lanes, which older releases lack. The bulk lane counts as congested with little backlog.
+ */
+enum { LANE_RAFT = CLUSTER_LANES, LANE_BULK, LINK_LANES };
+
+/* A server is far from this round trip on. */
+#define LINK_FAR_NS UINT64_C(5000000)
 
 /* What a frame is. Each part of the cluster has a range of its own and names the types in it. An
  * unknown type ends the link: servers agree on the version of the frames first. */
@@ -106,7 +116,7 @@ LinkCounts *link_counts(PeerLink *link);
 uint64_t link_id(const PeerLink *link);
 Peer *link_peer(const PeerLink *link);
 bool link_is_control(const PeerLink *link);
-/* Below CLUSTER_LANES; not for the control link. */
+/* Below LINK_LANES; not for the control link. */
 unsigned link_lane(const PeerLink *link);
 /* The other server understands FRAME_CONGESTION; older releases do not. */
 bool link_takes_congestion(const PeerLink *link);
@@ -130,3 +140,11 @@ Peer *cluster_find_peer(const Cluster *cluster, Slice name);
 /* Each peer that this worker has a link to. each must not end links. */
 void cluster_each_peer(const Cluster *cluster, void (*each)(void *cookie, Peer *peer),
                        void *cookie);
+
+/* These three answer on any worker; the answers change by mail. */
+/* The round trip to the server of that name, without time in queues. 0: it is not known. */
+uint64_t cluster_rtt_ns(const Cluster *cluster, Slice name);
+/* The same for the furthest server that has a link. */
+uint64_t cluster_rtt_max_ns(const Cluster *cluster);
+/* The server of that name is far, and has the Raft lanes. */
+bool cluster_is_far(const Cluster *cluster, Slice name);

@@ -84,6 +84,7 @@ static void open_rig(Rig *rig, Slice early) {
                          .ip = LIT("127.0.0.1"),
                          .ping_interval_ns = NS_PER_S,
                          .ping_max = 2,
+                         .agreed = COMPRESSION_OFF,
                          .greeting = LIT("hello"),
                          .early = arena_copy(arena, early)};
     link_open(rig->all[0]->cluster, setup);

@@ -96,6 +96,7 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         .port = setup->port,
         .is_dialled = url != NULL,
         .jetstream_id = setup->peer_jetstream_id,
+        .lane_count = setup->takes_raft_lanes ? LINK_LANES : CLUSTER_LANES,
     };
     if (url) {
         member->url = (ClusterUrl){arena_copy(arena, url->host), arena_copy(arena, url->user),
@@ -174,7 +175,7 @@ void member_doubt(Member *member) {
 }
 
 static void dial_lanes(Member *member) {
-    for (unsigned lane = 0; member->may_have_lanes && lane < CLUSTER_LANES; lane++) {
+    for (unsigned lane = 0; member->may_have_lanes && lane < member->lane_count; lane++) {
         const DialPurpose purpose = {.session = member->session,
                                      .lane = lane,
                                      .url = member->url,
@@ -246,6 +247,18 @@ void cluster_set_jetstream_id(Cluster *main, uint64_t id) {
     review_lanes(main);
 }
 
+/* What this server offers on its lanes to the member. */
+static Compression compression_for(const Member *member) {
+    return link_compression_of(&member->main->main->options);
+}
+
+void members_change_compression(Cluster *main) {
+    for (size_t i = 0; i < main->main->members.len; i++) {
+        const Member *member = main->main->members.at[i];
+        link_compression_change(main, member->session, compression_for(member));
+    }
+}
+
 void member_take_link(Member *member, LinkSetup *setup) {
     Cluster *cluster = member->main;
     unsigned lane = setup->lane;
@@ -256,9 +269,13 @@ void member_take_link(Member *member, LinkSetup *setup) {
         members_tell_news(cluster);
         return;
     }
+    const Compression now = compression_for(member);
+    bool was_reloaded = !compression_equal(&setup->offered, &now); /* during the handshake */
     member->is_dialling[lane] = false;
     member->open_lanes[lane]++;
     worker_post(cluster->home, cluster->home->all[lane % cluster->home->count], &setup->mail);
+    if (was_reloaded)
+        link_compression_change(cluster, member->session, now);
 }
 
 /* Behind a load balancer, a lane is dialled until the right server answers. */

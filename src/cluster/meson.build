@@ -9,6 +9,8 @@ cluster_sources = files(
   'hello.c',
   'jetstream_links.c',
   'link.c',
+  'link_compression.c',
+  'link_distance.c',
   'link_pace.c',
   'members.c',
   'peer_congestion.c',
@@ -20,8 +22,8 @@ cluster_sources = files(
   'replica_link.c',
   'routes.c',
 )
-cluster_lib = static_library('cluster', cluster_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, openssl])
-cluster_dep = declare_dependency(link_with: cluster_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, openssl])
+cluster_lib = static_library('cluster', cluster_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, compression_dep, openssl])
+cluster_dep = declare_dependency(link_with: cluster_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, compression_dep, openssl])
 
 test('link_test', executable('link_test', 'link_test.c', dependencies: [cluster_dep, cmocka]), suite: 'unit')
 test('peer_port_test', executable('peer_port_test', 'peer_port_test.c', include_directories: test_inc,

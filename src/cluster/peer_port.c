@@ -3,6 +3,10 @@
 #include "cluster/peer_private.h"
 #include "proto/subject.h"
 
+static bool carries_accounts(const PeerLink *link) {
+    return !link_is_control(link) && link_lane(link) < CLUSTER_LANES;
+}
+
 static void on_up(void *cookie, PeerLink *link);
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner);
 static void on_drained(void *cookie, PeerLink *link);
@@ -134,7 +138,7 @@ static PeerLane **lane_of(PeerPorts *ports, const PeerLink *link) {
 
 static void on_up(void *cookie, PeerLink *link) {
     PeerPorts *ports = cookie;
-    if (link_is_control(link))
+    if (!carries_accounts(link))
         return;
     PeerLane *lane = mem_zalloc(sizeof *lane);
     lane->ports = ports;
@@ -169,7 +173,7 @@ static void run_tell(Task *task) {
 }
 
 static void on_drained(void *cookie, PeerLink *link) {
-    if (link_is_control(link))
+    if (!carries_accounts(link))
         return;
     PeerLane *lane = *lane_of(cookie, link);
     for (size_t i = 0; i < lane->count; i++) {
@@ -255,7 +259,7 @@ static void lane_free(PeerLane *lane) {
 
 static void on_down(void *cookie, PeerLink *link) {
     PeerPorts *ports = cookie;
-    if (link_is_control(link))
+    if (!carries_accounts(link))
         return;
     PeerLane **slot = lane_of(ports, link), *lane = *slot;
     *slot = NULL;
@@ -321,7 +325,7 @@ static bool take_congestion(const PeerLane *lane, Slice body) {
 }
 
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
-    PeerLane *lane = link_is_control(link) ? NULL : *lane_of(cookie, link);
+    PeerLane *lane = carries_accounts(link) ? *lane_of(cookie, link) : NULL;
     AccountFrame account;
     bool is_good = lane != NULL;
     switch (is_good ? type : 0) {

@@ -137,6 +137,10 @@ Status dial_start(const DialAddress *address, int *out_fd) {
     return OK;
 }
 
+void dial_limit_unsent(int fd, int bytes) {
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
 void dial_address_text(const DialAddress *address, char *out) {
     struct sockaddr_storage from = {0};
     memcpy(&from, address->bytes, address->len);

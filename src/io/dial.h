@@ -30,5 +30,9 @@ void dial_give_up_lookups(void);
  * at once. Whether it came about shows when it can be read or written. ERR_IO: errno. */
 MUST_CHECK Status dial_start(const DialAddress *address, int *out_fd);
 
+/* The socket takes no more while so many of its bytes are not sent, whatever is on its way already.
+ * So the backlog stays with the owner. Without effect on other sockets than TCP's. */
+void dial_limit_unsent(int fd, int bytes);
+
 /* "127.0.0.1". out has 46 bytes. */
 void dial_address_text(const DialAddress *address, char *out);

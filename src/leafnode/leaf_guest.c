@@ -126,7 +126,7 @@ void leaf_guests_accept(LeafGuests *guests, int fd, ConnCodec *codec, bool is_de
     guest->guests = guests;
     guest->compression = leaf_compression_offer(&guests->compression, codec != NULL);
     if (is_deflated)
-        guest->compression.mode = LEAF_COMPRESSION_UNSUPPORTED;
+        guest->compression.mode = COMPRESSION_UNSUPPORTED;
     guest->id = facts->next_id(facts->cookie);
     guest->start_ns = clock_wall_ns();
     guest->arena = arena_new_small();
@@ -173,23 +173,24 @@ static void on_closed(Conn *conn, ConnEnd end) {
 }
 
 static bool may_send_info(const LeafGuest *guest) {
-    const LeafCompressionMode mode = guest->compression.mode;
-    return !guest->has_info && (mode == LEAF_COMPRESSION_ACCEPT || leaf_compression_is_on(mode));
+    const CompressionMode mode = guest->compression.mode;
+    return !guest->has_info && (mode == COMPRESSION_ACCEPT || compression_is_on(mode));
 }
 
 /* The remote offers to compress. True: a codec has taken rest, or the connection is closed. */
 static bool on_info(LeafGuest *guest, Slice json, Slice rest) {
-    LeafCompressionMode *mode = &guest->compression.mode;
+    CompressionMode *mode = &guest->compression.mode;
     LeafHello info;
     guest->has_info = true;
     if (leaf_read_hello(json, guest->conn.home->turn, &info) != OK ||
-        leaf_compression_agree(*mode, info.compression, mode) != OK) {
+        compression_agree(*mode, info.compression, mode) != OK) {
         leaf_guest_close(guest, "Protocol Violation", "unsupported compression mode");
         return true;
     }
-    if (!leaf_compression_is_on(*mode))
+    if (!compression_is_on(*mode))
         return false;
-    leaf_s2_begin(&guest->conn, leaf_s2_codec_new(), guest->way == AUTH_LEAFNODE_WEBSOCKET, rest);
+    leaf_s2_begin(&guest->conn, compression_codec_new(), guest->way == AUTH_LEAFNODE_WEBSOCKET,
+                  rest);
     send_info(guest);
     wait_for(guest, guest->guests->auth_timeout_ns);
     return true;
@@ -225,8 +226,8 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
         }
         if (!guest->has_info)
             guest->compression.mode = slice_equal(guest->hello.compress_mode, LIT("off"))
-                                          ? LEAF_COMPRESSION_OFF
-                                          : LEAF_COMPRESSION_UNSUPPORTED;
+                                          ? COMPRESSION_OFF
+                                          : COMPRESSION_UNSUPPORTED;
         guest->early = arena_copy(guest->arena, slice_from(data + at + used, len - at - used));
         leaf_login(guest);
         return len;

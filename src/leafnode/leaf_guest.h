@@ -15,7 +15,7 @@ struct LeafGuests {
     LeafUrls of_cluster; /* in url_arena */
     Arena *url_arena;
     bool is_isolated, allows_extensions, retries_writes;
-    LeafCompression compression;
+    Compression compression;
     uint64_t auth_timeout_ns, write_deadline_ns;
     TlsOptions tls; /* only what has no texts; with a reference of its context */
     Map64 waiting;  /* id -> LeafGuest */
@@ -42,7 +42,7 @@ typedef struct LeafGuest {
     uint16_t port;
     char ip[46];
     char nonce[NONCE_LEN];
-    LeafCompression compression; /* as offered; as agreed once has_info */
+    Compression compression; /* as offered; as agreed once has_info */
     bool has_info;
     Slice proxy; /* key of the trusted proxy that it came through; empty = none */
     AuthConnection way;

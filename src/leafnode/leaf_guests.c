@@ -228,7 +228,7 @@ static void info_arrives(Worker *here, Mail *mail) {
 }
 
 void leaf_guests_set_urls(LeafGuests *guests, const LeafUrls *urls) {
-    LeafInfoParts parts = {.ip = guests->ip, .compression = LEAF_COMPRESSION_UNSUPPORTED};
+    LeafInfoParts parts = {.ip = guests->ip, .compression = COMPRESSION_UNSUPPORTED};
     const LeafUrls *old = &guests->of_cluster;
     void *admitted;
     if (slice_list_equal(old->tcp, old->tcp_count, urls->tcp, urls->tcp_count) &&

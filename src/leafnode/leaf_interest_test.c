@@ -48,7 +48,7 @@ static void connect_as(Other *other, Slice cluster, bool is_hub, bool is_isolate
                                  .cluster = cluster,
                                  .is_spoke = is_hub,
                                  .is_isolated = is_isolated,
-                                 .compression.mode = LEAF_COMPRESSION_OFF,
+                                 .compression.mode = COMPRESSION_OFF,
                                  .user_limits = leaf_user_limits(NULL)};
     assert_int_equal(
         leaf_rules_make(&facts, 0, (Slice){0}, &(LeafRuleParts){0}, NULL, &admission->rules), OK);

@@ -7,27 +7,8 @@
 
 #include "auth/auth.h"
 #include "base/slice.h"
+#include "compression/compression.h"
 #include "tls/tls_options.h"
-
-/* In the order of the levels from LEAF_S2_UNCOMPRESSED on. */
-typedef enum LeafCompressionMode {
-    LEAF_S2_AUTO,                 /* the level follows the round trip time */
-    LEAF_COMPRESSION_UNSUPPORTED, /* like a server that does not know of compression */
-    LEAF_COMPRESSION_OFF,
-    LEAF_COMPRESSION_ACCEPT, /* as the other side wants */
-    LEAF_S2_UNCOMPRESSED,
-    LEAF_S2_FAST,
-    LEAF_S2_BETTER,
-    LEAF_S2_BEST,
-} LeafCompressionMode;
-enum { LEAF_S2_LEVELS = 4 };
-
-typedef struct LeafCompression {
-    LeafCompressionMode mode;
-    int64_t thresholds_ns[LEAF_S2_LEVELS]; /* the longest round trip of each level; 0 skips it */
-    size_t threshold_count;                /* 0 = 10 ms, 50 ms, 100 ms */
-    bool is_configured;
-} LeafCompression;
 
 typedef struct LeafUrl {
     Slice host, user, password; /* user empty = none */
@@ -59,7 +40,7 @@ typedef struct LeafRemoteOptions {
     bool migrates;           /* without this remote, others lead the account's streams */
     int64_t migrate_delay_ns;
     int64_t dial_timeout_ns, first_info_timeout_ns; /* 0 = default */
-    LeafCompression compression;
+    Compression compression;
     bool asks_deflate, asks_no_masking; /* of a WebSocket */
     LeafUrl proxy;            /* an HTTP proxy that WebSockets go through; no host = none */
     int64_t proxy_timeout_ns; /* 0 = the dial timeout */
@@ -82,7 +63,7 @@ typedef struct LeafOptions {
     Slice min_version;
     bool needs_proxy;
     bool retries_writes; /* write_timeout: retry */
-    LeafCompression compression;
+    Compression compression;
     int64_t reconnect_ns, dial_timeout_ns, write_deadline_ns; /* 0 = default */
     TlsOptions tls;
     const LeafRemoteOptions *remotes;

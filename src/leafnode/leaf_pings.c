@@ -2,9 +2,9 @@
 #include "leafnode/leaf_private.h"
 
 void leaf_adapt_compression(LeafConn *leaf) {
-    if (leaf_compression_is_on(leaf->compression.mode) && conn_is_open(&leaf->conn))
-        leaf_s2_codec_set_level(leaf->conn.codec,
-                                leaf_compression_level(&leaf->compression, leaf->rtt_ns));
+    if (compression_is_on(leaf->compression.mode) && conn_is_open(&leaf->conn))
+        compression_codec_set_level(leaf->conn.codec,
+                                    compression_level(&leaf->compression, leaf->rtt_ns));
 }
 
 void leaf_on_pong(LeafConn *leaf) {
@@ -49,8 +49,8 @@ void leaf_on_ping_interval(LeafConn *leaf) {
     /* A PONG is no sign of life of its own: or each second PING would be left out. */
     bool is_caught_up = home->now_ns - leaf->conn.last_input_ns >= facts->ping_interval_ns ||
                         leaf->conn.last_input_ns == leaf->rtt_start_ns + leaf->rtt_ns;
-    bool needs_rtt =
-        leaf->rtt_ns == 0 || (leaf->compression.mode == LEAF_S2_AUTO && leaf->pings_out == 0);
+    bool needs_rtt = leaf->rtt_ns == 0 ||
+                     (leaf->compression.mode == COMPRESSION_S2_AUTO && leaf->pings_out == 0);
     if (is_caught_up || needs_rtt) {
         leaf->pings_out++;
         leaf->rtt_start_ns = home->now_ns;

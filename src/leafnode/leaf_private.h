@@ -123,7 +123,7 @@ typedef struct LeafAdmission {
     LeafExtensions extensions;
     LeafUserLimits user_limits;
     Slice name, cluster, domain, remote_account, user, version, proxy;
-    LeafCompression compression; /* as agreed */
+    Compression compression; /* as agreed */
     int64_t start_ns;
     bool is_spoke, is_isolated, is_websocket, has_headers, has_traces;
     uint64_t write_deadline_ns;
@@ -187,8 +187,8 @@ struct LeafConn {
     struct LeafLeave *leave; /* not NULL while its subscriptions are removed in steps */
     struct LeafWalk *walk;   /* not NULL while all interest is sent to it in steps */
     Slice name, cluster, domain, remote_account, user, version, proxy;
-    LeafCompression compression; /* as agreed */
-    Slice first_info;            /* its JSON, if that came before the handshake of TLS */
+    Compression compression; /* as agreed */
+    Slice first_info;        /* its JSON, if that came before the handshake of TLS */
     bool has_agreed_compression;
     uint64_t dial_until_ns; /* mono; 0 once the socket is known to be connected */
     DrainWait stream_wait;  /* input is paused until a congested stream has drained */
@@ -423,14 +423,14 @@ typedef struct LeafInfoParts {
     Slice account;
     bool is_system;
     bool needs_tls, verifies_tls;
-    LeafCompressionMode compression;       /* in the first INFO */
+    CompressionMode compression;           /* in the first INFO */
     const PermissionsOptions *permissions; /* NULL: none */
     LeafUrls urls;
 } LeafInfoParts;
 void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *parts);
 /* nonce: of the other side's INFO. ERR_UNSUPPORTED: it cannot be signed. */
 MUST_CHECK Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *target,
-                                     Slice account, Slice nonce, LeafCompressionMode compression);
+                                     Slice account, Slice nonce, CompressionMode compression);
 
 /* leaf_limits.c */
 /* False: its account has no room for it, and it was closed. */
@@ -453,5 +453,5 @@ static inline LeafExtensions leaf_extensions(bool are_allowed, const LeafFacts *
 }
 
 /* leaf_recompress.c. On the main worker. remote 0: of the accepted connections. */
-void leaf_recompress(Leafnodes *main, uint64_t remote, const LeafCompression *before,
-                     const LeafCompression *now);
+void leaf_recompress(Leafnodes *main, uint64_t remote, const Compression *before,
+                     const Compression *now);

@@ -5,31 +5,20 @@
 typedef struct RecompressMail {
     Mail mail;
     uint64_t remote; /* 0: the accepted connections */
-    LeafCompression before, now;
+    Compression before, now;
 } RecompressMail;
-
-static bool can_stay(LeafCompressionMode agreed, LeafCompressionMode before,
-                     LeafCompressionMode now) {
-    if (now == before)
-        return true;
-    if (leaf_compression_is_on(agreed))
-        return leaf_compression_is_on(now);
-    const bool other_declines = leaf_compression_is_on(before) ||
-                                (agreed == LEAF_COMPRESSION_UNSUPPORTED && before != agreed);
-    return other_declines || now == LEAF_COMPRESSION_OFF || now == LEAF_COMPRESSION_UNSUPPORTED;
-}
 
 static void recompress(LeafConn *leaf, const RecompressMail *change) {
     const bool is_websocket =
         leaf->target ? leaf->target->options.urls[0].is_websocket : leaf->is_websocket;
-    const LeafCompression before = leaf_compression_offer(&change->before, is_websocket),
-                          now = leaf_compression_offer(&change->now, is_websocket);
+    const Compression before = leaf_compression_offer(&change->before, is_websocket),
+                      now = leaf_compression_offer(&change->now, is_websocket);
 
     if (leaf->target && !leaf->has_agreed_compression) {
         leaf->target->options.compression = change->now;
-    } else if (!can_stay(leaf->compression.mode, before.mode, now.mode)) {
+    } else if (!compression_can_stay(leaf->compression.mode, before.mode, now.mode)) {
         leaf_close(leaf, "Client Closed", NULL);
-    } else if (leaf_compression_is_on(leaf->compression.mode) && leaf_compression_is_on(now.mode)) {
+    } else if (compression_is_on(leaf->compression.mode) && compression_is_on(now.mode)) {
         leaf->compression = now;
         if (leaf->phase == LEAF_OPENED)
             leaf_adapt_compression(leaf);
@@ -49,9 +38,9 @@ static void on_mail(Worker *here, Mail *mail) {
     mem_free(change);
 }
 
-void leaf_recompress(Leafnodes *main, uint64_t remote, const LeafCompression *before,
-                     const LeafCompression *now) {
-    if (leaf_compression_equal(before, now))
+void leaf_recompress(Leafnodes *main, uint64_t remote, const Compression *before,
+                     const Compression *now) {
+    if (compression_equal(before, now))
         return;
     for (unsigned i = 0; i < main->home->count; i++) {
         RecompressMail *change = mem_alloc(sizeof *change);

@@ -177,7 +177,7 @@ static void renew_tls(LeafRemote *remote, const TlsOptions *now) {
     tls_context_unref(old);
 }
 
-static void renew_compression(LeafRemote *remote, const LeafCompression *now) {
+static void renew_compression(LeafRemote *remote, const Compression *now) {
     if (remote->is_under_way)
         leaf_recompress(remote->remotes->main, remote->id, &remote->options.compression, now);
     remote->options.compression = *now;

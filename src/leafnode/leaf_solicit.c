@@ -159,25 +159,25 @@ void leaf_on_handshake(Conn *conn, const char *why) {
 /* True: the connection is closed, or compressed from here on: then the hub repeats its INFO. */
 static bool begin_compression(LeafConn *leaf, const LeafHello *hello, Slice rest) {
     const bool is_websocket = leaf->target->options.urls[0].is_websocket;
-    LeafCompression *agreed = &leaf->compression;
+    Compression *agreed = &leaf->compression;
     Worker *home = leaf->leafnodes->home;
     Buf line = {0};
     leaf->has_agreed_compression = true;
     leaf->reach = LEAF_REACHED;
     *agreed = leaf_compression_offer(&leaf->target->options.compression, is_websocket);
-    if (leaf_compression_agree(agreed->mode, hello->compression, &agreed->mode) != OK) {
+    if (compression_agree(agreed->mode, hello->compression, &agreed->mode) != OK) {
         leaf_close(leaf, "Protocol Violation", "unsupported compression mode");
         return true;
     }
-    if (agreed->mode == LEAF_COMPRESSION_UNSUPPORTED && leaf->target->options.asks_deflate)
-        agreed->mode = LEAF_COMPRESSION_OFF; /* a hub offers no S2 on a WebSocket that compresses */
-    if (!leaf_compression_is_on(agreed->mode))
+    if (agreed->mode == COMPRESSION_UNSUPPORTED && leaf->target->options.asks_deflate)
+        agreed->mode = COMPRESSION_OFF; /* a hub offers no S2 on a WebSocket that compresses */
+    if (!compression_is_on(agreed->mode))
         return false;
     leaf_write_info(&line, leaf->leafnodes->facts,
                     &(LeafInfoParts){.id = leaf->id, .compression = agreed->mode});
     conn_append(&leaf->conn, buf_slice(&line));
     buf_done(&line);
-    ConnCodec *codec = leaf_s2_codec_new();
+    ConnCodec *codec = compression_codec_new();
     codec->message_max = LEAF_INFLATED_BYTES_MAX;
     leaf_s2_begin(&leaf->conn, codec, is_websocket, rest);
     timer_set(home, &leaf->timer, home->now_ns + LEAF_FINISH_NS);

@@ -33,7 +33,7 @@ static int connect_leaf(uint64_t id) {
     *admission = (LeafAdmission){.arena = arena_new_small(),
                                  .fd = ends[0],
                                  .id = id,
-                                 .compression.mode = LEAF_COMPRESSION_OFF,
+                                 .compression.mode = COMPRESSION_OFF,
                                  .user_limits = leaf_user_limits(NULL),
                                  .info = LIT("INFO {}\r\n")};
     assert_int_equal(

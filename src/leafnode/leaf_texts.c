@@ -99,8 +99,8 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
     json_add_text_unless_empty(out, "nonce", parts->nonce);
     json_add_text_unless_empty(out, "cluster", facts->cluster);
     json_add_text_unless_empty(out, "domain", facts->domain);
-    if (!parts->is_connected && parts->compression != LEAF_COMPRESSION_UNSUPPORTED)
-        json_add_text(out, "compression", leaf_compression_name(parts->compression));
+    if (!parts->is_connected && parts->compression != COMPRESSION_UNSUPPORTED)
+        json_add_text(out, "compression", compression_name(parts->compression));
     json_add_true_if(out, "connect_info", parts->is_connected);
     if (parts->is_connected) {
         json_add_text_unless_empty(out, "remote_account", parts->account);
@@ -157,7 +157,7 @@ static Status add_signature(Buf *out, Slice token, Slice seed_text, Slice nonce)
 }
 
 Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *target, Slice account,
-                          Slice nonce, LeafCompressionMode compression) {
+                          Slice nonce, CompressionMode compression) {
     const LeafRemoteOptions *options = &target->options;
     buf_append_lit(out, "CONNECT {");
     json_add_text_unless_empty(out, "version", facts->version);
@@ -176,7 +176,7 @@ Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *ta
     if (options->deny_import_count)
         json_add_list(out, "deny_pub", options->deny_imports, options->deny_import_count);
     json_add_true_if(out, "isolate", options->asks_isolation);
-    json_add_text(out, "compress_mode", leaf_compression_name(compression));
+    json_add_text(out, "compress_mode", compression_name(compression));
     json_add_text_unless_empty(out, "remote_account", account);
     json_add_bool(out, "hw_checks_extensions", true);
     json_add_u64(out, "protocol", LEAF_PROTO_TRACES);

@@ -173,8 +173,7 @@ void leaf_info(const LeafConn *leaf, LeafInfo *out) {
         .ip = slice_of_text(leaf->ip),
         .user = leaf->user,
         .version = leaf->version,
-        .compression =
-            leaf_compression_name(leaf_compression_level(&leaf->compression, leaf->rtt_ns)),
+        .compression = compression_name(compression_level(&leaf->compression, leaf->rtt_ns)),
         .proxy = leaf->proxy,
         .account_index = account_index(leaf->account->account),
         .port = leaf->peer_port,

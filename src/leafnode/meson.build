@@ -24,9 +24,8 @@ leafnode_sources = files(
   'leaf_websocket.c',
   'leafnodes.c',
 )
-leafnode_lib = static_library('leafnode', leafnode_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep])
-leafnode_dep = declare_dependency(link_with: leafnode_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep])
+leafnode_lib = static_library('leafnode', leafnode_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, compression_dep])
+leafnode_dep = declare_dependency(link_with: leafnode_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, compression_dep])
 
-test('leaf_compression_test', executable('leaf_compression_test', 'leaf_compression_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')
 test('leaf_interest_test', executable('leaf_interest_test', 'leaf_interest_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')
 test('leaf_subs_test', executable('leaf_subs_test', 'leaf_subs_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')

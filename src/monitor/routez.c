@@ -100,7 +100,7 @@ static void write_route(void *cookie, const LinkInfo *info) {
     json_add_u64(out, "subscriptions", info->counts.subscriptions);
     if (all->with_subs && info->counts.subscriptions)
         write_subs(all, out, info);
-    json_add_text(out, "compression", LIT("off"));
+    json_add_text(out, "compression", info->compression);
     buf_append_char(out, '}');
 }
 

@@ -65,7 +65,7 @@ static int connect_leaf(Leafnodes *leafnodes, size_t account) {
                                  .fd = ends[0],
                                  .id = 10 + account,
                                  .account = account,
-                                 .compression.mode = LEAF_COMPRESSION_OFF,
+                                 .compression.mode = COMPRESSION_OFF,
                                  .user_limits = leaf_user_limits(NULL),
                                  .info = LIT("INFO {}\r\n")};
     assert_int_equal(leaf_rules_make(leafnodes->facts, account, (Slice){0}, &(LeafRuleParts){0},

@@ -9,19 +9,40 @@ from collections.abc import Callable
 
 PIECE_BYTES = 16 * 1024
 PIECES_MAX = 256  # on their way in one direction of a connection
+LATE_S = 0.005  # a thread that wakes so much too late costs the line none of its rate
+
+
+class Direction:
+    """What all connections of a line share in one direction."""
+
+    def __init__(self) -> None:
+        self.carried, self.free_at, self.lock = 0, 0.0, threading.Lock()
+
+    def take_turn(self, size: int, bytes_per_s: int) -> None:
+        with self.lock:
+            self.carried += size
+            if not bytes_per_s:
+                return
+            self.free_at = due = max(self.free_at, time.monotonic() - LATE_S) + size / bytes_per_s
+        sleep_until(due)
 
 
 class Line:
-    """Carries connections to ports. What comes back from them shares `bytes_per_s`; 0 is no limit.
-    Both directions take `delay_s`. While `lanes_flow` is clear, only the control links of a cluster
-    bring anything back."""
+    """Carries connections to ports. What comes back from them shares `bytes_per_s`, what goes to
+    them `out_bytes_per_s`; 0 is no limit. Both directions take `delay_s`. While `lanes_flow` is
+    clear, only the control links of a cluster bring anything back."""
 
     def __init__(self, delay_s: float = 0) -> None:
-        self.delay_s, self.bytes_per_s = delay_s, 0
+        self.delay_s, self.bytes_per_s, self.out_bytes_per_s = delay_s, 0, 0
         self.lanes_flow = threading.Event()
         self.lanes_flow.set()
-        self.free_at, self.lock = 0.0, threading.Lock()
+        self.out, self.back = Direction(), Direction()
         self.listeners: list[socket.socket] = []
+
+    @property
+    def carried(self) -> int:
+        """Bytes so far, in both directions."""
+        return self.out.carried + self.back.carried
 
     def __enter__(self) -> "Line":
         return self
@@ -38,6 +59,7 @@ class Line:
     def to_any(self, choose: Callable[[], int]) -> int:
         """The same for a load balancer, which chooses a port for each connection."""
         listener = socket.create_server(("127.0.0.1", 0))
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * PIECE_BYTES)
         self.listeners.append(listener)
         spawn(lambda: self.serve(listener, choose))
         return int(listener.getsockname()[1])
@@ -58,20 +80,15 @@ class Line:
         def go_out(data: bytes) -> None:
             if data.startswith(b"CONNECT ") and b'"is_lane":true' in data:
                 is_lane.set()
+            self.out.take_turn(len(data), self.out_bytes_per_s)
 
         def come_back(data: bytes) -> None:
             if is_lane.is_set():
                 self.lanes_flow.wait()
-            self.take_turn(len(data))
+            self.back.take_turn(len(data), self.bytes_per_s)
 
         self.carry(near, far, go_out)
         self.carry(far, near, come_back)
-
-    def take_turn(self, size: int) -> None:
-        if rate := self.bytes_per_s:
-            with self.lock:
-                self.free_at = due = max(self.free_at, time.monotonic()) + size / rate
-            sleep_until(due)
 
     def carry(self, source: socket.socket, sink: socket.socket, admit: Callable[[bytes], None]) -> None:
         pieces: queue.Queue[tuple[float, bytes]] = queue.Queue(PIECES_MAX)

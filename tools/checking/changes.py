@@ -50,6 +50,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/front/websocket/.*", {"blackbox": "websocket"}),
     (r"console/.*", {"lint": ""}),
     (r"(console|src/front/http)/.*|src/.*console.*", {"console": "", "blackbox": "console http"}),
+    (r"src/compression/.*", {"interop": "", "blackbox": "leafnode", "cluster": "compress"}),
     (r"src/leafnode/.*", {"interop": "", "blackbox": "leafnode", "cluster": "hub"}),
     (r"src/auth/.*", {"oracle": "identity login operator", "blackbox": "door identity login"}),
     (r"src/tls/.*", {"oracle": "login ocsp tls", "blackbox": "door tls", "cluster": "tls"}),

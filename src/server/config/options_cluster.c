@@ -33,7 +33,7 @@ static const Directive rows[] = {
     ROW("ping_max", INT, ping_max, NULL),
     ROW("write_deadline", DURATION, write_deadline_ns, NULL),
     READ("write_timeout", reader_write_timeout, retries_writes),
-    READ("compression", read_cluster_compression, port),
+    READ("compression", read_cluster_compression, compression),
     /* Accounts are spread over a number of connections that is the same everywhere. */
     OTHER("pool_size", HARMLESS),
     OTHER("accounts", HARMLESS),

@@ -48,6 +48,7 @@ static void the_block_is_read_whole(void **state) {
     assert_slice(cluster->user, "u");
     assert_slice(cluster->password, "p");
     assert_true(cluster->auth_timeout_s == 3);
+    assert_int_equal(cluster->compression.mode, COMPRESSION_S2_FAST);
     assert_int_equal(cluster->route_count, 4);
     assert_slice(cluster->routes[0].host, "::1");
     assert_slice(cluster->routes[0].user, "a@");

@@ -530,16 +530,16 @@ static void the_block_of_leafnodes_is_read_whole(void **state) {
 static void compression_of_leafnodes_is_taken_in_each_form(void **state) {
     static const struct {
         const char *text;
-        LeafCompressionMode mode;
+        CompressionMode mode;
     } cases[] = {
-        {"{ rtt_thresholds: [\"10ms\", \"50ms\"] }", LEAF_S2_AUTO},
-        {"{ mode: s2_auto, rtts: [\"10ms\"] }", LEAF_S2_AUTO},
-        {"{ mode: off, thresholds: [] }", LEAF_COMPRESSION_OFF},
-        {"{}", LEAF_S2_AUTO},
-        {"s2_fast", LEAF_S2_FAST},
-        {"\"\"", LEAF_S2_AUTO},
-        {"true", LEAF_S2_AUTO},
-        {"accept", LEAF_COMPRESSION_ACCEPT},
+        {"{ rtt_thresholds: [\"10ms\", \"50ms\"] }", COMPRESSION_S2_AUTO},
+        {"{ mode: s2_auto, rtts: [\"10ms\"] }", COMPRESSION_S2_AUTO},
+        {"{ mode: off, thresholds: [] }", COMPRESSION_OFF},
+        {"{}", COMPRESSION_S2_AUTO},
+        {"s2_fast", COMPRESSION_S2_FAST},
+        {"\"\"", COMPRESSION_S2_AUTO},
+        {"true", COMPRESSION_S2_AUTO},
+        {"accept", COMPRESSION_ACCEPT},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         Buf text = {0}, errors = {0}, warnings = {0};

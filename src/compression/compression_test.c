@@ -1,4 +1,4 @@
-#include "leafnode/leaf_compression.h"
+#include "compression/compression.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,13 +8,13 @@
 #include "io/clock.h"
 
 static void the_level_follows_the_round_trip_time(void **state) {
-    const LeafCompression usual = {0}, two = {LEAF_S2_AUTO, {0, 5}, 2};
-    assert_int_equal(leaf_compression_level(&usual, 10 * NS_PER_MS), LEAF_S2_UNCOMPRESSED);
-    assert_int_equal(leaf_compression_level(&usual, 11 * NS_PER_MS), LEAF_S2_FAST);
-    assert_int_equal(leaf_compression_level(&usual, 51 * NS_PER_MS), LEAF_S2_BETTER);
-    assert_int_equal(leaf_compression_level(&usual, 101 * NS_PER_MS), LEAF_S2_BEST);
-    assert_int_equal(leaf_compression_level(&two, 0), LEAF_S2_FAST);
-    assert_int_equal(leaf_compression_level(&two, 9), LEAF_S2_FAST);
+    const Compression usual = {0}, two = {COMPRESSION_S2_AUTO, {0, 5}, 2};
+    assert_int_equal(compression_level(&usual, 10 * NS_PER_MS), COMPRESSION_S2_UNCOMPRESSED);
+    assert_int_equal(compression_level(&usual, 11 * NS_PER_MS), COMPRESSION_S2_FAST);
+    assert_int_equal(compression_level(&usual, 51 * NS_PER_MS), COMPRESSION_S2_BETTER);
+    assert_int_equal(compression_level(&usual, 101 * NS_PER_MS), COMPRESSION_S2_BEST);
+    assert_int_equal(compression_level(&two, 0), COMPRESSION_S2_FAST);
+    assert_int_equal(compression_level(&two, 9), COMPRESSION_S2_FAST);
 }
 
 static void each_level_is_smaller_and_is_read_back_in_bounded_steps(void **state) {
@@ -23,10 +23,11 @@ static void each_level_is_smaller_and_is_read_back_in_bounded_steps(void **state
     for (unsigned i = 0; text.len < 1000000; i++)
         buf_printf(&text, "LMSG orders.%u 40\r\n{\"item\":%u,\"price\":%u}\r\n", i % 7, i * i % 53,
                    i % 11);
-    for (LeafCompressionMode level = LEAF_S2_UNCOMPRESSED; level <= LEAF_S2_BEST; level++) {
-        ConnCodec *codec = leaf_s2_codec_new();
+    for (CompressionMode level = COMPRESSION_S2_UNCOMPRESSED; level <= COMPRESSION_S2_BEST;
+         level++) {
+        ConnCodec *codec = compression_codec_new();
         Buf coded = {0}, plain = {0};
-        leaf_s2_codec_set_level(codec, level);
+        compression_codec_set_level(codec, level);
         codec->ops->encode(codec, buf_slice(&text), &coded);
         assert_true(coded.len < size_before);
         size_before = coded.len;
@@ -48,7 +49,7 @@ static void a_block_over_the_limit_is_refused_before_it_takes_memory(void **stat
         LIT("\xff\6\0\0S2sTwO\1\0\0\x10"),               /* announces 1 MiB */
     };
     for (size_t i = 0; i < sizeof streams / sizeof streams[0]; i++) {
-        ConnCodec *codec = leaf_s2_codec_new();
+        ConnCodec *codec = compression_codec_new();
         Buf plain = {0};
         assert_int_equal(codec->ops->decode(codec, streams[i], &plain), ERR_SYNTAX);
         assert_int_equal(plain.cap, 0);
