@@ -18,7 +18,8 @@ enum { TELL_PULSE = 0, TELL_CLOCK = 255 };
 
 enum { CALL_PARTS = 7 }; /* account, subject, reply, client, presence, headers, payload */
 
-/* Little-endian, as all that these servers write. The parts stand behind it. */
+/* Little-endian, as all that these servers write. The parts stand behind it, and then the request's
+ * origin (u32) unless that is 0. */
 typedef struct __attribute__((packed)) CallHead {
     uint64_t catalog_index;
     uint32_t len[CALL_PARTS];
@@ -43,17 +44,19 @@ static bool send(void *cookie, Account *account, const RemoteServer *server,
         return false;
     CallHead head = {
         .catalog_index = request->catalog_index, .stage = request->stage, .hops = request->hops};
-    const Slice parts[1 + CALL_PARTS] = {slice_from(&head, sizeof head),
+    const Slice origin = slice_from(&request->origin, request->origin ? sizeof request->origin : 0);
+    const Slice parts[2 + CALL_PARTS] = {slice_from(&head, sizeof head),
                                          account_name(account),
                                          request->subject,
                                          request->reply,
                                          request->client,
                                          request->presence,
                                          request->headers,
-                                         request->payload};
+                                         request->payload,
+                                         origin};
     for (size_t i = 0; i < CALL_PARTS; i++)
         head.len[i] = (uint32_t)parts[i + 1].len;
-    link_send(link, FRAME_CALL, parts, 1 + CALL_PARTS, NULL);
+    link_send(link, FRAME_CALL, parts, 1 + CALL_PARTS + (origin.len > 0), NULL);
     return true;
 }
 
@@ -149,6 +152,7 @@ static bool read_call(Slice body, Slice *out_account, RemoteRequest *out) {
     out->catalog_index = head.catalog_index;
     out->stage = head.stage;
     out->hops = head.hops;
+    (void)bytes_cut_u32(&body, &out->origin);
     return body.len == 0;
 }
 
@@ -253,8 +257,8 @@ RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shar
     RemoteCalls *calls = mem_zalloc(sizeof *calls);
     LinkHandler handler = {.cookie = calls, .up = on_up, .frame = on_frame, .down = on_down};
 
-    *calls =
-        (RemoteCalls){cluster, home, {calls, send, tell, named, announce}, shared, pulses, clock};
+    *calls = (RemoteCalls){cluster, home,   {calls, send, tell, named, announce, NULL},
+                           shared,  pulses, clock};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;
 }

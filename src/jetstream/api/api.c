@@ -445,7 +445,7 @@ static void run_remote_call(ApiPort *port, const Message *message, const RemoteR
     call->catalog_index = request->catalog_index;
     call->stage = request->stage;
     call->hops = request->hops;
-    call->sender = number_of_server(call->js, request->sender);
+    call->origin = request->origin ? request->origin : number_of_server(call->js, request->sender);
     if (call->endpoint && request->stage < API_STAGES)
         send_to_worker(call);
     else

@@ -32,6 +32,7 @@ struct Api {
     Buf domain;                /* "$JS.<domain>.API." or empty */
     Buf headers;               /* of the reply being made */
     struct Listings *listings; /* catalog/listings.h; NULL before the first list */
+    uint32_t relay_origin;     /* ApiCall.origin while api_on_relayed runs; else 0 */
     /* Answers a DIRECT.GET of a stream that lives here. rest: the subject behind the stream's name,
      * or empty. */
     void (*direct_get)(Api *api, Stream *stream, Slice rest, const Message *message);
@@ -45,6 +46,8 @@ typedef enum ApiStage {
     API_CHECKED = 2,     /* it has agreed */
     API_DECIDED = 3,     /* done: the stream's home only has to answer */
     API_ORPHANED = 4,    /* its stream was deleted under it: the meta leader says if another came */
+    API_FOR_HOST = 5,    /* the leader has passed it to the server that hosts its consumer */
+    API_FROM_HOST = 6,   /* that server has passed it back: the leader serves the consumer */
     API_STAGES,
 } ApiStage;
 
@@ -66,7 +69,7 @@ struct ApiCall {
     uint64_t catalog_index;     /* what the catalog has to have applied before it is looked at */
     const RemoteServer *remote; /* private to api_pass_on */
     uint8_t hops;               /* servers that have passed it on */
-    uint32_t sender;            /* the number of the last of these; 0: none, or not known */
+    uint32_t origin;            /* the number of the client's server; 0: this one, or not known */
     ApiStage stage;
     uint64_t held_until_ns;    /* 0, or it has waited for a leader: no longer than this */
     uint64_t asked_ns;         /* mono; 0, or when an info of consumers was first tried */
@@ -74,6 +77,7 @@ struct ApiCall {
     bool has_waited;           /* it has waited once for the account's entries in flight */
     bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
     bool is_lead_confirmed;    /* likewise, by a quorum of its stream (stream_confirm_lead) */
+    bool is_for_leader;        /* the replica on this server does not host its consumer */
     char bytes[];              /* what the slices point into */
 };
 

@@ -40,10 +40,12 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     Worker *home;   /* where its requests go */
     Stream *stream; /* on the worker that has it, which for a follower need not be home */
     const RemoteServer
-        *remote;         /* it is led there, and home is the account's; NULL: on this server */
-    bool is_unled;       /* a stream with several replicas, and nobody is known to lead it */
-    Map64 *remote_pulls; /* remote_pulls.h; NULL: none */
-    List lead_waits;     /* they end when the stream has a new leader, or its only server is back */
+        *remote;          /* it is led there, and home is the account's; NULL: on this server */
+    bool is_unled;        /* a stream with several replicas, and nobody is known to lead it */
+    bool hosts_consumers; /* the replica on this server may (consumer/hosting.h) */
+    uint64_t stale_listing_ns; /* mono; 0, or when it last created one without a leader */
+    Map64 *remote_pulls;       /* remote_pulls.h; NULL: none */
+    List lead_waits; /* they end when the stream has a new leader, or its only server is back */
     uint16_t name_len;
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;
@@ -79,10 +81,11 @@ struct JetStream {
     const RemoteOps *remote_ops;      /* NULL: there are no other servers */
     const ClusterClock *clock;        /* NULL likewise */
     Map64 servers;                    /* number -> RemoteServer: other members of the cluster */
-    Account *system;                  /* the system account on this worker */
-    Map mirrors;                      /* catalog/alternates.c */
-    Map64 step_downs;                 /* catalog/meta/step_down.c: those under way */
-    size_t ending_sets; /* of consumers, which tell their clients of their end in steps */
+    Map64 server_clusters; /* number -> C string: their clusters, in a super-cluster only */
+    Account *system;       /* the system account on this worker */
+    Map mirrors;           /* catalog/alternates.c */
+    Map64 step_downs;      /* catalog/meta/step_down.c: those under way */
+    size_t ending_sets;    /* of consumers, which tell their clients of their end in steps */
     /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
     void (*retry_unwritten)(ApiCall *call);
     /* In a cluster, what consumers need of their stream's group. */
@@ -115,10 +118,40 @@ static inline bool jetstream_is_clustered(const JetStream *js) {
     return js->servers.len > 0;
 }
 
+/* The catalog has, or has had, members in several clusters. */
+static inline bool jetstream_is_super_cluster(const JetStream *js) {
+    return js->server_clusters.len > 0;
+}
+
+/* The cluster of the member with that number; for 0 or an unknown one, this server's. */
+static inline Slice jetstream_cluster_of(const JetStream *js, uint32_t server) {
+    const char *name = map64_get(&js->server_clusters, server);
+    return name ? slice_of_text(name) : js->options->cluster_name;
+}
+
+/* That member is in another cluster than this server. */
+static inline bool jetstream_is_far(const JetStream *js, uint32_t server) {
+    return jetstream_is_super_cluster(js) &&
+           !slice_equal(jetstream_cluster_of(js, server), js->options->cluster_name);
+}
+
+static inline bool jetstream_has_gateway(const JetStream *js) {
+    return js->remote_ops && js->remote_ops->other_clusters;
+}
+
+/* How many other clusters may have JetStream, as far as the gateway knows. */
+static inline size_t jetstream_other_cluster_count(const JetStream *js) {
+    size_t count = 0;
+    if (jetstream_has_gateway(js))
+        (void)js->remote_ops->other_clusters(js->remote_ops->cookie, &count);
+    return count;
+}
+
 /* Its configuration names other servers, and it is no member of their cluster so far. */
 static inline bool jetstream_is_yet_to_join(const JetStream *js) {
     return !jetstream_is_clustered(js) && js->remote_ops &&
-           js->remote_ops->named(js->remote_ops->cookie) > 1;
+           (js->remote_ops->named(js->remote_ops->cookie) > 1 ||
+            jetstream_other_cluster_count(js) > 0);
 }
 
 /* The cluster may have streams that this server has not heard of, and it will know soon. */

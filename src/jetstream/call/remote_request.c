@@ -21,6 +21,7 @@ static void send_call(ApiCall *call) {
         .catalog_index = call->catalog_index,
         .stage = (uint8_t)call->stage,
         .hops = (uint8_t)(call->hops + 1),
+        .origin = jetstream_is_super_cluster(call->js) ? call->origin : 0,
     };
     bool is_sent = !remote_server_is_silent(call->remote, call->home->now_ns) &&
                    remote_request_send(call->js, call->account, call->remote, &request);

@@ -69,7 +69,8 @@ typedef struct RemoteRequest {
     uint64_t catalog_index; /* what the catalog has to have applied before it is looked at */
     uint8_t stage;          /* ApiStage */
     uint8_t hops;           /* servers that have passed it on */
-    Slice sender; /* the name of the last of these; the link that receives the request sets it */
+    Slice sender;    /* the name of the last of these; the link that receives the request sets it */
+    uint32_t origin; /* the number of the first; 0: the sender. Only sent in a super-cluster */
 } RemoteRequest;
 
 /* An update takes four hops: to the meta leader, to the stream's leader for a check, back, and
@@ -97,11 +98,14 @@ struct RemoteOps {
     /* Sends a message to the catalog of a server (catalog_cluster.c); with an empty name, to all.
      * Copies body. The message may be lost. */
     void (*tell)(void *cookie, Slice server, uint8_t kind, Slice body);
-    /* Servers that the configuration names, with this one. At least two while a new store must
-     * expect others. */
+    /* Servers of its own cluster that the configuration names, with this one. At least two while a
+     * new store must expect others. */
     uint32_t (*named)(void *cookie);
     /* In set-up too. The links learn of it with the next tell. */
     void (*announce)(void *cookie, JetStreamIdentity identity);
+    /* NULL: this server has no gateway. The names of the other clusters that may have JetStream,
+     * borrowed for the turn. */
+    const Slice *(*other_clusters)(void *cookie, size_t *out_count);
 };
 
 /* Forwards a request unchanged. On the account's home. False: there is no link to that server. */

@@ -60,12 +60,19 @@ typedef struct Assignment {
     uint32_t rescue_epoch, rescue_term;   /* of the last rescue; 0: there was none */
     uint32_t evacuated;                   /* a server that repairs do not choose; 0: none */
     uint32_t origin[STREAM_REPLICAS_MAX]; /* the servers that a cancel goes back to */
+    uint32_t cluster_of;                  /* see assignment_cluster_server; may be 0 */
     int64_t since_ns;                     /* when the change began */
 } Assignment;
 
 /* The stream has a consensus group. One that goes back to one replica keeps it. */
 static inline bool assignment_is_replicated(const Assignment *assignment) {
     return assignment->count > 1 || assignment->epoch > 0;
+}
+
+/* In a super-cluster the replicas belong in the cluster of this server, which may have left. */
+static inline uint32_t assignment_cluster_server(const Assignment *assignment) {
+    return assignment->cluster_of ? assignment->cluster_of
+                                  : replica_server(assignment->replicas[0]);
 }
 
 bool assignment_equal(const Assignment *a, const Assignment *b);

@@ -139,7 +139,7 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
 static void put_leader_first(const ApiCall *call, const Servers *all, uint32_t *servers,
                              size_t count) {
     const Catalog *catalog = call->js->catalog;
-    uint32_t asker = call->hops ? call->sender : members_own_number(catalog->members);
+    uint32_t asker = call->origin ? call->origin : members_own_number(catalog->members);
     uint32_t fewest = UINT32_MAX;
     size_t at = 0, positions[STREAM_REPLICAS_MAX];
     size_t found = find_servers(all, servers, count, positions);
