@@ -209,6 +209,7 @@ static void write_record(Journal *journal, JournalGroup *group, const Record *re
     JournalBatch *batch = journal->open[kind];
     batch->log.len += bytes;
     batch->log.record_count++;
+    batch->log.needs_sync |= record_type_needs_sync(record->type);
     push_context(&batch->contexts, group, context, why);
     if (why == ERR_IO) {
         batch->refused++;
@@ -216,8 +217,8 @@ static void write_record(Journal *journal, JournalGroup *group, const Record *re
     }
 }
 
-static void refuse(Journal *journal, JournalGroup *group, const Record *draft,
-                   const ProposalContext *context, Status why) {
+void journal_refuse(Journal *journal, JournalGroup *group, const Record *draft,
+                    const ProposalContext *context, Status why) {
     Record record = *draft;
     record.group = group->id;
     record.term = 0;
@@ -241,11 +242,11 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
         if (why == OK && replica_takes(group->replica))
             replica_append(group->replica, draft, context);
         else
-            refuse(journal, group, draft, context, why == OK ? ERR_LEAD_LOST : why);
+            journal_refuse(journal, group, draft, context, why == OK ? ERR_LEAD_LOST : why);
         return;
     }
     if (__builtin_expect(why != OK, 0)) {
-        refuse(journal, group, draft, context, why);
+        journal_refuse(journal, group, draft, context, why);
         return;
     }
     Record record = *draft;
@@ -257,7 +258,8 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
 
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, bool is_small) {
-    if (group->pause != NULL) { /* it may be a replica when it is released */
+    /* It may be a replica when it is released. The notes of a replica pass a lock. */
+    if (group->pause != NULL && (group->replica == NULL || journal_is_paused(group))) {
         journal_keep_held(journal, group, draft, context, is_small, true);
         return;
     }
@@ -267,7 +269,7 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
     }
     Status why = refusal(journal, group, draft, is_small);
     if (why != OK) {
-        refuse(journal, group, draft, context, why);
+        journal_refuse(journal, group, draft, context, why);
         return;
     }
     Record record = *draft;

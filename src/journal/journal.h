@@ -40,10 +40,11 @@ struct GroupFreeze {
 };
 
 typedef enum GroupMoveKind {
-    MOVE_OUT,  /* segments shall be given up: their live records move out */
-    MOVE_PACK, /* records that are not compressed, and could be, are: in segments
-                  [from_segment, to_segment). What would not be smaller stays */
-    MOVE_LOOK, /* counts what the same might move */
+    MOVE_OUT,   /* segments shall be given up: their live records move out */
+    MOVE_PACK,  /* records that are not compressed, and could be, are: in segments
+                   [from_segment, to_segment). What would not be smaller stays */
+    MOVE_LOOK,  /* counts what the same might move */
+    MOVE_SHARE, /* payloads that the store has more than once become blobs (maintenance/share.h) */
 } GroupMoveKind;
 
 /* An order of the cleaner: groups append live records anew, so that old segments can be
@@ -274,6 +275,10 @@ void journal_remove_group(Journal *journal, JournalGroup *group);
 void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
                     const ProposalContext *context, bool is_small);
 
+/* Refuses an entry instead: ops->refused runs at the submit step. */
+void journal_refuse(Journal *journal, JournalGroup *group, const Record *draft,
+                    const ProposalContext *context, Status why);
+
 /* Appends a note: a record that concerns this store alone, such as where its records lie, and is
  * not replicated. A note must commute with entries: it names what it changes, and changes nothing
  * else. In an unreplicated group it is an entry like any other. */
@@ -306,6 +311,17 @@ void journal_append_past_pause(Journal *journal, JournalGroup *group, const Reco
 void journal_reserve_slot(Journal *journal, JournalGroup *group, Task *at_front);
 bool journal_is_reserved_first(const JournalGroup *group);
 void journal_leave_slot(Journal *journal, JournalGroup *group);
+
+/* Locks a group behind what has been appended: later entries wait until journal_unlock with the
+ * same key. The owner ends the lock with one entry of its own, by journal_append_past_pause. Locks
+ * queue up like entries. */
+void journal_lock(Journal *journal, JournalGroup *group, uint64_t key);
+/* The same ahead of all that waits. Does nothing if that lock is first already. */
+void journal_lock_first(Journal *journal, JournalGroup *group, uint64_t key);
+/* From ops->apply or ops->refused. Does nothing unless that lock is the first. */
+void journal_unlock(Journal *journal, JournalGroup *group, uint64_t key);
+/* If the group has locks: ends them, and refuses all entries that wait with ERR_LEAD_LOST. */
+void journal_drop_locks(Journal *journal, JournalGroup *group);
 
 /* For callers that keep a proposal: copies what it borrows to proposal_bytes at to. */
 size_t proposal_bytes(const Record *draft, const ProposalContext *context);

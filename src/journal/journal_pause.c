@@ -1,15 +1,16 @@
-/* Groups whose entries wait before they are appended: behind a hold, or behind a reserved slot. */
+/* Groups whose entries wait before they are appended: behind a hold, a reserved slot or a lock. */
 #include <string.h>
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
 
-typedef enum HeldKind { HELD_ENTRY, HELD_NOTE, HELD_RESERVED, HELD_HOLD } HeldKind;
+typedef enum HeldKind { HELD_ENTRY, HELD_NOTE, HELD_RESERVED, HELD_HOLD, HELD_LOCK } HeldKind;
 
 typedef struct HeldEntry {
     Link link; /* in GroupPause.waiting */
     HeldKind kind;
     Task *at_front; /* HELD_RESERVED */
+    uint64_t key;   /* HELD_LOCK */
     Record record;
     ProposalContext context;
     bool is_small;
@@ -84,12 +85,10 @@ void journal_append_past_pause(Journal *journal, JournalGroup *group, const Reco
     group->pause = pause;
 }
 
-/* Removes obstacle, and appends what waits up to the next one. */
-static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obstacle) {
+/* Appends what waits up to the next obstacle, and returns that. NULL: nothing waits any more. */
+static HeldEntry *go_on(Journal *journal, JournalGroup *group) {
     GroupPause *pause = group->pause;
     HeldEntry *entry;
-    take_out(group, obstacle);
-    mem_free(obstacle);
     while ((entry = first_of(group)) && (entry->kind == HELD_ENTRY || entry->kind == HELD_NOTE)) {
         take_out(group, entry);
         group->pause = NULL;
@@ -102,7 +101,14 @@ static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obst
     }
     if (!entry)
         end(group);
-    else if (entry->kind == HELD_HOLD)
+    return entry;
+}
+
+static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obstacle) {
+    take_out(group, obstacle);
+    mem_free(obstacle);
+    const HeldEntry *next = go_on(journal, group);
+    if (next && next->kind == HELD_HOLD)
         journal_check_pauses(journal);
 }
 
@@ -191,4 +197,61 @@ void journal_leave_slot(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
     ASSERT(journal_is_reserved_first(group));
     go_on_without(journal, group, first_of(group));
+}
+
+/* --- locks --- */
+
+void journal_lock(Journal *journal, JournalGroup *group, uint64_t key) {
+    ASSERT_HOME(journal);
+    push(journal, group, HELD_LOCK, 0)->key = key;
+}
+
+static bool is_lock(const HeldEntry *entry, uint64_t key) {
+    return entry && entry->kind == HELD_LOCK && entry->key == key;
+}
+
+void journal_lock_first(Journal *journal, JournalGroup *group, uint64_t key) {
+    if (is_lock(first_of(group), key))
+        return;
+    HeldEntry *lock = push(journal, group, HELD_LOCK, 0);
+    lock->key = key;
+    list_remove(&lock->link);
+    list_push_front(&group->pause->waiting, &lock->link);
+}
+
+/* A pause that is first now drains after the current entry, when the journal checks all pauses. */
+static void go_on_after_lock(Journal *journal, JournalGroup *group) {
+    const HeldEntry *next = go_on(journal, group);
+    if (next && next->kind == HELD_RESERVED)
+        worker_run_next_turn(journal->home, next->at_front);
+}
+
+void journal_unlock(Journal *journal, JournalGroup *group, uint64_t key) {
+    HeldEntry *lock = first_of(group); /* the owners of later ones have nothing in flight */
+    if (!is_lock(lock, key))
+        return;
+    take_out(group, lock);
+    mem_free(lock);
+    go_on_after_lock(journal, group);
+}
+
+void journal_drop_locks(Journal *journal, JournalGroup *group) {
+    bool is_locked = false;
+    if (!group->pause)
+        return;
+    LIST_FOR_EACH(link, &group->pause->waiting) {
+        is_locked |= CONTAINER_OF(link, HeldEntry, link)->kind == HELD_LOCK;
+    }
+    if (!is_locked)
+        return;
+    LIST_FOR_EACH(link, &group->pause->waiting) {
+        HeldEntry *entry = CONTAINER_OF(link, HeldEntry, link);
+        if (entry->kind != HELD_LOCK && entry->kind != HELD_ENTRY)
+            continue;
+        take_out(group, entry);
+        if (entry->kind == HELD_ENTRY)
+            journal_refuse(journal, group, &entry->record, &entry->context, ERR_LEAD_LOST);
+        mem_free(entry);
+    }
+    go_on_after_lock(journal, group);
 }

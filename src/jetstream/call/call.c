@@ -81,6 +81,10 @@ void api_reply_error(ApiCall *call, ApiError error) {
 void api_reply_error_with(ApiCall *call, ApiError error, Slice fields) {
     Buf out;
 
+    if (call->endpoint->on_error) {
+        call->endpoint->on_error(call, error);
+        return;
+    }
     if (call->endpoint->flags & API_NO_JSON) {
         api_send_no_responders(call->js->api, call->account,
                                &(Message){.subject = call->subject, .reply = call->reply});

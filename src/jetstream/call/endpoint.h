@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "base/slice.h"
+#include "jetstream/call/api_error.h"
 
 typedef struct ApiCall ApiCall;
 
@@ -45,4 +46,5 @@ typedef struct ApiEndpoint {
     Slice type;         /* behind "io.nats.jetstream.api.v1." */
     Slice error_fields; /* what errors carry too, beginning with a comma */
     void (*run)(ApiCall *call);
+    void (*on_error)(ApiCall *call, ApiError error); /* NULL, or takes call instead of a reply */
 } ApiEndpoint;

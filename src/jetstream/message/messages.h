@@ -17,6 +17,7 @@ enum {
     PROPOSED_MOVED,
     PROPOSED_FILL,
     PROPOSED_REPAIR,
+    PROPOSED_TXN, /* pointer: ApiCall */
 };
 
 /* Told of messages that go; embedded, in Stream.watches. */
@@ -38,6 +39,8 @@ void messages_free(Stream *stream);
 
 /* After an entry was applied or refused, if Stream.has_waits. */
 void stream_wake(Stream *stream);
+/* The outcome of the transaction that held the stream is applied. */
+void stream_end_hold(Stream *stream);
 
 static inline bool stream_is_file(const Stream *stream) {
     return !stream->group.is_memory;

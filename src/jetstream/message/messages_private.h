@@ -26,6 +26,7 @@ typedef enum WaitEvent {
     FOR_INDEX,
     FOR_SEQ,
     FOR_REPAIR,
+    FOR_END_OF_HOLD,
     WAIT_EVENTS,
 } WaitEvent;
 

@@ -30,6 +30,13 @@ typedef struct StreamState {
 /* A smaller step is waited out: time stands still for as long. */
 #define CLOCK_STEP_NS_MIN ((int64_t)60 * 1000000000)
 
+/* A stream is held from its part of a transaction until the outcome (stream/batch/txn_state.h). */
+typedef enum StreamHold {
+    HOLD_NONE,
+    HOLD_PREPARED, /* writes and linearizable reads wait */
+    HOLD_OVERDUE,  /* on the leader, for a second or more: other reads stop waiting for writes */
+} StreamHold;
+
 struct Stream {
     JournalGroup group; /* first */
     JetStream *js;
@@ -65,7 +72,8 @@ struct Stream {
     uint64_t lost_index; /* recovery: of the entry that the disk lost last */
     bool has_waits;      /* readers may wait until entries are applied (stream_wake) */
     bool is_searched;    /* entries wait for a search (stream_search.h) */
-    List watches;        /* RemovalWatch (messages.h): who is told of messages that go */
+    StreamHold hold;
+    List watches; /* RemovalWatch (messages.h): who is told of messages that go */
     /* NULL, or: the disk does not give a live message; or gives it again. */
     void (*on_damaged)(Stream *stream, uint64_t seq, Slice subject, bool is_damaged);
 
@@ -77,6 +85,7 @@ struct Stream {
     struct StreamBlobs *blobs;            /* blob/ */
     struct StreamParts *parts;            /* stream/ */
     struct StreamJobs *jobs;              /* likewise; NULL: none are under way */
+    struct TxnState *txns;                /* likewise; NULL: no transaction has come yet */
     struct StreamMove *move;              /* compact/; NULL: none under way */
     bool is_unpackable;                   /* likewise: compression was tried, and saved nothing */
     struct Sources *sources;              /* source/; NULL: takes nothing from other streams */

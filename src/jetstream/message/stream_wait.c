@@ -31,7 +31,8 @@ static void wait_for_apply(Stream *stream, WaitEvent event, Wait *wait, uint64_t
 
 /* A refused entry is never applied: with nothing in flight, every index counts as reached. */
 static uint64_t index_reached(const Stream *stream) {
-    return stream->group.in_flight ? stream->group.index_applied : UINT64_MAX;
+    return stream->group.in_flight && stream->hold != HOLD_OVERDUE ? stream->group.index_applied
+                                                                   : UINT64_MAX;
 }
 
 void stream_wake(Stream *stream) {
@@ -41,6 +42,11 @@ void stream_wake(Stream *stream) {
     waits_reach(&waits[FOR_SEQ], stream->state.last_seq);
     stream->has_waits = !list_is_empty(&waits[FOR_CALL_INDEX]) ||
                         !list_is_empty(&waits[FOR_INDEX]) || !list_is_empty(&waits[FOR_SEQ]);
+}
+
+void stream_end_hold(Stream *stream) {
+    stream->hold = HOLD_NONE;
+    waits_end(waits_for(stream, FOR_END_OF_HOLD), WAIT_READY);
 }
 
 /* ---- calls ----
@@ -111,10 +117,15 @@ void stream_abandon_calls(Stream *stream) {
 
 /* ---- states: the quorum first, then the entries in flight, then the sequence ---- */
 
+/* Another server may have acknowledged a write, or shown its part of a transaction. */
+static bool may_be_outdated(const Stream *stream) {
+    return stream->group.replica || stream->hold != HOLD_NONE;
+}
+
 bool stream_has_state(const Stream *stream, StateWanted wanted) {
     return stream->state.last_seq >= wanted.seq &&
            (!wanted.is_settling || stream->group.in_flight == 0) &&
-           (!wanted.is_linearizable || !stream->group.replica);
+           (!wanted.is_linearizable || !may_be_outdated(stream));
 }
 
 static void wait_for_entries(StateWait *wait) {
@@ -130,6 +141,10 @@ static void on_step(Wait *step, WaitEnd end) {
     if (end == WAIT_READY && stream->state.last_seq < wait->wanted.seq) {
         wait->wanted.is_settling = false;
         wait_for_entries(wait);
+        return;
+    }
+    if (end == WAIT_READY && wait->wanted.is_linearizable && stream->hold != HOLD_NONE) {
+        wait_add(waits_for(stream, FOR_END_OF_HOLD), step);
         return;
     }
     list_remove(&wait->read.link);
@@ -200,7 +215,7 @@ static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
 }
 
 bool stream_confirm_lead(Stream *stream, ApiCall *call) {
-    if (!stream->group.replica || call->is_lead_confirmed)
+    if (!may_be_outdated(stream) || call->is_lead_confirmed)
         return false;
     LeadWait *waiting = mem_alloc(sizeof *waiting);
     *waiting = (LeadWait){{.wanted.is_linearizable = true, .done = on_lead_confirmed}, call};

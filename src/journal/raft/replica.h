@@ -48,6 +48,8 @@ uint64_t journal_term(const JournalGroup *group);
 /* It may lack commits of the leader, which the caller knows to be on that server: the leader has
  * announced some that are not applied here, or is there and this replica cannot hear it. */
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server);
+/* A third server has said that the entry is committed. It counts like a commit notice. */
+void journal_note_commit(JournalGroup *group, uint64_t index);
 /* It has yet to apply entries that the start found in the log. The log does not say which of them
  * were committed, so the state may be older than the one that clients saw before a crash. */
 bool journal_is_reapplying(const JournalGroup *group);

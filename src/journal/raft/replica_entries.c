@@ -110,7 +110,18 @@ void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Re
     record.term = (uint32_t)entry->term;
     record.index = replica->log_last;
     record_write(&record, to);
+    if (record_type_needs_sync(record.type))
+        demand_sync(replica);
     list_entry(replica, at, bytes, proposal);
+}
+
+static bool any_needs_sync(const Slice *records, size_t count) {
+    Record record;
+    for (size_t i = 0; i < count; i++)
+        if (record_parse_trusted(records[i], &record, &(size_t){0}) == OK &&
+            record_type_needs_sync(record.type))
+            return true;
+    return false;
 }
 
 size_t replica_write_received(Replica *replica, const ConsensusEntry *entries, const Slice *records,
@@ -123,6 +134,8 @@ size_t replica_write_received(Replica *replica, const ConsensusEntry *entries, c
            bytes + records[count].len <= journal->batch_bytes_max / RUNS_PER_BATCH)
         bytes += records[count++].len;
     memcpy(add_entries(replica, entries, count, bytes, &at), records[0].ptr, bytes);
+    if (!journal->store->syncs_always && any_needs_sync(records, count))
+        demand_sync(replica);
     if (!replica_has_readers(replica))
         journal->open[BATCH_LOG]->log.unread_count += count;
     for (uint32_t i = 0; i < count; at += (uint32_t)records[i++].len)

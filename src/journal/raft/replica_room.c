@@ -13,7 +13,7 @@ static bool has_messages(const Replica *replica) {
     for (size_t i = 0; i < replica->received.len; i++) {
         Record record;
         if (record_parse_trusted(replica->received.at[i], &record, &(size_t){0}) == OK &&
-            (record.type == RECORD_PUBLISH || record.type == RECORD_BATCH ||
+            (record.type == RECORD_PUBLISH || record_type_is_batch(record.type) ||
              record.type == RECORD_COPY))
             return true;
     }

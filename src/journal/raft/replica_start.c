@@ -116,7 +116,7 @@ static void replay_entry(Replica *replica, const Record *record, LogPosition pla
         return;
     size_t bytes = record_bytes(record);
     ReplicaEntry listed = {0};
-    if (record->type == RECORD_PUBLISH || record->type == RECORD_BATCH)
+    if (record->type == RECORD_PUBLISH || record_type_is_batch(record->type))
         replica->recovered_ns = record->time_ns;
     if (replica->notes_commits) {
         listed.owner = shared_new(bytes);

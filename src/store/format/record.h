@@ -56,8 +56,15 @@ typedef enum RecordType {
                           and group of a record that nobody reads (RECORD_FILLER_GROUP) too */
     RECORD_FRAME = 33, /* group: stream. As RECORD_MOVED, the records compressed
                           (jetstream/message/frame_entry.h). A place in it has LOG_POSITION_FRAME */
+    RECORD_SHARED = 35,        /* a note: messages refer to blobs from now on
+                                  (jetstream/compact/stream_move_share.c) */
     RECORD_SCHEDULE_FIRE = 22, /* group: stream. payload: seq of a schedule, i64 when it is due
                                   next; the next entry is its message (RECORD_FIRED) */
+    /* Transactions in a cluster (jetstream/stream/batch/txn_entry.h). group: stream. payload: as of
+       RECORD_BATCH. */
+    RECORD_TXN = 23,         /* a transaction within the stream */
+    RECORD_TXN_PART = 24,    /* the stream's part of a transaction over several streams */
+    RECORD_TXN_OUTCOME = 25, /* the end of such a part, or another stream's question about it */
     /* Of replicated groups (store/format/replica_record.h). */
     RECORD_REPLICA = 40,    /* a note: what this store knows of its replica */
     RECORD_FIRST = 41,      /* the entry that a leader begins with; it does nothing */
@@ -69,10 +76,22 @@ typedef enum RecordType {
                                (jetstream/catalog/meta/catalog_cluster.c) */
     RECORD_ASSIGNMENT = 50, /* group 0: the replicas of a stream change. As RECORD_STREAM_PUT */
     RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta/meta_members.h) */
+    RECORD_SERVER_CLUSTER = 52, /* group 0: a member is in that cluster
+                                   (jetstream/catalog/meta/super_cluster.c) */
 } RecordType;
 
 /* A type that this version knows. */
 bool record_type_is_known(uint8_t type);
+
+/* Its payload is a batch of new messages. */
+static inline bool record_type_is_batch(uint8_t type) {
+    return type == RECORD_BATCH || type == RECORD_TXN || type == RECORD_TXN_PART;
+}
+
+/* Other streams act on such an entry, so it is synced even with sync_interval. */
+static inline bool record_type_needs_sync(uint8_t type) {
+    return type == RECORD_TXN_PART || type == RECORD_TXN_OUTCOME;
+}
 
 /* Record.flags of RECORD_PUBLISH. */
 enum {
