@@ -133,6 +133,8 @@ struct PeerLink {
     LinkSetup *setup; /* the result of its handshake */
     int64_t start_ns; /* wall */
     Timer timer;
+    Timer backlog_timer; /* link_backlog.c, as the next two */
+    bool has_short_backlog, is_backlog_stuck;
     uint64_t rtt_ns, sent_after_ns;
     uint64_t recent_rtts_ns[DISTANCE_PINGS], pongs; /* of a control link */
     CompressionMode level;                          /* at which it writes */
@@ -151,6 +153,8 @@ void link_open(Cluster *cluster, LinkSetup *setup);
 void link_close(PeerLink *link, const char *reason);
 /* The peer may be dead: pings it, and closes the link unless anything comes soon. */
 void link_doubt(PeerLink *link);
+/* Calls `drained` of all handlers. */
+void link_tell_drained(PeerLink *link);
 /* After workers_join. */
 void link_discard(PeerLink *link);
 /* Closes the links of that session; with 0, all. */
@@ -163,6 +167,11 @@ void link_distance_on_pong(PeerLink *control);
 void link_distance_forget(PeerLink *control);
 /* The distance of the link's peer; 0: it is not known yet. */
 uint64_t link_distance_ns(const PeerLink *link);
+
+/* link_backlog.c */
+/* Sets when the link is congested, by its lane and the distance of its peer. */
+void link_backlog_adapt(PeerLink *link);
+void link_backlog_on_timer(Timer *timer);
 
 /* link_compression.c */
 /* What a server with these options offers. */

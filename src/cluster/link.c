@@ -11,12 +11,7 @@
 #include "cluster/cluster_private.h"
 #include "proto/url.h"
 
-enum {
-    FRAME_HEAD_BYTES = 5,
-    /* The bulk lane is congested above this backlog, and its socket takes as much that it has not
-     * sent. So each sender's turn comes soon, and the network still has enough to carry. */
-    BULK_BACKLOG_BYTES = 128 * 1024,
-};
+enum { FRAME_HEAD_BYTES = 5 };
 
 static_assert(FRAME_HEAD_BYTES + (size_t)FRAME_BODY_BYTES_MAX <= CONN_KEPT_BYTES_MAX,
               "a whole frame is kept until it is complete");
@@ -227,6 +222,7 @@ static void end(PeerLink *link, const char *reason) {
     if (*slot_of(link) == link)
         *slot_of(link) = NULL;
     timer_cancel(cluster->home, &link->timer);
+    timer_cancel(cluster->home, &link->backlog_timer);
     if (link_is_control(link))
         link_distance_forget(link);
     for (size_t i = 0; i < cluster->ranges.len; i++) {
@@ -275,11 +271,6 @@ void link_open(Cluster *cluster, LinkSetup *setup) {
     if (setup->codec)
         conn_set_codec(&link->conn, setup->codec);
     link->conn.pending_max = facts->max_pending;
-    link->conn.congested_bytes = facts->max_pending / 4;
-    if (setup->lane == LANE_BULK) {
-        link->conn.congested_bytes = BULK_BACKLOG_BYTES;
-        dial_limit_unsent(setup->fd, BULK_BACKLOG_BYTES);
-    }
     link->conn.retries_writes = setup->retries_writes;
     link->conn.write_deadline_ns =
         setup->write_deadline_ns ? setup->write_deadline_ns : facts->write_deadline_ns;
@@ -289,6 +280,8 @@ void link_open(Cluster *cluster, LinkSetup *setup) {
     link->peer = find_peer(cluster, setup);
     link->peer->link_count++;
     vec_push(&cluster->links, link);
+    link_backlog_adapt(link);
+    timer_init(&link->backlog_timer, link_backlog_on_timer);
     timer_init(&link->timer, on_timer);
     timer_set(cluster->home, &link->timer, cluster->home->now_ns + LINK_FIRST_PING_NS);
     conn_append(&link->conn, setup->greeting);
@@ -315,6 +308,7 @@ void link_fail(PeerLink *link, const char *reason) {
 
 void link_discard(PeerLink *link) {
     timer_cancel(link->cluster->home, &link->timer);
+    timer_cancel(link->cluster->home, &link->backlog_timer);
     conn_done(&link->conn);
     free_link(link);
 }
@@ -339,7 +333,10 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
 }
 
 static void on_drained(Conn *conn) {
-    PeerLink *link = link_of(conn);
+    link_tell_drained(link_of(conn));
+}
+
+void link_tell_drained(PeerLink *link) {
     const Cluster *cluster = link->cluster;
     for (size_t i = 0; i < cluster->ranges.len && link->is_up; i++) {
         const LinkHandler *handler = &cluster->ranges.at[i].handler;

@@ -95,6 +95,10 @@ void link_commit(PeerLink *link, size_t size);
  * much backlog the link closes and is dialled again. */
 bool link_is_congested(const PeerLink *link);
 
+/* It is congested as it leads to a far server, and that one answers: senders may wait for `drained`
+ * without a limit of their own. That call also comes when the server has fallen silent. */
+bool link_is_draining(PeerLink *link);
+
 /* The other side answers a ping in order with its frames. So all frames from the answer on were
  * sent after the ping, however long they were under way. */
 void link_ping(PeerLink *link);

@@ -19,8 +19,10 @@ static void take(Cluster *cluster, const PeerDistance *news) {
         if (cluster->distances.at[i].rtt_ns > cluster->rtt_max_ns)
             cluster->rtt_max_ns = cluster->distances.at[i].rtt_ns;
     for (size_t i = 0; i < cluster->links.len; i++)
-        if (cluster->links.at[i]->peer->session == news->session)
+        if (cluster->links.at[i]->peer->session == news->session) {
             link_compression_adapt(cluster->links.at[i]);
+            link_backlog_adapt(cluster->links.at[i]);
+        }
 }
 
 static void distance_arrives(Worker *here, Mail *mail) {

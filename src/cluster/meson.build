@@ -9,6 +9,7 @@ cluster_sources = files(
   'hello.c',
   'jetstream_links.c',
   'link.c',
+  'link_backlog.c',
   'link_compression.c',
   'link_distance.c',
   'link_pace.c',

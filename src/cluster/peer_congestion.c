@@ -2,8 +2,14 @@
  *
  * The server of the stream names the subject in a frame, and names it again when the stream has
  * drained. The link itself never pauses: the stream may wait for what else comes over it. Both
- * sides keep the same list of subjects, and a full list stands for all subjects. */
+ * sides keep the same list of subjects, and a full list stands for all subjects.
+ *
+ * They also wait for the lane to a far server, or an upload would fill it at the speed of its
+ * client.
+ */
 #include "cluster/peer_private.h"
+#include "jetstream/call/jetstream_root.h"
+#include "jetstream/index/prefix_filter.h"
 
 static size_t find(const PeerSubjects *subjects, Slice subject) {
     size_t at = 0;
@@ -85,6 +91,18 @@ void peer_on_congestion(PeerPort *peer, const CongestionFrame *frame) {
     }
 }
 
+static bool may_have_stream(const PeerPort *peer, Slice subject) {
+    const JetStream *js = peer->port.home->jetstream;
+    return js && jetstream_is_clustered(js) &&
+           prefix_filter_may_match(js->subjects, account_name(peer->account->account), subject);
+}
+
 bool peer_has_congested_stream(Port *port, Slice subject) {
-    return covers(&CONTAINER_OF(port, PeerPort, port)->congested_there, subject);
+    PeerPort *peer = CONTAINER_OF(port, PeerPort, port);
+    if (covers(&peer->congested_there, subject))
+        return true;
+    if (!peer->lane || !link_is_draining(peer->lane->link) || !may_have_stream(peer, subject))
+        return false;
+    peer->was_congested = true;
+    return true;
 }

@@ -87,7 +87,7 @@ static void break_links(unsigned n) {
 static void break_lanes(unsigned n) {
     unsigned other = other_than(n);
     seed_tell("some lanes of n%u and n%u break\n", n, other);
-    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+    for (unsigned lane = 0; lane < LINK_LANES; lane++)
         if (pick(2))
             link_sim_break_lane(n, other, lane);
 }

@@ -289,7 +289,7 @@ static void put_then_get_after_a_reconnect(void) {
     link_sim_break(a, c);
     const Request *put = NULL;
     for (unsigned i = 0; i < STEPS && !(put && client_answer_count(put)); i++) {
-        link_sim_break_lane(a, c, CLUSTER_LANES);
+        link_sim_break_lane(a, c, LINK_LANES);
         world_step(1);
         if (i == STEPS / 4)
             put = client_publish(c, book);

@@ -10,7 +10,9 @@
 #include "io/clock.h"
 #include "machine_sim.h"
 
-enum { CONTROL = CLUSTER_LANES, LINKS, HANDLERS_MAX = 8, FRAMES_MAX = 1000 };
+enum { CONTROL = LINK_LANES, LINKS, HANDLERS_MAX = 8 };
+/* A link is congested above so many frames; the bulk lane also above so many unsent bytes. */
+enum { FRAMES_MAX = 1000, BULK_BYTES_MAX = 16 * 1024 };
 enum { FRAME_PING = FRAME_LINK_FIRST, FRAME_PONG };
 
 typedef struct Frame {
@@ -35,6 +37,7 @@ struct PeerLink {
     uint64_t sent_after_ns;
     uint64_t busy_until_us; /* with sending */
     bool is_slow;
+    bool was_congested; /* since the last `drained` */
     bool is_drain_due; /* the other side has read so much that this one is not congested any more */
     VEC(Frame) frames;
     Buf room;
@@ -249,6 +252,7 @@ static bool follow(PeerLink *link, unsigned self) {
         return false;
     if (link->life) {
         link->life = 0;
+        link->was_congested = false;
         tell(link, false);
     }
     if (life) {
@@ -301,6 +305,13 @@ static size_t count_arrived(const PeerLink *link) {
     return count;
 }
 
+static bool is_congested(unsigned from, unsigned to, unsigned lane) {
+    uint64_t busy_until_ms = servers[from].links[to][lane].busy_until_us / 1000;
+    return servers[to].links[from][lane].frames.len > FRAMES_MAX ||
+           (lane == LANE_BULK && busy_until_ms > network_ms &&
+            (busy_until_ms - network_ms) * paths[from][to].bytes_per_ms > BULK_BYTES_MAX);
+}
+
 static bool run_link(PeerLink *link, Rand *rand) {
     unsigned self = machine_entered(), other = link->peer->machine;
     bool has_changed = follow(link, self);
@@ -314,11 +325,13 @@ static bool run_link(PeerLink *link, Rand *rand) {
     for (size_t i = 0; i < count; i++)
         if (link->frames.at[i].life == link->life)
             take(link, &link->frames.at[i]);
-    if (link->frames.len > FRAMES_MAX && link->frames.len - count <= FRAMES_MAX) {
-        servers[other].links[self][link->lane].is_drain_due = true;
+    drop_frames(link, count);
+    PeerLink *sender = &servers[other].links[self][link->lane];
+    if (sender->was_congested && !is_congested(other, self, link->lane)) {
+        sender->was_congested = false;
+        sender->is_drain_due = true;
         stir(self, other, link->lane);
     }
-    drop_frames(link, count);
     if (count < arrived)
         stir(other, self, link->lane);
     return has_changed || count > 0;
@@ -385,6 +398,7 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
         to += parts[i].len;
     }
     vec_push(&servers[other].links[self][link->lane].frames, frame);
+    link->was_congested |= is_congested(self, other, link->lane);
     if (!is_cut[self][other] || frame.due_ms > network_ms)
         stir_at(frame.due_ms, self, other, link->lane);
 }
@@ -415,8 +429,11 @@ uint64_t link_sent_after_ns(const PeerLink *link) {
 }
 
 bool link_is_congested(const PeerLink *link) {
-    return servers[link->peer->machine].links[machine_entered()][link->lane].frames.len >
-           FRAMES_MAX;
+    return link->was_congested;
+}
+
+bool link_is_draining(PeerLink *link) {
+    return false;
 }
 
 void link_fail(PeerLink *link, const char *reason) {
@@ -499,4 +516,28 @@ void cluster_each_peer(const Cluster *cluster, void (*each)(void *cookie, Peer *
         if (is_known)
             each(cookie, (Peer *)&cluster->peers[i]);
     }
+}
+
+/* 0 while the control link is down. */
+static uint64_t rtt_to(unsigned other) {
+    unsigned self = machine_entered();
+    return servers[self].links[other][CONTROL].life
+               ? (uint64_t)2 * paths[self][other].delay_ms * NS_PER_MS
+               : 0;
+}
+
+uint64_t cluster_rtt_ns(const Cluster *cluster, Slice name) {
+    const Peer *peer = cluster_find_peer(cluster, name);
+    return peer ? rtt_to(peer->machine) : 0;
+}
+
+uint64_t cluster_rtt_max_ns(const Cluster *cluster) {
+    uint64_t max_ns = 0;
+    for (unsigned i = 0; i < MACHINES_MAX; i++)
+        max_ns = rtt_to(i) > max_ns ? rtt_to(i) : max_ns;
+    return max_ns;
+}
+
+bool cluster_is_far(const Cluster *cluster, Slice name) {
+    return cluster_rtt_ns(cluster, name) >= LINK_FAR_NS;
 }

@@ -84,7 +84,7 @@ static void frames_arrive_in_order_or_not_at_all(void **state) {
     for (unsigned i = 0; i < MACHINES; i++)
         begin(i);
     run_all(NULL);
-    assert_int_equal(here[0].ups, (MACHINES - 1) * (CLUSTER_LANES + 1));
+    assert_int_equal(here[0].ups, (MACHINES - 1) * (LINK_LANES + 1));
     for (unsigned n = 0; n < NUMBERS; n++) {
         for (unsigned i = 0; i < MACHINES; i++)
             say_to_all(i, n);
@@ -103,7 +103,7 @@ static void frames_arrive_in_order_or_not_at_all(void **state) {
                     here[i / MACHINES].next[i % MACHINES] == NUMBERS + 1);
     end(2);
     run_all(NULL);
-    assert_int_equal(here[0].ups - here[0].downs, (MACHINES - 2) * (CLUSTER_LANES + 1));
+    assert_int_equal(here[0].ups - here[0].downs, (MACHINES - 2) * (LINK_LANES + 1));
     end(0);
     end(1);
 }
