@@ -68,10 +68,10 @@ static void a_length_takes_as_few_bytes_as_it_can(void **state) {
 }
 
 static void every_short_topic_has_a_subject_that_leads_back_to_it(void **state) {
-    for (unsigned number = 1; number < 10000; number++) {
+    for (unsigned number = 1; number < 100000; number++) {
         Buf topic = {0}, subject = {0}, back = {0};
-        for (unsigned rest = number; rest > 0; rest = (rest - 1) / 3)
-            buf_append_char(&topic, "a/."[(rest - 1) % 3]);
+        for (unsigned rest = number; rest > 0; rest = (rest - 1) / 6)
+            buf_append_char(&topic, "/. %20"[(rest - 1) % 6]);
         assert_int_equal(mqtt_topic_to_subject(buf_slice(&topic), false, &subject), OK);
         assert_true(subject_is_literal(buf_slice(&subject)));
         mqtt_subject_to_topic(buf_slice(&subject), &back);

@@ -1,9 +1,15 @@
 #include "proto/mqtt_topic.h"
 
+#include <string.h>
+
 #include "base/utf8.h"
 
+/* No other topic gives a single slash within a token. */
+#define ESCAPED_SPACE "/%20"
+enum { ESCAPED_SPACE_LEN = sizeof ESCAPED_SPACE - 1 };
+
 Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out) {
-    char *const start = buf_reserve(out, 2 * topic.len + 1);
+    char *const start = buf_reserve(out, ESCAPED_SPACE_LEN * topic.len + 1);
     char *to = start, *token = start;
 
     for (size_t i = 0; i < topic.len; i++) {
@@ -26,6 +32,8 @@ Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out) {
             *to++ = c == '+' ? '*' : '>';
             break;
         case ' ':
+            to = mempcpy(to, ESCAPED_SPACE, ESCAPED_SPACE_LEN);
+            break;
         case '\t':
         case '\n':
         case '\r':
@@ -55,6 +63,9 @@ void mqtt_subject_to_topic(Slice subject, Buf *out) {
         } else if (i + 1 < subject.len && subject.ptr[i + 1] == '/') {
             *to++ = '.';
             i++;
+        } else if (slice_starts_with(slice_from_at(subject, i), LIT(ESCAPED_SPACE))) {
+            *to++ = ' ';
+            i += ESCAPED_SPACE_LEN - 1;
         }
     }
     out->len += (size_t)(to - start);

@@ -2,7 +2,8 @@
  *
  *   a/b  a.b      /a  /.a      a/  a./      a//b  a./.b      a.b  a//b      a/+/#  a.*.>
  *
- * A level becomes a token, an empty level the token "/", a dot two slashes. */
+ * A level becomes a token, an empty level the token "/", a dot two slashes. A space, which
+ * nats-server refuses, becomes "/%20". */
 #pragma once
 
 #include <stdbool.h>
@@ -11,8 +12,8 @@
 #include "base/slice.h"
 #include "base/status.h"
 
-/* Appends. ERR_UNSUPPORTED: topic has white space or DEL, which
- * no subject can hold. ERR_SYNTAX: it has a wildcard and is no filter. */
+/* Appends. ERR_UNSUPPORTED: topic has a tab, a line break, a form feed or DEL. ERR_SYNTAX: it has a
+ * wildcard and is no filter. */
 MUST_CHECK Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out);
 
 /* Appends at most subject.len bytes. */

@@ -81,6 +81,21 @@ def a_subject_without_a_topic_is_not_sent(context):
 
 
 @test()
+def a_topic_may_have_spaces(context):
+    with broker(context) as server, Wire(server.port) as wire:
+        reader, writer = device(server, "reader"), device(server, "writer")
+        assert reader.subscribe(("z/Living Room/+", 2)) == [2]
+        for qos in (0, 1, 2):
+            writer.publish("z/Living Room/ lamp. ", "on", qos, retain=True)
+            assert reader.receive().topic == "z/Living Room/ lamp. "
+        wire.pub("z.Living/%20Room.door", "open")
+        assert reader.receive().topic == "z/Living Room/door"
+        late = device(server, "late")
+        late.subscribe(("z/#", 0))
+        assert late.receive().topic == "z/Living Room/ lamp. "
+
+
+@test()
 def a_wildcard_is_a_whole_level(context):
     with broker(context) as server:
         bad, good = ("a+", "a#", "+a/b", "a/b#", "++", "a.+", "#/a"), ("+", "#", "/+/", "+/a/#")

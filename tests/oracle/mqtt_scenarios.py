@@ -91,7 +91,7 @@ def mqtt_connects_that_are_refused(trial):
 @scenario(**mqtt(conf="max_payload: 1000"))
 def mqtt_packets_that_end_the_connection(trial):
     for what, data in {
-        **{f"topic {topic!r}": publish_packet(topic) for topic in ("", "a/+", "#", "a b", "a\n", "\x7f", "a\0", b"\xc0")},
+        **{f"topic {topic!r}": publish_packet(topic) for topic in ("", "a/+", "#", "a\tb", "a\n", "\x7f", "a\0", b"\xc0")},
         **{f"payload {size}": publish_packet("a", "x" * size) for size in (975, 976)},
         "long topic": publish_packet("a" * 2000),
         "QoS 3": publish_packet("a", qos=3),
@@ -105,7 +105,7 @@ def mqtt_packets_that_end_the_connection(trial):
         "no filter": packet(mq.SUBSCRIBE, number(1)),
         "empty filter": packet(mq.SUBSCRIBE, number(1) + string("") + b"\0"),
         "filter QoS 3": packet(mq.SUBSCRIBE, number(1) + string("a") + b"\3"),
-        "unknown filter": packet(mq.UNSUBSCRIBE, number(1) + string("a") + string("a b")),
+        "unknown filter": packet(mq.UNSUBSCRIBE, number(1) + string("a") + string("a\tb")),
         "length of five bytes": b"\x30\xff\xff\xff\xff\1",
         "CONNACK": packet(mq.CONNACK, b"\0\0"),
         "type 15": b"\xf0\0",
@@ -131,7 +131,7 @@ def mqtt_topics_and_subjects(trial):
 @scenario(**mqtt())
 def mqtt_filters(trial):
     sender = device(trial)
-    trial.note(device(trial).subscribe(*((name, 1) for name in ("a/#/b", "a b", "$MQTT/#", "$MQTT/sub/x"))))
+    trial.note(device(trial).subscribe(*((name, 1) for name in ("a/#/b", "a\tb", "$MQTT/#", "$MQTT/sub/x"))))
     devices = {name: device(trial) for name in ("#", "+", "+/+", "/+", "/#", "a/#", "a/+", "+/b/#", "$x/#", "A")}
     for name, one in devices.items():
         one.subscribe((name, 0))

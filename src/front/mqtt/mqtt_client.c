@@ -304,7 +304,8 @@ static void refuse_packet(MqttClient *client, const MqttError *error) {
     if (error->client_id.len) {
         buf_append_lit(&why, ": ");
         json_go_quote(&why, slice_first(error->client_id, SHOWN_BYTES_MAX));
-        buf_append_lit(&why, ". It must be UTF-8 without white space, '.', '*' and '>'");
+        buf_append_lit(&why, ". It must be UTF-8 without white space, '*' and '>', and without a "
+                             "leading, trailing or doubled '.'");
     }
     mqtt_client_refuse(client, error->code, buf_text(&why));
     buf_done(&why);
