@@ -1,6 +1,6 @@
-// One change to a bucket and an object store, completed even if a worker fails halfway.
-// The order is stored in a work queue first, and is acknowledged only after the last step.
-// Every step can be repeated safely.
+// One change to two buckets and an object store, completed even if a worker fails halfway.
+// A transaction records the order, takes it from the stock and queues its invoice: all or none.
+// A worker then writes the invoice, and acknowledges the job only after that.
 import { AckPolicy, jetstream, jetstreamManager, RetentionPolicy } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
@@ -11,64 +11,58 @@ const replicas = Number(process.env.REPLICAS ?? 1);
 const nc = await connect({ servers });
 const js = jetstream(nc);
 const jsm = await jetstreamManager(nc);
-const STREAM = "example_orders";
+const JOBS = "example_jobs";
+const WRONG_SEQUENCE = 19201;
 await jsm.streams.add({
-  name: STREAM,
-  subjects: ["example.orders"],
+  name: JOBS,
+  subjects: ["example.invoice"],
   retention: RetentionPolicy.Workqueue,
   num_replicas: replicas,
 });
-await jsm.consumers.add(STREAM, {
-  durable_name: "workers",
-  ack_policy: AckPolicy.Explicit,
-  max_ack_pending: 1, // takeFromStock relies on the order
-});
-const orders = await js.consumers.get(STREAM, "workers");
+await jsm.consumers.add(JOBS, { durable_name: "workers", ack_policy: AckPolicy.Explicit });
+const jobs = await js.consumers.get(JOBS, "workers");
+const orders = await new Kvm(nc).create("example_orders", { replicas });
 const stock = await new Kvm(nc).create("example_stock", { replicas });
 const invoices = await new Objm(nc).create("example_invoices", { replicas });
 
-// The message ID makes it safe to send the order again after a timeout.
+// The order's key must not exist yet, so it is safe to send the order again after a timeout.
 async function place(order) {
-  const ack = await js.publish("example.orders", JSON.stringify(order), { msgID: order.id });
-  console.log(`${order.id}: ${ack.duplicate ? "duplicate" : "accepted"}`);
+  const text = JSON.stringify(order);
+  for (;;) {
+    const entry = await stock.get(order.item);
+    const left = String(entry.json() - order.count);
+    const ops = [
+      { bucket: "example_orders", key: order.id, text, expected_seq: 0 },
+      { bucket: "example_stock", key: order.item, text: left, expected_seq: entry.revision },
+      { stream: JOBS, subject: "example.invoice", text },
+    ];
+    const reply = await nc.request("$JS.API.HW.TXN", JSON.stringify({ ops }), { timeout: 5000 });
+    const { error, failed } = reply.json();
+    if (!error) return "accepted";
+    if (error.err_code !== WRONG_SEQUENCE) throw new Error(error.description);
+    if (failed.op === 0) return "duplicate";
+    // Another order has changed the stock: read it again.
+  }
 }
 
-async function takeFromStock(message) {
-  const { item, count } = message.json();
-  const entry = await stock.get(item);
-  const { left, seq } = entry.json();
-  if (message.seq <= seq) return;
-  await stock.update(
-    item,
-    JSON.stringify({ left: left - count, seq: message.seq }),
-    entry.revision,
-  );
-}
-
-async function writeInvoice(message) {
-  const { id, item, count } = message.json();
-  await invoices.putBlob({ name: id }, Buffer.from(`${count} x ${item}`));
-}
-
-await stock.put("kettle", JSON.stringify({ left: 10, seq: 0 }));
+await stock.put("kettle", "10");
 const order = { id: "order-1", item: "kettle", count: 3 };
-await place(order);
-await place(order);
+console.log("order-1:", await place(order));
+console.log("order-1:", await place(order));
 
-// One worker gives up halfway. After a crash, the order would come back when ack_wait is over.
-const first = await orders.next();
-await takeFromStock(first);
-first.nak();
+// One worker gives up. After a crash, the job would come back when ack_wait is over.
+(await jobs.next()).nak();
 
-const second = await orders.next();
-await takeFromStock(second);
-await writeInvoice(second);
-await second.ackAck();
+const job = await jobs.next();
+const { id, item, count } = job.json();
+await invoices.putBlob({ name: id }, Buffer.from(`${count} x ${item}`));
+await job.ackAck();
 
-console.log(`left in stock: ${(await stock.get("kettle")).json().left}`);
+console.log(`left in stock: ${(await stock.get("kettle")).string()}`);
 console.log(`invoice: ${Buffer.from(await invoices.getBlob("order-1"))}`);
 
+await orders.destroy();
 await stock.destroy();
 await invoices.destroy();
-await jsm.streams.delete(STREAM);
+await jsm.streams.delete(JOBS);
 await nc.close();

@@ -8,7 +8,7 @@
 #include "proto/subject.h"
 
 static const Slice plain_api = LIT("$JS.API."), want_current = LIT("HW-Want-Current"),
-                   lease_bind = LIT("HW-Lease-Bind");
+                   lease_bind = LIT("HW-Lease-Bind"), presence = LIT("HW-Presence");
 
 typedef enum Extension {
     EXTENSION_NONE,
@@ -308,17 +308,63 @@ static bool is_named(Slice name, void *wanted) {
     return slice_equal(name, *(const Slice *)wanted);
 }
 
-static Slice with_header(const Use *use, Slice headers, Slice name, Slice value) {
+static Slice with_header(Worker *home, Slice headers, Slice name, Slice value) {
     Buf text = {0};
     header_copy_with_status(&text, headers, is_named, &name);
     header_append(&text, name, value);
     header_end(&text);
-    Slice copy = arena_copy(use->from->home->turn, buf_slice(&text));
+    Slice copy = arena_copy(home->turn, buf_slice(&text));
     buf_done(&text);
     return copy;
 }
 
+static const Message *mark(Worker *home, const Message *message, Slice name, Slice value) {
+    Message *marked = arena_alloc(home->turn, sizeof *marked);
+    *marked = *message;
+    marked->headers = with_header(home, message->headers, name, value);
+    return marked;
+}
+
+static bool is_from_member(const Message *message) {
+    return message->from && message->from->ops->kind == PORT_PEER;
+}
+
+bool extensions_missed_check(const Message *message) {
+    const Rights *rights = is_from_member(message) ? message->from->ops->rights : NULL;
+    return is_from_member(message) &&
+           (!rights || rights->is_unchecked(message->from, message->subject));
+}
+
+static bool asks_for_presence(Slice to, const Message *message) {
+    const Slice api = message->from ? api_prefix(to) : (Slice){0};
+    return api.len &&
+           slice_starts_with(slice_from_at(to, api.len), requests[EXTENSION_TOUCH].verb) &&
+           contains(message->payload, LIT("\"connection\""));
+}
+
+Slice extensions_presence(Slice to, const Message *message, Buf *out) {
+    Slice subject;
+    if (!asks_for_presence(to, message))
+        return (Slice){0};
+    if (is_from_member(message))
+        return header_get(message->headers, presence, &subject) ? subject : (Slice){0};
+    if (message->from->ops->presence)
+        message->from->ops->presence(message->from, out);
+    return buf_slice(out);
+}
+
+/* A member without JetStream passes requests on as messages, so the presence goes in a header. That
+ * replaces whatever the sender has put there. */
+static const Message *with_presence(Worker *home, Slice to, const Message *message) {
+    Buf subject = {0};
+    if (!home->jetstream && !is_from_member(message) && asks_for_presence(to, message))
+        message = mark(home, message, presence, extensions_presence(to, message, &subject));
+    buf_done(&subject);
+    return message;
+}
+
 const Message *extensions_check_request(Account *account, Slice to, const Message *message) {
+    message = with_presence(account->bus->home, to, message);
     const Rights *rights = port_rights(message->from);
     const Slice api = rights ? api_prefix(to) : (Slice){0};
     if (!api.len)
@@ -337,10 +383,7 @@ const Message *extensions_check_request(Account *account, Slice to, const Messag
         refuse(account, &use, verdict, message->reply);
         return NULL;
     }
-    Message *marked = arena_alloc(use.from->home->turn, sizeof *marked);
-    *marked = *message;
-    marked->headers = with_header(&use, message->headers, LIT(EXTENSION_IF_STANDARD), LIT("1"));
-    return marked;
+    return mark(use.from->home, message, LIT(EXTENSION_IF_STANDARD), LIT("1"));
 }
 
 /* ---- headers of a publish ---- */
@@ -371,7 +414,7 @@ Slice extensions_check_headers(Port *from, Slice to, Slice headers) {
         is_bind_refused |= slice_equal(name, lease_bind) && !permits(&use, EXTENSION_BIND, value);
     }
     if (wants_current && !permits(&use, EXTENSION_CURRENT, (Slice){0}))
-        headers = with_header(&use, headers, want_current, LIT("1"));
-    return is_bind_refused ? with_header(&use, headers, lease_bind, EXTENSION_BIND_REFUSED)
+        headers = with_header(from->home, headers, want_current, LIT("1"));
+    return is_bind_refused ? with_header(from->home, headers, lease_bind, EXTENSION_BIND_REFUSED)
                            : headers;
 }

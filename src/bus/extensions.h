@@ -18,8 +18,15 @@
 void extensions_set_domain(Bus *bus, Slice prefix);
 
 /* Checks a message that is published to `to`. Returns it, or a copy in the turn's arena with
- * EXTENSION_IF_STANDARD. NULL: it is refused, and has been answered. */
+ * EXTENSION_IF_STANDARD or the sender's presence. NULL: it is refused, and has been answered. */
 const Message *extensions_check_request(Account *account, Slice to, const Message *message);
+
+/* It comes from a member of the cluster whose release does not check. */
+bool extensions_missed_check(const Message *message);
+
+/* Of a request to `to` that binds a lease to its connection: a subject that has a subscriber while
+ * that connection is open, on whichever member. Else empty. It may lie in out. */
+Slice extensions_presence(Slice to, const Message *message, Buf *out);
 
 /* The headers of a publish to `to`, or a copy in the turn's arena without what the sender may not
  * ask for. One search if none is of an extension. */

@@ -16,6 +16,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/extension/txn_cluster.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
@@ -247,17 +248,6 @@ static Slice identity_of_sender(const ApiPort *port, const Message *message, Buf
     return buf_slice(out);
 }
 
-/* The sender's presence subject, if its request binds a lease to its connection. */
-static Slice presence_of_sender(const Message *message, Buf *out) {
-    Port *from = message->from;
-
-    if (from && from->ops->presence &&
-        slice_starts_with(message->subject, LIT("$JS.API.HW.TOUCH.")) &&
-        slice_find_slice(message->payload, LIT("\"connection\"")) < message->payload.len)
-        from->ops->presence(from, out);
-    return buf_slice(out);
-}
-
 static void set_call_bytes(ApiCall *call, const Message *message, Slice client, Slice presence) {
     struct {
         Slice from, *to;
@@ -318,7 +308,8 @@ static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Sl
 ApiCall *api_call_new(ApiPort *port, const Message *message) {
     Buf identity = {0}, subject = {0};
     Slice client = identity_of_sender(port, message, &identity);
-    ApiCall *call = new_call(port, message, client, presence_of_sender(message, &subject));
+    ApiCall *call =
+        new_call(port, message, client, extensions_presence(message->subject, message, &subject));
 
     buf_done(&identity);
     buf_done(&subject);
@@ -413,10 +404,9 @@ static void run_call(ApiPort *port, const Message *message) {
         api_reply_error(call, error);
         return;
     }
-    if (call->endpoint->flags & API_WRITES && message->from &&
-        message->from->ops->kind == PORT_PEER) {
-        error = api_error(JSClusterUnSupportFeatureErr); /* an older release has not checked it */
-        error.text = LIT("this request needs a connection to a server with JetStream");
+    if (call->endpoint->flags & API_WRITES && extensions_missed_check(message)) {
+        error = api_error(JSClusterUnSupportFeatureErr);
+        error.text = LIT("this request needs a newer release on the client's server, or JetStream");
         api_reply_error(call, error);
         return;
     }
@@ -494,4 +484,6 @@ void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest 
         on_api(port, &message, request);
     else if (slice_equal(request->subject, BARRIER_SUBJECT))
         barrier_on_request(js, account, request);
+    else if (slice_equal(request->subject, TXN_STEP_SUBJECT))
+        txn_cluster_on_step(js, account, request);
 }

@@ -14,7 +14,7 @@
 
 /* A verb comes before any verb that is a prefix of it. */
 static const ApiEndpoint endpoints[] = {
-    {LIT("HW.TXN"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_WRITES,
+    {LIT("HW.TXN"), 0, 0, API_BODY_REQUIRED, API_ANYWHERE, API_WRITES,
      LIT("hw_transaction_response"), NO_FIELDS, txn_on_request},
     {LIT("INFO"), 0, 0, API_BODY_FREE, API_CATALOG, API_OF_ACCOUNT | API_READS,
      LIT("account_info_response"), NO_FIELDS, catalog_on_account_info},

@@ -7,8 +7,10 @@ jetstream_sources += files(
   'lease.c',
   'stream_refresh.c',
   'txn.c',
+  'txn_cluster.c',
   'txn_part.c',
   'txn_request.c',
+  'txn_step.c',
 )
 world_tests += files(
   'extension_test.c',

@@ -5,17 +5,9 @@
  */
 #pragma once
 
-#include "jetstream/stream/stream_write.h"
+#include "jetstream/stream/batch/txn_decide.h"
 
 typedef struct Txn Txn;
-
-typedef struct TxnOp {
-    size_t number; /* in the request */
-    Slice subject, headers, payload;
-    bool is_write, has_expected;
-    uint64_t expected;
-    uint64_t seq; /* result: where it was stored, or what a check found */
-} TxnOp;
 
 typedef struct TxnPart {
     Mail mail; /* first */

@@ -7,8 +7,10 @@
 #include "io/clock.h"
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/route/call_route.h"
+#include "jetstream/extension/txn_cluster.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
-#include "proto/json.h"
 
 struct Txn {
     Link link; /* in Txns.waiting */
@@ -52,19 +54,10 @@ static void txn_free(Txn *txn) {
 }
 
 static void answer_done(Txn *txn) {
-    Buf out;
     for (size_t i = 0; i < txn->part_count; i++)
         for (size_t k = 0; k < txn->parts[i]->op_count; k++)
             txn->request.ops[txn->parts[i]->ops[k].number].seq = txn->parts[i]->ops[k].seq;
-    api_begin(txn->call, &out);
-    buf_append_lit(&out, ",\"results\":[");
-    for (size_t i = 0; i < txn->request.count; i++) {
-        buf_append(&out, i ? LIT(",{\"stream\":") : LIT("{\"stream\":"));
-        json_write_string(&out, txn->request.streams[i]);
-        buf_printf(&out, ",\"seq\":%llu}", (unsigned long long)txn->request.ops[i].seq);
-    }
-    buf_append_char(&out, ']');
-    api_finish(txn->call, &out);
+    txn_answer(txn->call, &txn->request);
 }
 
 static const TxnPart *failed_part(const Txn *txn) {
@@ -309,15 +302,9 @@ Txns *txns_new(void) {
     return txns;
 }
 
-void txn_on_request(ApiCall *call) {
+static void run_on_single_server(ApiCall *call) {
     JetStream *js = call->js;
     Txns *txns = catalog_txns(js->catalog);
-    if (catalog_has_members(js->catalog)) {
-        ApiError error = api_error(JSClusterUnSupportFeatureErr);
-        error.text = LIT("transactions are not supported in a cluster yet");
-        api_reply_error(call, error);
-        return;
-    }
     if (txns->waiting_count >= TXN_WAITING_MAX) {
         api_reply_error(call, api_error(JSStreamTooManyRequests));
         return;
@@ -334,6 +321,46 @@ void txn_on_request(ApiCall *call) {
     list_push_back(&txns->waiting, &txn->link);
     txns->waiting_count++;
     start_next(js);
+}
+
+static void on_catalog(ApiCall *call);
+static const ApiEndpoint at_catalog = {
+    .scope = API_CATALOG, .type = LIT("hw_transaction_response"), .run = on_catalog};
+
+static void run_at_catalog(ApiCall *call) {
+    call->endpoint = &at_catalog;
+    if (call->js->catalog)
+        api_run(call);
+    else
+        api_move(call, call->home->all[0]);
+}
+
+/* Only the meta leader knows that a stream does not exist. A call that names the stream goes there,
+ * and comes back here once a quorum has confirmed its absence. */
+static void run_in_cluster(ApiCall *call) {
+    TxnRequest request;
+    size_t unknown;
+    if (!txn_request_read(call, api_arena(call), &request) ||
+        txn_cluster_begin(call, &request, &unknown))
+        return;
+    const Slice name = request.streams[unknown];
+    if (slice_equal(name, call->stream)) {
+        txn_refuse(call, unknown, api_error(JSStreamNotFoundErr), NULL);
+        return;
+    }
+    ApiCall *named = api_call_make(call->js->api, call->account, &at_catalog, call->subject, name,
+                                   call->reply, call->body);
+    named->hops = call->hops;
+    api_drop(call);
+    run_at_catalog(named);
+}
+
+static void on_catalog(ApiCall *call) {
+    (catalog_has_members(call->js->catalog) ? run_in_cluster : run_on_single_server)(call);
+}
+
+void txn_on_request(ApiCall *call) {
+    (jetstream_is_clustered(call->js) ? run_in_cluster : run_at_catalog)(call);
 }
 
 void txns_free(Txns *txns) {

@@ -1,7 +1,8 @@
 /* Transactions: writes and conditions on several streams of an account, all or nothing
  * ($JS.API.HW.TXN, docs/reference/extensions.md).
  *
- * Worker 0 runs one after the other. It holds the catalog's group, then those of all streams that
+ * txn_cluster.h has those of a cluster. On a single server,
+ * worker 0 runs one after the other. It holds the catalog's group, then those of all streams that
  * take part: what comes in meanwhile waits, so that each home decides on a state that stays. When
  * all agree, one entry of group 0 has the messages of all parts: it is in the log or it is not.
  * When it is durable each home stores its part and lets go. Recovery does the same at the entry's
@@ -11,13 +12,10 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/extension/stream_txn.h"
 
-enum {
-    /* Operations of one transaction, and bytes of its messages: over it, 19200. */
-    TXN_OPS_MAX = 1000,
-    TXN_BYTES_MAX = 32 * 1024 * 1024,
-    /* Transactions that wait: over it, 10167. */
-    TXN_WAITING_MAX = 1000,
-};
+#define TXN_SUBJECT LIT("$JS.API.HW.TXN")
+
+/* Of the messages of one transaction: over it, 19200. */
+enum { TXN_BYTES_MAX = 32 * 1024 * 1024 };
 
 /* Endpoint; takes call. */
 void txn_on_request(ApiCall *call);
@@ -42,4 +40,7 @@ typedef struct TxnRequest {
     size_t count;
 } TxnRequest;
 MUST_CHECK bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request);
+/* The answers; each takes call. The first has the sequence of each operation. */
+void txn_answer(ApiCall *call, const TxnRequest *request);
 void txn_refuse(ApiCall *call, size_t number, ApiError error, const uint64_t *current_seq);
+void txn_refuse_invalid(ApiCall *call, size_t number, const char *why);

@@ -1,6 +1,5 @@
 /* A transaction's part on the home of one stream: decides it, then stores or drops it. */
 #include "jetstream/extension/stream_txn.h"
-#include "jetstream/message/stream_subjects.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/usage.h"
 
@@ -29,46 +28,16 @@ static void fail(TxnPart *part, const TxnOp *op, ApiError error, uint64_t curren
     part->current_seq = current_seq;
 }
 
-static ApiError check_op(Stream *stream, const TxnOp *op, uint64_t *out_current) {
-    const StreamConfig *config = stream->config;
-    Arena *turn = stream->group.home->turn;
-    char text[20];
-    *out_current = stream_last_of(stream, op->subject);
-    if (!stream_takes_subject(stream, op->subject))
-        return api_error_with(turn, HWTransactionInvalidErrF, LIT("no subject of the stream"));
-    if (op->is_write && config->allow_msg_counter)
-        return api_error_with(turn, HWTransactionInvalidErrF, LIT("the stream has counters"));
-    if (op->has_expected && op->expected != *out_current)
-        return api_error_with(turn, HWTransactionSequenceErrF,
-                              slice_from(text, u64_to_decimal(*out_current, text)));
-    return API_OK;
-}
-
-static ApiError add_member(Stream *stream, TxnPart *part, const TxnOp *op, BatchView *view) {
-    Message message = {.subject = op->subject, .headers = op->headers, .payload = op->payload};
-    PubHeaders headers = {0}, *ask = NULL;
-    PubVerdict verdict;
-    if (op->headers.len) {
-        pub_headers_parse(op->headers, &headers);
-        ask = &headers;
-    }
-    Record member = stream_draft(stream, &message, ask);
-    member.group = stream->group.id;
-    member.time_ns = part->time_ns;
-    ApiError error = stream_check_alone(stream, &message);
-    if (!api_failed(error)) {
-        stream_decide(&(PubCase){stream, &member, ask, view, stream->group.home->turn}, &verdict);
-        error = verdict.error;
-    }
-    if (api_failed(error))
+static ApiError add_op(Stream *stream, TxnPart *part, TxnOp *op, BatchView *view) {
+    const uint64_t stored_before = view->messages;
+    Record member;
+    ApiError error = op->is_write ? txn_draft_member(stream, op, part->time_ns, &member) : API_OK;
+    if (!api_failed(error))
+        error = txn_decide_op(stream, op, &member, view, stream->group.home->turn);
+    if (api_failed(error) || !op->is_write)
         return error;
-    /* What the stream's transform made of the subject. */
-    if (member.subject.len > UINT16_MAX || record_bytes(&member) > RECORD_BYTES_MAX)
-        return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
-                              LIT("message too large"));
-    batch_view_note(stream, view, &member, ask, verdict.is_unwanted);
     part->is_memory = stream->group.is_memory;
-    part->bytes += verdict.is_unwanted ? 0 : usage_of_record(stream, &member);
+    part->bytes += view->messages > stored_before ? usage_of_record(stream, &member) : 0;
     record_append(&part->members, &member);
     return API_OK;
 }
@@ -78,18 +47,14 @@ static void agree(JournalGroup *group, void *cookie) {
     Stream *stream = (Stream *)group;
     TxnPart *part = cookie;
     BatchView view;
-    uint64_t current;
 
     stream_expire_quietly(stream, part->time_ns);
     batch_view_init(&view, part->op_count);
     for (size_t i = 0; i < part->op_count && !part->error_code; i++) {
         TxnOp *op = &part->ops[i];
-        ApiError error = check_op(stream, op, &current);
-        op->seq = current;
-        if (!api_failed(error) && op->is_write)
-            error = add_member(stream, part, op, &view);
+        ApiError error = add_op(stream, part, op, &view);
         if (api_failed(error))
-            fail(part, op, error, current);
+            fail(part, op, error, op->seq);
     }
     if (!part->error_code && part->members.len) {
         const Record entry = {.payload = buf_slice(&part->members)};
@@ -146,14 +111,9 @@ void txn_part_let_go(TxnPart *part) {
 
 static void store_part(Worker *here, TxnPart *part) {
     Stream *stream = stream_of(here, part);
-    if (stream) {
-        uint64_t seq = stream->state.last_seq;
+    if (stream)
         stream_txn_store(stream, part->index, part->stored, part->place + part->members_at,
                          part->owner);
-        for (size_t i = 0; i < part->op_count; i++)
-            if (part->ops[i].is_write)
-                part->ops[i].seq = ++seq;
-    }
     release(here, part);
 }
 

@@ -1,4 +1,4 @@
-/* Reads the request for a transaction, and answers one that is refused. */
+/* Reads the request for a transaction, and answers it. */
 #include "jetstream/call/call.h"
 #include "jetstream/extension/txn.h"
 #include "proto/base64.h"
@@ -36,6 +36,21 @@ static const JsonField body_rows[] = {
                      "[]server.TransactionOperation"),
 };
 static const JsonSchema body_schema = JSON_SCHEMA("Transaction", body_rows);
+
+void txn_answer(ApiCall *call, const TxnRequest *request) {
+    Buf out;
+    api_begin(call, &out);
+    buf_append_lit(&out, ",\"results\":[");
+    for (size_t i = 0; i < request->count; i++) {
+        buf_append(&out, i ? LIT(",{\"stream\":") : LIT("{\"stream\":"));
+        json_write_string(&out, request->streams[i]);
+        buf_append_lit(&out, ",\"seq\":");
+        buf_append_u64(&out, request->ops[i].seq);
+        buf_append_char(&out, '}');
+    }
+    buf_append_char(&out, ']');
+    api_finish(call, &out);
+}
 
 void txn_refuse(ApiCall *call, size_t number, ApiError error, const uint64_t *current_seq) {
     Buf out;
@@ -138,7 +153,7 @@ static const char *read_op(Arena *arena, const OpRow *row, TxnOp *op, Slice *out
     return wrong ? wrong : read_value(arena, row, op);
 }
 
-static void refuse_invalid(ApiCall *call, size_t number, const char *why) {
+void txn_refuse_invalid(ApiCall *call, size_t number, const char *why) {
     txn_refuse(call, number,
                api_error_with(api_arena(call), HWTransactionInvalidErrF, slice_of_text(why)), NULL);
 }
@@ -149,7 +164,7 @@ bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request) {
     if (!api_read_body(call, &body_schema, JSON_LOOSE, &body))
         return false;
     if (!body.op_count || body.op_count > TXN_OPS_MAX) {
-        refuse_invalid(call, 0, body.op_count ? "too many operations" : "no operations");
+        txn_refuse_invalid(call, 0, body.op_count ? "too many operations" : "no operations");
         return false;
     }
     TxnRequest request = {.ops = arena_alloc(arena, body.op_count * sizeof(TxnOp)),
@@ -163,7 +178,7 @@ bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request) {
         if (!wrong && bytes > TXN_BYTES_MAX)
             wrong = "too many bytes";
         if (wrong) {
-            refuse_invalid(call, i, wrong);
+            txn_refuse_invalid(call, i, wrong);
             return false;
         }
     }

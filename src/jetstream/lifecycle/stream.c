@@ -14,6 +14,7 @@
 #include "jetstream/message/stream_subjects.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/replica/stream_repair.h"
@@ -141,6 +142,7 @@ void stream_start(Stream *stream) {
     if (stream->is_replicated) /* a follower may have read its clock before it knew the time */
         stream->clock_ns = stream->applied_ns;
     stream->is_started = true;
+    txn_state_start(stream);
     restored_stream_check(stream);
     log_first_config(stream);
     stream_expire_overdue(stream);
@@ -174,6 +176,7 @@ void stream_stop(Stream *stream) {
     mirror_direct_configure(stream);
     stream->serving = stream->consumers;
     consumer_set_hand_over(served);
+    txn_state_stop(stream);
     stream->is_unserved = stream->is_in_doubt = false;
 }
 
@@ -280,6 +283,7 @@ void stream_retire(Stream *stream) {
         stream_stop(stream);
     stream_serve(stream, false);
     stream_parts_abandon(stream);
+    txn_state_stop(stream);
     stream_hide(stream);
     stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, LIT("500 stream deleted"));

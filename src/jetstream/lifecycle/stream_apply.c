@@ -10,6 +10,7 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/expected_search.h"
@@ -161,7 +162,7 @@ static bool apply_published_ref(Stream *stream, const Entry *entry) {
 static bool apply_batch(Stream *stream, const Entry *entry) {
     if (may_take_steps(entry, stream) && !expected_search_prepare_batch(stream, entry->record))
         return false;
-    stream_apply_batch(stream, entry);
+    (entry->record->type == RECORD_BATCH ? stream_apply_batch : txn_state_apply)(stream, entry);
     expected_search_free(stream);
     return true;
 }
@@ -193,6 +194,9 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         stream_apply_skip(stream, record);
         break;
     case RECORD_BATCH:
+    case RECORD_TXN:
+    case RECORD_TXN_PART:
+    case RECORD_TXN_OUTCOME:
         return apply_batch(stream, entry);
     case RECORD_MOVED:
         stream_apply_moved(stream, record, entry->place);
@@ -247,10 +251,16 @@ static void apply_note(Stream *stream, const Entry *entry) {
         (void)apply_by_type(stream, entry);
 }
 
+/* An outcome overtakes the entries that wait for it, so the stream's time does not go by its own.
+ */
+static bool tells_time(const Record *record) {
+    return record->type != RECORD_TXN_OUTCOME;
+}
+
 /* What was due before the entry came is gone; where that leaves markers, an entry of its own says
  * so. */
 static bool expire_before(Stream *stream, const Record *record, bool is_live) {
-    if (stream_has_markers(stream) && record->type != RECORD_EXPIRE)
+    if (!tells_time(record) || (stream_has_markers(stream) && record->type != RECORD_EXPIRE))
         return true;
     uint64_t max = is_live ? STREAM_DROPS_PER_TURN : UINT64_MAX;
     return stream_expire(stream, record->time_ns, max, is_live);
@@ -306,9 +316,10 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     }
     if (stream->unseen)
         stream_settle_places(stream);
-    if (!context && record->time_ns > stream->clock_ns)
+    if (!context && record->time_ns > stream->clock_ns && tells_time(record))
         stream->clock_ns = record->time_ns;
-    clock_step_on_entry(stream, record);
+    if (tells_time(record))
+        clock_step_on_entry(stream, record);
     if (!apply_step(stream, &entry)) {
         journal_apply_again(stream->js->journal, group);
         return;
@@ -427,6 +438,9 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
             stream_retry_config(stream, record->payload);
         else if (record->type == RECORD_STREAM_CONFIG) /* the next leader asks the catalog */
             stream_config_completed(stream);
+        break;
+    case PROPOSED_TXN:
+        txn_state_refused(stream, record, context->pointer, why);
         break;
     case PROPOSED_CONSUMER:
         consumer_set_refused(stream->serving, record, context->pointer, why);

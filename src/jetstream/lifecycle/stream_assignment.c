@@ -7,6 +7,7 @@
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
@@ -88,6 +89,7 @@ static void found(Stream *stream) {
 
     if (stream_is_outdated(stream)) {
         stream_doubt(stream, true);
+        txn_state_stop(stream); /* no outcome comes to this copy, and the pause must drain */
         timer_set(home, &stream->assigned->found_timer, home->now_ns + FOUND_AGAIN_NS);
     }
     if (journal_is_paused(&stream->group) || journal_is_saving(stream->js->journal))
@@ -110,6 +112,8 @@ bool stream_end_founding(Stream *stream, bool leads) {
         stream_stop(stream);
     else if (stream->is_in_doubt)
         stream_doubt(stream, false);
+    if (leads)
+        txn_state_start(stream);
     journal_resume(stream->js->journal, &stream->group);
     stream->js->on_lead(stream, leads);
     return true;

@@ -10,6 +10,7 @@
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/message/retained.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/lease_ops.h"
@@ -49,6 +50,7 @@ static const Section sections[] = {
     {23, clock_step_save, clock_step_load},
     {24, republish_save, republish_load},
     {30, stream_txn_save, stream_txn_load},
+    {31, txn_state_save, txn_state_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
     /* Of this store alone: a fill leaves them out. */

@@ -2,7 +2,7 @@
 # the stream's part of checkpoints, and of the fills and repairs of replicas. May include blob/ and
 # what is below it.
 # replica/: Snapshots and repairs of a replica's messages.
-# batch/: Atomic and fast batches.
+# batch/: Atomic and fast batches, and transactions in a cluster.
 # counter/: Counters.
 # schedule/: Scheduled messages.
 # object/: Unfinished uploads of objects.
@@ -57,6 +57,9 @@ jetstream_sources += files(
   'batch/stream_batch.c',
   'batch/stream_batch_apply.c',
   'batch/stream_fast.c',
+  'batch/txn_decide.c',
+  'batch/txn_entry.c',
+  'batch/txn_state.c',
   'counter/counter.c',
   'counter/counters.c',
   'counter/counters_batch.c',

@@ -33,7 +33,8 @@ int64_t stream_ttl_flags(const PubHeaders *ask, int64_t time_ns, uint32_t *size)
 /* After a step of the clock a later time may keep what an earlier one removes, so a replay has to
  * know each time at which something expired. */
 bool stream_expires_by_entry(const Stream *stream) {
-    return stream_has_markers(stream) || stream->is_replicated || clock_step_matters(stream);
+    return stream_has_markers(stream) || stream->is_replicated || clock_step_matters(stream) ||
+           stream->hold != HOLD_NONE;
 }
 
 static bool is_with_ttl(void *cookie, TtlDue due) {

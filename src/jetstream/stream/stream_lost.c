@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
 
@@ -105,6 +106,8 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
 
     if (stream->unseen)
         stream_settle_places(stream);
+    if (txn_state_lost(stream, record))
+        add_members(stream, record, place);
     switch ((int)record->type) {
     case RECORD_BATCH:
         add_members(stream, record, place);

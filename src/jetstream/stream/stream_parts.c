@@ -4,6 +4,7 @@
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
@@ -137,6 +138,7 @@ void stream_parts_free(Stream *stream) {
     stream_batches_free(stream);
     counters_free(stream, parts->counters);
     stream_fast_free(stream);
+    txn_state_free(stream);
     schedules_free(parts->schedules);
     free_heap_messages(stream);
     remains_orphan(stream);

@@ -233,6 +233,9 @@ void stream_place(JournalGroup *group, const Record *record, LogPosition place) 
         return;
     switch ((int)record->type) {
     case RECORD_BATCH:
+    case RECORD_TXN:
+    case RECORD_TXN_PART:
+    case RECORD_TXN_OUTCOME:
         for (size_t at = 0; batch_next_member(record, place, &at, &member, &member_place);)
             place_message(stream, &member, member_place);
         break;
@@ -254,7 +257,8 @@ void stream_place_damaged(JournalGroup *group, const Record *record, LogPosition
     Stream *stream = (Stream *)group;
     const char *start = record->subject.ptr - RECORD_HEADER_BYTES;
     size_t len = record_bytes(record), used;
-    if (!stream->unseen || (record->type != RECORD_BATCH && record->type != RECORD_MOVED))
+    if (!stream->unseen || (!record_type_is_batch(record->type) &&
+                            record->type != RECORD_TXN_OUTCOME && record->type != RECORD_MOVED))
         return;
     Placing *placing = placing_of(stream);
     Record member;

@@ -35,7 +35,7 @@ void upload_note_entry(Stream *stream, const Record *record, int sign) {
     Record member;
     LogPosition none;
     note_message(stream, record, sign);
-    if (record->type == RECORD_BATCH)
+    if (record_type_is_batch(record->type))
         for (size_t at = 0; batch_next_member(record, 0, &at, &member, &none);)
             note_message(stream, &member, sign);
 }

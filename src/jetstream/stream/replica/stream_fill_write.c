@@ -1,6 +1,7 @@
 /* The follower stores the chunks of a fill. Limits do not apply: the leader has applied them. */
 #include "base/bytes.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_erase.h"
@@ -17,6 +18,7 @@ Status stream_fill_reset(Stream *stream) {
     stream_settle_places(stream);
     if (stream->leases)
         stream->js->leases->free(stream);
+    txn_state_free(stream);
     counters_on_removed_all(stream);
     schedules_on_removed_all(stream);
     dup_window_done(&parts->duplicates);

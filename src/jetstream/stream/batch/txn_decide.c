@@ -1,0 +1,61 @@
+#include "jetstream/stream/batch/txn_decide.h"
+
+#include "jetstream/message/stream_subjects.h"
+#include "jetstream/stream/batch/stream_batch.h"
+
+static ApiError invalid(Arena *texts, Slice why) {
+    return texts ? api_error_with(texts, HWTransactionInvalidErrF, why)
+                 : api_error(HWTransactionInvalidErrF);
+}
+
+static ApiError check_op(Stream *stream, const TxnOp *op, Arena *texts) {
+    if (!stream_takes_subject(stream, op->subject))
+        return invalid(texts, LIT("no subject of the stream"));
+    if (op->is_write && stream->config->allow_msg_counter)
+        return invalid(texts, LIT("the stream has counters"));
+    if (op->has_expected && op->expected != op->seq)
+        return texts ? api_error_with_u64(texts, HWTransactionSequenceErrF, op->seq)
+                     : api_error(HWTransactionSequenceErrF);
+    return API_OK;
+}
+
+ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchView *view,
+                       Arena *texts) {
+    PubHeaders headers, *ask = NULL;
+    PubVerdict verdict;
+
+    if (op->has_expected || texts) /* else nobody looks at it */
+        op->seq = stream_last_of(stream, op->subject);
+    const ApiError error = check_op(stream, op, texts);
+    if (api_failed(error) || !op->is_write)
+        return error;
+    if (member->headers.len) {
+        pub_headers_parse(member->headers, &headers);
+        ask = &headers;
+    }
+    stream_decide(&(PubCase){stream, member, ask, view, texts}, &verdict);
+    if (api_failed(verdict.error))
+        return verdict.error;
+    batch_view_note(stream, view, member, ask, verdict.is_unwanted);
+    op->seq = stream->state.last_seq + view->count;
+    return API_OK;
+}
+
+ApiError txn_draft_member(Stream *stream, const TxnOp *op, int64_t time_ns, Record *out_member) {
+    const Message message = {
+        .subject = op->subject, .headers = op->headers, .payload = op->payload};
+    PubHeaders headers, *ask = NULL;
+
+    if (op->headers.len) {
+        pub_headers_parse(op->headers, &headers);
+        ask = &headers;
+    }
+    *out_member = stream_draft(stream, &message, ask);
+    out_member->group = stream->group.id;
+    out_member->time_ns = time_ns;
+    /* The stream's transform may have made the subject longer. */
+    if (out_member->subject.len > UINT16_MAX || record_bytes(out_member) > RECORD_BYTES_MAX)
+        return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
+                              LIT("message too large"));
+    return API_OK;
+}

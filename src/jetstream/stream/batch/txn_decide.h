@@ -1,0 +1,14 @@
+/* Decides the operations of a transaction from the stream's state alone. */
+#pragma once
+
+#include "jetstream/stream/batch/txn_entry.h"
+#include "jetstream/stream/stream_write.h"
+
+/* Decides op as if the messages in view were stored, and adds its own. member: its message, if it
+ * writes. texts: as in PubCase. Sets op->seq: the last sequence of its subject, or the one that an
+ * accepted write gets. */
+ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchView *view,
+                       Arena *texts);
+
+/* Makes the message of an operation that writes. Its bytes may lie in the turn's arena. */
+ApiError txn_draft_member(Stream *stream, const TxnOp *op, int64_t time_ns, Record *out_member);

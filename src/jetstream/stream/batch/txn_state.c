@@ -1,0 +1,438 @@
+#include "jetstream/stream/batch/txn_state.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/call/call.h"
+#include "jetstream/index/packed.h"
+#include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/batch/txn_decide.h"
+#include "store/log/log_traces.h"
+
+/* A held stream asks for the outcome this often. */
+#define ASK_NS ((uint64_t)1 * NS_PER_S)
+/* A new leader asks sooner, as the outcome may have gone to the previous one. */
+#define FIRST_ASK_NS ((uint64_t)100 * NS_PER_MS)
+enum { ASKS_BEFORE_WARNING = 5 };
+
+typedef struct Fence {
+    uint64_t serial;
+    uint64_t committed_id; /* 0: that part was aborted */
+} Fence;
+
+typedef struct TxnState {
+    Stream *stream;
+    Map64 fences; /* group -> Fence. The stream's own is of its last part that has ended */
+    /* While the stream is held. */
+    uint64_t id;
+    Buf chain, messages;
+    /* On the leader. */
+    Map64 coming; /* id -> ApiCall: transactions whose operations are proposed */
+    Timer timer;
+    unsigned asks;
+} TxnState;
+
+static void on_timer(Timer *timer);
+
+static TxnState *state_of(Stream *stream) {
+    if (!stream->txns) {
+        stream->txns = mem_zalloc(sizeof *stream->txns);
+        stream->txns->stream = stream;
+        timer_init(&stream->txns->timer, on_timer);
+    }
+    return stream->txns;
+}
+
+/* ---- fences ---- */
+
+static Fence fence_of(const Stream *stream, uint64_t group) {
+    const Fence *fence = stream->txns ? map64_get(&stream->txns->fences, group) : NULL;
+    return fence ? *fence : (Fence){0};
+}
+
+static void raise_fence(Stream *stream, uint64_t group, Fence to) {
+    Map64 *fences = &state_of(stream)->fences;
+    Fence *fence = map64_get(fences, group);
+    if (!fence)
+        map64_put(fences, group, fence = mem_zalloc(sizeof *fence));
+    if (to.serial > fence->serial)
+        *fence = to;
+}
+
+/* The abort takes each fence back to its stream, whose next part then passes it: a rescue or a
+ * restore may have set that stream's serials back. */
+static bool is_fenced(const Stream *stream, TxnChain *chain) {
+    bool is_any = false;
+    for (TxnStream *one = chain->streams; one < chain->streams + chain->at; one++) {
+        const uint64_t fence = fence_of(stream, one->group).serial;
+        if (one->serial <= fence) {
+            one->serial = fence;
+            is_any = true;
+        }
+    }
+    return is_any;
+}
+
+static void note_commit(Stream *stream, const TxnChain *chain) {
+    for (const TxnStream *one = chain->streams; one < chain->streams + chain->at; one++)
+        raise_fence(stream, one->group, (Fence){one->serial, chain->id});
+}
+
+/* ---- the hold ---- */
+
+static void read_held_chain(const TxnState *state, TxnChain *out_chain) {
+    Slice bytes = buf_slice(&state->chain);
+    const bool is_read = txn_chain_read(&bytes, out_chain);
+    ASSERT(is_read);
+}
+
+static void hold(Stream *stream, const TxnChain *chain, Slice messages) {
+    TxnState *state = state_of(stream);
+    stream->hold = HOLD_PREPARED;
+    state->id = chain->id;
+    state->asks = 0;
+    txn_chain_write(&state->chain, chain);
+    buf_append(&state->messages, messages);
+    if (stream->is_started)
+        timer_set(stream->group.home, &state->timer, clock_mono_ns() + ASK_NS);
+}
+
+static void release(Stream *stream) {
+    TxnState *state = stream->txns;
+    if (state->asks >= ASKS_BEFORE_WARNING)
+        LOG_INFO("stream takes writes again: its transaction has ended", "account=%.*s stream=%.*s",
+                 SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
+    timer_cancel(stream->group.home, &state->timer);
+    buf_done(&state->chain);
+    buf_done(&state->messages);
+    stream_end_hold(stream);
+    journal_unlock(stream->js->journal, &stream->group, state->id);
+}
+
+static void on_timer(Timer *timer) {
+    TxnState *state = CONTAINER_OF(timer, TxnState, timer);
+    Stream *stream = state->stream;
+    TxnChain chain;
+
+    read_held_chain(state, &chain);
+    if (++state->asks == ASKS_BEFORE_WARNING)
+        LOG_WARNING("stream takes no writes: its transaction waits for other streams",
+                    "account=%.*s stream=%.*s next_stream=%.*s deciding_stream=%.*s",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                    SLICE_ARG(chain.streams[chain.at + 1].name),
+                    SLICE_ARG(chain.streams[chain.count - 1].name));
+    timer_set(stream->group.home, timer, clock_mono_ns() + ASK_NS);
+    txn_on_overdue(stream, &chain);
+    stream->hold = HOLD_OVERDUE;
+    stream_wake(stream);
+}
+
+void txn_state_start(Stream *stream) {
+    if (stream->hold == HOLD_NONE)
+        return;
+    journal_lock_first(stream->js->journal, &stream->group, stream->txns->id);
+    timer_set(stream->group.home, &stream->txns->timer, clock_mono_ns() + FIRST_ASK_NS);
+}
+
+void txn_state_stop(Stream *stream) {
+    if (!stream->txns)
+        return;
+    timer_cancel(stream->group.home, &stream->txns->timer);
+    if (stream->hold == HOLD_OVERDUE)
+        stream->hold = HOLD_PREPARED;
+    journal_drop_locks(stream->js->journal, &stream->group);
+}
+
+/* ---- proposals ---- */
+
+static bool prepares(const Record *record, const TxnChain *chain) {
+    return record->type == RECORD_TXN_PART && !txn_chain_is_at_end(chain);
+}
+
+/* Outcomes and questions pass the lock, and a full disk: they are what ends a hold. */
+void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chain, ApiCall *call) {
+    const ProposalContext context = {.kind = PROPOSED_TXN, .pointer = call};
+    Journal *journal = stream->js->journal;
+
+    if (draft->type == RECORD_TXN_OUTCOME) {
+        journal_append_past_pause(journal, &stream->group, draft, &context, true);
+        return;
+    }
+    call->wait.mark = chain->id;
+    map64_put(&state_of(stream)->coming, chain->id, call);
+    stream_note_flight(stream, draft);
+    journal_append(journal, &stream->group, draft, &context, draft->payload.len == 0);
+    if (prepares(draft, chain))
+        journal_lock(journal, &stream->group, chain->id);
+}
+
+/* The operations of call are applied or refused. Its wait.mark is the transaction's id. */
+static void complete(Stream *stream, const Record *record, const ApiCall *call) {
+    if (stream->txns)
+        map64_remove(&stream->txns->coming, call->wait.mark);
+    stream_note_completed(stream, record);
+}
+
+void txn_state_refused(Stream *stream, const Record *record, ApiCall *call, Status why) {
+    if (record->type != RECORD_TXN_OUTCOME)
+        complete(stream, record, call);
+    if (record->type == RECORD_TXN_PART && why != ERR_CLOSED)
+        journal_unlock(stream->js->journal, &stream->group, call->wait.mark);
+    txn_on_refused(stream, call, record, why);
+}
+
+bool txn_state_is_crowded(const Stream *stream) {
+    return (stream->txns && stream->txns->coming.len >= TXN_WAITING_MAX) ||
+           stream_is_crowded(stream);
+}
+
+bool txn_state_is_held_by(const Stream *stream, uint64_t id) {
+    return stream->hold != HOLD_NONE && stream->txns->id == id;
+}
+
+bool txn_state_is_coming(const Stream *stream, uint64_t id) {
+    return stream->txns && stream->hold != HOLD_OVERDUE && map64_get(&stream->txns->coming, id);
+}
+
+bool txn_state_was_committed(const Stream *stream, uint64_t id) {
+    return fence_of(stream, stream->group.id).committed_id == id;
+}
+
+Slice txn_state_held_messages(const Stream *stream) {
+    return buf_slice(&stream->txns->messages);
+}
+
+/* ---- entries ---- */
+
+static void store_messages(Stream *stream, const Entry *entry) {
+    Record member;
+    LogPosition place;
+    for (size_t at = 0; batch_next_member(entry->record, entry->place, &at, &member, &place);)
+        stream_store_member(stream, &member, place, entry->owner, entry->context != NULL);
+}
+
+static ApiError not_understood(const Stream *stream, const Record *record) {
+    LOG_ERR("transaction entry not understood", "stream=%.*s index=%llu",
+            SLICE_ARG(stream_name(stream)), (unsigned long long)record->index);
+    return api_error(JSBadRequestErr);
+}
+
+/* ops: as in the entry's headers. *out_op is the last one that was looked at. out_seqs is NULL on
+ * followers and in recovery. */
+static ApiError decide(Stream *stream, const Record *record, Slice ops, TxnOp *out_op,
+                       Buf *out_seqs) {
+    Arena *texts = out_seqs ? stream->group.home->turn : NULL;
+    ApiError error = API_OK;
+    Record member = {0};
+    BatchView view;
+    uint64_t count;
+    size_t at = 0;
+
+    if (!packed_read_u64(&ops, &count) || count > TXN_OPS_MAX)
+        return not_understood(stream, record);
+    batch_view_init(&view, count);
+    for (; count && !api_failed(error); count--) {
+        if (!txn_op_read(&ops, out_op) ||
+            (out_op->is_write && !batch_next_member(record, 0, &at, &member, &(LogPosition){0}))) {
+            error = not_understood(stream, record);
+            break;
+        }
+        if (!out_op->subject.len)
+            out_op->subject = member.subject;
+        error = txn_decide_op(stream, out_op, &member, &view, texts);
+        if (!out_seqs)
+            continue;
+        packed_write_u64(out_seqs, out_op->number);
+        packed_write_u64(out_seqs, out_op->seq);
+    }
+    batch_view_done(&view);
+    return error;
+}
+
+/* Serials follow the time, so they keep rising when a rescue or a restore takes the stream back. */
+static void prepare(Stream *stream, const Entry *entry, TxnChain *chain) {
+    const int64_t time_ns = entry->record->time_ns;
+    uint64_t serial = fence_of(stream, stream->group.id).serial + 1;
+
+    if (time_ns > 0 && (uint64_t)time_ns > serial)
+        serial = (uint64_t)time_ns;
+    chain->streams[chain->at].serial = serial;
+    hold(stream, chain, entry->record->payload);
+    if (entry->place && entry->record->payload.len) /* an erasure must find this copy too */
+        log_note_copy(journal_log(stream->js->journal), entry->place, log_trace_of(time_ns));
+}
+
+static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) {
+    const Record *record = entry->record;
+    const bool is_part = record->type == RECORD_TXN_PART;
+    TxnResult result = {.outcome = TXN_ABORTED};
+    Slice ops = record->headers;
+    TxnChain chain;
+    TxnOp op = {0};
+    Buf seqs = {0};
+
+    if (is_part && !txn_chain_read(&ops, &chain)) {
+        result.error = not_understood(stream, record);
+    } else if (stream->hold != HOLD_NONE || (is_part && is_fenced(stream, &chain))) {
+        result.error = api_error(HWTransactionAbortedErr);
+        result.chain = is_part ? &chain : NULL;
+    } else {
+        result.error = decide(stream, record, ops, &op, call ? &seqs : NULL);
+        result.failed_op = op.number;
+        result.current_seq = &op.seq;
+    }
+    if (!api_failed(result.error) && is_part && !txn_chain_is_at_end(&chain)) {
+        result.outcome = TXN_OPEN;
+        result.chain = &chain;
+        prepare(stream, entry, &chain);
+    } else if (!api_failed(result.error)) {
+        result.outcome = TXN_COMMITTED;
+        store_messages(stream, entry);
+        if (is_part)
+            note_commit(stream, &chain);
+    }
+    if (call) {
+        complete(stream, record, call);
+        if (is_part && result.outcome == TXN_ABORTED)
+            journal_unlock(stream->js->journal, &stream->group, call->wait.mark);
+        result.seqs = buf_slice(&seqs);
+        txn_on_applied(stream, call, record, &result);
+    }
+    buf_done(&seqs);
+}
+
+static TxnOutcome answer_question(Stream *stream, const TxnChain *chain) {
+    const TxnStream *asker = &chain->streams[chain->asker];
+    const Fence fence = fence_of(stream, asker->group);
+
+    if (txn_state_is_held_by(stream, chain->id))
+        return TXN_OPEN;
+    if (fence.committed_id == chain->id)
+        return TXN_COMMITTED;
+    raise_fence(stream, asker->group, (Fence){.serial = asker->serial});
+    return fence.serial > asker->serial ? TXN_UNKNOWN : TXN_ABORTED;
+}
+
+/* An outcome counts once. It needs no hold if the disk has lost the entry of its part. */
+static bool awaits_outcome(const Stream *stream, const TxnChain *chain) {
+    if (stream->hold != HOLD_NONE)
+        return txn_state_is_held_by(stream, chain->id);
+    return chain->streams[chain->at].serial > fence_of(stream, stream->group.id).serial;
+}
+
+static void finish(Stream *stream, const Entry *entry, const TxnChain *chain) {
+    const bool is_committed = entry->record->flags == TXN_COMMITTED;
+
+    if (is_committed) {
+        store_messages(stream, entry);
+        note_commit(stream, chain);
+    }
+    raise_fence(stream, stream->group.id,
+                (Fence){chain->streams[chain->at].serial, is_committed ? chain->id : 0});
+    if (stream->hold != HOLD_NONE)
+        release(stream);
+}
+
+static void apply_outcome(Stream *stream, const Entry *entry, ApiCall *call) {
+    const Record *record = entry->record;
+    TxnResult result = {.outcome = (TxnOutcome)record->flags};
+    Slice headers = record->headers;
+    TxnChain chain;
+
+    if (!txn_chain_read(&headers, &chain) || record->flags >= TXN_OUTCOMES)
+        result = (TxnResult){.is_repeat = true, .error = not_understood(stream, record)};
+    else if (result.outcome == TXN_OPEN)
+        result.outcome = answer_question(stream, &chain);
+    else if (awaits_outcome(stream, &chain))
+        finish(stream, entry, &chain);
+    else
+        result.is_repeat = true;
+    if (call)
+        txn_on_applied(stream, call, record, &result);
+}
+
+void txn_state_apply(Stream *stream, const Entry *entry) {
+    ApiCall *call = entry->context ? entry->context->pointer : NULL;
+    if (entry->record->type == RECORD_TXN_OUTCOME)
+        apply_outcome(stream, entry, call);
+    else
+        apply_operations(stream, entry, call);
+}
+
+/* The entries behind a lost outcome must not find the stream held. */
+bool txn_state_lost(Stream *stream, const Record *record) {
+    const bool is_outcome = record->type == RECORD_TXN_OUTCOME && record->flags != TXN_OPEN;
+    Slice headers = record->headers;
+    TxnChain chain;
+
+    if (stream->hold != HOLD_NONE && (is_outcome || record->type == 0)) {
+        release(stream);
+        return is_outcome;
+    }
+    if (record->type != RECORD_TXN_PART)
+        return record->type == RECORD_TXN;
+    if (!txn_chain_read(&headers, &chain) || !txn_chain_is_at_end(&chain))
+        return false;
+    note_commit(stream, &chain);
+    return true;
+}
+
+/* ---- checkpoints ---- */
+
+void txn_state_save(Stream *stream, Buf *out) {
+    const TxnState *state = stream->txns;
+    uint64_t group;
+    void *value;
+
+    if (!state || (!state->fences.len && stream->hold == HOLD_NONE))
+        return;
+    packed_write_u64(out, state->fences.len);
+    for (size_t at = 0; map64_next(&state->fences, &at, &group, &value);) {
+        const Fence *fence = value;
+        packed_write_u64(out, group);
+        packed_write_u64(out, fence->serial);
+        packed_write_u64(out, fence->committed_id);
+    }
+    if (stream->hold == HOLD_NONE)
+        return;
+    packed_write_slice(out, buf_slice(&state->chain));
+    packed_write_slice(out, buf_slice(&state->messages));
+}
+
+Status txn_state_load(Stream *stream, Slice bytes) {
+    uint64_t count, group;
+    Slice saved_chain, messages;
+    TxnChain chain;
+    Fence fence;
+
+    txn_state_free(stream);
+    if (!packed_read_u64(&bytes, &count))
+        return ERR_CORRUPT;
+    for (; count; count--) {
+        if (!packed_read_u64(&bytes, &group) || !packed_read_u64(&bytes, &fence.serial) ||
+            !packed_read_u64(&bytes, &fence.committed_id))
+            return ERR_CORRUPT;
+        raise_fence(stream, group, fence);
+    }
+    if (!bytes.len)
+        return OK;
+    if (!packed_read_slice(&bytes, &saved_chain) || !packed_read_slice(&bytes, &messages) ||
+        !txn_chain_read(&saved_chain, &chain) || txn_chain_is_at_end(&chain))
+        return ERR_CORRUPT;
+    hold(stream, &chain, messages);
+    return OK;
+}
+
+void txn_state_free(Stream *stream) {
+    TxnState *state = stream->txns;
+    if (!state)
+        return;
+    timer_cancel(stream->group.home, &state->timer);
+    map64_done_with_values(&state->fences);
+    map64_done(&state->coming);
+    buf_done(&state->chain);
+    buf_done(&state->messages);
+    mem_free(state);
+    stream->txns = NULL;
+    stream->hold = HOLD_NONE;
+}
