@@ -12,6 +12,7 @@
 #include "cluster_damage.h"
 #include "cluster_faults.h"
 #include "cluster_operator.h"
+#include "cluster_regions.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
@@ -20,6 +21,7 @@
 enum {
     STEPS = 200,
     OPERATOR_SEEDS_ONE_IN = 9,
+    REGIONS_SEEDS_ONE_IN = 4, /* of those in which no store is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
     SEED_CPU_SECONDS_MAX = 20,
@@ -61,12 +63,14 @@ void cluster_finish(void) {
     fault_heal_all();
     watch_until_settled(world.has_damage || theme.has_moves ? REPAIR_MS : SETTLE_MS);
     watch_audit();
+    regions_audit();
 }
 
 static unsigned any_replicas(void) {
     bool needs_three = theme.has_damage || theme.has_removal || theme.has_wrong_clock;
     unsigned least = theme.has_rescue ? world.count : needs_three ? 3 : 1;
-    return pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1);
+    return regions_fit_replicas(
+        pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1));
 }
 
 /* NULL: there is none. */
@@ -208,6 +212,8 @@ static void step(void) {
     Book *book = any_book();
     if (theme.has_wrong_clock && pick(20) == 0)
         set_wrong_clock();
+    if (regions_are_used() && pick(25) == 0)
+        regions_do_anything(theme.has_moves ? book : NULL);
     if (what < 5) {
         unsigned leader = book && pick(2) ? watch_leader_of(book) : NOBODY;
         fault_any(leader == NOBODY ? n : leader, fault_kinds);
@@ -419,7 +425,12 @@ static void run_faults(void) {
     }
     choose_world();
     bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
-    world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));
+    if (seed_now / 2 % REGIONS_SEEDS_ONE_IN == 1 && !theme.has_damage && !theme.has_removal &&
+        !theme.has_rescue && !theme.has_wrong_clock)
+        regions_choose();
+    world_begin(regions_are_used() ? SERVERS_MAX
+                : needs_spare      ? 4 + pick(2)
+                                   : 3 + pick(2) * pick(3));
     if (!theme.is_founding) {
         watch_until_settled(SETTLE_MS);
         if (theme.has_wrong_clock)

@@ -12,6 +12,7 @@
 #include "cluster_clients.h"
 #include "cluster_faults.h"
 #include "cluster_mutants.h"
+#include "cluster_regions.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "disk_sim.h"
@@ -28,9 +29,9 @@ enum { CLOCK_PER_1000_MAX = 1005 };
 
 World world;
 
-/* In the place of the cluster library's: each server's configuration names all. */
+/* In the place of the cluster library's: each server's configuration names all of its cluster. */
 size_t cluster_named_count(const Cluster *main) {
-    return world.count;
+    return regions_count_servers_beside(machine_entered());
 }
 
 ClusterDials cluster_dials(const Cluster *main) {
@@ -114,8 +115,9 @@ void server_start(unsigned n) {
         (void)bus_new(all[i], accounts, ACCOUNTS);
     for (unsigned i = 0; i < workers; i++)
         server->peer_ports[i] = peer_ports_new(all[i]->cluster, all[i], &facts);
-    server->links = jetstream_links_new(all, world.count);
+    server->links = jetstream_links_new(all, regions_count_servers_beside(n));
     set_options(server);
+    regions_configure(n, &server->options, workers);
     Status status = jetstream_open(&server->options, all, &server->store);
     if (status == ERR_DENIED && world.has_damage) { /* all copies of its key are lost */
         fault_wipe(n);

@@ -67,6 +67,8 @@ if has_clusters
     'cluster_consumer_scenarios.c',
     'cluster_disk_scenarios.c',
     'cluster_read_scenarios.c',
+    'cluster_region_scenarios.c',
+    'cluster_regions.c',
     'cluster_retention.c',
     'cluster_rot_scenarios.c',
     'cluster_stale_scenarios.c',

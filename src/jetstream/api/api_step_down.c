@@ -29,7 +29,7 @@ typedef struct TagsMail {
     ApiCall *call;
     Worker *home;
     GroupView view;
-    uint32_t server; /* the answer; 0: none has the tags */
+    uint32_t server; /* the answer; 0: none has the tags and the cluster */
 } TagsMail;
 
 /* False: the call is answered. */
@@ -76,6 +76,11 @@ static void on_tags_matched(Worker *here, Mail *mail) {
     mem_free(tags);
 }
 
+/* An empty name stands for any cluster. */
+static bool is_in_cluster(const JetStream *js, uint32_t server, Slice cluster) {
+    return cluster.len == 0 || slice_equal(jetstream_cluster_of(js, server), cluster);
+}
+
 static void match_tags(Worker *here, Mail *mail) {
     TagsMail *tags = CONTAINER_OF(mail, TagsMail, mail);
     StepDownRequest request = {0};
@@ -87,6 +92,7 @@ static void match_tags(Worker *here, Mail *mail) {
         const PeerView *peer = &tags->view.peers[i];
         uint32_t server = replica_server(peer->replica);
         if (!peer->is_self && !peer->is_learner && !peer->is_offline &&
+            is_in_cluster(here->jetstream, server, request.cluster) &&
             catalog_server_has_tags(here->jetstream->catalog, server, request.tags,
                                     request.tag_count))
             tags->server = server;
@@ -129,10 +135,10 @@ static void answer(ApiCall *call) {
         api_reply_success(call); /* an only replica stays the leader */
     else if (request.preferred.len)
         step_down_by_name(call, &view, request.preferred);
-    else if (request.cluster.len && !slice_equal(request.cluster, call->js->options->cluster_name))
-        reply(call, ERR_NOT_FOUND);
-    else if (request.tag_count)
+    else if (request.tag_count || (request.cluster.len && jetstream_is_super_cluster(call->js)))
         step_down_by_tags(call, &view);
+    else if (!is_in_cluster(call->js, 0, request.cluster))
+        reply(call, ERR_NOT_FOUND);
     else
         reply(call, step_down(call->js, group_of(call), 0));
 }

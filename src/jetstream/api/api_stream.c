@@ -51,7 +51,7 @@ static void answer_info(ApiCall *call, Stream *stream, const SubjectsPage *page)
     StreamInfoOptions options = {
         .has_cluster = true,
         .has_domain = true,
-        .alternates = alternates_of(stream),
+        .alternates = alternates_of(stream, call->origin),
         .chunks = request.chunks,
         .state = {.deleted_details = request.deleted_details,
                   .subjects = page ? buf_slice(&page->list) : (Slice){0}},

@@ -183,13 +183,16 @@ static const ApiEndpoint *endpoint_of(const ApiPort *port, const Message *messag
     return direct_query_is_of_many(port->port.home->turn, message->payload) ? &of_many : &of_one;
 }
 
-/* A mirror stands in for a server that has fallen silent, or is not reached. If nobody answers, the
- * client asks again. */
+/* A mirror stands in for a server that has fallen silent, is not reached, or is in another cluster
+ * than the client. If nobody answers, the client asks again. */
 static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name,
                            const Message *message) {
     bool is_online = remote_server_is_online(server, port->port.home->now_ns);
     bool has_reported = atomic_count_get(&server->reported_ns) != 0;
 
+    if (jetstream_is_far(port->api->js, server->number) && forward_hops(message) == 0 &&
+        mirror_direct_pass_in_cluster(port->api->js, port->account, name, message))
+        return;
     if (!has_reported && forward_to_server(port, server, message))
         return;
     if (!is_online && mirror_direct_pass(port->account, name, message))

@@ -5,7 +5,7 @@ typedef struct Stored {
     AssetFacts facts;
     int64_t *replicas, *marks, *origin;
     size_t count, mark_count, origin_count;
-    uint64_t epoch, change, rescue, rescue_epoch, rescue_term, evacuated;
+    uint64_t epoch, change, rescue, rescue_epoch, rescue_term, evacuated, cluster_of;
 } Stored;
 
 #define OPTIONAL(member, name, kind) JSON_ROW(Stored, member, name, kind, .flags = JSON_OMIT_EMPTY)
@@ -26,6 +26,7 @@ static const JsonField rows[] = {
     NUMBERS(origin, origin_count, "origin_servers"),
     OPTIONAL(facts.origin, "origin_config", JSON_RAW),
     OPTIONAL(evacuated, "evacuated", JSON_UINT),
+    OPTIONAL(cluster_of, "cluster_of", JSON_UINT),
     OPTIONAL(rescue, "rescue", JSON_UINT),
     OPTIONAL(rescue_epoch, "rescue_epoch", JSON_UINT),
     OPTIONAL(rescue_term, "rescue_term", JSON_UINT),
@@ -50,6 +51,7 @@ void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *co
         .rescue_epoch = assignment->rescue_epoch,
         .rescue_term = assignment->rescue_term,
         .evacuated = assignment->evacuated,
+        .cluster_of = assignment->cluster_of,
     };
 
     for (size_t i = 0; i < assignment->count; i++) {
@@ -70,7 +72,9 @@ static bool read_assignment(const Stored *stored, Assignment *assignment) {
     if (stored->count > ASSIGNED_MAX || stored->mark_count > stored->count ||
         stored->origin_count > STREAM_REPLICAS_MAX || stored->change > CHANGE_REPLACE ||
         stored->rescue > RESCUE_SEEDED || (stored->epoch > 0 && stored->count == 0) ||
-        (stored->epoch | stored->rescue_epoch | stored->rescue_term | stored->evacuated) >> 32)
+        (stored->epoch | stored->rescue_epoch | stored->rescue_term | stored->evacuated |
+         stored->cluster_of) >>
+            32)
         return false;
     assignment->count = (uint8_t)stored->count;
     assignment->origin_count = (uint8_t)stored->origin_count;
@@ -80,6 +84,7 @@ static bool read_assignment(const Stored *stored, Assignment *assignment) {
     assignment->rescue_epoch = (uint32_t)stored->rescue_epoch;
     assignment->rescue_term = (uint32_t)stored->rescue_term;
     assignment->evacuated = (uint32_t)stored->evacuated;
+    assignment->cluster_of = (uint32_t)stored->cluster_of;
     for (size_t i = 0; i < stored->count; i++) {
         uint64_t marks = i < stored->mark_count ? (uint64_t)stored->marks[i] : 0;
         assignment->replicas[i] = (uint64_t)stored->replicas[i];

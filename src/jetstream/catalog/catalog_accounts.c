@@ -156,7 +156,7 @@ static void count_config(Catalog *catalog, Asset *asset, int sign) {
     reserve(&asset->account_assets->reserves, asset->config, sign);
     reserve(&catalog->reserves, asset->config, sign);
     catalog_count_replicas(catalog, asset, sign);
-    alternates_note(catalog, asset_account(asset), asset->config, sign > 0);
+    alternates_note(catalog, asset, sign > 0);
 }
 
 void catalog_insert(Catalog *catalog, Asset *asset) {

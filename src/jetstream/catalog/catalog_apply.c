@@ -7,6 +7,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tombstones.h"
 
 enum { DELETE_BYTES = 4 };
@@ -197,6 +198,8 @@ void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalC
         server_change_apply(catalog, record, applied.call);
     else if (record->type == RECORD_MEMBER)
         catalog_apply_member(catalog, record);
+    else if (record->type == RECORD_SERVER_CLUSTER)
+        super_cluster_apply(catalog, record);
     else
         refuse(&applied, JSStreamInvalidErr);
 }

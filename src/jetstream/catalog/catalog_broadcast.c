@@ -97,15 +97,25 @@ static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset
 
 typedef struct ServersBroadcast {
     Mail mail;
+    uint32_t own;
     size_t count;
     const RemoteServer *list[CLUSTER_PEERS_MAX];
+    const char *clusters[CLUSTER_PEERS_MAX]; /* Member.recorded_cluster */
 } ServersBroadcast;
 
 static void servers_arrived(Worker *here, Mail *mail) {
     ServersBroadcast *broadcast = CONTAINER_OF(mail, ServersBroadcast, mail);
-    for (size_t i = 0; i < broadcast->count; i++)
-        map64_put(&here->jetstream->servers, broadcast->list[i]->number,
-                  (void *)(uintptr_t)broadcast->list[i]);
+    JetStream *js = here->jetstream;
+
+    for (size_t i = 0; i < broadcast->count; i++) {
+        const uint32_t number = broadcast->list[i]->number;
+        map64_put(&js->servers, number, (void *)(uintptr_t)broadcast->list[i]);
+        if (broadcast->clusters[i])
+            map64_put(&js->server_clusters, number, (void *)(uintptr_t)broadcast->clusters[i]);
+        else /* of a promise that was given up */
+            (void)map64_remove(&js->server_clusters, number);
+    }
+    (void)map64_remove(&js->server_clusters, broadcast->own); /* likewise */
     mem_free(broadcast);
 }
 
@@ -116,6 +126,10 @@ void catalog_tell_servers(Catalog *catalog) {
         broadcast->mail.arrive = servers_arrived;
         broadcast->count =
             members_each_remote(catalog->members, broadcast->list, CLUSTER_PEERS_MAX);
+        for (size_t k = 0; k < broadcast->count; k++)
+            broadcast->clusters[k] =
+                members_find(catalog->members, broadcast->list[k]->number)->recorded_cluster;
+        broadcast->own = members_own_number(catalog->members);
         if (catalog->is_started)
             worker_post(first, first->all[i], &broadcast->mail);
         else

@@ -7,6 +7,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
 #include "jetstream/stream/roster.h"
@@ -311,9 +312,11 @@ void catalog_on_stream_update(ApiCall *call) {
 
 void catalog_on_stream_delete(ApiCall *call) {
     const Asset *asset = find_asset(call);
+    const ApiError error =
+        asset ? super_cluster_check_reach(catalog_of(call), asset) : api_error(JSStreamNotFoundErr);
 
-    if (!asset) {
-        api_reply_error(call, api_error(JSStreamNotFoundErr));
+    if (api_failed(error)) {
+        api_reply_error(call, error);
         return;
     }
     catalog_propose(call, RECORD_STREAM_DELETE, slice_from(&asset->group, sizeof asset->group),
@@ -342,6 +345,11 @@ void catalog_on_account_purge(ApiCall *call) {
 
     if (catalog_wait(catalog, index, call))
         return;
+    const ApiError error = super_cluster_check_account(catalog, call->stream);
+    if (api_failed(error)) {
+        api_reply_error(call, error);
+        return;
+    }
     catalog_page(catalog, call->stream, (Slice){0}, PURGED_AT_ONCE, api_arena(call), &page);
     LOG_INFO("account purge asked for", "account=%.*s streams=%zu", SLICE_ARG(call->stream),
              page.total);

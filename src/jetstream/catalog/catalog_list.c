@@ -68,7 +68,8 @@ static void write_offline(Buf *out, const JetStream *js, const Asset *asset) {
     json_add_u64(out, "last_seq", 0);
     json_add_time(out, "last_ts", TIME_ZERO);
     buf_append_lit(out, ",\"consumer_count\":0},\"cluster\":{");
-    json_add_text(out, "name", js->options->cluster_name);
+    json_add_text(out, "name",
+                  jetstream_cluster_of(js, assignment_cluster_server(&asset->assignment)));
     GroupView view = {0};
     for (size_t i = 0; i < asset->assignment.count; i++)
         view.peers[view.count++] = (PeerView){

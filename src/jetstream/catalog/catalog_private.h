@@ -253,6 +253,8 @@ void catalog_tell_servers(Catalog *catalog);
 bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t store);
 /* For a member: whether a server is about to join, or has not reported since this one started. */
 bool catalog_expects_servers(const Catalog *catalog);
+/* For the entry by which a server joins. False: its store or the number is known already. */
+bool catalog_add_member(Catalog *catalog, uint32_t number, uint64_t store, Slice name);
 /* RECORD_MEMBER is applied. */
 void catalog_apply_member(Catalog *catalog, const Record *record);
 
@@ -260,9 +262,9 @@ void catalog_apply_member(Catalog *catalog, const Record *record);
 /* The server is about to found or join a meta group. It must decide nothing alone now, or it could
  * not join. */
 bool catalog_is_founding(const Catalog *catalog);
-/* Part of the saved state. */
+/* Part of the saved state. may_have_clusters: bytes behind the members are their clusters. */
 void catalog_save_promise(const Catalog *catalog, Buf *out);
-MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice *from);
+MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice *from, bool may_have_clusters);
 /* The log refused RECORD_CLUSTER: the server tries again. */
 void catalog_refuse_promise(Catalog *catalog);
 /* RECORD_CLUSTER is durable. */
@@ -290,10 +292,17 @@ typedef struct PlacementGoal {
     bool keeps_all;     /* or not */
     uint32_t avoided;   /* 0: none */
     bool takes_offline; /* as in PlacementAsk */
+    /* In a super-cluster, unless the config names a cluster: a server of the cluster to choose
+     * from, 0 for this one; and whether another cluster will do if that has too few servers. */
+    uint32_t cluster_of;
+    bool may_overflow;
 } PlacementGoal;
 /* goal->count servers for replicas of a stream. The error's text is in the turn's arena. */
 ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
                         const PlacementGoal *goal, uint32_t *out_servers);
+/* assignment_want for chosen servers. In a super-cluster later changes stay in their cluster. */
+bool catalog_want(const Catalog *catalog, Assignment *assignment, const uint32_t *servers,
+                  size_t count);
 /* What the catalog has assigned to a server, and is about to. */
 typedef struct ServerLoad {
     uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */

@@ -86,7 +86,9 @@ ApiError catalog_prepare_restore(Slice account, StreamConfig *config, const Conf
     return API_OK;
 }
 
-static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq) {
+/* out_placed: where a new stream with that config would go. */
+static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq,
+                      AssetFacts *out_placed) {
     Catalog *catalog = call->js->catalog;
     ConfigLimits limits =
         jetstream_config_limits(call->js->options, account_index(call->account), config);
@@ -112,15 +114,19 @@ static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq) {
     error = catalog_check_limits(call, config, NULL);
     if (!api_failed(error))
         error = tombstones_check(call, config);
-    return api_failed(error) ? error : catalog_assign(call, config, &(AssetFacts){0});
+    return api_failed(error) ? error : catalog_assign(call, config, out_placed);
 }
 
 /* One server reads the archive. Then repair.c adds the other replicas,
- * and moves this one if the stream's placement excludes it. */
-static Assignment assign_to(const Catalog *catalog, const StreamConfig *config, uint32_t reader) {
+ * and moves this one if the stream's placement excludes it. cluster_of: as in Assignment. */
+static Assignment assign_to(const Catalog *catalog, const StreamConfig *config, uint32_t reader,
+                            uint32_t cluster_of) {
     uint32_t chosen;
-    const PlacementGoal goal = {.count = 1, .kept = {reader}, .kept_count = 1};
-    Assignment assignment = {0};
+    const PlacementGoal goal = {.count = 1,
+                                .kept = {reader},
+                                .kept_count = 1,
+                                .cluster_of = cluster_of ? cluster_of : reader};
+    Assignment assignment = {.cluster_of = cluster_of};
 
     (void)assignment_want(&assignment, &reader, 1);
     if (!api_failed(catalog_choose(catalog, config, &goal, &chosen)) && chosen != reader)
@@ -138,7 +144,8 @@ void catalog_on_stream_restore(ApiCall *call) {
         api_reply_error(call, error);
         return;
     }
-    error = check(call, config, request.first_seq);
+    AssetFacts placed = {0};
+    error = check(call, config, request.first_seq, &placed);
     if (api_failed(error)) {
         catalog_refuse(call, error);
     } else {
@@ -147,7 +154,8 @@ void catalog_on_stream_restore(ApiCall *call) {
                             .created_ns = jetstream_now_ns(call->js),
                             .is_hidden = true};
         if (catalog->members)
-            facts.assignment = assign_to(catalog, config, members_own_number(catalog->members));
+            facts.assignment = assign_to(catalog, config, members_own_number(catalog->members),
+                                         placed.assignment.cluster_of);
         asset_facts_write(&payload, &facts, config);
         catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&payload), config, NULL);
         buf_done(&payload);
@@ -170,7 +178,8 @@ void catalog_propose_hidden(Catalog *catalog, Slice account, const StreamConfig 
         const AssetFacts facts = {.group = ++catalog->group_last,
                                   .created_ns = jetstream_now_ns(catalog->js),
                                   .is_hidden = true,
-                                  .assignment = assign_to(catalog, config, reader->server->number)};
+                                  .assignment =
+                                      assign_to(catalog, config, reader->server->number, 0)};
         asset_facts_write(&payload, &facts, config);
         catalog_append(catalog, catalog_new_proposal(catalog, NULL), RECORD_STREAM_PUT,
                        buf_slice(&key), buf_slice(&payload));

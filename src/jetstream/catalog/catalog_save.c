@@ -1,7 +1,8 @@
 /* The catalog's state, as checkpoints and snapshots have it. Little endian:
  *   u32 version | u32 group_last | u32 count | count x (u32 key_len | u32 facts_len | key | facts)
  * Version 1 has no hidden streams. Version 3 is of a cluster: members_save follows. In version 4
- * replicas or members have changed. After the members come the tombstones, up to the end:
+ * replicas or members have changed. Version 5 is of a super-cluster: members_save_clusters follows
+ * the members. Then come the tombstones, up to the end:
  *   u64 index | u32 key_len | u32 facts_len | key | facts
  * A release without them stops reading before, so they need no version. */
 #include <string.h>
@@ -12,7 +13,7 @@
 #include "store/log/blob_table.h"
 
 enum {
-    SAVED_VERSION = 4,
+    SAVED_VERSION = 5,
     STREAMS_MANY = 512, /* more are saved in steps */
     SAVE_BYTES_PER_STEP = 128 * 1024,
 };
@@ -48,6 +49,8 @@ static void save_tombstones(const Catalog *catalog, Buf *facts, Buf *out) {
 }
 
 static uint32_t lowest_version(const Catalog *catalog) {
+    if (members_have_clusters(catalog->members))
+        return 5;
     if (catalog->members)
         return catalog->has_changed_members ? 4 : 3;
     return catalog->hidden.len ? 2 : 1;
@@ -226,7 +229,7 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     for (uint32_t i = 0; i < count; i++)
         if (!cut_asset(&members, &key, &json))
             return ERR_CORRUPT;
-    Status status = version >= 3 ? catalog_load_promise(catalog, &members) : OK;
+    Status status = version >= 3 ? catalog_load_promise(catalog, &members, version >= 5) : OK;
     Arena *arena = arena_new();
     for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
         status = load_asset(catalog, key, json, arena, kept);

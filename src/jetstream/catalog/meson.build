@@ -61,6 +61,7 @@ jetstream_sources += files(
   'meta/server_change.c',
   'meta/start_wait.c',
   'meta/step_down.c',
+  'meta/super_cluster.c',
   'meta/unfit.c',
   'route/call_route.c',
   'route/catalog_hold.c',

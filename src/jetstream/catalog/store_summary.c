@@ -137,7 +137,8 @@ static void take_record(Reading *reading, const Record *record) {
         take_stream(reading, record->type, record->subject, payload);
     else if (record->type == RECORD_CLUSTER)
         take_members(reading->summary, payload);
-    else if (record->type == RECORD_MEMBER || record->type == RECORD_SERVER)
+    else if (record->type == RECORD_MEMBER || record->type == RECORD_SERVER ||
+             record->type == RECORD_SERVER_CLUSTER)
         take_server(reading->summary->members, record);
     else if (record->type == RECORD_FILL || record->type == RECORD_REPLICA)
         take_note(reading, record);

@@ -67,7 +67,7 @@ static void write_desired(Buf *out, const Stream *stream, const Assignment *chan
 
     buf_append_lit(out, ",\"desired\":{");
     json_add_time(out, "created", change->since_ns);
-    json_add_text(out, "name", stream->js->options->cluster_name);
+    json_add_text(out, "name", jetstream_cluster_of(stream->js, assignment_cluster_server(change)));
     for (size_t i = 0; i < count; i++) {
         const RemoteServer *remote = jetstream_server(stream->js, servers[i]);
         Slice name = replica_server_name(stream->js, replica_of(servers[i], 1));

@@ -1,5 +1,6 @@
 #include "jetstream/source/mirror_direct.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/call/call.h"
 #include "jetstream/message/get_options.h"
@@ -9,7 +10,11 @@ struct MirrorDirect {
     Port port; /* first */
     Stream *stream;
     Sub *sub;
+    Sub *cluster_sub; /* NULL: the clients of its cluster ask the origin */
 };
+
+/* A mirror that has caught up answers for a far origin until it lacks more messages than this. */
+enum { CURRENT_LAG_MAX = 1024 };
 
 static const Slice api_prefix = LIT("$JS.API.DIRECT.GET.");
 
@@ -32,10 +37,44 @@ static void write_subject(Slice origin, Buf *out) {
     buf_append(out, origin);
 }
 
+/* A cluster's name need not be a valid subject. */
+static void write_cluster_subject(const JetStream *js, Slice origin, Buf *out) {
+    const Slice cluster = js->options->cluster_name;
+
+    write_subject(origin, out);
+    buf_printf(out, ".%llx", (unsigned long long)hash_checksum(cluster.ptr, cluster.len));
+}
+
+/* Others would say "not found" of messages that the origin has. */
+static bool copies_all(const StreamConfig *config) {
+    const SourceConfig *source = &config->mirror;
+    return !source->has_external && !source->transform_count && !source->filter_subject.len &&
+           !source->opt_start_seq && !source->has_opt_start_time && !config->has_subject_transform;
+}
+
+void mirror_direct_note_lag(Stream *mirror, uint64_t lag) {
+    MirrorDirect *direct = mirror->mirror_direct;
+    Buf subject = {0};
+
+    if (!direct || !jetstream_has_gateway(mirror->js))
+        return;
+    if (direct->cluster_sub && lag > CURRENT_LAG_MAX) {
+        sub_remove(direct->cluster_sub);
+        direct->cluster_sub = NULL;
+    } else if (!direct->cluster_sub && lag == 0 && copies_all(mirror->config)) {
+        write_cluster_subject(mirror->js, mirror->config->mirror.name, &subject);
+        direct->cluster_sub = sub_add(mirror->account, &direct->port, buf_slice(&subject),
+                                      LIT("_mirrors_"), (Slice){0}, false);
+        buf_done(&subject);
+    }
+}
+
 void mirror_direct_configure(Stream *stream) {
     const StreamConfig *config = stream->config;
     bool is_wanted = stream_is_served(stream) && config->has_mirror && config->mirror_direct &&
                      !source_config_is_too_long(&config->mirror);
+    if (!is_wanted || !copies_all(config))
+        mirror_direct_note_lag(stream, UINT64_MAX);
     if (!is_wanted) {
         if (stream->mirror_direct)
             sub_remove(stream->mirror_direct->sub);
@@ -68,15 +107,35 @@ static bool needs_origin(const Message *message) {
            !options.has_as_of_time;
 }
 
-bool mirror_direct_pass(Account *account, Slice origin, const Message *message) {
-    if (needs_origin(message))
-        return false;
-    Buf subject = {0};
-    write_subject(origin, &subject);
-    bool is_taken = origin.len && bus_has_interest(account, buf_slice(&subject)) &&
-                    bus_publish(account, buf_slice(&subject), message, NULL) > 0;
-    buf_done(&subject);
+/* Takes subject. */
+static bool pass(Account *account, Buf *subject, const Message *message) {
+    bool is_taken = bus_has_interest(account, buf_slice(subject)) &&
+                    bus_publish(account, buf_slice(subject), message, NULL) > 0;
+    buf_done(subject);
     return is_taken;
+}
+
+bool mirror_direct_pass(Account *account, Slice origin, const Message *message) {
+    Buf subject = {0};
+
+    if (origin.len == 0 || needs_origin(message))
+        return false;
+    write_subject(origin, &subject);
+    return pass(account, &subject, message);
+}
+
+/* The origin may be there, so it answers all gets that ask for more than a plain one. */
+bool mirror_direct_pass_in_cluster(const JetStream *js, Account *account, Slice origin,
+                                   const Message *message) {
+    GetOptions options;
+    Slice bad;
+    Buf subject = {0};
+
+    if (get_options_parse(message->headers, &options, &bad) != OK || options.is_linearizable ||
+        options.has_as_of_time)
+        return false;
+    write_cluster_subject(js, origin, &subject);
+    return pass(account, &subject, message);
 }
 
 /* ---- the origin's list ---- */

@@ -1,6 +1,9 @@
 /* MirrorDirect: a mirror with mirror_direct answers direct gets of its origin that no stream of the
  * account serves itself (direct_get.c): such a request goes to "$JSC.DG.<origin>", where one of the
- * mirrors takes it, on whatever worker it lives. */
+ * mirrors takes it, on whatever worker it lives.
+ *
+ * In a super-cluster it also answers the clients of its own cluster in place of a far origin, on
+ * "$JSC.DG.<origin>.<hash of the cluster's name>", while it is a whole and current copy. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
@@ -14,6 +17,11 @@ void mirror_direct_free(MirrorDirect *direct);
 
 /* Hands a DIRECT.GET of that stream to a mirror; false: there is none that can answer it. */
 bool mirror_direct_pass(Account *account, Slice origin, const Message *message);
+/* The same, but only to a current mirror in the cluster of this server. */
+bool mirror_direct_pass_in_cluster(const JetStream *js, Account *account, Slice origin,
+                                   const Message *message);
+/* The mirror lacks so many messages of its origin; UINT64_MAX: it does not follow. */
+void mirror_direct_note_lag(Stream *mirror, uint64_t lag);
 
 /* A mirror tells an origin on this server that it takes a share of its gets (direct_share.h). */
 void mirror_direct_offer(Stream *mirror);

@@ -1,6 +1,7 @@
 /* Handles what an origin's consumer sends: messages, heartbeats and flow control requests. */
 #include "base/hash.h"
 #include "base/log.h"
+#include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/usage.h"
@@ -261,6 +262,8 @@ static void on_data(SourceOrigin *source, const Message *message) {
         source_origin_restart(source);
         return;
     }
+    if (source->is_mirror)
+        mirror_direct_note_lag(source_stream(source), source->lag);
     append(source, message, &delivered);
 }
 

@@ -172,6 +172,8 @@ static size_t publish(SourceOrigin *source, Buf *subject, Slice reply, Buf *head
 }
 
 void source_note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice text) {
+    if (code)
+        mirror_direct_note_lag(source_stream(source), UINT64_MAX);
     source->error_http = http;
     source->error_code = code;
     buf_clear(&source->error);
@@ -433,6 +435,8 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
         source_origin_restart(source);
         return;
     }
+    if (!source_has_diverged(source))
+        mirror_direct_note_lag(source_stream(source), source->lag + answer.delivered_dseq);
     source->failures = 0;
     source->state = SOURCE_RUNNING;
     if (!source->heard_ns || source->heard_ns < source->tried_ns)

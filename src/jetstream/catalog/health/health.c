@@ -19,7 +19,7 @@ static bool is_former_store(const Catalog *catalog, const Member *member) {
 
 typedef struct Membership {
     bool is_replacement; /* another store had this server's name */
-    int64_t servers;     /* that may have replicas */
+    int64_t servers;     /* of its cluster that may have replicas */
 } Membership;
 
 static Membership membership_of(const Catalog *catalog) {
@@ -28,7 +28,8 @@ static Membership membership_of(const Catalog *catalog) {
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
         membership.is_replacement |= is_former_store(catalog, member);
-        membership.servers += member_is_staying(member);
+        membership.servers +=
+            member_is_staying(member) && !jetstream_is_far(catalog->js, member->server->number);
     }
     return membership;
 }
@@ -63,6 +64,9 @@ static const char *awaited_repair(const Catalog *catalog, Membership membership,
     const Assignment *assignment = &asset->assignment;
 
     if (asset->config->num_replicas < 2 || is_stalled_elsewhere(catalog, assignment))
+        return NULL;
+    if (jetstream_is_far(catalog->js, assignment_cluster_server(assignment)) &&
+        !catalog_is_here(catalog, asset))
         return NULL;
     if (has_abandoned_replica(assignment) && catalog_is_here(catalog, asset))
         return "a replica that was given up still has its vote";

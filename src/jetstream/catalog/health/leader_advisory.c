@@ -138,7 +138,7 @@ void advise_meta_leader(Catalog *catalog) {
         return;
     if (!group_view_leads(&view)) {
         LOG_INFO("JetStream cluster new metadata leader:", "%.*s/%.*s", SLICE_ARG(view.leader),
-                 SLICE_ARG(js->options->cluster_name));
+                 SLICE_ARG(jetstream_cluster_of(js, replica_server(view.status.leader))));
         return;
     }
     LOG_INFO("Self is new JetStream cluster metadata leader", "%s", "");

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 
 static int64_t *reserve_of(ServerLoad *load, Storage storage) {
     return storage == STORAGE_MEMORY ? &load->reserves.memory : &load->reserves.file;
@@ -93,11 +94,31 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
     return true;
 }
 
+/* A stream does not overflow while servers are joining: they may be those that it lacks. */
+static void choose_clusters(const Catalog *catalog, const PlacementGoal *goal, PlacementAsk *ask) {
+    size_t count = 0;
+
+    if (ask->cluster.len || !members_have_clusters(catalog->members))
+        return;
+    ask->cluster = super_cluster_name_of(catalog, goal->cluster_of);
+    if (!goal->may_overflow || catalog_expects_servers(catalog))
+        return;
+    while (members_cluster_name_at(catalog->members, count))
+        count++;
+    Slice *others = arena_alloc(catalog->js->home->turn, count * sizeof *others);
+    for (size_t i = 0; i < count; i++) {
+        const Slice name = slice_of_text(members_cluster_name_at(catalog->members, i));
+        if (!slice_equal(name, ask->cluster))
+            others[ask->other_cluster_count++] = name;
+    }
+    ask->other_clusters = others;
+}
+
 static ApiError choose_among(const Catalog *catalog, Servers servers, const StreamConfig *config,
                              const PlacementGoal *goal, uint32_t *out_servers) {
     size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_REPLICAS_MAX];
     Buf why = {0};
-    const PlacementAsk ask = {
+    PlacementAsk ask = {
         .cluster = config->placement_cluster,
         .tags = config->placement_tags,
         .tag_count = config->placement_tag_count,
@@ -113,6 +134,7 @@ static ApiError choose_among(const Catalog *catalog, Servers servers, const Stre
         .ha_assets_max = config->num_replicas > 1 ? catalog->js->options->max_ha_assets : 0,
     };
 
+    choose_clusters(catalog, goal, &ask);
     for (size_t i = 0; goal->account.len && i < servers.count; i++)
         servers.at[i].lacks_account =
             catalog_server_lacks_account(catalog, servers.numbers[i], goal->account);
@@ -131,6 +153,13 @@ static ApiError choose_among(const Catalog *catalog, Servers servers, const Stre
 ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
                         const PlacementGoal *goal, uint32_t *out_servers) {
     return choose_among(catalog, list_servers(catalog, config->storage), config, goal, out_servers);
+}
+
+bool catalog_want(const Catalog *catalog, Assignment *assignment, const uint32_t *servers,
+                  size_t count) {
+    if (members_have_clusters(catalog->members))
+        assignment->cluster_of = servers[0];
+    return assignment_want(assignment, servers, count);
 }
 
 /* The first replica leads a new stream. It is on the online server with the fewest first replicas,
@@ -184,7 +213,9 @@ static void log_lack_of_room(const Servers *all, Slice account, const StreamConf
 ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
     const PlacementGoal goal = {.account = account_name(call->account),
                                 .count = (size_t)config->num_replicas,
-                                .takes_offline = true};
+                                .takes_offline = true,
+                                .cluster_of = call->origin,
+                                .may_overflow = true};
     uint32_t servers[STREAM_REPLICAS_MAX];
 
     if (!call->js->catalog->members)
@@ -196,7 +227,7 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFa
         return error;
     }
     put_leader_first(call, &all, servers, goal.count);
-    (void)assignment_want(&facts->assignment, servers, goal.count);
+    (void)catalog_want(call->js->catalog, &facts->assignment, servers, goal.count);
     return API_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
 #include "jetstream/catalog/meta/start_wait.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tombstones.h"
@@ -34,6 +35,7 @@ static void on_timer(Timer *timer) {
         restore_points_tick(cluster->restore_points);
         restore_report_tick(cluster->catalog);
         tombstones_tick(cluster->catalog);
+        super_cluster_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);
     unfit_tick(cluster->catalog, &cluster->disk);
@@ -162,7 +164,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     start_wait_free(catalog);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
-        mem_free((char *)(uintptr_t)cluster->all[i].facts.name.ptr);
+        neighbour_done(&cluster->all[i]);
     buf_done(&cluster->trouble);
     mem_free(cluster);
     catalog->cluster = NULL;

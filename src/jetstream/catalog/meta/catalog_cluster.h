@@ -15,7 +15,7 @@
 enum { NEIGHBOURS_MAX = META_SEATS_MAX };
 
 typedef struct Neighbour {
-    FoundingServer facts; /* its name is owned */
+    FoundingServer facts; /* its name and cluster name are owned */
     uint64_t heard_ns;
     bool has_begun;              /* it has a replica of its cluster's meta group */
     bool has_leader;             /* of that group */
@@ -55,6 +55,9 @@ void join_yield(CatalogCluster *cluster, Slice name);
 
 /* catalog_neighbours.c */
 FoundingServer neighbours_own_facts(const CatalogCluster *cluster);
+/* The facts of those that are online; returns how many. */
+size_t neighbours_list_online(const CatalogCluster *cluster, FoundingServer out[NEIGHBOURS_MAX]);
+void neighbour_done(Neighbour *neighbour);
 /* Sends CATALOG_REPORT to all servers. */
 void neighbours_tell_report(const CatalogCluster *cluster);
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body);
@@ -62,6 +65,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body);
 bool neighbours_has_own_jetstream(const CatalogCluster *cluster);
 /* That server has reported another JetStream, whose numbers of servers and groups mean others. */
 bool neighbour_is_foreign(const CatalogCluster *cluster, const Neighbour *other);
+/* The same, or it has the name of a member of another cluster. */
 bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name);
 
 /* catalog_promise.c */

@@ -49,7 +49,17 @@ bool join_is_outnumbered(const CatalogCluster *cluster) {
     return compare_sides(cluster, &other) != FOUNDING_STAYS;
 }
 
-static void write_conflict(const Neighbour *other, Buf *out) {
+static void write_conflict(const CatalogCluster *cluster, const Neighbour *other, Buf *out) {
+    if (!slice_equal(other->facts.cluster_name, neighbours_own_facts(cluster).cluster_name)) {
+        buf_printf(out,
+                   "JetStream of cluster \"%.*s\" was founded apart from this one, so no messages "
+                   "pass through the gateway. Take the gateway out, and choose the cluster to "
+                   "keep. Copy the other's streams to it with `holdwater move`, then start the "
+                   "other's servers with empty store directories and the gateway. To keep two "
+                   "JetStreams, connect the clusters by leafnodes",
+                   SLICE_ARG(other->facts.cluster_name));
+        return;
+    }
     buf_printf(out,
                "JetStream of another server was founded apart from this one: the store of \"%.*s\" "
                "does not belong with this server's, so no messages pass between them. Choose the "
@@ -66,7 +76,7 @@ static void log_conflicts(CatalogCluster *cluster) {
             neighbour_is_online(cluster, other) && neighbour_is_foreign(cluster, other);
         if (is_foreign && !other->is_foreign) {
             Buf text = {0};
-            write_conflict(other, &text);
+            write_conflict(cluster, other, &text);
             LOG_ERR("Cluster has two JetStreams:", "%s", buf_text(&text));
             buf_done(&text);
         }
@@ -132,30 +142,76 @@ static void write_awaited(const CatalogCluster *cluster, const Neighbour *other,
                next);
 }
 
-static bool write_missing_servers(const CatalogCluster *cluster, Buf *out) {
-    FoundingServer widest = neighbours_own_facts(cluster);
-    uint32_t present = 1;
-    Buf names = {0};
+typedef struct Present {
+    FoundingServer own, others[NEIGHBOURS_MAX];
+    size_t count; /* of the others */
+} Present;
 
-    buf_printf(&names, "\"%.*s\"", SLICE_ARG(widest.name));
-    for (size_t i = 0; i < cluster->count; i++) {
-        const FoundingServer *other = &cluster->all[i].facts;
-        if (!neighbour_is_online(cluster, &cluster->all[i]))
-            continue;
-        present++;
-        buf_printf(&names, ", \"%.*s\"", SLICE_ARG(other->name));
-        if (other->named > widest.named)
-            widest = *other;
+/* This server is the first; NULL: position is past the last. */
+static const FoundingServer *present_at(const Present *all, size_t position) {
+    if (position > all->count)
+        return NULL;
+    return position ? &all->others[position - 1] : &all->own;
+}
+
+static bool write_missing_servers(const Present *all, Buf *out) {
+    const FoundingServer *widest = NULL, *one;
+    uint32_t present = 0;
+
+    for (size_t i = 0; (one = present_at(all, i)) != NULL; i++) {
+        uint32_t count =
+            founding_count_servers(&all->own, all->others, all->count, one->cluster_name);
+        if (count < one->named && (!widest || one->named > widest->named)) {
+            widest = one;
+            present = count;
+        }
     }
-    if (present < widest.named)
-        buf_printf(out,
-                   "JetStream waits for other servers, as its store is empty and theirs may have "
-                   "data. Start them with their cluster blocks, or take the routes that lead to no "
-                   "other server out of the configuration of \"%.*s\" and reload it. %u of %u "
-                   "servers are connected: %s",
-                   SLICE_ARG(widest.name), present, widest.named, buf_text(&names));
-    buf_done(&names);
-    return present < widest.named;
+    if (!widest)
+        return false;
+    buf_printf(out,
+               "JetStream waits for other servers, as its store is empty and theirs may have "
+               "data. Start them with their cluster blocks, or take the routes that lead to no "
+               "other server out of the configuration of \"%.*s\" and reload it. %u of %u "
+               "servers ",
+               SLICE_ARG(widest->name), present, widest->named);
+    if (widest->cluster_name.len)
+        buf_printf(out, "of cluster \"%.*s\" ", SLICE_ARG(widest->cluster_name));
+    buf_append_lit(out, "are connected:");
+    for (size_t i = 0; (one = present_at(all, i)) != NULL; i++)
+        if (slice_equal(one->cluster_name, widest->cluster_name))
+            buf_printf(out, " \"%.*s\"%s", SLICE_ARG(one->name), --present ? "," : "");
+    return true;
+}
+
+static bool write_missing_clusters(const JetStream *js, const Present *all, Buf *out) {
+    const uint32_t present = founding_count_clusters(&all->own, all->others, all->count);
+    const FoundingServer *widest = NULL, *one;
+    size_t count = 0;
+
+    for (size_t i = 0; !widest && (one = present_at(all, i)) != NULL; i++)
+        widest = present <= one->other_clusters ? one : NULL;
+    if (!widest)
+        return false;
+    buf_printf(out,
+               "JetStream waits for other clusters, as its store is empty and theirs may have "
+               "data. Start them, or take them out of the gateways of \"%.*s\" and reload it. %u "
+               "of %u clusters are connected",
+               SLICE_ARG(widest->name), present, widest->other_clusters + 1);
+    const Slice *names = jetstream_has_gateway(js)
+                             ? js->remote_ops->other_clusters(js->remote_ops->cookie, &count)
+                             : NULL;
+    for (size_t i = 0; i < count; i++)
+        if (founding_count_servers(&all->own, all->others, all->count, names[i]) == 0)
+            buf_printf(out, "; \"%.*s\" is not", SLICE_ARG(names[i]));
+    return true;
+}
+
+static bool write_missing(const CatalogCluster *cluster, Buf *out) {
+    Present all = {.own = neighbours_own_facts(cluster)};
+
+    all.count = neighbours_list_online(cluster, all.others);
+    return write_missing_servers(&all, out) ||
+           write_missing_clusters(cluster->catalog->js, &all, out);
 }
 
 /* ---- the reason ---- */
@@ -180,7 +236,7 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
     if (!cluster)
         return false;
     if (compare_sides(cluster, &other) != FOUNDING_STAYS) {
-        write_conflict(other, out);
+        write_conflict(cluster, other, out);
         return true;
     }
     if (lone_member_write_trouble(catalog, out) ||
@@ -192,7 +248,7 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
         return false;
     other = find_awaited(cluster);
     if (!other)
-        return write_missing_servers(cluster, out);
+        return write_missing(cluster, out);
     write_awaited(cluster, other, out);
     return true;
 }

@@ -8,9 +8,11 @@
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/lone_member.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 
 /* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
- * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64). */
+ * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64); from level 8 on
+ * the number of other clusters (u32). */
 typedef struct __attribute__((packed)) ReportHead {
     uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
@@ -27,7 +29,24 @@ FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
         .index_last = catalog->group.index_last,
         .named = catalog->js->remote_ops->named(catalog->js->remote_ops->cookie),
         .has_streams = catalog->assets.len + catalog->hidden.len > 0,
+        .cluster_name =
+            jetstream_has_gateway(catalog->js) ? catalog->js->options->cluster_name : LIT(""),
+        .other_clusters = (uint32_t)jetstream_other_cluster_count(catalog->js),
     };
+}
+
+size_t neighbours_list_online(const CatalogCluster *cluster, FoundingServer out[NEIGHBOURS_MAX]) {
+    size_t count = 0;
+
+    for (size_t i = 0; i < cluster->count; i++)
+        if (neighbour_is_online(cluster, &cluster->all[i]))
+            out[count++] = cluster->all[i].facts;
+    return count;
+}
+
+void neighbour_done(Neighbour *neighbour) {
+    mem_free((char *)(uintptr_t)neighbour->facts.name.ptr);
+    mem_free((char *)(uintptr_t)neighbour->facts.cluster_name.ptr);
 }
 
 static uint64_t limit_bytes(int64_t max) {
@@ -62,6 +81,7 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     const MemberStatus status = meta_seat_status(catalog);
     buf_append_bytes(&body, &status, sizeof status);
     buf_append_bytes(&body, &catalog->group.index_applied, sizeof(uint64_t));
+    bytes_append_u32(&body, own.other_clusters);
     join_announce(cluster);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                   buf_slice(&body));
@@ -97,11 +117,11 @@ static bool cut_text(Slice *from, Slice *out) {
 static void forget_silent_neighbours(CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
     for (size_t i = cluster->count; i-- > 0;) {
-        const Neighbour *one = &cluster->all[i];
+        Neighbour *one = &cluster->all[i];
         if (catalog->js->home->now_ns - one->heard_ns < NEIGHBOUR_SILENCE_NS ||
             (one->facts.has_streams && !catalog->group.replica))
             continue;
-        mem_free((char *)(uintptr_t)one->facts.name.ptr);
+        neighbour_done(one);
         cluster->all[i] = cluster->all[--cluster->count];
         cluster->all[cluster->count] = (Neighbour){0};
     }
@@ -137,18 +157,24 @@ static void propose_member(Catalog *catalog, Slice name, uint64_t store) {
     journal_append(catalog->js->journal, &catalog->group, &draft, &context, true);
 }
 
+bool catalog_add_member(Catalog *catalog, uint32_t number, uint64_t store, Slice name) {
+    if (members_number_of(catalog->members, name, store) || members_find(catalog->members, number))
+        return false;
+    members_add(catalog->members, number, store, name);
+    reconciler_wake(catalog, NULL);
+    LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(name));
+    return true;
+}
+
 void catalog_apply_member(Catalog *catalog, const Record *record) {
     MemberSaid said;
-    if (record->payload.len != sizeof said || !catalog->members)
+    /* In a super-cluster the server is proposed again, with its cluster. */
+    if (record->payload.len != sizeof said || !catalog->members ||
+        members_have_clusters(catalog->members))
         return;
     memcpy(&said, record->payload.ptr, sizeof said);
-    if (members_number_of(catalog->members, record->subject, said.store) ||
-        members_find(catalog->members, said.number))
-        return;
-    members_add(catalog->members, said.number, said.store, record->subject);
-    catalog_tell_servers(catalog);
-    reconciler_wake(catalog, NULL);
-    LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(record->subject));
+    if (catalog_add_member(catalog, said.number, said.store, record->subject))
+        catalog_tell_servers(catalog);
 }
 
 bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t store) {
@@ -157,6 +183,7 @@ bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t stor
     for (size_t i = 0; i < cluster->count; i++)
         if (slice_equal(cluster->all[i].facts.name, name))
             return cluster->all[i].facts.store != store &&
+                   !super_cluster_find_namesake(catalog, &cluster->all[i].facts) &&
                    catalog->js->home->now_ns - cluster->all[i].heard_ns < NEIGHBOUR_SILENCE_NS;
     return false;
 }
@@ -180,7 +207,9 @@ bool catalog_expects_servers(const Catalog *catalog) {
 }
 
 static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
-    if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
+    if (super_cluster_concerns(catalog, &neighbour->facts)) {
+        super_cluster_admit(catalog, neighbour, level);
+    } else if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
         propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
     } else if (!neighbour->is_refused) {
         neighbour->is_refused = true;
@@ -204,8 +233,30 @@ bool neighbour_is_foreign(const CatalogCluster *cluster, const Neighbour *other)
 bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name) {
     for (size_t i = 0; i < cluster->count; i++)
         if (slice_equal(cluster->all[i].facts.name, name))
-            return neighbour_is_foreign(cluster, &cluster->all[i]);
+            return neighbour_is_foreign(cluster, &cluster->all[i]) ||
+                   super_cluster_find_namesake(cluster->catalog, &cluster->all[i].facts);
     return false;
+}
+
+/* A made-up name may differ between the servers of one cluster, but not with a gateway. */
+static void note_cluster_name(const Catalog *catalog, FoundingServer *facts, Slice name) {
+    if (!jetstream_has_gateway(catalog->js) || slice_equal(facts->cluster_name, name))
+        return;
+    mem_free((char *)(uintptr_t)facts->cluster_name.ptr);
+    facts->cluster_name = slice_of_text(slice_to_text(name));
+}
+
+/* What later levels have added to a report. */
+static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *facts) {
+    if (tail.len < sizeof report->status)
+        return;
+    memcpy(&report->status, tail.ptr, sizeof report->status);
+    tail = slice_from_at(tail, sizeof report->status);
+    if (tail.len < sizeof report->index_applied)
+        return;
+    report->index_applied = bytes_get_u64(tail.ptr);
+    tail = slice_from_at(tail, sizeof report->index_applied);
+    (void)bytes_cut_u32(&tail, &facts->other_clusters);
 }
 
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
@@ -236,11 +287,10 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
         .index_last = head.index_last,
         .named = head.named,
         .has_streams = head.has_streams,
+        .cluster_name = neighbour->facts.cluster_name,
     };
-    if (body.len >= sizeof report.status)
-        memcpy(&report.status, body.ptr, sizeof report.status);
-    if (body.len >= sizeof report.status + sizeof report.index_applied)
-        report.index_applied = bytes_get_u64(body.ptr + sizeof report.status);
+    note_cluster_name(catalog, &neighbour->facts, report.cluster);
+    read_report_tail(body, &report, &neighbour->facts);
     neighbour->has_leader = report.status.has_leader;
     neighbour->has_begun = head.cluster && (report.status.seat || report.status.level == 1);
     promise_judge(cluster);

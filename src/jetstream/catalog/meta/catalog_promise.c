@@ -9,7 +9,7 @@
 /* A server with streams waits so long for configured servers that are not there. */
 #define FOUNDING_WAIT_NS ((uint64_t)5 * NS_PER_S)
 
-/* Behind it: members_save. */
+/* Behind it: members_save, and in a super-cluster members_save_clusters. */
 typedef struct __attribute__((packed)) InviteHead {
     uint64_t cluster;
     uint64_t index;    /* at which the entries of the meta group begin */
@@ -20,6 +20,8 @@ static void write_promise(Buf *out, const Members *members, uint64_t index, uint
     InviteHead head = {.cluster = members_cluster(members), .index = index, .founders = founders};
     buf_append_bytes(out, &head, sizeof head);
     members_save(members, out);
+    if (members_have_clusters(members))
+        members_save_clusters(members, out);
 }
 
 void promise_invite(const CatalogCluster *cluster, Slice name) {
@@ -44,6 +46,18 @@ uint64_t promise_new_id(const CatalogCluster *cluster) {
     return (rand_u64(&cluster->catalog->js->home->rand) >> 1) + 1;
 }
 
+/* For a founding by all servers, of which this one is the first. */
+static void record_clusters(Members *members, const JetStream *js, const FoundingServer *others,
+                            const size_t *chosen, size_t other_count) {
+    const FoundingServer own = {.cluster_name = js->options->cluster_name};
+
+    if (!jetstream_has_gateway(js) || founding_count_clusters(&own, others, other_count) == 1)
+        return;
+    members_record_cluster(members, 1, own.cluster_name);
+    for (size_t i = 1; i <= other_count; i++)
+        members_record_cluster(members, (uint32_t)i + 1, others[chosen[i]].cluster_name);
+}
+
 static void found(CatalogCluster *cluster, const FoundingServer *others, const size_t *chosen,
                   size_t count, size_t own) {
     const JetStream *js = cluster->catalog->js;
@@ -63,6 +77,8 @@ static void found(CatalogCluster *cluster, const FoundingServer *others, const s
         members_add(members, (uint32_t)i + 1, one->store, one->name);
         index = one->index_last > index ? one->index_last : index;
     }
+    if (count > 1)
+        record_clusters(members, js, others, chosen, own);
     write_promise(&payload, members, index + 1, (uint32_t)count);
     members_free(members);
     promise(cluster, buf_slice(&payload));
@@ -80,15 +96,13 @@ static bool awaits_streams(const CatalogCluster *cluster) {
 
 void promise_consider_founding(CatalogCluster *cluster) {
     FoundingServer others[NEIGHBOURS_MAX], own = neighbours_own_facts(cluster);
-    size_t count = 0, chosen[NEIGHBOURS_MAX + 1], chosen_count = 0;
+    size_t chosen[NEIGHBOURS_MAX + 1], chosen_count = 0;
     uint64_t now_ns = cluster->catalog->js->home->now_ns;
 
     if (now_ns - cluster->newest_ns < NEIGHBOURS_QUIET_NS)
         return;
 
-    for (size_t i = 0; i < cluster->count; i++)
-        if (neighbour_is_online(cluster, &cluster->all[i]))
-            others[count++] = cluster->all[i].facts;
+    size_t count = neighbours_list_online(cluster, others);
     FoundingStep step =
         founding_decide(&own, others, count, now_ns - cluster->alone_since_ns > FOUNDING_WAIT_NS,
                         chosen, &chosen_count);
@@ -103,7 +117,7 @@ bool catalog_is_founding(const Catalog *catalog) {
     if (!cluster || catalog->members)
         return false;
     FoundingServer own = neighbours_own_facts(cluster);
-    return !own.has_streams && (cluster->count > 0 || own.named > 1);
+    return !own.has_streams && (cluster->count > 0 || own.named > 1 || own.other_clusters > 0);
 }
 
 /* Servers of an older release begin without waiting for promises, so the cluster may have been
@@ -186,10 +200,27 @@ static void on_drained(JournalGroup *group, void *cookie) {
     journal_resume(catalog->js->journal, group);
 }
 
-static FoundingTally count_promises(const CatalogCluster *cluster) {
+/* cluster_name: NULL for all servers. */
+static uint32_t count_founders(const Catalog *catalog, const char *cluster_name) {
+    const Member *member;
+    uint32_t count = 0;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        count += member->server->number <= catalog->founders &&
+                 (!cluster_name || member->recorded_cluster == cluster_name);
+    return count;
+}
+
+static bool is_in(const FoundingServer *server, const char *cluster_name) {
+    return !cluster_name || slice_equal(server->cluster_name, slice_of_text(cluster_name));
+}
+
+static FoundingTally count_promises(const CatalogCluster *cluster, const char *cluster_name) {
     const Catalog *catalog = cluster->catalog;
     FoundingServer own = neighbours_own_facts(cluster);
-    FoundingTally tally = {.founders = catalog->founders, .named = own.named, .promised = 1};
+    FoundingTally tally = {.founders = count_founders(catalog, cluster_name),
+                           .named = is_in(&own, cluster_name) ? own.named : 0,
+                           .promised = is_in(&own, cluster_name)};
 
     tally.has_begun = members_own_number(catalog->members) > catalog->founders || own.has_streams ||
                       promise_has_lost_creation(catalog);
@@ -199,15 +230,29 @@ static FoundingTally count_promises(const CatalogCluster *cluster) {
         if (catalog->js->home->now_ns - other->heard_ns >= NEIGHBOUR_SILENCE_NS)
             continue;
         if (other->facts.cluster == own.cluster) {
-            tally.promised++;
+            tally.promised += is_in(&other->facts, cluster_name);
             tally.has_begun |= other->has_begun;
         } else {
-            tally.refused +=
-                member && (other->facts.cluster || member->store != other->facts.store);
+            tally.refused += member && is_in(&other->facts, cluster_name) &&
+                             (other->facts.cluster || member->store != other->facts.store);
             tally.has_other_begun |= other->has_begun;
         }
     }
     return tally;
+}
+
+/* Foundings that have only one cluster in common exclude each other too. */
+static FoundingFate judge_each_cluster(const CatalogCluster *cluster) {
+    const Members *members = cluster->catalog->members;
+    FoundingFate fate = FOUNDING_BEGINS;
+
+    for (size_t i = 0; i == 0 || members_cluster_name_at(members, i); i++) {
+        const FoundingTally tally = count_promises(cluster, members_cluster_name_at(members, i));
+        const FoundingFate of_one = founding_judge(&tally);
+        if (of_one != FOUNDING_BEGINS && fate != FOUNDING_FAILS)
+            fate = of_one;
+    }
+    return fate;
 }
 
 /* Workers may still point to its servers. */
@@ -221,8 +266,7 @@ void promise_judge(CatalogCluster *cluster) {
 
     if (!catalog->members || catalog->group.replica || cluster->is_beginning)
         return;
-    const FoundingTally tally = count_promises(cluster);
-    FoundingFate fate = founding_judge(&tally);
+    FoundingFate fate = judge_each_cluster(cluster);
     if (fate == FOUNDING_BEGINS) {
         cluster->is_beginning = true;
         journal_pause(catalog->js->journal, &catalog->group, on_drained, NULL);
@@ -233,7 +277,13 @@ void promise_judge(CatalogCluster *cluster) {
     }
 }
 
-Status catalog_load_promise(Catalog *catalog, Slice *from) {
+static Status load_members(Members *members, Slice *from, bool may_have_clusters) {
+    Status status = members_load(members, from);
+    return status == OK && may_have_clusters && from->len ? members_load_clusters(members, from)
+                                                          : status;
+}
+
+Status catalog_load_promise(Catalog *catalog, Slice *from, bool may_have_clusters) {
     uint64_t store;
     InviteHead head;
 
@@ -243,12 +293,12 @@ Status catalog_load_promise(Catalog *catalog, Slice *from) {
     memcpy(&head, from->ptr, sizeof head);
     *from = slice_from_at(*from, sizeof head);
     if (catalog->members) { /* more of them: pointers to those that are known are about */
-        Status status = members_load(catalog->members, from);
+        Status status = load_members(catalog->members, from, may_have_clusters);
         catalog_tell_servers(catalog);
         return status;
     }
     Members *members = members_new(head.cluster, catalog->js->options->server_name, store);
-    if (members_load(members, from) != OK) {
+    if (load_members(members, from, may_have_clusters) != OK) {
         members_free(members);
         return ERR_CORRUPT;
     }
@@ -275,7 +325,7 @@ void catalog_apply_promise(Catalog *catalog, const Record *record) {
     if (catalog->members) /* in recovery: the promise before was given up */
         give_up_promise(catalog);
     Slice promise = record->payload;
-    if (catalog_load_promise(catalog, &promise) != OK) {
+    if (catalog_load_promise(catalog, &promise, true) != OK) {
         LOG_ERR("promise to a cluster not understood", "index=%llu",
                 (unsigned long long)record->index);
     } else if (catalog->cluster) {

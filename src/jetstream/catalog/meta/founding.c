@@ -11,18 +11,45 @@ static bool goes_before(const FoundingServer *a, const FoundingServer *b) {
     return order != 0 ? order < 0 : a->name.len < b->name.len;
 }
 
+uint32_t founding_count_servers(const FoundingServer *own, const FoundingServer *others,
+                                size_t count, Slice cluster_name) {
+    uint32_t found = slice_equal(own->cluster_name, cluster_name);
+
+    for (size_t i = 0; i < count; i++)
+        found += slice_equal(others[i].cluster_name, cluster_name);
+    return found;
+}
+
+uint32_t founding_count_clusters(const FoundingServer *own, const FoundingServer *others,
+                                 size_t count) {
+    uint32_t found = 1;
+
+    for (size_t i = 0; i < count; i++)
+        found += founding_count_servers(own, others, i, others[i].cluster_name) == 0;
+    return found;
+}
+
+static bool are_all_there(const FoundingServer *own, const FoundingServer *others, size_t count) {
+    const uint32_t clusters = founding_count_clusters(own, others, count);
+
+    for (size_t i = 0; i <= count; i++) {
+        const FoundingServer *one = i < count ? &others[i] : own;
+        if (founding_count_servers(own, others, count, one->cluster_name) < one->named ||
+            clusters <= one->other_clusters)
+            return false;
+    }
+    return true;
+}
+
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
                              bool is_settled, size_t *out_members, size_t *out_count) {
-    const size_t present = count + 1;
-    uint32_t named = own->named;
+    const uint32_t present = founding_count_servers(own, others, count, own->cluster_name);
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
         if (others[i].cluster != 0 || others[i].has_streams || !goes_before(own, &others[i]))
             return FOUNDING_WAIT;
-        named = others[i].named > named ? others[i].named : named;
-    }
-    bool has_enough =
-        present >= named || (own->has_streams && is_settled && present * 2 > own->named);
+    bool has_enough = are_all_there(own, others, count) ||
+                      (own->has_streams && is_settled && present * 2 > own->named);
     if (count == 0 || !has_enough)
         return FOUNDING_WAIT;
     out_members[0] = count;

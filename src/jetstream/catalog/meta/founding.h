@@ -7,7 +7,10 @@
  * A server promises itself to one cluster at a time, and syncs the promise before it announces it.
  * It then invites the other founders. The meta group begins when more than half of the configured
  * servers have promised, so two cannot begin side by side. A server whose cluster can no longer
- * begin is free again. Later servers join. */
+ * begin is free again. Later servers join.
+ *
+ * With gateways both rules hold for each cluster that one of the servers knows of: empty servers
+ * wait for all of its servers, and more than half of its founders have to promise. */
 #pragma once
 
 #include <stdbool.h>
@@ -23,8 +26,10 @@ typedef struct FoundingServer {
                             server */
     uint64_t cluster;    /* the one it has promised itself to; 0 = none */
     uint64_t index_last; /* of its catalog's entries */
-    uint32_t named;      /* servers in its configuration, itself included */
+    uint32_t named;      /* servers of its cluster in its configuration, itself included */
     bool has_streams;
+    Slice cluster_name;      /* empty for all servers if this one has no gateway */
+    uint32_t other_clusters; /* that its gateway knows of */
 } FoundingServer;
 
 typedef enum FoundingStep {
@@ -39,7 +44,14 @@ typedef enum FoundingStep {
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
                              bool is_settled, size_t *out_members, size_t *out_count);
 
-/* What a server knows of the cluster that it has promised itself to. */
+/* Of own and the others: how many have that cluster name, and how many names they have. */
+uint32_t founding_count_servers(const FoundingServer *own, const FoundingServer *others,
+                                size_t count, Slice cluster_name);
+uint32_t founding_count_clusters(const FoundingServer *own, const FoundingServer *others,
+                                 size_t count);
+
+/* What a server knows of the cluster that it has promised itself to. With gateways the numbers are
+ * those of one cluster name. */
 typedef struct FoundingTally {
     uint32_t founders, named;
     uint32_t promised;               /* founders, itself included */

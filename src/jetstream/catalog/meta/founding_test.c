@@ -54,6 +54,36 @@ static void one_server_founds_when_the_servers_of_the_routes_are_there(void **st
     }
 }
 
+#define IN(cluster, others) .cluster_name = LIT(cluster), .other_clusters = others
+
+static void empty_servers_wait_for_all_servers_of_all_clusters(void **state) {
+    const struct {
+        FoundingServer own, others[2];
+        size_t count;
+        FoundingStep want;
+    } cases[] = {
+        {SERVER("a", 2, IN("E", 1)), {SERVER("b", 2, IN("E", 1))}, 1, FOUNDING_WAIT},
+        {SERVER("a", 2, IN("E", 0)), {SERVER("b", 2, IN("E", 1))}, 1, FOUNDING_WAIT},
+        {SERVER("a", 1, IN("E", 1)), {SERVER("b", 2, IN("W", 1))}, 1, FOUNDING_WAIT},
+        {SERVER("a", 2, IN("E", 1)), {SERVER("b", 1, IN("W", 1))}, 1, FOUNDING_WAIT},
+        {SERVER("a", 1, IN("E", 1)), {SERVER("b", 1, IN("W", 2))}, 1, FOUNDING_WAIT},
+        {SERVER("a", 1, IN("E", 1)),
+         {SERVER("b", 2, IN("W", 1)), SERVER("c", 2, IN("W", 0))},
+         2,
+         FOUNDING_FOUND},
+        {SERVER("a", 1, IN("E", 2), .has_streams = true),
+         {SERVER("b", 3, IN("W", 2))},
+         1,
+         FOUNDING_FOUND},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        size_t members[3], count = 0;
+        if (founding_decide(&cases[i].own, cases[i].others, cases[i].count, true, members,
+                            &count) != cases[i].want)
+            fail_msg("case %zu", i);
+    }
+}
+
 static void a_cluster_begins_with_the_promises_of_most_servers(void **state) {
     const struct {
         FoundingTally tally;
@@ -95,6 +125,7 @@ static void of_two_sides_only_one_without_streams_yields(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_server_founds_when_the_servers_of_the_routes_are_there),
+        cmocka_unit_test(empty_servers_wait_for_all_servers_of_all_clusters),
         cmocka_unit_test(a_cluster_begins_with_the_promises_of_most_servers),
         cmocka_unit_test(of_two_sides_only_one_without_streams_yields),
     };

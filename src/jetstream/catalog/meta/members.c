@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "base/vec.h"
 
@@ -11,6 +12,7 @@ struct Members {
     uint32_t own_number, leader;
     bool have_had_leader;
     VEC(Member) all; /* ascending by number */
+    VEC(char *) cluster_names;
 };
 
 Members *members_new(uint64_t cluster, Slice name, uint64_t store) {
@@ -46,6 +48,9 @@ void members_free(Members *members) {
         mem_free(members->all.at[i].server);
     }
     vec_done(&members->all);
+    for (size_t i = 0; i < members->cluster_names.len; i++)
+        mem_free(members->cluster_names.at[i]);
+    vec_done(&members->cluster_names);
     mem_free(members->own_name);
     mem_free(members);
 }
@@ -111,6 +116,21 @@ void members_add(Members *members, uint32_t number, uint64_t store, Slice name) 
     if (store == members->own_store &&
         (!members->own_number || slice_equal(name, slice_of_text(members->own_name))))
         members->own_number = number;
+}
+
+void members_record_cluster(Members *members, uint32_t number, Slice name) {
+    size_t at = 0;
+
+    while (at < members->cluster_names.len &&
+           !slice_equal(slice_of_text(members->cluster_names.at[at]), name))
+        at++;
+    if (at == members->cluster_names.len)
+        vec_push(&members->cluster_names, slice_to_text(name));
+    members_find(members, number)->recorded_cluster = members->cluster_names.at[at];
+}
+
+const char *members_cluster_name_at(const Members *members, size_t position) {
+    return position < members->cluster_names.len ? members->cluster_names.at[position] : NULL;
 }
 
 uint32_t members_own_number(const Members *members) {
@@ -251,7 +271,7 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
         uint64_t max_bytes = is_memory ? member->max_memory : member->max_file;
         (*out)[count] = (PlacementServer){
             .name = remote_server_name(member->server),
-            .cluster = member->cluster ? slice_of_text(member->cluster) : (Slice){0},
+            .cluster = member_cluster(member),
             .tags = member->tag_slices,
             .tag_count = member->tag_count,
             .is_online = is_heard,
@@ -338,13 +358,50 @@ Status members_load(Members *members, Slice *from) {
     return is_whole ? OK : ERR_CORRUPT;
 }
 
+/* u32 count | count x (u32 number | u32 name_len | name) */
+void members_save_clusters(const Members *members, Buf *out) {
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < members->all.len; i++)
+        count += members->all.at[i].recorded_cluster != NULL;
+    bytes_append_u32(out, count);
+    for (size_t i = 0; i < members->all.len; i++) {
+        const Member *member = &members->all.at[i];
+        if (!member->recorded_cluster)
+            continue;
+        bytes_append_u32(out, member->server->number);
+        bytes_append_u32(out, (uint32_t)member_cluster(member).len);
+        buf_append(out, member_cluster(member));
+    }
+}
+
+Status members_load_clusters(Members *members, Slice *from) {
+    uint32_t count, number, len;
+
+    if (!bytes_cut_u32(from, &count))
+        return ERR_CORRUPT;
+    for (; count > 0; count--) {
+        if (!bytes_cut_u32(from, &number) || !bytes_cut_u32(from, &len) || len > from->len ||
+            !members_find(members, number))
+            return ERR_CORRUPT;
+        members_record_cluster(members, number, slice_first(*from, len));
+        *from = slice_from_at(*from, len);
+    }
+    return OK;
+}
+
 Status members_learn(Members *members, Slice saved) {
     Members *theirs = members_new(members->cluster, slice_of_text(members->own_name), 0);
     Status status = members_load(theirs, &saved);
 
+    if (status == OK && saved.len)
+        status = members_load_clusters(theirs, &saved);
     for (size_t i = 0; status == OK && i < theirs->all.len; i++) {
         const Member *member = &theirs->all.at[i];
-        members_add(members, member->server->number, member->store, member_name(member));
+        const uint32_t number = member->server->number;
+        members_add(members, number, member->store, member_name(member));
+        if (member->recorded_cluster && !members_find(members, number)->recorded_cluster)
+            members_record_cluster(members, number, member_cluster(member));
     }
     members_free(theirs);
     return status;

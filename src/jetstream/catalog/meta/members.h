@@ -15,7 +15,7 @@ typedef struct Members Members;
 
 /* The version of the catalog's entries that a release understands. The leader writes no entry that
  * a member would not understand. 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and
- * RECORD_SERVER. The levels up to OWN_LEVEL add nothing to the catalog. */
+ * RECORD_SERVER. REGIONS_LEVEL adds RECORD_SERVER_CLUSTER. */
 enum { CATALOG_LEVEL = 2 };
 
 /* The values are stored. */
@@ -47,6 +47,8 @@ typedef struct Member {
     uint64_t seat_request; /* the request that gave it this seat */
     uint64_t awaited_ns;   /* since when this server expects its reports; 0: not yet */
     bool is_stopped;       /* its address refuses connections, so it is not merely cut off */
+    /* In a super-cluster, else NULL. It lives as long as Members. */
+    const char *recorded_cluster;
 
     /* Of its last report. */
     MemberStatus status;
@@ -61,6 +63,11 @@ typedef struct Member {
 
 static inline Slice member_name(const Member *member) {
     return remote_server_name(member->server);
+}
+/* Empty: not known. */
+static inline Slice member_cluster(const Member *member) {
+    const char *name = member->recorded_cluster ? member->recorded_cluster : member->cluster;
+    return name ? slice_of_text(name) : (Slice){0};
 }
 static inline uint64_t member_replica(const Member *member) {
     return replica_of(member->server->number, member->seat);
@@ -84,6 +91,14 @@ void members_free(Members *members); /* NULL-safe */
 /* Adds the member of an entry, unless it is known. This server recognises its own number by name
  * and store. */
 void members_add(Members *members, uint32_t number, uint64_t store, Slice name);
+/* Records the cluster of a known member (super_cluster.h). */
+void members_record_cluster(Members *members, uint32_t number, Slice name);
+/* The names that were ever recorded; NULL: position is past the last. */
+const char *members_cluster_name_at(const Members *members, size_t position);
+static inline bool members_have_clusters(const Members *members) {
+    return members && members_cluster_name_at(members, 0);
+}
+
 /* These find removed members too. NULL: the number is unknown; the position is past the last. */
 Member *members_find(const Members *members, uint32_t number);
 Member *members_at(const Members *members, size_t position);
@@ -143,5 +158,8 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
 /* Part of the catalog's saved state. */
 void members_save(const Members *members, Buf *out);
 MUST_CHECK Status members_load(Members *members, Slice *from);
-/* Only adds the servers that are not known here. */
+/* Follows members_save if members_have_clusters. */
+void members_save_clusters(const Members *members, Buf *out);
+MUST_CHECK Status members_load_clusters(Members *members, Slice *from);
+/* Only adds the servers, and the clusters of servers, that are not known here. */
 MUST_CHECK Status members_learn(Members *members, Slice saved);

@@ -141,14 +141,13 @@ static void write_why(Buf *out, const PlacementAsk *ask, const Reasons *reasons)
     write_tags(out, ", tags excluded [", ask, reasons, true);
 }
 
-Status placement_choose(const PlacementServer *servers, size_t count, const PlacementAsk *ask,
-                        size_t *out, Buf *out_why) {
-    Reasons reasons = {.is_missing = mem_zalloc(ask->tag_count + 1)};
+static bool choose_in_cluster(const PlacementServer *servers, size_t count, const PlacementAsk *ask,
+                              Reasons *reasons, size_t *out) {
     bool *is_open = mem_zalloc(count + 1); /* it suits, and was not chosen */
     size_t chosen = 0;
 
     for (size_t i = 0; i < count; i++)
-        is_open[i] = suits(servers, i, ask, &reasons);
+        is_open[i] = suits(servers, i, ask, reasons);
     for (size_t i = 0; i < ask->kept_count && chosen < ask->replicas; i++) {
         if (!is_open[ask->kept[i]])
             continue;
@@ -161,7 +160,7 @@ Status placement_choose(const PlacementServer *servers, size_t count, const Plac
             if (!is_open[i])
                 continue;
             if (!is_unique(servers, i, out, chosen, unique_prefix(ask))) {
-                reasons.is_not_unique = true;
+                reasons->is_not_unique = true;
                 is_open[i] = false;
             } else if (best == count || is_better(&servers[i], &servers[best])) {
                 best = i;
@@ -174,9 +173,23 @@ Status placement_choose(const PlacementServer *servers, size_t count, const Plac
         out[chosen++] = best;
         is_open[best] = false;
     }
-    if (chosen < ask->replicas)
+    mem_free(is_open);
+    return chosen == ask->replicas;
+}
+
+Status placement_choose(const PlacementServer *servers, size_t count, const PlacementAsk *ask,
+                        size_t *out, Buf *out_why) {
+    Reasons reasons = {.is_missing = mem_zalloc(ask->tag_count + 1)};
+    bool is_found = choose_in_cluster(servers, count, ask, &reasons, out);
+    PlacementAsk elsewhere = *ask;
+
+    elsewhere.keeps_all = false;
+    for (size_t i = 0; i < ask->other_cluster_count && !is_found; i++) {
+        elsewhere.cluster = ask->other_clusters[i];
+        is_found = choose_in_cluster(servers, count, &elsewhere, &reasons, out);
+    }
+    if (!is_found)
         write_why(out_why, ask, &reasons);
     mem_free(reasons.is_missing);
-    mem_free(is_open);
-    return chosen == ask->replicas ? OK : ERR_NOT_FOUND;
+    return is_found ? OK : ERR_NOT_FOUND;
 }

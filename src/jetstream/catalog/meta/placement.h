@@ -26,7 +26,10 @@ typedef struct PlacementServer {
 } PlacementServer;
 
 typedef struct PlacementAsk {
-    Slice cluster;     /* empty: any */
+    Slice cluster; /* empty: any */
+    /* Tried in turn, each by itself, if cluster has too few servers that suit. */
+    const Slice *other_clusters;
+    size_t other_cluster_count;
     const Slice *tags; /* all of them; "!tag": without that one */
     size_t tag_count;
     Slice unique_tag; /* "az:": no two replicas on servers with the same tag of that prefix */

@@ -1,6 +1,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 
 #include "base/mem.h"
+#include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
@@ -133,6 +134,7 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
         catalog->has_seen_repairs_end = false;
     catalog_count_replicas(catalog, asset, -1);
     asset->assignment = *next;
+    alternates_note(catalog, asset, true);
     catalog_count_replicas(catalog, asset, 1);
     catalog->has_changed_members = true;
     asset->proposed_ns = 0;

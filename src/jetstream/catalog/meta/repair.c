@@ -43,8 +43,10 @@ static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementG
     uint32_t wanted[ASSIGNED_MAX];
     size_t count = assignment_wanted(&asset->assignment, wanted);
 
-    *goal = (PlacementGoal){
-        .account = asset_account(asset), .avoided = asset->assignment.evacuated, .keeps_all = true};
+    *goal = (PlacementGoal){.account = asset_account(asset),
+                            .avoided = asset->assignment.evacuated,
+                            .keeps_all = true,
+                            .cluster_of = assignment_cluster_server(&asset->assignment)};
     for (size_t i = 0; i < count; i++)
         if (may_stay(catalog, asset, wanted[i]))
             goal->kept[goal->kept_count++] = wanted[i];
@@ -149,7 +151,9 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
     term = census->term > term ? census->term : term;
     term = next.rescue_term > term ? next.rescue_term : term;
     if (!census->best) {
-        const PlacementGoal goal = {.account = asset_account(asset), .count = 1};
+        const PlacementGoal goal = {.account = asset_account(asset),
+                                    .count = 1,
+                                    .cluster_of = assignment_cluster_server(&next)};
         if (api_failed(catalog_choose(catalog, asset->config, &goal, &server)))
             return;
         next.count = 0;

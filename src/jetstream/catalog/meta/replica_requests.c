@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tombstones.h"
 
 /* ACCOUNT.STREAM.MOVE and its cancel have the account before the stream. */
@@ -42,7 +43,8 @@ static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, ui
     PlacementGoal goal = {.account = asset_account(asset),
                           .count = (size_t)asset->config->num_replicas,
                           .avoided = avoided,
-                          .keeps_all = true};
+                          .keeps_all = true,
+                          .cluster_of = assignment_cluster_server(&asset->assignment)};
 
     for (int rank = 0; rank < 3; rank++)
         for (size_t i = 0; i < count; i++) {
@@ -60,7 +62,7 @@ static ApiError assign(const Catalog *catalog, const StreamConfig *config,
 
     if (api_failed(error))
         return error;
-    if (!assignment_want(next, servers, goal->count))
+    if (!catalog_want(catalog, next, servers, goal->count))
         return api_error(JSStreamReconfigureInProgressErr);
     return API_OK;
 }
@@ -113,6 +115,7 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     Assignment next = assignment_next(now, is_move ? CHANGE_MOVE : CHANGE_SCALE, clock_wall_ns());
     goal.count = (size_t)config->num_replicas;
     goal.keeps_all = goal.takes_offline = is_scale;
+    goal.may_overflow = is_move;
     ApiError error = assign(catalog, config, &goal, &next);
     if (api_failed(error) || (is_move && next.count == now->count)) /* its servers suit */
         return error;
@@ -155,7 +158,8 @@ static const JsonField move_rows[] = {
 };
 static const JsonSchema move_schema = JSON_SCHEMA("JSApiMetaServerStreamMoveRequest", move_rows);
 
-/* Moves one replica: that of the request's server, or the first. */
+/* Moves one replica: that of the request's server, or the first. If its cluster has no server for
+ * it, all replicas move to another cluster. */
 static ApiError plan_move(const Catalog *catalog, const Asset *asset, const MoveRequest *request,
                           Assignment *next) {
     const JetStreamOptions *options = catalog->js->options;
@@ -165,7 +169,9 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
     if (request->server.len) {
         const Member *member = members_find_peer(catalog->members, request->server);
         if (!member ||
-            (request->cluster.len && !slice_equal(request->cluster, options->cluster_name)) ||
+            (request->cluster.len &&
+             !slice_equal(request->cluster,
+                          super_cluster_name_of(catalog, member->server->number))) ||
             (request->domain.len && !slice_equal(request->domain, options->domain)))
             return api_error(JSClusterServerNotMemberErr);
         from = member->server->number;
@@ -174,6 +180,9 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
     }
     if (asset->assignment.change != CHANGE_NONE)
         return check_no_change(asset);
+    ApiError error = super_cluster_check_reach(catalog, asset);
+    if (api_failed(error))
+        return error;
     config.placement_tag_count += request->tag_count;
     config.placement_tags =
         arena_alloc(catalog->js->home->turn, (config.placement_tag_count + 1) * sizeof(Slice));
@@ -182,6 +191,7 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
                                        ? request->tags[i]
                                        : asset->config->placement_tags[i - request->tag_count];
     PlacementGoal goal = goal_to_keep(catalog, asset, from);
+    goal.may_overflow = true;
     return assign(catalog, &config, &goal, next);
 }
 
@@ -207,8 +217,10 @@ void catalog_on_cancel_move(ApiCall *call) {
         return;
     }
     Assignment next = assignment_next(&asset->assignment, CHANGE_MOVE, clock_wall_ns());
-    PlacementGoal goal = {
-        .count = next.origin_count, .kept_count = next.origin_count, .keeps_all = true};
+    PlacementGoal goal = {.count = next.origin_count,
+                          .kept_count = next.origin_count,
+                          .keeps_all = true,
+                          .cluster_of = next.origin[0]};
     StreamConfig config = *asset->config; /* borrows; other updates since then stay */
     config.num_replicas = asset->origin->num_replicas;
     config.has_placement = asset->origin->has_placement;
@@ -262,6 +274,11 @@ static void replace_peer(ApiCall *call, bool gives_up) {
     const Member *member = find_peer(catalog, &asset->assignment, peer);
     if (!member) {
         api_reply_error(call, api_error(JSClusterPeerNotMemberErr));
+        return;
+    }
+    const ApiError error = super_cluster_check_reach(catalog, asset);
+    if (api_failed(error)) {
+        api_reply_error(call, error);
         return;
     }
     uint32_t server = member->server->number;

@@ -1,0 +1,190 @@
+#include "cluster_regions.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "cluster_clients.h"
+#include "cluster_watch.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "link_sim.h"
+#include "machine_sim.h"
+
+enum { STORAGE_BYTES = 128 };
+
+static const Slice names[REGIONS] = {LIT("east"), LIT("west"), LIT("south")};
+
+static struct {
+    unsigned region, named;
+    RemoteOps ops[LIMIT_WORKERS];
+    JetStreamLinks links[LIMIT_WORKERS];
+} servers[SERVERS_MAX];
+static bool is_used;
+
+void regions_lay_out(const char *layout) {
+    unsigned all = 0;
+
+    is_used = true;
+    for (unsigned n = 0; layout[n]; n++) {
+        servers[n].region = layout[n] == 'e' ? EAST : layout[n] == 'w' ? WEST : SOUTH;
+        all |= 1u << servers[n].region;
+    }
+    for (unsigned n = 0; layout[n]; n++)
+        servers[n].named = all;
+}
+
+void regions_choose(void) {
+    static const char *const layouts[] = {"eeeww", "wweee", "ewees", "eewws"};
+    static const unsigned round_trips_ms[] = {0, 10, 80, 250};
+    const char *layout = layouts[pick(4)];
+    const unsigned round_trip_ms = round_trips_ms[pick(4)];
+
+    seed_tell("the clusters are %s, %u ms apart\n", layout, round_trip_ms);
+    regions_lay_out(layout);
+    for (unsigned n = 0; n < SERVERS_MAX; n++)
+        for (unsigned other = 0; other < n; other++)
+            if (servers[n].region != servers[other].region)
+                link_sim_set_path(n, other, (LinkPath){round_trip_ms / 2, 0, 5 * round_trip_ms});
+}
+
+void regions_assign(unsigned n, unsigned region) {
+    servers[n].region = region;
+}
+
+void regions_name(unsigned n, unsigned regions) {
+    servers[n].named = regions;
+}
+
+bool regions_are_used(void) {
+    return is_used;
+}
+
+/* ---- the servers ---- */
+
+unsigned regions_count_servers_beside(unsigned n) {
+    unsigned count = 0;
+
+    for (unsigned other = 0; other < world.count; other++)
+        count += servers[other].region == servers[n].region;
+    return count;
+}
+
+static const Slice *other_clusters(void *cookie, size_t *out_count) {
+    static Slice others[REGIONS];
+    const unsigned n = machine_entered();
+
+    *out_count = 0;
+    for (unsigned region = 0; region < REGIONS; region++)
+        if (servers[n].named >> region & 1 && region != servers[n].region)
+            others[(*out_count)++] = names[region];
+    return others;
+}
+
+void regions_configure(unsigned n, JetStreamOptions *options, unsigned workers) {
+    if (!is_used)
+        return;
+    for (unsigned i = 0; i < workers; i++) {
+        servers[n].ops[i] = *options->links[i].calls;
+        servers[n].ops[i].other_clusters = other_clusters;
+        servers[n].links[i] = options->links[i];
+        servers[n].links[i].calls = &servers[n].ops[i];
+    }
+    options->links = servers[n].links;
+    options->cluster_name = names[servers[n].region];
+}
+
+/* ---- faults and requests ---- */
+
+unsigned regions_fit_replicas(unsigned replicas) {
+    unsigned largest = 0;
+
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_count_servers_beside(n) > largest)
+            largest = regions_count_servers_beside(n);
+    return is_used && replicas > largest ? largest : replicas;
+}
+
+void regions_cut(unsigned one, unsigned other) {
+    const bool do_links_break = pick(2);
+
+    seed_tell("cut: %.*s and %.*s\n", SLICE_ARG(names[one]), SLICE_ARG(names[other]));
+    for (unsigned n = 0; n < world.count; n++)
+        for (unsigned far = 0; far < world.count; far++) {
+            if (servers[n].region != one || servers[far].region != other)
+                continue;
+            link_sim_cut(n, far, true);
+            link_sim_cut(far, n, true);
+            if (do_links_break)
+                link_sim_break(n, far);
+        }
+}
+
+void regions_cut_off(unsigned region) {
+    for (unsigned other = 0; other < REGIONS; other++)
+        if (other != region)
+            regions_cut(region, other);
+}
+
+void regions_place(Book *book, unsigned region) {
+    static char texts[BOOKS_MAX][STORAGE_BYTES];
+    static const char member[] = ",\"placement\":";
+    const char *old = strstr(book->storage, member);
+    char text[STORAGE_BYTES];
+
+    (void)snprintf(text, sizeof text, "%.*s%s{\"cluster\":\"%.*s\"}",
+                   (int)(old ? (size_t)(old - book->storage) : strlen(book->storage)),
+                   book->storage, member, SLICE_ARG(names[region]));
+    book->storage = memcpy(texts[book->number], text, sizeof text);
+}
+
+void regions_do_anything(Book *book) {
+    const unsigned leader = book ? watch_leader_of(book) : NOBODY;
+
+    if (leader == NOBODY || pick(2)) {
+        regions_cut_off(servers[pick(world.count)].region);
+        return;
+    }
+    const unsigned replicas = (unsigned)server_stream(leader, book->name)->config->num_replicas;
+    regions_place(book, servers[pick(world.count)].region);
+    (void)client_scale(pick(world.count), book, replicas);
+}
+
+/* ---- checks ---- */
+
+CatalogFacts regions_catalog_on(unsigned n) {
+    Catalog *catalog = world.servers[n].is_up ? world.servers[n].all[0]->jetstream->catalog : NULL;
+    Buf state = {0};
+
+    if (!catalog || !catalog->group.replica)
+        return (CatalogFacts){0};
+    machine_enter(n);
+    catalog_give(&catalog->group, &state);
+    const CatalogFacts facts = {members_cluster(catalog->members),
+                                members_last_number(catalog->members),
+                                bytes_get_u32(buf_slice(&state).ptr)};
+    buf_done(&state);
+    return facts;
+}
+
+unsigned regions_cluster_of(const Book *book) {
+    unsigned region = REGIONS;
+
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, book->name);
+        if (!stream || ledger_book_of(stream) != book)
+            continue;
+        if (region != REGIONS && region != servers[n].region)
+            seed_fail("%s has replicas in two clusters", book->name);
+        region = servers[n].region;
+        const Slice wanted = stream->config->placement_cluster;
+        if (wanted.len && !slice_equal(wanted, names[region]))
+            seed_fail("%s belongs in %.*s, and is on n%u", book->name, SLICE_ARG(wanted), n);
+    }
+    return region;
+}
+
+void regions_audit(void) {
+    for (unsigned i = 0; is_used && i < ledger.book_count; i++)
+        (void)regions_cluster_of(&ledger.books[i]);
+}

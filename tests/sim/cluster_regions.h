@@ -1,0 +1,45 @@
+/* A simulated super-cluster: the servers are in up to three clusters, "east", "west" and "south".
+ * The links are the same as within a cluster, as they are in the server. */
+#pragma once
+
+#include "cluster_ledger.h"
+
+enum { EAST, WEST, SOUTH, REGIONS };
+
+/* Before world_begin. layout: the first letter of each server's cluster, as in "eeeww". The
+ * gateways of each server name all other clusters. */
+void regions_lay_out(const char *layout);
+/* The same with five servers, by the seed; the clusters may be far apart. */
+void regions_choose(void);
+/* At its next start, server n is in that cluster. */
+void regions_assign(unsigned n, unsigned region);
+/* From now on its gateways name these clusters, a bit each. */
+void regions_name(unsigned n, unsigned regions);
+
+/* For cluster_world.c. Without a layout there is one cluster, and no gateway. */
+unsigned regions_count_servers_beside(unsigned n);
+void regions_configure(unsigned n, JetStreamOptions *options, unsigned workers);
+
+bool regions_are_used(void);
+/* No more than the largest cluster has servers. */
+unsigned regions_fit_replicas(unsigned replicas);
+/* Nothing passes between the two clusters; between it and all others. */
+void regions_cut(unsigned one, unsigned other);
+void regions_cut_off(unsigned region);
+/* The next create or update of book names that cluster. */
+void regions_place(Book *book, unsigned region);
+/* A step of a random run: cuts a cluster off, or moves book, which may be NULL, to another. */
+void regions_do_anything(Book *book);
+
+/* All zero on a server that is down, or has no replica of a meta group. */
+typedef struct CatalogFacts {
+    uint64_t id;
+    uint32_t members; /* also former ones */
+    uint32_t saved_version;
+} CatalogFacts;
+CatalogFacts regions_catalog_on(unsigned n);
+
+/* The cluster of all its replicas; the seed fails if they have none in common. */
+unsigned regions_cluster_of(const Book *book);
+/* After the last fault: each stream is in one cluster, and in the one that its config names. */
+void regions_audit(void);
