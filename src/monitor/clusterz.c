@@ -27,6 +27,7 @@ static void visit(Gather *gather, Worker *here) {
 
 static void write_server(Buf *out, const ServerDiagnosis *server) {
     json_add_text(out, "name", server->name);
+    json_add_text_unless_empty(out, "cluster", server->cluster);
     json_add_text(out, "state", slice_of_text(fault_name(server->fault)));
     json_add_u64(out, "replicas", server->replicas);
     if (!server->has_summary)
@@ -43,6 +44,7 @@ static void write_stream(Buf *out, const Diagnosis *diagnosis, const StreamDiagn
 
     json_add_text(out, "account", stream->account);
     json_add_text(out, "name", stream->name);
+    json_add_text_unless_empty(out, "cluster", stream->cluster);
     json_add_time(out, "created", stream->created_ns);
     json_add_text(out, "state", slice_of_text(stream_condition_name(stream->condition)));
     json_add_text_unless_empty(out, "leader", stream->leader);
@@ -64,6 +66,18 @@ static void write_stream(Buf *out, const Diagnosis *diagnosis, const StreamDiagn
     buf_done(&text);
 }
 
+static void write_clusters(Buf *out, const Diagnosis *diagnosis) {
+    for (size_t i = 0; i < diagnosis->cluster_count; i++) {
+        const ClusterDiagnosis *cluster = &diagnosis->clusters[i];
+        buf_append(out, i ? LIT(",{") : LIT(",\"clusters\":[{"));
+        json_add_text(out, "name", cluster->name);
+        json_add_u64(out, "servers", cluster->servers);
+        json_add_u64(out, "online", cluster->online);
+        json_add_u64(out, "replicas", cluster->replicas);
+        buf_append(out, i + 1 < diagnosis->cluster_count ? LIT("}") : LIT("}]"));
+    }
+}
+
 static Slice status_of(const Diagnosis *diagnosis) {
     if (diagnosis->meta != META_HAS_LEADER || diagnosis->counts[CONDITION_OFFLINE] ||
         diagnosis->counts[CONDITION_NO_QUORUM])
@@ -81,6 +95,7 @@ static void write_cluster(Buf *out, const Diagnosis *diagnosis) {
     json_add_text_unless_empty(out, "meta_leader", diagnosis->meta_leader);
     for (StreamCondition condition = 0; condition < CONDITION_HEALTHY; condition++)
         json_add_u64(out, stream_condition_name(condition), diagnosis->counts[condition]);
+    write_clusters(out, diagnosis);
     buf_append_lit(out, ",\"servers\":[");
     for (size_t i = 0; i < diagnosis->server_count; i++) {
         buf_append(out, i ? LIT(",{") : LIT("{"));

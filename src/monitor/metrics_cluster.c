@@ -7,14 +7,10 @@
 /* Degraded streams with a series of their own, the worst first. */
 enum { NAMED_STREAMS_MAX = 100 };
 
-static bool is_missing(const ServerDiagnosis *server) {
-    return server->fault == FAULT_OFFLINE || server->fault == FAULT_OTHER_STORE;
-}
-
 static uint64_t count_offline(const Diagnosis *diagnosis) {
     uint64_t count = 0;
     for (size_t i = 0; i < diagnosis->server_count; i++)
-        count += is_missing(&diagnosis->servers[i]);
+        count += diagnosis_misses(&diagnosis->servers[i]);
     return count;
 }
 
@@ -60,7 +56,32 @@ static void write_peers(const Diagnosis *diagnosis, Slice common, Buf *out) {
         buf_clear(&labels);
         buf_append(&labels, common);
         metric_label(&labels, "peer", diagnosis->servers[i].name);
-        metric_u64(out, name, buf_slice(&labels), is_missing(&diagnosis->servers[i]));
+        metric_label(&labels, "peer_cluster", diagnosis->servers[i].cluster);
+        metric_u64(out, name, buf_slice(&labels), diagnosis_misses(&diagnosis->servers[i]));
+    }
+    buf_done(&labels);
+}
+
+static void write_clusters(const Diagnosis *diagnosis, Slice common, Buf *out) {
+    static const struct {
+        const char *name, *help;
+    } families[] = {
+        {"holdwater_region_servers", "Members in that cluster of the super-cluster"},
+        {"holdwater_region_servers_online", "Members there that this server hears"},
+        {"holdwater_region_replicas", "Replicas of streams that are assigned to them"},
+    };
+    Buf labels = {0};
+
+    for (size_t f = 0; f < sizeof families / sizeof families[0] && diagnosis->cluster_count; f++) {
+        metric_family(out, families[f].name, METRIC_GAUGE, families[f].help);
+        for (size_t i = 0; i < diagnosis->cluster_count; i++) {
+            const ClusterDiagnosis *cluster = &diagnosis->clusters[i];
+            const uint32_t values[] = {cluster->servers, cluster->online, cluster->replicas};
+            buf_clear(&labels);
+            buf_append(&labels, common);
+            metric_label(&labels, "region", cluster->name);
+            metric_u64(out, families[f].name, buf_slice(&labels), values[f]);
+        }
     }
     buf_done(&labels);
 }
@@ -77,6 +98,7 @@ static void write_degraded_streams(const Diagnosis *diagnosis, Slice common, Buf
         buf_append(&labels, common);
         metric_label(&labels, "account", stream->account);
         metric_label(&labels, "stream_name", stream->name);
+        metric_label(&labels, "stream_cluster", stream->cluster);
         metric_label(&labels, "state", slice_of_text(stream_condition_name(stream->condition)));
         metric_u64(out, name, buf_slice(&labels), 1);
     }
@@ -123,5 +145,6 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
     metric_family(out, skew, METRIC_GAUGE, "How far this server's clock is ahead of the cluster's");
     metric_double(out, skew, labels, (double)stats->clock_skew_ns / NS_PER_S);
     write_peers(diagnosis, labels, out);
+    write_clusters(diagnosis, labels, out);
     write_degraded_streams(diagnosis, labels, out);
 }

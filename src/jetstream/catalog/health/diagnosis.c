@@ -9,7 +9,7 @@
 
 /* A member, also one that is gone: streams may wait for its store. */
 typedef struct Holder {
-    Slice name;
+    Slice name, cluster;
     Fault fault;
     ServerSummary summary;
 } Holder;
@@ -54,6 +54,7 @@ static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t rep
     diagnosis->server_count += at == diagnosis->server_count;
     diagnosis->servers[at] =
         (ServerDiagnosis){.name = holder->name,
+                          .cluster = holder->cluster,
                           .fault = holder->fault,
                           .replicas = replicas,
                           .has_summary = summary->is_fresh,
@@ -64,7 +65,7 @@ static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t rep
                           .memory_bytes = summary->memory_bytes};
 }
 
-/* Of ServerDiagnosis and of Awaited, which both begin with the name. */
+/* Of ServerDiagnosis, ClusterDiagnosis and Awaited, which all begin with the name. */
 static int by_server(const void *a, const void *b) {
     return slice_compare(*(const Slice *)a, *(const Slice *)b);
 }
@@ -82,6 +83,8 @@ static void inspect_servers(Inspection *all) {
         Holder *holder = &all->holders[member->server->number];
         uint32_t replicas = catalog_load_of(catalog, member->server->number).replicas;
         holder->name = arena_copy(diagnosis->arena, member_name(member));
+        if (member->recorded_cluster)
+            holder->cluster = arena_copy(diagnosis->arena, member_cluster(member));
         holder->fault = fault_of_member(catalog, member);
         if (catalog_is_online(catalog, member->server->number))
             holder->summary = server_summary_of(catalog, holder->name);
@@ -91,6 +94,25 @@ static void inspect_servers(Inspection *all) {
             list_server(diagnosis, holder, replicas);
     }
     sort_array(diagnosis->servers, diagnosis->server_count, by_server);
+}
+
+static void sum_clusters(Diagnosis *diagnosis) {
+    diagnosis->clusters =
+        arena_zalloc(diagnosis->arena, (diagnosis->server_count + 1) * sizeof *diagnosis->clusters);
+    for (size_t i = 0; i < diagnosis->server_count; i++) {
+        const ServerDiagnosis *server = &diagnosis->servers[i];
+        ClusterDiagnosis *cluster = diagnosis->clusters;
+        if (server->cluster.len == 0)
+            continue;
+        while (cluster->servers && !slice_equal(cluster->name, server->cluster))
+            cluster++;
+        diagnosis->cluster_count += cluster->servers == 0;
+        cluster->name = server->cluster;
+        cluster->servers++;
+        cluster->online += !diagnosis_misses(server);
+        cluster->replicas += server->replicas;
+    }
+    sort_array(diagnosis->clusters, diagnosis->cluster_count, by_server);
 }
 
 /* NULL: the catalog has yet to name that server. */
@@ -214,6 +236,8 @@ static void list_stream(Inspection *all, const Asset *asset) {
     Awaited *awaited = arena_alloc(diagnosis->arena, ASSIGNED_MAX * sizeof *awaited);
     StreamDiagnosis stream = inspect_stream(all, asset, awaited);
 
+    const Holder *holder = holder_of(all, assignment_cluster_server(&asset->assignment));
+    stream.cluster = holder ? holder->cluster : (Slice){0};
     stream.account = arena_copy(diagnosis->arena, asset_account(asset));
     stream.name = arena_copy(diagnosis->arena, asset->config->name);
     sort_array(awaited, stream.awaited.count, by_server);
@@ -278,6 +302,7 @@ Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
         return diagnosis;
     }
     inspect_servers(&all);
+    sum_clusters(diagnosis);
     inspect_meta_group(&all);
     if (all.has_suspect || !list_is_empty(&catalog->unsettled))
         inspect_streams(&all, &query);

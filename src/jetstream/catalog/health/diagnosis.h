@@ -29,7 +29,8 @@ typedef struct AwaitedList {
 
 typedef struct StreamDiagnosis {
     Slice account, name;
-    Slice leader; /* empty: it has none */
+    Slice leader;  /* empty: it has none */
+    Slice cluster; /* empty outside a super-cluster */
     int64_t created_ns;
     StreamCondition condition;
     unsigned replicas, current; /* in its config; of those, without a fault */
@@ -38,12 +39,19 @@ typedef struct StreamDiagnosis {
 
 typedef struct ServerDiagnosis {
     Slice name;
+    Slice cluster; /* empty outside a super-cluster */
     Fault fault;
     uint32_t replicas;
     bool has_summary; /* else the rest is zero */
     ServerIdentity identity;
     uint64_t file_bytes, memory_bytes;
 } ServerDiagnosis;
+
+/* One cluster of a super-cluster. */
+typedef struct ClusterDiagnosis {
+    Slice name;
+    uint32_t servers, online, replicas;
+} ClusterDiagnosis;
 
 typedef enum MetaCondition {
     META_HAS_LEADER,
@@ -59,6 +67,8 @@ typedef struct Diagnosis {
     AwaitedList meta_awaited; /* voters */
     ServerDiagnosis *servers; /* by name */
     size_t server_count;
+    ClusterDiagnosis *clusters; /* by name; none outside a super-cluster */
+    size_t cluster_count;
     size_t counts[CONDITION_HEALTHY]; /* of all streams that the query matches */
     size_t under_replicated_led_here;
     StreamDiagnosis *streams; /* that are not healthy; by condition, account and name */
@@ -73,5 +83,10 @@ typedef struct DiagnosisQuery {
 /* NULL: this server is in no cluster. O(servers) while all is well, else O(streams). */
 Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query);
 void diagnosis_free(Diagnosis *diagnosis); /* NULL-safe */
+
+/* The member is not heard, or only another store under its name. */
+static inline bool diagnosis_misses(const ServerDiagnosis *server) {
+    return server->fault == FAULT_OFFLINE || server->fault == FAULT_OTHER_STORE;
+}
 
 bool diagnosis_is_degraded(const Diagnosis *diagnosis);

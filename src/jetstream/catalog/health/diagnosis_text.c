@@ -221,7 +221,17 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
     mem_free(list.at);
 }
 
+static void write_unreachable_clusters(Buf *out, const Diagnosis *diagnosis) {
+    for (size_t i = 0; i < diagnosis->cluster_count; i++)
+        if (diagnosis->clusters[i].online == 0)
+            buf_printf(out,
+                       "Cluster %.*s cannot be reached; if it is only cut off, it still serves its "
+                       "streams. ",
+                       SLICE_ARG(diagnosis->clusters[i].name));
+}
+
 void diagnosis_write_summary(Buf *out, const Diagnosis *diagnosis) {
+    write_unreachable_clusters(out, diagnosis);
     write_meta_problem(out, diagnosis);
     if (diagnosis->meta == META_NOT_JOINED || !diagnosis_is_degraded(diagnosis))
         return;
