@@ -23,6 +23,15 @@ Cluster *cluster_new(Worker *home, const ClusterFacts *facts) {
     return cluster;
 }
 
+static void release_options(ClusterMain *main) {
+    tls_context_unref(main->options.tls.context);
+    tls_context_unref(main->gateway.link.tls.context);
+    for (size_t i = 0; i < main->gateway.remote_count; i++)
+        tls_context_unref(main->gateway.remotes[i].tls.context);
+    if (main->arena)
+        arena_free(main->arena);
+}
+
 static void free_main(Cluster *cluster) {
     ClusterMain *main = cluster->main;
     greetings_free(cluster);
@@ -36,10 +45,8 @@ static void free_main(Cluster *cluster) {
         arena_free(main->urls_arena);
     buf_done(&main->hashed_password);
     buf_done(&main->hash);
-    tls_context_unref(main->options.tls.context);
+    release_options(main);
     mem_free(main->name);
-    if (main->arena)
-        arena_free(main->arena);
     mem_free(main);
 }
 
@@ -65,15 +72,25 @@ static void copy_rules(Arena *arena, SubjectRules *rules) {
     rules->deny = slice_list_copy(arena, rules->deny, rules->deny_count);
 }
 
+static const ClusterUrl *copy_urls(Arena *arena, const ClusterUrl *from, size_t count) {
+    ClusterUrl *urls = arena_alloc(arena, (count + 1) * sizeof *urls);
+    for (size_t i = 0; i < count; i++)
+        urls[i] = (ClusterUrl){arena_copy(arena, from[i].host), arena_copy(arena, from[i].user),
+                               arena_copy(arena, from[i].password), from[i].port};
+    return urls;
+}
+
+static TlsOptions copy_tls(const TlsOptions *from) {
+    return (TlsOptions){.is_set = from->is_set,
+                        .map = from->map,
+                        .checks_urls = from->checks_urls,
+                        .timeout_s = from->timeout_s,
+                        .context = tls_context_ref(from->context)};
+}
+
 static ClusterOptions copy_options(Arena *arena, const ClusterOptions *from) {
     ClusterOptions to = *from;
-    ClusterUrl *routes = arena_alloc(arena, (from->route_count + 1) * sizeof *routes);
-    for (size_t i = 0; i < from->route_count; i++) {
-        const ClusterUrl *url = &from->routes[i];
-        routes[i] = (ClusterUrl){arena_copy(arena, url->host), arena_copy(arena, url->user),
-                                 arena_copy(arena, url->password), url->port};
-    }
-    to.routes = routes;
+    to.routes = copy_urls(arena, from->routes, from->route_count);
     to.name = arena_copy(arena, from->name);
     to.host = arena_copy(arena, from->host);
     to.advertise = arena_copy(arena, from->advertise);
@@ -81,22 +98,33 @@ static ClusterOptions copy_options(Arena *arena, const ClusterOptions *from) {
     to.password = arena_copy(arena, from->password);
     copy_rules(arena, &to.permissions.publish);
     copy_rules(arena, &to.permissions.subscribe);
-    to.tls = (TlsOptions){.is_set = from->tls.is_set,
-                          .map = from->tls.map,
-                          .checks_urls = from->tls.checks_urls,
-                          .timeout_s = from->tls.timeout_s,
-                          .context = tls_context_ref(from->tls.context)};
+    to.tls = copy_tls(&from->tls);
     return to;
 }
 
-void cluster_configure(Cluster *cluster, const ClusterOptions *options) {
+static GatewayOptions copy_gateway(Arena *arena, const GatewayOptions *from) {
+    if (from->link.port == 0)
+        return (GatewayOptions){0};
+    GatewayOptions to = *from;
+    to.link = copy_options(arena, &from->link);
+    to.remotes = arena_alloc(arena, (from->remote_count + 1) * sizeof *to.remotes);
+    for (size_t i = 0; i < from->remote_count; i++) {
+        const GatewayRemote *remote = &from->remotes[i];
+        to.remotes[i] = (GatewayRemote){arena_copy(arena, remote->name),
+                                        copy_urls(arena, remote->urls, remote->url_count),
+                                        remote->url_count, copy_tls(&remote->tls)};
+    }
+    return to;
+}
+
+void cluster_configure(Cluster *cluster, const ClusterOptions *options,
+                       const GatewayOptions *gateway) {
     ClusterMain *main = cluster->main;
     Arena *arena = arena_new_small();
     ASSERT_HOME(cluster);
-    tls_context_unref(main->options.tls.context);
+    release_options(main);
     main->options = copy_options(arena, options);
-    if (main->arena)
-        arena_free(main->arena);
+    main->gateway = copy_gateway(arena, gateway);
     main->arena = arena;
     if (!main->name) {
         main->is_name_dynamic = options->name.len == 0;
@@ -106,6 +134,7 @@ void cluster_configure(Cluster *cluster, const ClusterOptions *options) {
             slice_to_text(options->name.len ? options->name : slice_from(made_up, sizeof made_up));
     }
     members_check_pins(cluster);
+    gateways_check_members(cluster);
     members_change_compression(cluster);
     routes_configure(cluster);
     members_tell_news(cluster);
@@ -160,9 +189,9 @@ void cluster_start(Cluster *main) {
     timer_set(main->home, &main->main->news_timer, main->home->now_ns + CLUSTER_NEWS_NS);
 }
 
-void cluster_accept(Cluster *main, int fd) {
+void cluster_accept(Cluster *main, LinkKind kind, int fd) {
     ASSERT_HOME(main);
-    greeting_accept(main, fd);
+    greeting_accept(main, kind, fd);
 }
 
 void cluster_set_urls(Cluster *main, const UrlLists *urls) {
@@ -201,8 +230,11 @@ void cluster_close_session(Cluster *cluster, uint64_t session, const char *reaso
     }
 }
 
-void cluster_restart_lanes(Cluster *cluster, const char *reason) {
-    cluster_close_session(cluster, 0, reason);
+void cluster_restart_routes(Cluster *cluster, const char *reason) {
+    ASSERT_HOME(cluster);
+    for (size_t i = 0; i < cluster->links.len; i++)
+        if (link_kind_for(cluster->links.at[i]->peer->cluster) == LINK_ROUTE)
+            link_close(cluster->links.at[i], reason);
 }
 
 void cluster_close_all(Cluster *cluster) {
@@ -212,10 +244,13 @@ void cluster_close_all(Cluster *cluster) {
 
 /* ---- what others want to know ---- */
 
-/* "host:port"; ":port" when peers should take the host that they see. */
-Slice cluster_own_address(const Cluster *cluster) {
-    const ClusterOptions *options = &cluster->main->options;
-    const uint16_t port = cluster->facts->port;
+uint16_t cluster_port(const Cluster *main, LinkKind kind) {
+    return main->facts->ports[kind];
+}
+
+Slice cluster_own_address(const Cluster *cluster, LinkKind kind) {
+    const ClusterOptions *options = cluster_options_of(cluster->main, kind);
+    const uint16_t port = cluster->facts->ports[kind];
     Buf text = {0};
     Slice host = options->host;
     bool is_any =
@@ -239,6 +274,10 @@ Slice cluster_own_address(const Cluster *cluster) {
 }
 
 size_t cluster_member_count(const Cluster *cluster) {
+    return members_count_in(cluster->main, (Slice){0});
+}
+
+size_t cluster_peer_count(const Cluster *cluster) {
     const ClusterMain *main = cluster->main;
     size_t count = 0;
     for (size_t i = 0; i < main->members.len; i++)
@@ -255,23 +294,27 @@ void cluster_each_url(const Cluster *cluster, unsigned kind, void (*each)(void *
         const UrlLists urls = {
             {news->client_urls, news->websocket_urls, news->leafnode_urls},
             {news->client_url_count, news->websocket_url_count, news->leafnode_url_count}};
-        for (size_t u = 0;
-             !member->is_leaving && member->may_have_lanes && !news->ldm && u < urls.count[kind];
-             u++)
+        if (member->is_leaving || !member->may_have_lanes || news->ldm || member->cluster.len)
+            continue;
+        for (size_t u = 0; u < urls.count[kind]; u++)
             each(cookie, urls.at[kind][u]);
     }
 }
 
-void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const LinkInfo *info),
-                       void *cookie) {
+void cluster_each_lane(const Cluster *cluster, LinkKind kind,
+                       void (*each)(void *cookie, const LinkInfo *info), void *cookie) {
     ASSERT_HOME(cluster);
     for (size_t i = 0; i < cluster->links.len; i++) {
         const PeerLink *link = cluster->links.at[i];
         const LinkSetup *setup = link->setup;
-        const LinkInfo info = {
+        if (!link->is_up || setup->lane >= CLUSTER_LANES ||
+            link_kind_for(link->peer->cluster) != kind)
+            continue;
+        LinkInfo info = {
             .id = setup->id,
             .remote_id = link->peer->id,
             .remote_name = link->peer->name,
+            .remote_cluster = link->peer->cluster,
             .ip = setup->ip,
             .port = setup->port,
             .lane = setup->lane,
@@ -283,8 +326,8 @@ void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const 
             .compression = compression_name(link->level),
             .counts = link->counts,
         };
-        if (link->is_up && link->setup->lane < CLUSTER_LANES)
-            each(cookie, &info);
+        (void)tls_session(link->conn.codec, &info.tls);
+        each(cookie, &info);
     }
 }
 
@@ -296,12 +339,14 @@ static void add_counts(LinkCounts *sum, const LinkCounts *more) {
     sum->subscriptions += more->subscriptions;
 }
 
-void cluster_stats(const Cluster *cluster, ClusterStats *out) {
-    out->slow_consumers += cluster->slow_consumers;
-    out->stale_connections += cluster->stale_connections;
-    add_counts(&out->counts, &cluster->ended);
+void cluster_stats(const Cluster *cluster, LinkKind kind, ClusterStats *out) {
+    out->slow_consumers += cluster->ended[kind].slow_consumers;
+    out->stale_connections += cluster->ended[kind].stale_connections;
+    add_counts(&out->counts, &cluster->ended[kind].counts);
     for (size_t i = 0; i < cluster->links.len; i++) {
         const PeerLink *link = cluster->links.at[i];
+        if (link_kind_for(link->peer->cluster) != kind)
+            continue;
         out->lanes += link->is_up && link->setup->lane < CLUSTER_LANES;
         add_counts(&out->counts, &link->counts);
     }

@@ -80,9 +80,8 @@ struct Cluster {
     VEC(PeerLink *) links;
     LinkPace pace;
     VEC(PeerDistance) distances;
-    uint64_t rtt_max_ns; /* of these */
-    LinkCounts ended;    /* of lanes that have closed */
-    uint64_t slow_consumers, stale_connections;
+    uint64_t rtt_max_ns;            /* of these */
+    ClusterStats ended[LINK_KINDS]; /* of lanes that have closed */
     bool is_ending;    /* the server stops: homes post nothing more to the main worker */
     ClusterMain *main; /* NULL on other workers */
 };
@@ -91,12 +90,17 @@ static inline Worker *cluster_main_worker(const Cluster *cluster) {
     return cluster->home->all[cluster->home->count];
 }
 
+/* Members, routes and links name the cluster that they lead to, unless it is this server's. */
+static inline LinkKind link_kind_for(Slice cluster) {
+    return cluster.len ? LINK_GATEWAY : LINK_ROUTE;
+}
+
 /* One connection to another server, as one worker knows it. A server that comes back is another
  * Peer. */
 struct Peer {
     uint64_t session; /* names the Member of the main worker */
     unsigned index;
-    Slice id, name; /* behind the struct */
+    Slice id, name, cluster; /* behind the struct */
     PeerLink *control, *lanes[LINK_LANES];
     unsigned link_count; /* that refer to it */
 };
@@ -114,6 +118,7 @@ typedef struct LinkSetup {
     uint64_t id, session;
     unsigned index, lane; /* lane: LANE_CONTROL for that */
     Slice peer_id, peer_name, ip;
+    Slice peer_cluster; /* see link_kind_for */
     uint64_t peer_jetstream_id;
     uint16_t port;
     bool takes_congestion, takes_reroutes, takes_withdrawals, takes_raft_lanes, is_dialled;
@@ -165,8 +170,6 @@ void cluster_close_session(Cluster *cluster, uint64_t session, const char *reaso
 void link_distance_on_pong(PeerLink *control);
 /* Its control link has ended. */
 void link_distance_forget(PeerLink *control);
-/* The distance of the link's peer; 0: it is not known yet. */
-uint64_t link_distance_ns(const PeerLink *link);
 
 /* link_backlog.c */
 /* Sets when the link is congested, by its lane and the distance of its peer. */
@@ -186,9 +189,9 @@ void link_compression_adapt(PeerLink *link);
  * close, and are dialled again. */
 void link_compression_change(Cluster *main, uint64_t session, Compression now);
 
-/* "127.0.0.1:6222 - rid:5 - text" */
-void cluster_log_as(LogLevel level, Slice ip, uint16_t port, uint64_t id, const char *format, ...)
-    __attribute__((format(printf, 5, 6)));
+/* "127.0.0.1:6222 - rid:5 - text"; a gateway has a "gid". */
+void cluster_log_as(LogLevel level, LinkKind kind, Slice ip, uint16_t port, uint64_t id,
+                    const char *format, ...) __attribute__((format(printf, 6, 7)));
 
 /* The text of an errno: "connection refused". */
 const char *cluster_os_error(int why, char text[128]);
@@ -200,8 +203,9 @@ typedef struct Member {
     Cluster *main;
     uint64_t session;
     unsigned index;
-    Arena *arena; /* id, name, ip, and the url */
+    Arena *arena; /* id, name, ip, cluster, and the url */
     Slice id, name, ip;
+    Slice cluster; /* see link_kind_for */
     uint16_t port; /* of the socket */
     char key[65];  /* of its certificate: tls_peer_key */
     bool is_dialled, is_leaving;
@@ -228,7 +232,8 @@ struct ClusterMain {
     Cluster *cluster;
     Arena *arena; /* texts of options */
     ClusterOptions options;
-    char *name; /* owned, zero-terminated */
+    GatewayOptions gateway; /* without a port, it names no cluster */
+    char *name;             /* owned, zero-terminated */
     bool is_name_dynamic;
     Arena *urls_arena; /* of urls; NULL: none yet */
     UrlLists urls;
@@ -240,18 +245,30 @@ struct ClusterMain {
     uint64_t served_id;    /* the JetStream that its clients reach: its own, or that of members */
     uint64_t started_ns;
     uint64_t tls_warning_ns; /* before then, no further peer that speaks TLS is logged */
-    bool is_started, is_lame_duck, is_closed;
+    bool is_started, is_lame_duck, is_closed, has_warned_of_gateways;
     Task news; /* gossips to all members in this turn */
     Timer news_timer;
     Map counts;                /* of connection_counts.c: this server's */
     Buf hashed_password, hash; /* the newest bcrypt that a member asked for */
 };
 
+static inline const ClusterOptions *cluster_options_of(const ClusterMain *main, LinkKind kind) {
+    return kind == LINK_GATEWAY ? &main->gateway.link : &main->options;
+}
+
+static inline bool cluster_urls_meet(const ClusterUrl *a, const ClusterUrl *b) {
+    return a->port == b->port && slice_equal_ignoring_case(a->host, b->host);
+}
+
 /* members.c */
 /* NULL: none that is not leaving. */
 Member *member_by_id(const ClusterMain *main, Slice id);
 Member *member_by_name(const ClusterMain *main, Slice name);
 Member *member_by_session(const ClusterMain *main, uint64_t session);
+/* Those of that cluster (see link_kind_for) that are not leaving. */
+size_t members_count_in(const ClusterMain *main, Slice cluster);
+/* An address of its news. One without a host gets the member's, in the memory of the turn. */
+Slice member_address(const Member *member, Slice told);
 /* Makes the member of a control link whose handshake is done, and fills in the session and index of
  * setup. NULL: there are too many members. url, dialled: NULL when the peer has dialled. */
 Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
@@ -278,8 +295,19 @@ void members_init(Cluster *main);
 /* cluster.c. Adopts the peer's cluster name when ours is generated, and the peer's is configured or
  * sorts higher. False: the names differ, and stay so. */
 bool cluster_take_name(Cluster *main, Slice name, bool is_dynamic);
-/* Where others reach the cluster port: "host:port", or ":port". In the memory of the turn. */
-Slice cluster_own_address(const Cluster *main);
+
+/* gateways.c */
+/* NULL: `gateways` does not name that cluster. */
+const GatewayRemote *gateway_find(const ClusterMain *main, Slice cluster);
+/* Whether servers of that other cluster may have a link to this one. */
+bool gateway_admits(const ClusterMain *main, Slice cluster);
+/* User and password for dialling a server of that cluster: those of its URL, else of another URL of
+ * the cluster, else of the gateway block. Borrowed until a reload. */
+ClusterUrl gateway_credentials(const ClusterMain *main, Slice cluster, const ClusterUrl *to);
+/* After a reload: members of clusters that are no longer admitted leave. */
+void gateways_check_members(Cluster *main);
+/* Learns the servers of other clusters from the member's news. */
+void gateways_learn(const Member *from);
 
 /* connection_counts.c */
 void connection_counts_tell_all(const Cluster *main, PeerLink *link);
@@ -293,6 +321,7 @@ typedef struct DialPurpose {
     uint64_t route;   /* 0: a lane */
     uint64_t session; /* of the lane's member */
     unsigned lane;
+    Slice cluster;  /* see link_kind_for; borrowed */
     ClusterUrl url; /* borrowed */
     DialAddress address;
 } DialPurpose;
@@ -301,8 +330,8 @@ void routes_configure(Cluster *main);
 void routes_start(Cluster *main);
 void routes_stop(Cluster *main);
 void routes_free(Cluster *main);
-/* A member gossips the address of a server: "host:port". */
-void routes_learn(Cluster *main, Slice address, Slice id);
+/* A member gossips the address of a server: "host:port". cluster: see link_kind_for. */
+void routes_learn(Cluster *main, Slice cluster, Slice address, Slice id);
 /* The server with that id is no longer linked: routes that lead there are dialled again. */
 void routes_on_member_gone(Cluster *main, Slice id, Slice name);
 /* By a reload, while its attempt was under way. */
@@ -312,7 +341,7 @@ bool route_is_removed(const Cluster *main, uint64_t id);
 void route_on_greeted(Cluster *main, uint64_t route, Slice id, const char *reason);
 
 /* greeting.c: the handshake. */
-void greeting_accept(Cluster *main, int fd);
+void greeting_accept(Cluster *main, LinkKind kind, int fd);
 /* ERR_IO: see errno; no handshake has begun. */
 MUST_CHECK Status greeting_dial(Cluster *main, const DialPurpose *purpose);
 /* The handshake of a lane runs, or one with a server that has spoken. */

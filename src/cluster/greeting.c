@@ -7,7 +7,6 @@
 #include "tls/tls_names.h"
 
 enum { NONCE_BYTES = 16, TLS_HANDSHAKE_RECORD = 0x16 };
-#define WRONG_PROTOCOL "this port joins servers of one cluster, and speaks their protocol only"
 #define TLS_WARNING_NS ((uint64_t)60 * NS_PER_S)
 
 static size_t on_data(Conn *conn, char *data, size_t len);
@@ -16,6 +15,16 @@ static void on_handshake(Conn *conn, const char *why);
 static void on_timer(Timer *timer);
 
 static const ConnOps CONN_OPS = {on_data, NULL, on_closed, NULL, on_handshake};
+
+/* What messages call the things of each port. */
+static const struct {
+    const char *link, *lower, *connection, *block, *whole, *wrong_protocol;
+} WORDS[LINK_KINDS] = {
+    {"Route", "route", "Router", "cluster", "cluster",
+     "this port joins servers of one cluster, and speaks their protocol only"},
+    {"Gateway", "gateway", "Gateway", "gateway", "super-cluster",
+     "this port joins clusters, and speaks their protocol only"},
+};
 
 static Greeting *greeting_of(Conn *conn) {
     return CONTAINER_OF(conn, Greeting, conn);
@@ -35,20 +44,20 @@ static Slice make_nonce(Arena *arena) {
 
 /* NULL: there is no connection. Takes codec, which may be NULL: that of TLS, whose handshake comes
  * before all else. */
-static Greeting *greeting_new(Cluster *main, int fd, ConnCodec *codec, uint64_t timeout_ns) {
+static Greeting *greeting_new(Cluster *main, LinkKind kind, int fd, ConnCodec *codec,
+                              uint64_t timeout_ns) {
     Greeting *greeting = mem_zalloc(sizeof *greeting);
     if (conn_open(&greeting->conn, main->home, fd, &CONN_OPS) != OK) {
         conn_codec_free(codec);
         mem_free(greeting);
         return NULL;
     }
-    if (codec) {
+    if (codec)
         conn_set_codec(&greeting->conn, codec);
-        timeout_ns += (uint64_t)(main->main->options.tls.timeout_s * NS_PER_S);
-    }
     greeting->cluster = main;
+    greeting->kind = kind;
     greeting->id = main->facts->next_id(main->facts->cookie);
-    greeting->compression = link_compression_of(&main->main->options);
+    greeting->compression = link_compression_of(greeting_options(greeting));
     greeting->arena = arena_new_small();
     greeting->nonce = make_nonce(greeting->arena);
     timer_init(&greeting->timer, on_timer);
@@ -72,6 +81,7 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .server_name = facts->server_name,
         .version = facts->version,
         .cluster = slice_of_text(main->name),
+        .gateway = greeting->kind == LINK_GATEWAY ? slice_of_text(main->name) : (Slice){0},
         .dynamic = main->is_name_dynamic,
         .congestion = true,
         .reroutes = true,
@@ -90,13 +100,18 @@ void greeting_send(Greeting *greeting, const char *verb, const Hello *hello) {
     buf_done(&line);
 }
 
-void greeting_accept(Cluster *main, int fd) {
-    const ClusterOptions *options = &main->main->options;
+static uint64_t tls_timeout_ns(const TlsOptions *tls) {
+    return tls->context ? (uint64_t)(tls->timeout_s * NS_PER_S) : 0;
+}
+
+void greeting_accept(Cluster *main, LinkKind kind, int fd) {
+    const ClusterOptions *options = cluster_options_of(main->main, kind);
     uint64_t timeout_ns = options->auth_timeout_s > 0
                               ? (uint64_t)(options->auth_timeout_s * NS_PER_S)
                               : CLUSTER_AUTH_TIMEOUT_NS;
     ConnCodec *codec = options->tls.context ? tls_codec_accept(options->tls.context, false) : NULL;
-    Greeting *greeting = greeting_new(main, fd, codec, timeout_ns);
+    Greeting *greeting =
+        greeting_new(main, kind, fd, codec, timeout_ns + tls_timeout_ns(&options->tls));
     char ip[IP_TEXT_BYTES] = "0.0.0.0";
     if (!greeting)
         return;
@@ -108,28 +123,45 @@ void greeting_accept(Cluster *main, int fd) {
         return;
     }
     Hello hello = greeting_own_hello(greeting);
-    hello.auth_required = greeting_has_secret(options);
+    hello.auth_required = greeting_has_secret(greeting);
     if (conf_password_kind(options->password) == PASSWORD_BCRYPT)
         hello.salt = slice_first(options->password, SALT_LEN);
     greeting_send(greeting, "INFO", &hello);
 }
 
-static Slice tls_name_of(const ClusterOptions *options, const ClusterUrl *url) {
-    for (size_t i = 0; tls_host_is_address(url->host) && i < options->route_count; i++)
-        if (!tls_host_is_address(options->routes[i].host))
-            return options->routes[i].host;
+/* What the configuration says of the cluster that is dialled. */
+typedef struct DialTarget {
+    const TlsOptions *tls;
+    const ClusterUrl *urls;
+    size_t url_count;
+} DialTarget;
+
+static DialTarget target_of(const ClusterMain *main, Slice cluster) {
+    const ClusterOptions *options = cluster_options_of(main, link_kind_for(cluster));
+    const GatewayRemote *remote = gateway_find(main, cluster);
+    if (!remote)
+        return (DialTarget){&options->tls, options->routes, options->route_count};
+    return (DialTarget){remote->tls.is_set ? &remote->tls : &options->tls, remote->urls,
+                        remote->url_count};
+}
+
+static Slice tls_name_of(const DialTarget *target, const ClusterUrl *url) {
+    for (size_t i = 0; tls_host_is_address(url->host) && i < target->url_count; i++)
+        if (!tls_host_is_address(target->urls[i].host))
+            return target->urls[i].host;
     return url->host;
 }
 
-/* Members gossip IP addresses. The certificate there has that address, or the name of any route. */
-static ConnCodec *connect_by_tls(const ClusterOptions *options, const ClusterUrl *url) {
-    ConnCodec *codec = tls_codec_connect(options->tls.context, tls_name_of(options, url));
+/* Members gossip IP addresses. The certificate there has that address, or the name in any URL of
+ * that cluster. */
+static ConnCodec *connect_by_tls(const DialTarget *target, const ClusterUrl *url) {
+    ConnCodec *codec = tls_codec_connect(target->tls->context, tls_name_of(target, url));
     if (!tls_host_is_address(url->host))
         return codec;
     tls_codec_allow_host(codec, url->host);
-    for (size_t i = 0; i < options->route_count; i++)
-        if (!tls_host_is_address(options->routes[i].host))
-            tls_codec_allow_host(codec, options->routes[i].host);
+    for (size_t i = 0; i < target->url_count; i++)
+        if (!tls_host_is_address(target->urls[i].host))
+            tls_codec_allow_host(codec, target->urls[i].host);
     return codec;
 }
 
@@ -155,9 +187,12 @@ Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
     Status status = dial_start(&purpose->address, &fd);
     if (status != OK)
         return status;
-    const ClusterOptions *options = &main->main->options;
-    ConnCodec *codec = options->tls.context ? connect_by_tls(options, &purpose->url) : NULL;
-    Greeting *greeting = greeting_new(main, fd, codec, hello_timeout_ns(options));
+    const LinkKind kind = link_kind_for(purpose->cluster);
+    const DialTarget target = target_of(main->main, purpose->cluster);
+    const uint64_t timeout_ns =
+        hello_timeout_ns(cluster_options_of(main->main, kind)) + tls_timeout_ns(target.tls);
+    ConnCodec *codec = target.tls->context ? connect_by_tls(&target, &purpose->url) : NULL;
+    Greeting *greeting = greeting_new(main, kind, fd, codec, timeout_ns);
     if (!greeting)
         return ERR_IO;
     dial_address_text(&purpose->address, ip);
@@ -165,6 +200,7 @@ Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
     greeting->port = purpose->url.port;
     greeting->phase = AWAITS_INFO;
     greeting->purpose = *purpose;
+    greeting->purpose.cluster = arena_copy(greeting->arena, purpose->cluster);
     greeting->purpose.url.host = arena_copy(greeting->arena, purpose->url.host);
     greeting->purpose.url.user = arena_copy(greeting->arena, purpose->url.user);
     greeting->purpose.url.password = arena_copy(greeting->arena, purpose->url.password);
@@ -212,7 +248,7 @@ static void on_handshake(Conn *conn, const char *why) {
     Buf reason = {0};
     if (why == NULL)
         return;
-    buf_printf(&reason, "TLS route handshake error: %s", why);
+    buf_printf(&reason, "TLS %s handshake error: %s", WORDS[greeting->kind].lower, why);
     if (!greeting_is_dialled(greeting)) /* else the route tells of it */
         GREETING_LOG(greeting, LOG_ERROR, "%s", buf_text(&reason));
     end(greeting, buf_text(&reason));
@@ -227,7 +263,8 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
         const char *reason = conn->error ? cluster_os_error(conn->error, why)
                                          : "the other side has closed the connection";
         if (greeting->phase == AWAITS_CONNECT)
-            GREETING_LOG(greeting, LOG_DEBUG_LEVEL, "Router connection closed: %s", reason);
+            GREETING_LOG(greeting, LOG_DEBUG_LEVEL, "%s connection closed: %s",
+                         WORDS[greeting->kind].connection, reason);
         end(greeting, reason);
     }
     for (size_t i = 0; i < main->greetings.len; i++)
@@ -242,7 +279,9 @@ static void on_timer(Timer *timer) {
     Greeting *greeting = CONTAINER_OF(timer, Greeting, timer);
     if (greeting->conn.codec && greeting->conn.codec->is_opening) {
         on_handshake(&greeting->conn,
-                     "timeout: each server of a cluster needs a tls block, or none");
+                     greeting->kind == LINK_GATEWAY
+                         ? "timeout: each gateway needs a tls block, or none"
+                         : "timeout: each server of a cluster needs a tls block, or none");
         conn_close(&greeting->conn, CONN_END_OURS);
         return;
     }
@@ -273,11 +312,59 @@ void greetings_free(Cluster *main) {
     vec_done(&main->main->greetings);
 }
 
+/* ---- who may join ---- */
+
+/* On a gateway with verify_and_map, a user without a password only says which certificate joins.
+ * Clusters have different ones, so the peer need not name it. */
+bool greeting_has_secret(const Greeting *greeting) {
+    const ClusterOptions *options = greeting_options(greeting);
+    return options->password.len ||
+           (options->user.len && !(greeting->kind == LINK_GATEWAY && options->tls.map));
+}
+
+static bool has_host_among(const Greeting *greeting, const ClusterUrl *urls, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (tls_peer_has_host(greeting->conn.codec, urls[i].host))
+            return true;
+    return false;
+}
+
+static bool has_configured_host(const Greeting *greeting) {
+    const ClusterMain *main = greeting->cluster->main;
+    if (greeting->kind == LINK_ROUTE)
+        return has_host_among(greeting, main->options.routes, main->options.route_count);
+    for (size_t i = 0; i < main->gateway.remote_count; i++)
+        if (has_host_among(greeting, main->gateway.remotes[i].urls,
+                           main->gateway.remotes[i].url_count))
+            return true;
+    return false;
+}
+
+bool greeting_is_certificate_known(Greeting *greeting) {
+    const ClusterOptions *options = greeting_options(greeting);
+    TlsNames names = {0};
+    bool is_known = options->tls.checks_urls ? has_configured_host(greeting) : !options->tls.map;
+    if (options->tls.map && options->user.len)
+        (void)tls_peer_names(greeting->conn.codec, greeting->arena, &names);
+    for (size_t i = 0; i < names.name_count; i++)
+        is_known = is_known || slice_equal(names.names[i], options->user);
+    for (size_t i = 0; i < names.subject_text_count; i++)
+        is_known = is_known || slice_equal(names.subject_texts[i], options->user);
+    return is_known;
+}
+
+bool greeting_is_impostor(const Greeting *greeting) {
+    const Member *member = member_by_id(greeting->cluster->main, greeting->hello.server_id);
+    return member && !(slice_equal(member->name, greeting->hello.server_name) &&
+                       slice_equal(member->cluster, greeting_peer_cluster(greeting)));
+}
+
 bool greeting_is_name_taken(const Greeting *greeting, Buf *out_reason) {
     const Cluster *cluster = greeting->cluster;
     const Hello *hello = &greeting->hello;
     Member *other = member_by_name(cluster->main, hello->server_name);
-    bool is_taken = other && !slice_equal(other->id, hello->server_id);
+    bool is_taken = other && !slice_equal(other->id, hello->server_id) &&
+                    !(greeting->kind == LINK_ROUTE && other->cluster.len);
     if (is_taken)
         member_doubt(other);
     if (!is_taken && !slice_equal(hello->server_name, cluster->facts->server_name))
@@ -324,7 +411,7 @@ static void turn_down(Greeting *greeting, const char *why) {
 
 void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice early) {
     Cluster *cluster = greeting->cluster;
-    const ClusterOptions *options = &cluster->main->options;
+    const ClusterOptions *options = greeting_options(greeting);
     const DialPurpose *purpose = greeting_is_dialled(greeting) ? &greeting->purpose : NULL;
     Arena *arena = greeting->arena;
     LinkSetup *setup = arena_zalloc(arena, sizeof *setup);
@@ -335,6 +422,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .lane = lane,
         .peer_id = greeting->hello.server_id,
         .peer_name = greeting->hello.server_name,
+        .peer_cluster = greeting_peer_cluster(greeting),
         .peer_jetstream_id = greeting->hello.jetstream_id,
         .ip = greeting->ip,
         .port = greeting->port,
@@ -399,9 +487,11 @@ static void refuse_tls(Greeting *greeting) {
     if (is_due)
         main->tls_warning_ns = now_ns + TLS_WARNING_NS;
     GREETING_LOG(greeting, is_due ? LOG_ERROR : LOG_DEBUG_LEVEL,
-                 "Route refused: the peer speaks TLS; this cluster block has none. Give every "
-                 "server of the cluster a tls block, or none");
-    greeting_refuse(greeting, WRONG_PROTOCOL);
+                 "%s refused: the peer speaks TLS; this %s block has none. Give every server of "
+                 "the %s a tls block, or none",
+                 WORDS[greeting->kind].link, WORDS[greeting->kind].block,
+                 WORDS[greeting->kind].whole);
+    greeting_refuse(greeting, WORDS[greeting->kind].wrong_protocol);
 }
 
 static void on_line(Greeting *greeting, Slice line, Slice rest) {
@@ -412,16 +502,20 @@ static void on_line(Greeting *greeting, Slice line, Slice rest) {
         greeting_on_info(greeting, slice_from_at(line, info.len), rest);
     } else if (slice_starts_with(line, error)) {
         Buf reason = {0};
-        buf_printf(&reason, "Route Error %.*s", SLICE_ARG(slice_from_at(line, error.len)));
+        buf_printf(&reason, "%s Error %.*s", WORDS[greeting->kind].link,
+                   SLICE_ARG(slice_from_at(line, error.len)));
         greeting_fail(greeting, buf_text(&reason));
         buf_done(&reason);
     } else if (slice_starts_with(line, info)) { /* nats-server may begin so */
         greeting_on_connect(greeting, LIT("{}"), rest);
     } else if (greeting_is_dialled(greeting)) {
-        greeting_fail(greeting, "something else than a server of this cluster answers there");
+        greeting_fail(greeting, greeting->kind == LINK_GATEWAY
+                                    ? "something else than a gateway answers there"
+                                    : "something else than a server of this cluster answers there");
     } else {
-        GREETING_LOG(greeting, LOG_ERROR, "Something else than a server came to the cluster port");
-        greeting_refuse(greeting, WRONG_PROTOCOL);
+        GREETING_LOG(greeting, LOG_ERROR, "Something else than a server came to the %s port",
+                     WORDS[greeting->kind].block);
+        greeting_refuse(greeting, WORDS[greeting->kind].wrong_protocol);
     }
 }
 

@@ -20,7 +20,8 @@ struct Greeting {
     Cluster *cluster;
     uint64_t id;
     GreetingPhase phase;
-    DialPurpose purpose;     /* dialled; route and session 0: accepted. url in arena */
+    LinkKind kind;
+    DialPurpose purpose;     /* dialled; route and session 0: accepted. Texts in arena */
     Arena *arena;            /* owned until it moves on */
     Hello hello;             /* of the other side */
     Compression compression; /* as this side offers it */
@@ -31,7 +32,8 @@ struct Greeting {
 };
 
 #define GREETING_LOG(greeting, level, ...)                                                         \
-    cluster_log_as((level), (greeting)->ip, (greeting)->port, (greeting)->id, __VA_ARGS__)
+    cluster_log_as((level), (greeting)->kind, (greeting)->ip, (greeting)->port, (greeting)->id,    \
+                   __VA_ARGS__)
 
 static inline bool greeting_is_dialled(const Greeting *greeting) {
     return greeting->purpose.route || greeting->purpose.session;
@@ -39,9 +41,22 @@ static inline bool greeting_is_dialled(const Greeting *greeting) {
 static inline bool greeting_is_for_lane(const Greeting *greeting) {
     return greeting->purpose.session != 0;
 }
-static inline bool greeting_has_secret(const ClusterOptions *options) {
-    return options->user.len || options->password.len;
+/* Of the cluster block or the gateway block. Borrowed until a reload. */
+static inline const ClusterOptions *greeting_options(const Greeting *greeting) {
+    return cluster_options_of(greeting->cluster->main, greeting->kind);
 }
+/* The peer's cluster, as link_kind_for takes it. */
+static inline Slice greeting_peer_cluster(const Greeting *greeting) {
+    return greeting->kind == LINK_GATEWAY ? greeting->hello.gateway : (Slice){0};
+}
+
+/* Whether this server's port asks for user and password. */
+bool greeting_has_secret(const Greeting *greeting);
+/* verify_cert_and_check_known_urls, verify_and_map: not every certificate of the authority joins.
+ */
+bool greeting_is_certificate_known(Greeting *greeting);
+/* The peer has the id of a member, but not its name, its cluster or its kind of link. */
+bool greeting_is_impostor(const Greeting *greeting);
 
 /* What this server says of itself. */
 Hello greeting_own_hello(const Greeting *greeting);
@@ -55,7 +70,8 @@ void greeting_fail(Greeting *greeting, const char *reason);
 void greeting_leave(Greeting *greeting);
 
 /* Whether another member has the peer's name. That member may have lost power and be back under a
- * new id, so this also pings its link. */
+ * new id, so this also pings its link. A server of another cluster keeps none of this cluster out:
+ * it loses its link to that one. */
 bool greeting_is_name_taken(const Greeting *greeting, Buf *out_reason);
 
 /* Whether this server has dialled that one for a control link, and has sent CONNECT. */

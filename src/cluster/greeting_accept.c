@@ -1,41 +1,57 @@
 /* The accepting side of a handshake: checks the peer's CONNECT, and answers. */
 #include "cluster/greeting.h"
-#include "tls/tls_names.h"
 
 static void check_secret(Greeting *greeting, const Hello *hello, bool *out_fits) {
-    const ClusterOptions *options = &greeting->cluster->main->options;
+    const ClusterOptions *options = greeting_options(greeting);
     *out_fits =
-        !greeting_has_secret(options) ||
+        !greeting_has_secret(greeting) ||
         (slice_equal(hello->user, options->user) &&
          hello_is_proof(hello->proof, options->password, greeting->nonce, hello->server_id));
 }
 
-/* verify_cert_and_check_known_urls, verify_and_map: not every certificate of the authority joins.
- */
-static bool is_certificate_known(Greeting *greeting) {
-    const ClusterOptions *options = &greeting->cluster->main->options;
-    TlsNames names = {0};
-    bool is_known = !options->tls.checks_urls && !options->tls.map;
-    for (size_t i = 0; options->tls.checks_urls && i < options->route_count; i++)
-        is_known = is_known || tls_peer_has_host(greeting->conn.codec, options->routes[i].host);
-    if (options->tls.map && options->user.len)
-        (void)tls_peer_names(greeting->conn.codec, greeting->arena, &names);
-    for (size_t i = 0; i < names.name_count; i++)
-        is_known = is_known || slice_equal(names.names[i], options->user);
-    for (size_t i = 0; i < names.subject_text_count; i++)
-        is_known = is_known || slice_equal(names.subject_texts[i], options->user);
-    return is_known;
+/* NULL: a Holdwater server has come to the right port. */
+static const char *reason_of_wrong_port(const Greeting *greeting, const Hello *hello) {
+    if (greeting->kind == LINK_GATEWAY && hello->gateway.len == 0)
+        return "attempted to connect to gateway port";
+    if (greeting->kind == LINK_GATEWAY && hello->link == 0)
+        return "the gateways of Holdwater have a protocol of their own: connect nats-server by "
+               "leafnodes";
+    if (greeting->kind == LINK_ROUTE && (hello->link == 0 ? hello->lang.len : hello->gateway.len))
+        return "attempted to connect to route port";
+    if (hello->link == 0)
+        return "this port joins servers of one cluster, with a protocol of their own: connect "
+               "nats-server by leafnodes";
+    return NULL;
+}
+
+/* NULL: servers of that cluster may come to this port. */
+static const char *reason_of_wrong_cluster(const Greeting *greeting, const Hello *hello,
+                                           Buf *text) {
+    ClusterMain *main = greeting->cluster->main;
+    if (greeting->kind == LINK_ROUTE) {
+        if (cluster_take_name(greeting->cluster, hello->cluster, hello->dynamic))
+            return NULL;
+        buf_printf(text, "Rejecting connection, cluster name \"%.*s\" does not match \"%s\"",
+                   SLICE_ARG(hello->cluster), main->name);
+    } else if (gateway_admits(main, hello->gateway)) {
+        return NULL;
+    } else {
+        buf_printf(text, "Rejecting connection from gateway \"%.*s\": %s",
+                   SLICE_ARG(hello->gateway),
+                   slice_equal(hello->gateway, slice_of_text(main->name))
+                       ? "that is the name of this cluster, whose servers connect by routes"
+                       : "reject_unknown_cluster is set, and the gateways do not name it");
+    }
+    return buf_text(text);
 }
 
 /* NULL: it may join. Of texts for people, those that nats-server has are the same. */
 static const char *reason_to_refuse(Greeting *greeting, const Hello *hello, Buf *text) {
     Cluster *cluster = greeting->cluster;
+    const char *wrong_port = reason_of_wrong_port(greeting, hello);
     bool fits;
-    if (hello->link == 0)
-        return hello->lang.len
-                   ? "attempted to connect to route port"
-                   : "this port joins servers of one cluster, with a protocol of their own: "
-                     "connect nats-server by leafnodes";
+    if (wrong_port)
+        return wrong_port;
     if (hello->link != LINK_VERSION) {
         buf_printf(text, "the links of this server have version %d, not %lld", LINK_VERSION,
                    (long long)hello->link);
@@ -43,9 +59,10 @@ static const char *reason_to_refuse(Greeting *greeting, const Hello *hello, Buf 
     }
     if (hello->server_id.len == 0 || hello->server_name.len == 0 || hello->cluster.len == 0)
         return "malformed CONNECT";
-    if (!is_certificate_known(greeting)) {
+    if (!greeting_is_certificate_known(greeting)) {
         GREETING_LOG(greeting, LOG_ERROR,
-                     "authentication error - the certificate names neither a route nor the user");
+                     "authentication error - the certificate names neither a %s nor the user",
+                     greeting->kind == LINK_GATEWAY ? "gateway" : "route");
         return "Authorization Violation";
     }
     check_secret(greeting, hello, &fits);
@@ -58,20 +75,17 @@ static const char *reason_to_refuse(Greeting *greeting, const Hello *hello, Buf 
         buf_append(text, cluster->facts->refusal);
         return buf_text(text);
     }
-    if (!cluster_take_name(cluster, hello->cluster, hello->dynamic)) {
-        buf_printf(text, "Rejecting connection, cluster name \"%.*s\" does not match \"%s\"",
-                   SLICE_ARG(hello->cluster), cluster->main->name);
-        return buf_text(text);
-    }
-    return NULL;
+    if (greeting_is_impostor(greeting))
+        return "another server has that id";
+    return reason_of_wrong_cluster(greeting, hello, text);
 }
 
 static void answer_agreed(Greeting *greeting, unsigned lane, Slice early) {
-    const ClusterOptions *options = &greeting->cluster->main->options;
+    const ClusterOptions *options = greeting_options(greeting);
     const Hello *hello = &greeting->hello;
     Hello reply = {.link = LINK_VERSION, .agreed = true};
     Buf proof = {0}, line = {0};
-    if (greeting_has_secret(options)) {
+    if (greeting_has_secret(greeting)) {
         hello_prove(&proof, options->password, hello->nonce, greeting->cluster->facts->server_id);
         reply.proof = buf_slice(&proof);
     }

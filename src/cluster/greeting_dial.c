@@ -2,22 +2,22 @@
 #include "auth/auth.h"
 #include "cluster/greeting.h"
 
-static const ClusterUrl *credentials_of(const Greeting *greeting, ClusterUrl *room) {
+static ClusterUrl credentials_of(const Greeting *greeting) {
     const ClusterUrl *url = &greeting->purpose.url;
-    const ClusterOptions *options = &greeting->cluster->main->options;
+    const ClusterOptions *options = greeting_options(greeting);
+    if (greeting->kind == LINK_GATEWAY)
+        return gateway_credentials(greeting->cluster->main, greeting->purpose.cluster, url);
     if (url->user.len || url->password.len)
-        return url;
-    *room = (ClusterUrl){.user = options->user, .password = options->password};
-    return room;
+        return *url;
+    return (ClusterUrl){.user = options->user, .password = options->password};
 }
 
 /* secret: what the other side has in its configuration. */
 static void send_connect(Greeting *greeting, Slice secret) {
-    ClusterUrl room;
     Hello hello = greeting_own_hello(greeting);
     Buf proof = {0};
     if (greeting->hello.auth_required) {
-        hello.user = credentials_of(greeting, &room)->user;
+        hello.user = credentials_of(greeting).user;
         hello_prove(&proof, secret, greeting->hello.nonce, hello.server_id);
         hello.proof = buf_slice(&proof);
     }
@@ -66,8 +66,7 @@ static void hash_done(Worker *here, OffloadJob *job) {
 static void answer_secret(Greeting *greeting) {
     const ClusterMain *main = greeting->cluster->main;
     Slice salt = greeting->hello.salt;
-    ClusterUrl room;
-    Slice password = credentials_of(greeting, &room)->password;
+    Slice password = credentials_of(greeting).password;
     if (salt.len == 0 || slice_starts_with(password, salt)) {
         send_connect(greeting, password);
     } else if (main->hash.len && slice_equal(buf_slice(&main->hashed_password), password) &&
@@ -92,14 +91,49 @@ static bool is_expected(const Greeting *greeting) {
     return member && slice_equal(member->id, greeting->hello.server_id);
 }
 
-/* NULL: the handshake with that server may go on. */
-static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
+/* NULL: that is the right port of a Holdwater server, in the cluster that was dialled. */
+static const char *reason_of_wrong_port(const Greeting *greeting, Buf *text) {
     const Hello *hello = &greeting->hello;
-    if (hello->link == 0)
+    if (greeting->kind == LINK_ROUTE) {
+        if (hello->gateway.len)
+            return "that is no cluster port, but one for gateways";
+        if (hello->link != 0)
+            return NULL;
         return hello->route_pool_size
                    ? "nats-server is there, whose routes are another protocol: connect it by "
                      "leafnodes"
                    : "that is no cluster port, but one for clients";
+    }
+    if (hello->gateway.len == 0)
+        return "wrong port: it is not one for gateways";
+    if (hello->link == 0)
+        return "nats-server is there, whose gateways are another protocol: connect it by leafnodes";
+    if (slice_equal(hello->gateway, greeting->purpose.cluster))
+        return NULL;
+    buf_printf(text, "remote gateway name is \"%.*s\"", SLICE_ARG(hello->gateway));
+    return buf_text(text);
+}
+
+/* A link carries messages both ways. So a gateway that is dialled has to prove as much as one that
+ * dials, or it would get round this server's port by gossip. A cluster with a tls block of its own
+ * is judged by that block. NULL: it may join. */
+static const char *reason_to_distrust(Greeting *greeting) {
+    const ClusterMain *main = greeting->cluster->main;
+    if (greeting->kind == LINK_ROUTE)
+        return NULL;
+    const GatewayRemote *remote = gateway_find(main, greeting->purpose.cluster);
+    if (!gateway_admits(main, greeting->purpose.cluster))
+        return "reject_unknown_cluster is set, and the gateways do not name it";
+    if (!(remote && remote->tls.is_set) && !greeting_is_certificate_known(greeting))
+        return "its certificate names neither a gateway nor the user";
+    if (greeting_has_secret(greeting) && !greeting->hello.auth_required)
+        return "it asks for no password, so it has to dial this server with this gateway's";
+    return NULL;
+}
+
+/* NULL: the handshake with that server may go on. */
+static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
+    const Hello *hello = &greeting->hello;
     if (hello->link != LINK_VERSION)
         return "its links have another version: update the older server";
     if (hello->server_id.len == 0 || hello->server_name.len == 0)
@@ -116,7 +150,11 @@ static void on_first_info(Greeting *greeting) {
     Cluster *cluster = greeting->cluster;
     const Hello *hello = &greeting->hello;
     Buf text = {0};
-    const char *reason = reason_to_leave(greeting, &text);
+    const char *reason = reason_of_wrong_port(greeting, &text);
+    if (reason) /* the route does not lead to that server, though it may be a member */
+        greeting->hello.server_id = (Slice){0};
+    else
+        reason = reason_to_leave(greeting, &text);
     if (reason) {
         greeting_fail(greeting, reason);
     } else if (!greeting_is_for_lane(greeting) &&
@@ -127,6 +165,8 @@ static void on_first_info(Greeting *greeting) {
     } else if (!greeting_is_for_lane(greeting) &&
                route_is_removed(cluster, greeting->purpose.route)) {
         greeting_fail(greeting, "Route Removed");
+    } else if (reason_to_distrust(greeting)) {
+        greeting_fail(greeting, reason_to_distrust(greeting));
     } else {
         answer_secret(greeting);
     }
@@ -135,7 +175,7 @@ static void on_first_info(Greeting *greeting) {
 
 /* Such a server joins, as in nats-server: else a running cluster could not get a password. */
 static void warn_if_unproven(const Greeting *greeting) {
-    if (!greeting->hello.auth_required && greeting_has_secret(&greeting->cluster->main->options))
+    if (!greeting->hello.auth_required && greeting_has_secret(greeting))
         GREETING_LOG(greeting, LOG_WARN,
                      "Server \"%.*s\" asks for no cluster password, and joins without proving it",
                      SLICE_ARG(greeting->hello.server_name));
@@ -148,14 +188,22 @@ static void on_agreed(Greeting *greeting, const Hello *answer, Slice early) {
     bool is_lane = greeting_is_for_lane(greeting);
     Member *member =
         is_lane ? member_by_session(main, purpose->session) : member_by_id(main, hello->server_id);
+    Buf text = {0};
     if (hello->auth_required &&
         !hello_is_proof(answer->proof, greeting->secret, greeting->nonce, hello->server_id)) {
         greeting_fail(greeting, "it asks for a password that it does not know itself");
     } else if (is_lane && (!member || member->is_leaving)) {
         greeting_fail(greeting, "Client Closed");
+    } else if (greeting_is_impostor(greeting)) {
+        greeting_fail(greeting, "another server has that id");
     } else if (is_lane) {
         greeting_move_on(greeting, purpose->lane, (Slice){0}, early);
-    } else if (!cluster_take_name(greeting->cluster, hello->cluster, hello->dynamic)) {
+    } else if (reason_to_distrust(greeting)) { /* after a reload */
+        greeting_fail(greeting, reason_to_distrust(greeting));
+    } else if (greeting->kind == LINK_GATEWAY && greeting_is_name_taken(greeting, &text)) {
+        greeting_fail(greeting, buf_text(&text));
+    } else if (greeting->kind == LINK_ROUTE &&
+               !cluster_take_name(greeting->cluster, hello->cluster, hello->dynamic)) {
         greeting_fail(greeting, "Cluster Name Conflict"); /* another route was quicker */
     } else {
         warn_if_unproven(greeting);
@@ -163,6 +211,7 @@ static void on_agreed(Greeting *greeting, const Hello *answer, Slice early) {
             member_leave(member, "Duplicate Route");
         greeting_move_on(greeting, LANE_CONTROL, (Slice){0}, early);
     }
+    buf_done(&text);
 }
 
 void greeting_on_info(Greeting *greeting, Slice json, Slice early) {

@@ -16,6 +16,7 @@ static const JsonField hello_fields[] = {
     TEXT(server_name),
     TEXT(version),
     TEXT(cluster),
+    TEXT(gateway),
     FLAG(dynamic),
     FLAG(congestion),
     FLAG(reroutes),
@@ -74,7 +75,9 @@ bool hello_is_proof(Slice proof, Slice secret, Slice nonce, Slice server_id) {
 static const JsonField member_fields[] = {
     JSON_ROW(NewsMember, id, "id", JSON_STRING),
     JSON_ROW(NewsMember, name, "name", JSON_STRING),
-    JSON_ROW(NewsMember, address, "address", JSON_STRING),
+    JSON_ROW(NewsMember, address, "address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(NewsMember, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(NewsMember, cluster, "cluster", JSON_STRING, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema member_schema = JSON_SCHEMA("Member", member_fields);
 static const JsonField news_fields[] = {
@@ -85,10 +88,13 @@ static const JsonField news_fields[] = {
     JSON_ROW(News, jetstream, "jetstream", JSON_INT),
     JSON_ROW(News, jetstream_id, "jetstream_id", JSON_UINT),
     JSON_ROW(News, address, "address", JSON_STRING),
+    JSON_ROW(News, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
     JSON_LIST_ROW(News, client_urls, client_url_count, "client_urls", JSON_STRINGS),
     JSON_LIST_ROW(News, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),
     JSON_LIST_ROW(News, leafnode_urls, leafnode_url_count, "leafnode_urls", JSON_STRINGS),
     JSON_STRUCTS_ROW(News, members, member_count, NewsMember, "members", &member_schema,
+                     "[]Member"),
+    JSON_STRUCTS_ROW(News, gateways, gateway_count, NewsMember, "gateways", &member_schema,
                      "[]Member"),
 };
 static const JsonSchema news_schema = JSON_SCHEMA("News", news_fields);

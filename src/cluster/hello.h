@@ -5,6 +5,8 @@
  *     who dials:   CONNECT {"link":1, who it is, "lane", "nonce", "user", "proof"}
  *     who accepts: INFO {"agreed":true, "proof"}     or -ERR 'why not'
  *
+ * On the gateway port both sides also name their cluster in "gateway", as nats-server does there.
+ *
  * Passwords do not go over the wire: a proof is an HMAC over the other side's nonce. */
 #pragma once
 
@@ -24,7 +26,7 @@ enum { LINK_VERSION = 1 };
 typedef struct Hello {
     int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
-    Slice cluster;
+    Slice cluster, gateway;
     bool dynamic;          /* the cluster's name is generated */
     bool congestion;       /* it understands FRAME_CONGESTION */
     bool reroutes;         /* and FRAME_REROUTED */
@@ -56,7 +58,9 @@ bool hello_is_proof(Slice proof, Slice secret, Slice nonce, Slice server_id);
 
 /* Another server, as a member gossips it. */
 typedef struct NewsMember {
-    Slice id, name, address; /* "host:port" */
+    Slice id, name;
+    Slice address, gateway_address; /* "host:port" of those ports; may be empty */
+    Slice cluster;                  /* in News.gateways */
 } NewsMember;
 
 /* Older releases do not tell. */
@@ -71,10 +75,12 @@ typedef struct News {
     int64_t jetstream;     /* JETSTREAM_* */
     uint64_t jetstream_id; /* as in Hello */
     Slice address;         /* where it listens for members; without a host: the one that is seen */
+    Slice gateway_address; /* the same for gateways */
     Slice *client_urls, *websocket_urls, *leafnode_urls;
     size_t client_url_count, websocket_url_count, leafnode_url_count;
-    NewsMember *members; /* to which it has a link */
-    size_t member_count;
+    /* The servers to which it has a link: of its cluster, and of others. */
+    NewsMember *members, *gateways;
+    size_t member_count, gateway_count;
 } News;
 
 MUST_CHECK Status news_read(Slice json, Arena *arena, News *out);

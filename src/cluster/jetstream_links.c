@@ -1,11 +1,13 @@
 #include "cluster/jetstream_links.h"
 
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "cluster/remote_calls.h"
 #include "cluster/replica_link.h"
 
 struct JetStreamLinkSet {
     unsigned workers;
+    Worker *main;
     RemoteShared shared;
     Pulses *pulses;
     ClusterClock *clock;
@@ -17,6 +19,7 @@ struct JetStreamLinkSet {
 JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
     JetStreamLinkSet *set = mem_zalloc(sizeof *set);
     set->workers = all[0]->count;
+    set->main = all[set->workers];
     atomic_count_set(&set->shared.named, named);
     set->pulses = pulses_new(all[set->workers], remote_calls_send_pulse);
     set->clock = cluster_clock_new();
@@ -29,6 +32,46 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
                                          replica_link_wire(set->replicas[i]), set->clock};
     }
     return set;
+}
+
+void jetstream_links_open_gateway(JetStreamLinkSet *set, const Slice *names, size_t count) {
+    for (unsigned i = 0; i <= set->workers; i++)
+        remote_calls_set_other_clusters(set->calls[i], names, count);
+}
+
+typedef struct ClustersMail {
+    Mail mail;    /* first */
+    Arena *arena; /* holds the mail */
+    RemoteCalls *calls;
+    const Slice *names;
+    size_t count;
+} ClustersMail;
+
+static void clusters_arrive(Worker *here, Mail *mail) {
+    ClustersMail *news = CONTAINER_OF(mail, ClustersMail, mail);
+    (void)here;
+    remote_calls_set_other_clusters(news->calls, news->names, news->count);
+    arena_free(news->arena);
+}
+
+void jetstream_links_on_clusters(JetStreamLinkSet *set, const Slice *names, size_t count) {
+    const RemoteOps *ops = remote_calls_ops(set->calls[set->workers]);
+    size_t told_count;
+    const Slice *told = ops->other_clusters(ops->cookie, &told_count);
+
+    if (slice_list_equal(names, count, told, told_count))
+        return;
+    remote_calls_set_other_clusters(set->calls[set->workers], names, count);
+    for (unsigned i = 0; i < set->workers; i++) {
+        Arena *arena = arena_new_small();
+        ClustersMail *news = arena_alloc(arena, sizeof *news);
+        *news = (ClustersMail){{.arrive = clusters_arrive},
+                               arena,
+                               set->calls[i],
+                               slice_list_copy(arena, names, count),
+                               count};
+        worker_post(set->main, set->main->all[i], &news->mail);
+    }
 }
 
 void jetstream_links_on_members(JetStreamLinkSet *set, const Cluster *main) {

@@ -8,8 +8,13 @@
 
 typedef struct JetStreamLinkSet JetStreamLinkSet;
 
-/* Set-up, when each worker has its Cluster. named: a first guess at cluster_named_count. */
+/* Set-up, when each worker has its Cluster. named: a first guess at
+ * cluster_named_count. */
 JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named);
+/* Set-up, on a server with a gateway: copies cluster_others_with_jetstream. */
+void jetstream_links_open_gateway(JetStreamLinkSet *set, const Slice *names, size_t count);
+/* After that, on the main worker: they may have changed. */
+void jetstream_links_on_clusters(JetStreamLinkSet *set, const Slice *names, size_t count);
 /* On the main worker: members came, went, or have news. */
 void jetstream_links_on_members(JetStreamLinkSet *set, const Cluster *main);
 /* Set-up. on_tell runs on the main worker before each message of the catalog goes out, and so at

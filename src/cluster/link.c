@@ -74,6 +74,10 @@ Slice peer_id(const Peer *peer) {
     return peer->id;
 }
 
+Slice peer_cluster(const Peer *peer) {
+    return peer->cluster;
+}
+
 PeerLink *peer_lane(const Peer *peer, unsigned lane) {
     return peer->lanes[lane];
 }
@@ -113,13 +117,15 @@ void cluster_handle(Cluster *cluster, FrameType first, FrameType last, const Lin
 
 /* ---- log ---- */
 
-void cluster_log_as(LogLevel level, Slice ip, uint16_t port, uint64_t id, const char *format, ...) {
+void cluster_log_as(LogLevel level, LinkKind kind, Slice ip, uint16_t port, uint64_t id,
+                    const char *format, ...) {
     Buf line = {0};
     va_list args;
     if (!log_wants(level))
         return;
     url_write_address(&line, ip, port);
-    buf_printf(&line, " - rid:%llu - ", (unsigned long long)id);
+    buf_printf(&line, " - %s:%llu - ", kind == LINK_GATEWAY ? "gid" : "rid",
+               (unsigned long long)id);
     va_start(args, format);
     buf_vprintf(&line, format, args);
     va_end(args);
@@ -141,8 +147,13 @@ static LogLevel level_of(const PeerLink *link) {
     return link_is_control(link) ? LOG_INFO_LEVEL : LOG_DEBUG_LEVEL;
 }
 
+static LinkKind kind_of(const PeerLink *link) {
+    return link_kind_for(link->peer->cluster);
+}
+
 #define LINK_LOG(link, level, ...)                                                                 \
-    cluster_log_as((level), (link)->setup->ip, (link)->setup->port, (link)->setup->id, __VA_ARGS__)
+    cluster_log_as((level), kind_of(link), (link)->setup->ip, (link)->setup->port,                 \
+                   (link)->setup->id, __VA_ARGS__)
 
 /* ---- begin and end ---- */
 
@@ -150,14 +161,18 @@ static Peer *find_peer(Cluster *cluster, const LinkSetup *setup) {
     for (size_t i = 0; i < cluster->peers.len; i++)
         if (cluster->peers.at[i]->session == setup->session)
             return cluster->peers.at[i];
-    Peer *peer = mem_zalloc(sizeof *peer + setup->peer_id.len + setup->peer_name.len);
+    const size_t cluster_at = setup->peer_id.len + setup->peer_name.len;
+    Peer *peer = mem_zalloc(sizeof *peer + cluster_at + setup->peer_cluster.len);
     char *texts = (char *)(peer + 1);
     memcpy(texts, setup->peer_id.ptr, setup->peer_id.len);
     memcpy(texts + setup->peer_id.len, setup->peer_name.ptr, setup->peer_name.len);
+    if (setup->peer_cluster.len)
+        memcpy(texts + cluster_at, setup->peer_cluster.ptr, setup->peer_cluster.len);
     peer->session = setup->session;
     peer->index = setup->index;
     peer->id = slice_from(texts, setup->peer_id.len);
     peer->name = slice_from(texts + setup->peer_id.len, setup->peer_name.len);
+    peer->cluster = slice_from(texts + cluster_at, setup->peer_cluster.len);
     vec_push(&cluster->peers, peer);
     return peer;
 }
@@ -204,8 +219,14 @@ static void begin(PeerLink *link) {
         link_close(*slot_of(link), "Duplicate Route");
     link->is_up = true;
     *slot_of(link) = link;
-    LINK_LOG(link, level_of(link), "Route connection created - Remote: %.*s",
-             SLICE_ARG(link->peer->name));
+    if (kind_of(link) == LINK_GATEWAY)
+        LINK_LOG(link, level_of(link), "%s \"%.*s\" (%.*s) registered",
+                 link->setup->is_dialled ? "Outbound gateway connection to"
+                                         : "Inbound gateway connection from",
+                 SLICE_ARG(link->peer->cluster), SLICE_ARG(link->peer->name));
+    else
+        LINK_LOG(link, level_of(link), "Route connection created - Remote: %.*s",
+                 SLICE_ARG(link->peer->name));
     for (size_t i = 0; i < cluster->ranges.len && link->is_up; i++) {
         const LinkHandler *handler = &cluster->ranges.at[i].handler;
         if (handler->up)
@@ -230,12 +251,14 @@ static void end(PeerLink *link, const char *reason) {
         if (handler->down)
             handler->down(handler->cookie, link);
     }
-    LINK_LOG(link, level_of(link), "Router connection closed: %s - Remote: %.*s", reason,
+    LINK_LOG(link, level_of(link), "%s connection closed: %s - Remote: %.*s",
+             kind_of(link) == LINK_GATEWAY ? "Gateway" : "Router", reason,
              SLICE_ARG(link->peer->name));
-    cluster->ended.in_msgs += link->counts.in_msgs;
-    cluster->ended.in_bytes += link->counts.in_bytes;
-    cluster->ended.out_msgs += link->counts.out_msgs;
-    cluster->ended.out_bytes += link->counts.out_bytes;
+    LinkCounts *ended = &cluster->ended[kind_of(link)].counts;
+    ended->in_msgs += link->counts.in_msgs;
+    ended->in_bytes += link->counts.in_bytes;
+    ended->out_msgs += link->counts.out_msgs;
+    ended->out_bytes += link->counts.out_bytes;
     link->counts = (LinkCounts){0};
     tell_end(cluster, link->setup, reason);
 }
@@ -318,7 +341,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
     Cluster *cluster = link->cluster;
     if (link->is_up &&
         (conn_end == CONN_END_PENDING_BYTES || conn_end == CONN_END_WRITE_DEADLINE)) {
-        cluster->slow_consumers++;
+        cluster->ended[kind_of(link)].slow_consumers++;
         LINK_LOG(link, LOG_WARN,
                  "Slow Consumer Detected: %zu bytes pending for %.*s; messages are lost",
                  conn->pending_bytes, SLICE_ARG(link->peer->name));
@@ -515,7 +538,7 @@ static void on_timer(Timer *timer) {
     PeerLink *link = CONTAINER_OF(timer, PeerLink, timer);
     Worker *home = link->cluster->home;
     if (is_stale(link)) {
-        link->cluster->stale_connections++;
+        link->cluster->ended[kind_of(link)].stale_connections++;
         end(link, "Stale Connection");
         conn_close(&link->conn, CONN_END_OURS);
         return;

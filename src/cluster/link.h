@@ -1,4 +1,4 @@
-/* Links: what this server and another one of its cluster send to each other, as frames.
+/* Links: what this server and another one of its cluster or super-cluster send, as frames.
  *
  * Every server has a link to every other: one for control, on the main workers, and CLUSTER_LANES
  * lanes, one socket each. A lane carries whole accounts: that of an account follows from its name,
@@ -27,6 +27,11 @@
 typedef struct Cluster Cluster;
 typedef struct Peer Peer;         /* another server of the cluster, as one worker knows it */
 typedef struct PeerLink PeerLink; /* one socket to it: control or a lane */
+
+/* A route leads to a server of this cluster, a gateway to one of another. Each kind has its own
+ * port, credentials and certificates. After the handshake they carry the same frames. */
+typedef enum LinkKind { LINK_ROUTE, LINK_GATEWAY } LinkKind;
+enum { LINK_KINDS = 2 };
 
 /* The Raft lanes, which older releases lack. The bulk lane counts as congested with little backlog.
  */
@@ -116,6 +121,8 @@ typedef struct LinkCounts {
 } LinkCounts;
 LinkCounts *link_counts(PeerLink *link);
 
+/* The round trip to the link's peer, without time in queues; 0: it is not known yet. */
+uint64_t link_distance_ns(const PeerLink *link);
 /* The id of the connection, as logs and monitoring name it. */
 uint64_t link_id(const PeerLink *link);
 Peer *link_peer(const PeerLink *link);
@@ -134,6 +141,8 @@ bool link_takes_withdrawals(const PeerLink *link);
 unsigned peer_index(const Peer *peer);
 Slice peer_name(const Peer *peer);
 Slice peer_id(const Peer *peer); /* new at each of its starts */
+/* Of a server behind a gateway; empty for one of this cluster. */
+Slice peer_cluster(const Peer *peer);
 /* NULL while it is down, or lives on another worker. */
 PeerLink *peer_lane(const Peer *peer, unsigned lane);
 /* NULL while it is down, and on all workers but the main one. */

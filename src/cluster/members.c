@@ -33,6 +33,14 @@ Member *member_by_session(const ClusterMain *main, uint64_t session) {
     return NULL;
 }
 
+size_t members_count_in(const ClusterMain *main, Slice cluster) {
+    size_t count = 0;
+    for (size_t i = 0; i < main->members.len; i++)
+        count +=
+            !main->members.at[i]->is_leaving && slice_equal(main->members.at[i]->cluster, cluster);
+    return count;
+}
+
 /* ---- begin and end ---- */
 
 typedef struct LeaveMail {
@@ -82,6 +90,9 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         LOG_ERR("No room for another server in the cluster:", "%.*s", SLICE_ARG(setup->peer_name));
         return NULL;
     }
+    Member *namesake = member_by_name(main->main, setup->peer_name);
+    if (namesake && namesake->cluster.len) /* see greeting_is_name_taken */
+        member_leave(namesake, "Duplicate Server Name");
     close_old_lanes(main->main, setup->peer_name);
     Member *member = mem_zalloc(sizeof *member);
     Arena *arena = arena_new_small();
@@ -93,6 +104,7 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         .id = arena_copy(arena, setup->peer_id),
         .name = arena_copy(arena, setup->peer_name),
         .ip = arena_copy(arena, setup->ip),
+        .cluster = arena_copy(arena, setup->peer_cluster),
         .port = setup->port,
         .is_dialled = url != NULL,
         .jetstream_id = setup->peer_jetstream_id,
@@ -178,6 +190,7 @@ static void dial_lanes(Member *member) {
     for (unsigned lane = 0; member->may_have_lanes && lane < member->lane_count; lane++) {
         const DialPurpose purpose = {.session = member->session,
                                      .lane = lane,
+                                     .cluster = member->cluster,
                                      .url = member->url,
                                      .address = member->dialled};
         if (member->is_dialling[lane] || member->open_lanes[lane])
@@ -249,7 +262,8 @@ void cluster_set_jetstream_id(Cluster *main, uint64_t id) {
 
 /* What this server offers on its lanes to the member. */
 static Compression compression_for(const Member *member) {
-    return link_compression_of(&member->main->main->options);
+    return link_compression_of(
+        cluster_options_of(member->main->main, link_kind_for(member->cluster)));
 }
 
 void members_change_compression(Cluster *main) {
@@ -309,9 +323,7 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
 
 /* ---- news ---- */
 
-/* Without a host of its own: as it is seen from here. */
-static Slice address_of(const Member *member, Arena *arena) {
-    Slice told = member->news.address;
+Slice member_address(const Member *member, Slice told) {
     Buf text = {0};
     if (told.len == 0)
         return told;
@@ -319,7 +331,7 @@ static Slice address_of(const Member *member, Arena *arena) {
         return told;
     bool is_v6 = slice_find(member->ip, ':') < member->ip.len;
     buf_printf(&text, is_v6 ? "[%.*s]%.*s" : "%.*s%.*s", SLICE_ARG(member->ip), SLICE_ARG(told));
-    Slice address = arena_copy(arena, buf_slice(&text));
+    Slice address = arena_copy(member->main->home->turn, buf_slice(&text));
     buf_done(&text);
     return address;
 }
@@ -329,26 +341,38 @@ static void tell_all(Task *task) {
     Cluster *cluster = main->cluster;
     Arena *turn = cluster->home->turn;
     NewsMember *members = arena_zalloc(turn, (main->members.len + 1) * sizeof *members);
+    NewsMember *gateways = arena_zalloc(turn, (main->members.len + 1) * sizeof *gateways);
     News news = {.cluster = slice_of_text(main->name),
                  .dynamic = main->is_name_dynamic,
                  .ldm = main->is_lame_duck,
                  .counts = true,
                  .jetstream = cluster->facts->has_jetstream ? JETSTREAM_PRESENT : JETSTREAM_ABSENT,
                  .jetstream_id = main->jetstream_id,
-                 .address = cluster_own_address(cluster),
+                 .address = cluster_own_address(cluster, LINK_ROUTE),
+                 .gateway_address = cluster_own_address(cluster, LINK_GATEWAY),
                  .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
                  .client_url_count = main->urls.count[CLIENT_URLS],
                  .websocket_urls = (Slice *)main->urls.at[WEBSOCKET_URLS],
                  .websocket_url_count = main->urls.count[WEBSOCKET_URLS],
                  .leafnode_urls = (Slice *)main->urls.at[LEAFNODE_URLS],
                  .leafnode_url_count = main->urls.count[LEAFNODE_URLS],
-                 .members = members};
+                 .members = members,
+                 .gateways = gateways};
     Buf json = {0};
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
-        if (!member->is_leaving)
-            members[news.member_count++] =
-                (NewsMember){member->id, member->name, address_of(member, turn)};
+        if (member->is_leaving)
+            continue;
+        NewsMember one = {.id = member->id,
+                          .name = member->name,
+                          .gateway_address = member_address(member, member->news.gateway_address),
+                          .cluster = member->cluster};
+        if (member->cluster.len) {
+            gateways[news.gateway_count++] = one;
+        } else {
+            one.address = member_address(member, member->news.address);
+            members[news.member_count++] = one;
+        }
     }
     news_write(&json, &news);
     Slice body = buf_slice(&json);
@@ -378,6 +402,8 @@ static bool lacks_a_member(const Cluster *cluster, const News *news, const Membe
         bool is_there = member == from || member->is_leaving;
         for (size_t k = 0; k < news->member_count && !is_there; k++)
             is_there = slice_equal(news->members[k].id, member->id);
+        for (size_t k = 0; k < news->gateway_count && !is_there; k++)
+            is_there = slice_equal(news->gateways[k].id, member->id);
         if (!is_there)
             return true;
     }
@@ -390,7 +416,7 @@ static void learn_members(Cluster *cluster, const News *news) {
     for (size_t i = 0; i < news->member_count; i++)
         if (!slice_equal(news->members[i].id, cluster->facts->server_id) &&
             (retries || !member_by_id(cluster->main, news->members[i].id)))
-            routes_learn(cluster, news->members[i].address, news->members[i].id);
+            routes_learn(cluster, (Slice){0}, news->members[i].address, news->members[i].id);
 }
 
 /* False: it cannot be read, and nothing changed. */
@@ -423,7 +449,7 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
         return;
     }
     const News *news = &member->news;
-    if (!cluster_take_name(cluster, news->cluster, news->dynamic)) {
+    if (!member->cluster.len && !cluster_take_name(cluster, news->cluster, news->dynamic)) {
         LOG_ERR("Another cluster name came by way of a member:", "\"%.*s\" does not match \"%s\"",
                 SLICE_ARG(news->cluster), cluster->main->name);
         member_leave(member, "Cluster Name Conflict");
@@ -433,7 +459,9 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
         member->jetstream_id = news->jetstream_id;
         review_lanes(cluster);
     }
-    learn_members(cluster, news);
+    if (!member->cluster.len) /* another cluster has no say in where the cluster's password goes */
+        learn_members(cluster, news);
+    gateways_learn(member);
     if (is_first && news->counts)
         connection_counts_tell_all(cluster, link);
     if (is_same)
@@ -450,9 +478,10 @@ void members_init(Cluster *main) {
 }
 
 void members_check_pins(Cluster *main) {
-    const TlsContext *tls = main->main->options.tls.context;
     for (size_t i = main->main->members.len; i-- > 0;) {
         Member *member = main->main->members.at[i];
+        const TlsContext *tls =
+            cluster_options_of(main->main, link_kind_for(member->cluster))->tls.context;
         if (!member->is_leaving && !tls_context_accepts_hash(tls, member->key))
             member_leave(member, "TLS Handshake Failure");
     }

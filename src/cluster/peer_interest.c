@@ -15,7 +15,7 @@ static uint64_t hidden_from(const PeerPort *peer, Slice subject, Slice queue) {
 /* Sends a pattern if the import permissions allow it as written; peer_message.c drops the denied
  * messages that it attracts. */
 static bool may_be_imported(const PeerPort *peer, Slice subject) {
-    Permissions *permissions = peer->lane->ports->permissions;
+    Permissions *permissions = peer_lane_permissions(peer->lane);
     return permissions == NULL || permissions_may_publish(permissions, subject);
 }
 
@@ -202,7 +202,7 @@ static void compare(void *cookie, Sub *sub) {
 }
 
 static bool may_be_exported(const PeerPort *peer, Slice subject, Slice queue) {
-    const Permissions *permissions = peer->lane->ports->permissions;
+    const Permissions *permissions = peer_lane_permissions(peer->lane);
     return permissions == NULL || permissions_may_subscribe(permissions, subject, queue);
 }
 

@@ -16,16 +16,17 @@ static void describe(Port *port, Buf *out);
 static void identify(Port *port, Buf *out);
 static Slice origin_of(const Port *port);
 static uint64_t ring_distance(const Port *port);
+static Slice cluster_of(const Port *port, uint64_t *out_rtt_ns);
 
-const PortOps PEER_PORT_OPS = {.kind = PORT_PEER,
-                               .is_congested = is_congested,
-                               .has_congested_stream = peer_has_congested_stream,
-                               .describe = describe,
-                               .identify = identify,
-                               .forward = forward,
-                               .objection = objection,
-                               .origin = origin_of,
-                               .ring_distance = ring_distance};
+#define OPS_OF(gateway_)                                                                           \
+    {                                                                                              \
+        .kind = PORT_PEER, .is_congested = is_congested,                                           \
+        .has_congested_stream = peer_has_congested_stream, .describe = describe,                   \
+        .identify = identify, .forward = forward, .objection = objection, .origin = origin_of,     \
+        .ring_distance = ring_distance, .gateway = (gateway_)                                      \
+    }
+const PortOps PEER_PORT_OPS[LINK_KINDS] = {
+    [LINK_ROUTE] = OPS_OF(NULL), [LINK_GATEWAY] = OPS_OF(cluster_of)};
 
 static PeerPort *peer_of(Port *port) {
     return CONTAINER_OF(port, PeerPort, port);
@@ -54,9 +55,17 @@ static uint64_t ring_distance(const Port *port) {
     return hash_checksum(other.ptr, other.len) - hash_checksum(own.ptr, own.len);
 }
 
+static Slice cluster_of(const Port *port, uint64_t *out_rtt_ns) {
+    const PeerLane *lane = CONTAINER_OF(port, PeerPort, port)->lane;
+    const uint64_t rtt_ns = lane ? link_distance_ns(lane->link) : 0;
+    *out_rtt_ns = rtt_ns ? rtt_ns : UINT64_MAX;
+    return lane ? peer_cluster(link_peer(lane->link)) : (Slice){0};
+}
+
 static void describe(Port *port, Buf *out) {
     const PeerPort *peer = peer_of(port);
-    buf_printf(out, ",\"kind\":1,\"cid\":%llu,\"name\":", (unsigned long long)port->id);
+    buf_printf(out, ",\"kind\":%d,\"cid\":%llu,\"name\":", port->ops->gateway ? 2 : 1,
+               (unsigned long long)port->id);
     json_write_string(out, name_of(peer));
 }
 
@@ -65,7 +74,7 @@ static void identify(Port *port, Buf *out) {
     buf_append_char(out, '{');
     json_add_text(out, "acc", account_name(peer->account->account));
     json_add_text(out, "name", name_of(peer));
-    json_add_text(out, "kind", LIT("Router"));
+    json_add_text(out, "kind", port->ops->gateway ? LIT("Gateway") : LIT("Router"));
     buf_append_char(out, '}');
 }
 
@@ -138,8 +147,8 @@ static void send(PeerPort *peer, const Forwarding *forwarding, const Message *me
         mem_free(queues);
     lane->counts->out_msgs++;
     lane->counts->out_bytes += headers.len + payload.len;
-    peer->account->counts.out_msgs++;
-    peer->account->counts.out_bytes += headers.len + payload.len;
+    peer->account->counts[lane->kind].out_msgs++;
+    peer->account->counts[lane->kind].out_bytes += headers.len + payload.len;
 }
 
 static void forward(Port *port, const Forwarding *forwarding) {
@@ -235,11 +244,11 @@ static bool take_message(PeerLane *lane, Slice body, Shared *owner, unsigned rer
     PeerPort *peer = frame.account < lane->count ? lane->at[frame.account] : NULL;
     if (peer == NULL)
         return false;
-    Permissions *permissions = lane->ports->permissions;
+    Permissions *permissions = peer_lane_permissions(lane);
     lane->counts->in_msgs++;
     lane->counts->in_bytes += frame.headers.len + frame.payload.len;
-    peer->account->counts.in_msgs++;
-    peer->account->counts.in_bytes += frame.headers.len + frame.payload.len;
+    peer->account->counts[lane->kind].in_msgs++;
+    peer->account->counts[lane->kind].in_bytes += frame.headers.len + frame.payload.len;
     if (__builtin_expect(permissions == NULL, 1) || permissions_may_publish(permissions, frame.to))
         publish(peer, &frame, owner, reroutes);
     lane->unchecked_bytes += body.len + PEER_CHECK_BYTES_PER_MESSAGE;

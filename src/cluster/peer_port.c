@@ -77,8 +77,9 @@ static void run_announce(Task *task) {
 static PeerPort *port_new(PeerLane *lane, PeerAccount *account, uint32_t number) {
     PeerPorts *ports = lane->ports;
     PeerPort *peer = mem_zalloc(sizeof *peer);
-    Shared *denials = ports->permissions ? permissions_denials(ports->permissions) : NULL;
-    peer->port = (Port){.ops = &PEER_PORT_OPS,
+    Permissions *permissions = peer_lane_permissions(lane);
+    Shared *denials = permissions ? permissions_denials(permissions) : NULL;
+    peer->port = (Port){.ops = &PEER_PORT_OPS[lane->kind],
                         .home = ports->home,
                         .id = link_id(lane->link),
                         .denials = denials ? shared_ref(denials) : NULL};
@@ -144,6 +145,7 @@ static void on_up(void *cookie, PeerLink *link) {
     lane->ports = ports;
     lane->link = link;
     lane->counts = link_counts(link);
+    lane->kind = peer_cluster(link_peer(link)).len ? LINK_GATEWAY : LINK_ROUTE;
     lane->relays = lane->has_relayed = ports->relays[peer_index(link_peer(link))];
     task_init(&lane->tell_task, run_tell);
     *lane_of(ports, link) = lane;

@@ -123,6 +123,14 @@ unsigned link_lane(const PeerLink *link) {
 unsigned peer_index(const Peer *peer) {
     return peer->index;
 }
+uint64_t link_distance_ns(const PeerLink *link) {
+    (void)link;
+    return 0;
+}
+Slice peer_cluster(const Peer *peer) {
+    (void)peer;
+    return (Slice){0};
+}
 Slice peer_name(const Peer *peer) {
     static const Slice names[SERVERS] = {{"n0", 2}, {"n1", 2}, {"n2", 2}};
     return names[peer->server];

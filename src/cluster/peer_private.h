@@ -57,7 +57,8 @@ struct PeerLane {
     PeerPorts *ports;
     PeerLink *link;
     LinkCounts *counts; /* of link */
-    PeerPort **at;      /* by account index; NULL: the other server does not have it */
+    LinkKind kind;
+    PeerPort **at; /* by account index; NULL: the other server does not have it */
     size_t count;
     size_t unchecked_bytes;  /* see PEER_BYTES_PER_CHECK */
     VEC(PeerPort *) telling; /* ports that have not been sent all interest yet */
@@ -72,7 +73,7 @@ struct PeerAccount {
     PeerPorts *ports;
     Account *account;
     VEC(PeerPort *) peers;
-    LinkCounts counts;               /* of its messages, since the start */
+    LinkCounts counts[LINK_KINDS];   /* of its messages, since the start */
     struct Withdrawals *withdrawals; /* the newest that have not ended, or NULL */
 };
 
@@ -89,8 +90,13 @@ struct PeerPorts {
     size_t announced; /* accounts that were announced to peers */
 };
 
+/* NULL: everything may cross. Those of the cluster block do not apply to gateways. */
+static inline Permissions *peer_lane_permissions(const PeerLane *lane) {
+    return lane->kind == LINK_ROUTE ? lane->ports->permissions : NULL;
+}
+
 /* peer_message.c */
-extern const PortOps PEER_PORT_OPS;
+extern const PortOps PEER_PORT_OPS[LINK_KINDS];
 /* False: the body was no message. */
 bool peer_on_message(PeerLane *lane, Slice body, Shared *owner);
 bool peer_on_rerouted(PeerLane *lane, Slice body, Shared *owner);

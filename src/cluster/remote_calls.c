@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "jetstream/api/api.h"
 #include "jetstream/catalog/catalog.h"
 
@@ -33,6 +34,9 @@ struct RemoteCalls {
     RemoteShared *shared;
     Pulses *pulses;
     ClusterClock *clock;
+    Arena *arena; /* of other_clusters */
+    const Slice *other_clusters;
+    size_t other_cluster_count;
 };
 
 static bool send(void *cookie, Account *account, const RemoteServer *server,
@@ -263,7 +267,24 @@ RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shar
     return calls;
 }
 
+static const Slice *other_clusters(void *cookie, size_t *out_count) {
+    const RemoteCalls *calls = cookie;
+    *out_count = calls->other_cluster_count;
+    return calls->other_clusters;
+}
+
+void remote_calls_set_other_clusters(RemoteCalls *calls, const Slice *names, size_t count) {
+    arena_free(calls->arena);
+    calls->arena = arena_new_small();
+    calls->other_clusters = slice_list_copy(calls->arena, names, count);
+    calls->other_cluster_count = count;
+    if (!calls->ops.other_clusters) /* in set-up: other workers may read it later */
+        calls->ops.other_clusters = other_clusters;
+}
+
 void remote_calls_free(RemoteCalls *calls) {
+    if (calls)
+        arena_free(calls->arena);
     mem_free(calls);
 }
 

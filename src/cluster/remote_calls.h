@@ -22,6 +22,9 @@ typedef struct RemoteShared {
 RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
                               ClusterClock *clock);
 void remote_calls_free(RemoteCalls *calls); /* NULL-safe */
+/* On a server with a gateway, in set-up and later on the home of calls: copies the names for
+ * RemoteOps.other_clusters. */
+void remote_calls_set_other_clusters(RemoteCalls *calls, const Slice *names, size_t count);
 /* For pulses_new. */
 void remote_calls_send_pulse(PeerLink *link);
 /* For JetStream.remote_ops; lives as long as calls. */

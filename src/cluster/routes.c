@@ -1,7 +1,7 @@
-/* Routes: addresses where other servers of the cluster may be, from the configuration or from
- * members. Each is dialled until there is a link to the server behind it, and again when that is
- * gone. A name that may stand for further servers is looked up again and again, and an address that
- * may be a load balancer's is probed. On the main worker. */
+/* Routes: addresses where other servers may be, from the configuration or from members. Those of
+ * gateways name their cluster. Each is dialled until there is a link to the server behind it, and
+ * again when that is gone. A name that may stand for further servers is looked up again and again,
+ * and an address that may be a load balancer's is probed. On the main worker. */
 #include <errno.h>
 #include <string.h>
 
@@ -22,8 +22,10 @@ struct Route {
     Cluster *main;
     uint64_t id;
     Arena *arena;
-    ClusterUrl url;
+    Slice cluster;  /* see link_kind_for */
+    ClusterUrl url; /* of a gateway: without credentials, which gateway_credentials has */
     bool is_configured;
+    bool is_shared;      /* several servers of its cluster advertise it */
     uint64_t named_by;   /* the configured route whose name has this address among others; or 0 */
     uint64_t probe_ns;   /* the last wait between two probes */
     bool has_several;    /* its name once had several addresses */
@@ -39,6 +41,8 @@ struct Route {
 };
 
 static void on_timer(Timer *timer);
+static bool has_arrived(const Route *route);
+static bool lacks_members(const Route *route);
 
 static void free_route(Route *route) {
     ClusterMain *main = route->main->main;
@@ -73,13 +77,14 @@ static void dial_in(Route *route, uint64_t delay_ns) {
         timer_set(main->home, &route->timer, main->home->now_ns + delay_ns);
 }
 
-static Route *add_route(Cluster *main, const ClusterUrl *url, bool is_configured) {
+static Route *add_route(Cluster *main, Slice cluster, const ClusterUrl *url, bool is_configured) {
     Route *route = mem_zalloc(sizeof *route);
     Arena *arena = arena_new_small();
     *route = (Route){
         .main = main,
         .id = ++main->main->last_route,
         .arena = arena,
+        .cluster = arena_copy(arena, cluster),
         .url = {arena_copy(arena, url->host), arena_copy(arena, url->user),
                 arena_copy(arena, url->password), url->port},
         .is_configured = is_configured,
@@ -90,14 +95,11 @@ static Route *add_route(Cluster *main, const ClusterUrl *url, bool is_configured
     return route;
 }
 
-static bool is_same_address(const ClusterUrl *a, const ClusterUrl *b) {
-    return a->port == b->port && slice_equal_ignoring_case(a->host, b->host);
-}
-
-static Route *find_by_address(const Cluster *main, const ClusterUrl *url) {
+static Route *find_by_address(const Cluster *main, Slice cluster, const ClusterUrl *url) {
     for (size_t i = 0; i < main->main->routes.len; i++) {
         Route *route = main->main->routes.at[i];
-        if (!route->is_gone && is_same_address(&route->url, url))
+        if (!route->is_gone && slice_equal(route->cluster, cluster) &&
+            cluster_urls_meet(&route->url, url))
             return route;
     }
     return NULL;
@@ -105,9 +107,23 @@ static Route *find_by_address(const Cluster *main, const ClusterUrl *url) {
 
 /* ---- configuration ---- */
 
-static bool is_wanted(const ClusterOptions *options, const Route *route) {
+static bool is_wanted_gateway(const GatewayOptions *options, const Route *route) {
+    for (size_t i = 0; i < options->remote_count; i++) {
+        const GatewayRemote *remote = &options->remotes[i];
+        for (size_t k = 0; k < remote->url_count; k++)
+            if (slice_equal(remote->name, route->cluster) &&
+                cluster_urls_meet(&remote->urls[k], &route->url))
+                return true;
+    }
+    return false;
+}
+
+static bool is_wanted(const Route *route) {
+    const ClusterOptions *options = &route->main->main->options;
+    if (route->cluster.len)
+        return is_wanted_gateway(&route->main->main->gateway, route);
     for (size_t i = 0; i < options->route_count; i++)
-        if (is_same_address(&options->routes[i], &route->url) &&
+        if (cluster_urls_meet(&options->routes[i], &route->url) &&
             slice_equal(options->routes[i].user, route->url.user) &&
             slice_equal(options->routes[i].password, route->url.password))
             return true;
@@ -129,29 +145,38 @@ static void remove_route(Route *route) {
     timer_cancel(route->main->home, &route->timer);
     if (!route->is_under_way)
         free_route(route);
-    if (member && member->is_dialled)
+    if (member && member->is_dialled && !member->cluster.len) /* gossip would bring it back */
         member_leave(member, "Route Removed");
+}
+
+static void configure_one(Cluster *main, Slice cluster, const ClusterUrl *url) {
+    Route *known = find_by_address(main, cluster, url);
+    if (!known) {
+        (void)add_route(main, cluster, url, true);
+    } else if (!known->is_configured) { /* members told of it: its link stays */
+        known->is_configured = true;
+        known->url.user = arena_copy(known->arena, url->user);
+        known->url.password = arena_copy(known->arena, url->password);
+    }
+}
+
+static void configure_gateway(Cluster *main, const GatewayRemote *remote) {
+    for (size_t i = 0; i < remote->url_count && gateway_admits(main->main, remote->name); i++)
+        configure_one(main, remote->name,
+                      &(ClusterUrl){.host = remote->urls[i].host, .port = remote->urls[i].port});
 }
 
 void routes_configure(Cluster *main) {
     const ClusterOptions *options = &main->main->options;
     for (size_t i = main->main->routes.len; i-- > 0;) {
         Route *route = i < main->main->routes.len ? main->main->routes.at[i] : NULL;
-        if (route && route->is_configured && !route->is_gone && !is_wanted(options, route))
+        if (route && route->is_configured && !route->is_gone && !is_wanted(route))
             remove_route(route);
     }
-    for (size_t i = 0; i < options->route_count; i++) {
-        Route *known = find_by_address(main, &options->routes[i]);
-        if (known && known->is_configured)
-            continue;
-        if (known) { /* members told of it: its link stays */
-            known->is_configured = true;
-            known->url.user = arena_copy(known->arena, options->routes[i].user);
-            known->url.password = arena_copy(known->arena, options->routes[i].password);
-        } else {
-            (void)add_route(main, &options->routes[i], true);
-        }
-    }
+    for (size_t i = 0; i < options->route_count; i++)
+        configure_one(main, (Slice){0}, &options->routes[i]);
+    for (size_t i = 0; i < main->main->gateway.remote_count; i++)
+        configure_gateway(main, &main->main->gateway.remotes[i]);
 }
 
 void routes_start(Cluster *main) {
@@ -175,14 +200,36 @@ void routes_free(Cluster *main) {
 
 /* ---- what members tell ---- */
 
-void routes_learn(Cluster *main, Slice address, Slice id) {
-    ClusterUrl url = {0};
-    if (main->main->routes.len >= CLUSTER_ROUTES_MAX ||
-        !dial_parse_address(address, &url.host, &url.port) || find_by_address(main, &url))
+/* A gateway that has led to one member is said to lead to a server without a link, too. */
+static void note_if_shared(Route *route, Slice id) {
+    if (!route->cluster.len || !has_arrived(route) || member_by_id(route->main->main, id))
         return;
-    Route *route = add_route(main, &url, false);
-    if (id.len)
-        route->leads_to = slice_to_text(id);
+    route->is_shared = true;
+    mem_free(route->leads_to);
+    route->leads_to = slice_to_text(id);
+    dial_in(route, 0);
+}
+
+void routes_learn(Cluster *main, Slice cluster, Slice address, Slice id) {
+    ClusterUrl url = {0};
+    if (!dial_parse_address(address, &url.host, &url.port))
+        return;
+    Route *route = find_by_address(main, cluster, &url);
+    if (route) {
+        note_if_shared(route, id);
+    } else if (main->main->routes.len < CLUSTER_ROUTES_MAX) {
+        route = add_route(main, cluster, &url, false);
+        route->leads_to = id.len ? slice_to_text(id) : NULL;
+    }
+}
+
+void cluster_each_gateway_url(const Cluster *main, Slice cluster,
+                              void (*each)(void *cookie, const ClusterUrl *url), void *cookie) {
+    for (size_t i = 0; i < main->main->routes.len; i++) {
+        const Route *route = main->main->routes.at[i];
+        if (!route->is_gone && slice_equal(route->cluster, cluster))
+            each(cookie, &route->url);
+    }
 }
 
 void cluster_each_configured(const Cluster *main, void (*each)(void *cookie, Slice id),
@@ -217,31 +264,42 @@ static bool is_probed(const Route *route) {
     const ClusterMain *main = route->main->main;
     size_t configured = 0;
     for (size_t i = 0; i < main->routes.len; i++)
-        configured += main->routes.at[i]->is_configured;
-    return route->is_configured && configured <= PROBED_ROUTES_MAX;
+        configured += main->routes.at[i]->is_configured &&
+                      slice_equal(main->routes.at[i]->cluster, route->cluster);
+    return (route->is_shared && lacks_members(route)) ||
+           (route->is_configured && configured <= PROBED_ROUTES_MAX);
 }
 
-/* This server is alone, or a member has links to more servers than it has. */
-static bool lacks_members(const Cluster *main) {
-    size_t count = cluster_member_count(main);
-    for (size_t i = 0; i < main->main->members.len; i++)
-        if (main->main->members.at[i]->news.member_count > count)
+/* This server has no link into the route's cluster, or a member there knows more of its servers. A
+ * member of another cluster does not count itself, and one of this cluster counts this server. */
+static bool lacks_members(const Route *route) {
+    const ClusterMain *main = route->main->main;
+    size_t count = members_count_in(main, route->cluster);
+    for (size_t i = 0; i < main->members.len; i++) {
+        const Member *member = main->members.at[i];
+        if (slice_equal(member->cluster, route->cluster) &&
+            member->news.member_count + (member->cluster.len > 0) > count)
             return true;
+    }
     return count == 0;
 }
 
 /* The first probes come before a bootstrap can. Chance keeps servers from taking turns at a
  * balancer in step. */
 static uint64_t next_probe_ns(Route *route) {
-    uint64_t max_ns = lacks_members(route->main) ? CLUSTER_RETRY_NS : LOOK_UP_AGAIN_NS;
+    uint64_t max_ns = lacks_members(route) ? CLUSTER_RETRY_NS : LOOK_UP_AGAIN_NS;
     route->probe_ns = route->probe_ns ? route->probe_ns * 3 / 2 : FIRST_PROBE_NS;
     if (route->probe_ns > max_ns)
         route->probe_ns = max_ns;
     return route->probe_ns - rand_below(&route->main->home->rand, route->probe_ns / 2);
 }
 
+static const ClusterOptions *options_of(const Route *route) {
+    return cluster_options_of(route->main->main, link_kind_for(route->cluster));
+}
+
 static uint64_t delay_of(const Route *route, bool was_refused) {
-    bool has_backoff = route->main->main->options.has_backoff;
+    bool has_backoff = options_of(route)->has_backoff;
     uint64_t max_ns = has_backoff ? CLUSTER_RETRY_MAX_NS : REFUSED_RETRY_S_MAX * CLUSTER_RETRY_NS;
     uint64_t delay_ns = CLUSTER_RETRY_NS;
     for (unsigned i = 1; i < route->attempts && delay_ns < max_ns && (has_backoff || was_refused);
@@ -250,12 +308,24 @@ static uint64_t delay_of(const Route *route, bool was_refused) {
     return delay_ns < max_ns ? delay_ns : max_ns;
 }
 
+/* A gossiped gateway that has never worked may be behind a firewall, or have other credentials. */
+static void log_failure(const Route *route, const char *reason) {
+    const bool is_explicit = route->is_configured || route->named_by;
+    if (route->cluster.len)
+        LOG_AT(is_explicit || !route->lost_name ? LOG_ERROR : LOG_DEBUG_LEVEL,
+               "Error connecting to", "%s gateway \"%.*s\" at %.*s:%u (attempt %u): %s",
+               is_explicit ? "explicit" : "implicit", SLICE_ARG(route->cluster),
+               SLICE_ARG(route->url.host), route->url.port, route->attempts, reason);
+    else
+        LOG_AT(is_explicit ? LOG_ERROR : LOG_DEBUG_LEVEL, "Error trying to connect to route",
+               "%.*s:%u (attempt %u): %s", SLICE_ARG(route->url.host), route->url.port,
+               route->attempts, reason);
+}
+
 static void report(Route *route, const char *reason) {
     bool is_news = !route->failure || strcmp(route->failure, reason) != 0;
     if (is_news || route->attempts % REPORT_EVERY == 0)
-        LOG_AT(route->is_configured || route->named_by ? LOG_ERROR : LOG_DEBUG_LEVEL,
-               "Error trying to connect to route", "%.*s:%u (attempt %u): %s",
-               SLICE_ARG(route->url.host), route->url.port, route->attempts, reason);
+        log_failure(route, reason);
     if (is_news) {
         mem_free(route->failure);
         route->failure = slice_to_text(slice_of_text(reason));
@@ -264,7 +334,8 @@ static void report(Route *route, const char *reason) {
 
 /* A server has answered with an error, so it is up. */
 static bool is_route_error(const char *reason) {
-    return slice_starts_with(slice_of_text(reason), LIT("Route Error"));
+    return slice_starts_with(slice_of_text(reason), LIT("Route Error")) ||
+           slice_starts_with(slice_of_text(reason), LIT("Gateway Error"));
 }
 
 /* JetStream has to tell a server that has stopped from one that is cut off. */
@@ -272,23 +343,30 @@ static void tell_of_failure(const Route *route, const char *reason) {
     const DialAddress *now = &route->dialled, *then = &route->reached;
     char refused[128];
 
+    if (route->cluster.len && then->len == 0) /* the address may never have led there */
+        return;
     if (route->lost_name && (then->len == 0 || (now->len == then->len &&
                                                 memcmp(now->bytes, then->bytes, now->len) == 0)))
         remote_calls_note_failed_dial(route->main->home, slice_of_text(route->lost_name),
                                       strcmp(reason, cluster_os_error(ECONNREFUSED, refused)) == 0);
 }
 
-static void attempt_ended(Route *route, const char *reason) {
+/* A configured cluster that is cut off may come back without the servers that the URLs name. */
+static bool is_kept(const Route *route) {
     const ClusterMain *main = route->main->main;
+    return route->is_configured || route->named_by ||
+           (gateway_find(main, route->cluster) && members_count_in(main, route->cluster) == 0);
+}
+
+static void attempt_ended(Route *route, const char *reason) {
     bool was_refused = reason && is_route_error(reason);
     route->is_under_way = false;
     if (reason && !route->is_gone) {
         report(route, reason);
         tell_of_failure(route, reason);
     }
-    int64_t tries = main->options.connect_retries + 1;
-    bool is_kept = route->is_configured || route->named_by;
-    if (route->is_gone || (reason && !is_kept && (int64_t)route->attempts >= tries)) {
+    int64_t tries = options_of(route)->connect_retries + 1;
+    if (route->is_gone || (reason && !is_kept(route) && (int64_t)route->attempts >= tries)) {
         free_route(route);
         return;
     }
@@ -354,16 +432,17 @@ static void learn_others(const Route *route, const Lookup *lookup, const DialAdd
         dial_address_text(address, ip);
         const ClusterUrl url = {slice_of_text(ip), route->url.user, route->url.password,
                                 lookup->port};
-        Route *other = find_by_address(route->main, &url);
+        Route *other = find_by_address(route->main, route->cluster, &url);
         if (!other && route->main->main->routes.len < CLUSTER_ROUTES_MAX)
-            other = add_route(route->main, &url, false);
+            other = add_route(route->main, route->cluster, &url, false);
         if (other && counts)
             other->named_by = route->id;
     }
 }
 
 static void dial_address(Route *route, DialAddress address) {
-    const DialPurpose purpose = {.route = route->id, .url = route->url, .address = address};
+    const DialPurpose purpose = {
+        .route = route->id, .cluster = route->cluster, .url = route->url, .address = address};
     char reason[128];
     route->dialled = address;
     route->is_under_way = true;
@@ -468,6 +547,8 @@ static bool lacks_jetstream(const Route *route) {
 static bool others_may_have_jetstream(const Cluster *main) {
     for (size_t i = 0; i < main->main->members.len; i++) {
         const News *news = &main->main->members.at[i]->news;
+        if (main->main->members.at[i]->cluster.len)
+            continue;
         if (news->jetstream == JETSTREAM_PRESENT)
             return true;
         for (size_t k = 0; news->jetstream == JETSTREAM_ABSENT && k < news->member_count; k++) {
@@ -483,8 +564,8 @@ static bool others_may_have_jetstream(const Cluster *main) {
 /* Behind NAT a server may be unable to reach the address that it advertises. */
 static bool is_own_address(const Route *route) {
     ClusterUrl own = {0};
-    return dial_parse_address(cluster_own_address(route->main), &own.host, &own.port) &&
-           is_same_address(&own, &route->url);
+    return dial_parse_address(cluster_own_address(route->main, LINK_ROUTE), &own.host, &own.port) &&
+           cluster_urls_meet(&own, &route->url);
 }
 
 /* A name with several addresses leaves the counting to them. */
@@ -493,7 +574,7 @@ static bool names_a_server(const Route *route) {
     for (size_t i = 0; route->has_several && i < main->routes.len; i++)
         if (main->routes.at[i]->named_by == route->id)
             return false;
-    return !route->is_gone && (route->is_configured || route->named_by);
+    return !route->is_gone && !route->cluster.len && (route->is_configured || route->named_by);
 }
 
 size_t cluster_named_count(const Cluster *main) {
@@ -511,7 +592,8 @@ size_t cluster_named_count(const Cluster *main) {
     }
     for (size_t i = 0; i < main->main->members.len; i++) {
         const Member *member = main->main->members.at[i];
-        linked += !member->is_leaving && member->news.jetstream == JETSTREAM_PRESENT;
+        linked += !member->is_leaving && !member->cluster.len &&
+                  member->news.jetstream == JETSTREAM_PRESENT;
     }
     count = linked > count ? linked : count;
     return count + (count == 1 && others_may_have_jetstream(main));
@@ -521,7 +603,7 @@ bool cluster_may_have_peers(const Cluster *main) {
     const ClusterMain *own = main->main;
     bool has_name = !slice_equal(main->facts->server_name, main->facts->server_id);
 
-    if (has_name && main->facts->port &&
+    if (has_name && (main->facts->ports[LINK_ROUTE] || main->facts->ports[LINK_GATEWAY]) &&
         (!own->started_ns || main->home->now_ns < own->started_ns + SEED_WAIT_NS))
         return true;
     for (size_t i = 0; i < own->routes.len; i++) /* it may be the only one with JetStream */

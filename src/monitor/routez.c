@@ -112,7 +112,7 @@ static void visit(Gather *gather, Worker *here) {
         gather_visit_again(gather);
         return;
     }
-    cluster_each_lane(here->cluster, write_route, all);
+    cluster_each_lane(here->cluster, LINK_ROUTE, write_route, all);
     server_subs_clear(&all->subs);
 }
 

@@ -140,9 +140,9 @@ void server_serve_accounts(Server *server) {
     const Options *options = server->options;
     if (!operator_is_set(&options->operators))
         return;
-    server->directory_facts.is_alone = !options->cluster.is_configured &&
-                                       options->leafnodes.port == 0 &&
-                                       options->leafnodes.remote_count == 0;
+    server->directory_facts.is_alone =
+        !options->cluster.is_configured && options->gateway.link.port == 0 &&
+        options->leafnodes.port == 0 && options->leafnodes.remote_count == 0;
     server->directory_facts.ask = account_ask_new(server->main, ACCOUNT_SYSTEM);
     for (unsigned i = 0; i < server->main->count; i++)
         clients_set_directory(server->all[i]->clients, &directory);

@@ -1,4 +1,4 @@
-/* The door for other servers of the cluster, and what clients hear of them. */
+/* The listeners for routes and gateways, and what clients hear of the other servers. */
 #include <errno.h>
 
 #include "base/log.h"
@@ -23,7 +23,12 @@ static uint64_t next_id(void *cookie) {
 
 static void on_accept(Listener *listener, int fd) {
     const Server *server = listener_cookie(listener);
-    cluster_accept(server->main->cluster, fd);
+    cluster_accept(server->main->cluster, LINK_ROUTE, fd);
+}
+
+static void on_accept_gateway(Listener *listener, int fd) {
+    const Server *server = listener_cookie(listener);
+    cluster_accept(server->main->cluster, LINK_GATEWAY, fd);
 }
 
 /* ---- what clients are told ---- */
@@ -53,7 +58,18 @@ static void relays_arrive(Worker *here, Mail *mail) {
     mem_free(relays);
 }
 
+static void tell_other_clusters(const Server *server,
+                                void (*tell)(JetStreamLinkSet *set, const Slice *names,
+                                             size_t count)) {
+    size_t count;
+    if (server->facts.gateway_port == 0)
+        return;
+    const Slice *names = cluster_others_with_jetstream(server->main->cluster, &count);
+    tell(server->jetstream_links, names, count);
+}
+
 static void send_relays(const Server *server) {
+    tell_other_clusters(server, jetstream_links_on_clusters);
     jetstream_links_on_members(server->jetstream_links, server->main->cluster);
     for (unsigned i = 0; i < server->main->count; i++) {
         RelayMail *relays = mem_zalloc(sizeof *relays);
@@ -71,7 +87,7 @@ static void on_members_changed(Task *task) {
     if (server->main->leafnodes != NULL && !server->is_stopping)
         server_rename_for_leafnodes(server);
     server_limit_all_leafnodes(server);
-    account_directory_on_peers(server->directory, cluster_member_count(server->main->cluster));
+    account_directory_on_peers(server->directory, cluster_peer_count(server->main->cluster));
     tell_clients(server);
 }
 
@@ -112,7 +128,7 @@ static void sync_with_jetstream(void *cookie) {
 /* ---- start and reload ---- */
 
 static bool has_cluster(const Options *options) {
-    return options->cluster.port != 0;
+    return options->cluster.port != 0 || options->gateway.link.port != 0;
 }
 
 /* A single server with JetStream serves without the port, too: nobody could join it. */
@@ -133,6 +149,24 @@ static Status open_listener(Server *server) {
     }
     server->varz.cluster_port = server->facts.cluster_port =
         listener_port(server->cluster_listener);
+    return OK;
+}
+
+static Status open_gateway_listener(Server *server) {
+    const ClusterOptions *options = &server->options->gateway.link;
+    Slice host = arena_copy(server->arena, options->host);
+    char reason[128];
+    Status status = listener_open(server->main, host.ptr, (int)options->port, on_accept_gateway,
+                                  server, &server->gateway_listener);
+    if (status != OK) {
+        LOG_AT(LOG_FATAL, "Error listening on gateway port:", "%lld - listen tcp %s:%lld: %s%s",
+               (long long)options->port, host.ptr, (long long)options->port,
+               status == ERR_NOT_FOUND ? "" : "bind: ",
+               status == ERR_NOT_FOUND ? "no such host" : server_os_error(reason));
+        return status;
+    }
+    server->varz.gateway_port = server->facts.gateway_port =
+        listener_port(server->gateway_listener);
     return OK;
 }
 
@@ -172,9 +206,10 @@ void server_add_cluster_accounts(const Server *server) {
 
 Status server_check_cluster(const Options *options, Buf *out_error) {
     if (!has_cluster(options) || !is_bound_to_be_alone(options) ||
-        options->cluster.route_count == 0)
+        (options->cluster.route_count == 0 && !gateway_names_others(&options->gateway)))
         return OK;
-    buf_append_lit(out_error, "Can't start JetStream together with cluster routes: " NO_ENGINE);
+    buf_append_lit(out_error,
+                   "Can't start JetStream together with cluster routes or gateways: " NO_ENGINE);
     return ERR_UNSUPPORTED;
 }
 
@@ -182,14 +217,16 @@ Status server_open_cluster(Server *server) {
     const Options *options = server->options;
     if (!has_cluster(options))
         return OK;
-    Status status = open_listener(server);
+    Status status = options->cluster.port != 0 ? open_listener(server) : OK;
+    if (status == OK && options->gateway.link.port != 0)
+        status = open_gateway_listener(server);
     if (status != OK)
         return status;
     server->cluster_facts = (ClusterFacts){
         .server_id = server->facts.id,
         .server_name = server->facts.name,
         .version = LIT(VERSION_PROTOCOL),
-        .port = server->facts.cluster_port,
+        .ports = {server->facts.cluster_port, server->facts.gateway_port},
         .refusal = is_bound_to_be_alone(options) ? LIT(NO_ENGINE) : (Slice){0},
         .has_jetstream = options->jetstream.is_enabled, /* others link while the store is read */
         .max_pending = (size_t)options->max_pending,
@@ -207,7 +244,8 @@ Status server_open_cluster(Server *server) {
         server->all[i]->cluster = cluster_new(server->all[i], &server->cluster_facts);
     open_peer_ports(server);
     server->jetstream_links = jetstream_links_new(server->all, options->cluster.route_count + 1);
-    cluster_configure(server->main->cluster, &options->cluster);
+    cluster_configure(server->main->cluster, &options->cluster, &options->gateway);
+    tell_other_clusters(server, jetstream_links_open_gateway);
     jetstream_links_watch(server->jetstream_links, sync_with_jetstream, server);
     jetstream_links_expect_peers(server->jetstream_links,
                                  cluster_may_have_peers(server->main->cluster));
@@ -225,6 +263,11 @@ void server_start_cluster(Server *server) {
     if (server->cluster_listener != NULL)
         LOG_INFO("Listening for route connections on", "%.*s:%u",
                  SLICE_ARG(server->options->cluster.host), server->facts.cluster_port);
+    if (server->gateway_listener != NULL) {
+        LOG_INFO("Gateway name is", "%.*s", SLICE_ARG(server->facts.cluster));
+        LOG_INFO("Listening for gateways connections on", "%.*s:%u",
+                 SLICE_ARG(server->options->gateway.link.host), server->facts.gateway_port);
+    }
     tell_of_self(server);
     on_members(server);
     cluster_start(server->main->cluster);
@@ -238,7 +281,7 @@ void server_compare_cluster(const Server *server, Options *now, Buf *out_restart
         buf_append_lit(out_restart, "JetStream: " NO_ENGINE "\n");
         now->jetstream.is_enabled = false;
     }
-    if (cluster->route_count > 0 && server->main->cluster == NULL) {
+    if (cluster->route_count > 0 && server->options->cluster.port == 0) {
         buf_append_lit(out_restart, "Cluster.Routes: the cluster port is opened at a start\n");
         now->cluster.route_count = 0;
     }
@@ -253,7 +296,7 @@ typedef struct PermitMail {
 
 static void permit_arrives(Worker *here, Mail *mail) {
     PermitMail *permit = CONTAINER_OF(mail, PermitMail, mail);
-    cluster_restart_lanes(here->cluster, "Permissions Changed");
+    cluster_restart_routes(here->cluster, "Permissions Changed");
     peer_ports_permit(permit->ports,
                       permit->permissions ? permissions_options(permit->permissions) : NULL);
     permissions_free(permit->permissions);
@@ -277,7 +320,7 @@ void server_configure_cluster(Server *server, const Reloaded *reloaded) {
         return;
     if (reloaded->has_new_route_permissions)
         send_permissions(server, &server->options->cluster.permissions);
-    cluster_configure(cluster, &server->options->cluster);
+    cluster_configure(cluster, &server->options->cluster, &server->options->gateway);
     tell_of_self(server);
     on_members(server);
 }
@@ -291,5 +334,6 @@ void server_leave_cluster(Server *server) {
 
 void server_close_cluster_door(Server *server) {
     listener_close(server->cluster_listener);
-    server->cluster_listener = NULL;
+    listener_close(server->gateway_listener);
+    server->cluster_listener = server->gateway_listener = NULL;
 }

@@ -51,11 +51,16 @@ static void warn_of_insecure(const char *links) {
 
 void server_log_insecure(const Options *options) {
     bool to_hubs = options->leafnodes.tls.is_insecure;
+    bool to_gateways = options->gateway.link.tls.is_insecure;
 
     for (size_t i = 0; i < options->leafnodes.remote_count; i++)
         to_hubs |= options->leafnodes.remotes[i].tls.is_insecure;
+    for (size_t i = 0; i < options->gateway.remote_count; i++)
+        to_gateways |= options->gateway.remotes[i].tls.is_insecure;
     if (options->cluster.tls.is_insecure)
         warn_of_insecure("routes");
+    if (to_gateways)
+        warn_of_insecure("gateways");
     if (to_hubs)
         warn_of_insecure("leafnodes");
 }

@@ -57,7 +57,7 @@ struct Server {
     Listener *mqtt_listener;  /* NULL: none */
     Listener *leaf_listener;  /* NULL: none */
     LeafFacts leaf_facts;
-    Listener *cluster_listener; /* NULL: none */
+    Listener *cluster_listener, *gateway_listener; /* NULL: none */
     ClusterFacts cluster_facts;
     PeerFacts peer_facts;
     PeerPorts **peer_ports; /* of each worker; NULL: no cluster */
@@ -235,7 +235,7 @@ void server_limit_all_leafnodes(Server *server);
 /* Stops accepting leafnodes; those that are connected stay. */
 void server_close_leafnode_door(Server *server);
 
-/* Listens for other servers of the cluster, where the options say so; after the clients were made.
+/* Listens for routes and gateways, where the options say so; after the clients were made.
  * Members are dialled by server_start_cluster, when the workers run. */
 MUST_CHECK Status server_open_cluster(Server *server);
 void server_start_cluster(Server *server);

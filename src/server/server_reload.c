@@ -212,6 +212,7 @@ static void keep_ports(const Server *server, Options *now) {
     keep_port(&now->mqtt.port, old->mqtt.port, server->facts.mqtt_port);
     keep_port(&now->leafnodes.port, old->leafnodes.port, server->facts.leaf_port);
     keep_port(&now->cluster.port, old->cluster.port, server->facts.cluster_port);
+    keep_port(&now->gateway.link.port, old->gateway.link.port, server->facts.gateway_port);
 }
 
 static void say_what_waits(Buf *restart, Buf *out) {

@@ -12,8 +12,8 @@
 typedef struct ServerFacts {
     const ServerKeys *keys;
     Slice id, name;
-    Slice cluster;                                                     /* empty = none */
-    uint16_t port, websocket_port, mqtt_port, leaf_port, cluster_port; /* as bound */
+    Slice cluster; /* empty = none */
+    uint16_t port, websocket_port, mqtt_port, leaf_port, cluster_port, gateway_port; /* as bound */
     UrlLists urls; /* of all servers of the cluster */
 } ServerFacts;
 

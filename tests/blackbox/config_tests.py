@@ -17,9 +17,9 @@ def a_cluster_without_routes_is_one_server(context, conf):
 
 
 @test()
-def what_more_servers_need_is_refused_by_name(context):
-    code, out = checked(context, "gateway { name: g }")
-    assert code == 1 and 'option "gateway" is not supported yet' in out, out
+def what_is_not_supported_is_refused_by_name(context):
+    code, out = checked(context, "jetstream { tpm { keys_file: a } }")
+    assert code == 1 and 'option "tpm" is not supported yet' in out, out
     for text in ("resolver: MEMORY", "resolver: mem", "no_system_account: true", 'default_js_domain { "$G": hub }', "syslog: true", 'remote_syslog: "udp://127.0.0.1:514"'):
         code, out = checked(context, text)
         assert code == 0, out

@@ -15,10 +15,10 @@ OWN = '{name: east, url: "nats://127.0.0.1:7222"}'
 
 @test()
 def the_start_and_the_check_warn_of_the_same_ignored_options(context):
-    conf = f"""gateway {{ name: east, listen: "127.0.0.1:7222", gateways: [{OWN}] }}
+    conf = f"""gateway {{ name: east, gateways: [{OWN}] }}, cluster {{ name: east }}
         jetstream {{ enabled: false, extension_hint: will_extend }}
         prof_port: 6060, feature_flags {{ nonsense: true }}\n"""
-    warnings = ("here: gateway: super-clusters", "here: extension_hint: ", "here: prof_port", "effect: nonsense")
+    warnings = ("here: gateway: it has no port", "here: extension_hint: ", "here: prof_port", "effect: nonsense")
     code, out = checked(context, conf)
     assert code == 0 and all(each in out for each in warnings), out
     with Server(context.binary, conf, jetstream=False) as server, Wire(server.port) as wire:
@@ -28,16 +28,30 @@ def the_start_and_the_check_warn_of_the_same_ignored_options(context):
 
 
 @test()
-def a_gateway_to_another_cluster_is_refused(context):
+def mistakes_in_a_gateway_block_are_named(context):
     for text, why in (
-        (f"gateway {{ name: east, port: 7222, gateways: [{OWN}, {{name: west}}] }}", 'the other cluster "west"'),
-        ("gateway { name: east, port: 7222 }, cluster { name: west }", "name of this server's cluster"),
-        ("gateway { name: east, port: 7222, gatways: [] }", 'unknown field "gatways"'),
-        ("gateway { name: east, port: 7222, gateways: [1] }", "not supported"),
-        ("gateway: east", "expected a block"),
+        ("gatways: []", 'unknown field "gatways"'),
+        ("gateways: west", "Expected gateways field to be an array"),
+        ("gateways: [1]", "Expected gateway entry to be a map/struct"),
+        ('gateways: [{name: west, url: "nats://u:secret@host:port"}]', 'error parsing gateway url ["host:port"]'),
+        ("authorization { token: t }", "Gateway authorization does not support tokens"),
+        ("authorization { users: [{user: a, password: a}] }", "does not allow multiple users"),
+        ('name: "far east"', "gateway name cannot contain spaces"),
+    ):
+        code, out = checked(context, f"gateway {{ {text} }}")
+        assert code == 1 and why in out, out
+    west = '{name: west, url: "nats://127.0.0.1:7223"}'
+    for text, why in (
+        ("gateway { port: 7222 }", "gateway has no name"),
+        ("gateway { name: east }", 'gateway "east" has no port specified'),
+        ("gateway { name: east, port: 7222 }, cluster { name: west }", "cluster name conflicts"),
+        (f"gateway {{ name: east, port: 7222, gateways: [{OWN}, {{name: west}}] }}", 'gateway "west" has no URL'),
+        ('gateway { name: east, port: 7222, gateways: [{url: "a:1"}] }', "gateway in the list 0 has no name"),
+        ('gateway { name: east, port: 7222, advertise: "a:b" }', "Gateway.Advertise"),
+        (f"jetstream {{}}, gateway {{ name: east, port: 7222, gateways: [{west}] }}", "requires `server_name`"),
     ):
         code, out = checked(context, text)
-        assert code == 1 and why in out, out
+        assert code == 0 and why in out.partition("a start would fail")[2], out
 
 
 @test()

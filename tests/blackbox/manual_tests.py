@@ -22,7 +22,7 @@ SECTIONS = {
     "cluster": ["Cluster"],
     "compression": ["Leafnodes"],
     "leafnodes": ["Leafnodes"],
-    "gateway": [],
+    "gateway": ["Gateway"],
     "logins.login_rows": ["WebSocket", "MQTT"],
     "logins": ["Server"],
     "mqtt": ["MQTT"],

@@ -50,8 +50,7 @@ def a_good_file_is_valid_and_a_bad_one_says_where(context):
     code, text = checked(context, "port: $NOPE_NOPE\n")
     assert code == 1 and "variable reference for 'NOPE_NOPE' on line 1 can not be found" in text, text
     for line, cause in (
-        ("gateway { name: g }", 'option "gateway" is not supported'),
-        ("gateway { port: 1 }", 'option "gateway" is not supported'),
+        ("gateway: east", "Expected gateway to be a map"),
         ("tls { cert_file: a, key_file: b }", "open a: no such file"),
         ("operator: x", "operator JWT: open x: no such file"),
     ):

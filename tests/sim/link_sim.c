@@ -481,6 +481,10 @@ Slice peer_name(const Peer *peer) {
     return slice_of_text(peer->name);
 }
 
+Slice peer_cluster(const Peer *peer) {
+    return (Slice){0};
+}
+
 Slice peer_id(const Peer *peer) {
     Peer *same = &peer->cluster->peers[peer->machine];
     (void)snprintf(same->id, sizeof same->id, "S%u.%llu", peer->machine,
@@ -524,6 +528,10 @@ static uint64_t rtt_to(unsigned other) {
     return servers[self].links[other][CONTROL].life
                ? (uint64_t)2 * paths[self][other].delay_ms * NS_PER_MS
                : 0;
+}
+
+uint64_t link_distance_ns(const PeerLink *link) {
+    return rtt_to(link_peer(link)->machine);
 }
 
 uint64_t cluster_rtt_ns(const Cluster *cluster, Slice name) {

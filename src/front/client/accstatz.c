@@ -15,8 +15,8 @@ typedef struct Accstatz {
     Buf only; /* one account; empty = all */
     size_t count;
     ClientsStats *by_account;
-    LinkCounts *routes; /* by account */
-    LeafStats *leafs;   /* by account */
+    LinkCounts *routes, *gateways; /* by account */
+    LeafStats *leafs;              /* by account */
 } Accstatz;
 
 static void visit(Gather *gather, Worker *here) {
@@ -25,7 +25,8 @@ static void visit(Gather *gather, Worker *here) {
         ClientsStats stats;
         clients_account_stats(here->clients, i, &stats);
         clients_stats_add(&all->by_account[i], &stats);
-        cluster_account_stats(here->cluster, i, &all->routes[i]);
+        cluster_account_stats(here->cluster, LINK_ROUTE, i, &all->routes[i]);
+        cluster_account_stats(here->cluster, LINK_GATEWAY, i, &all->gateways[i]);
         if (here->leafnodes)
             leafnodes_account_stats(here->leafnodes, i, &all->leafs[i]);
     }
@@ -35,16 +36,19 @@ typedef struct Flow {
     unsigned long long msgs, bytes;
 } Flow;
 
-static void write_flow(Buf *out, const char *name, Flow clients, Flow routes, Flow leafs) {
+static void write_flow(Buf *out, const char *name, Flow clients, Flow gateways, Flow routes,
+                       Flow leafs) {
     buf_printf(
         out,
-        ",\"%s\":{\"msgs\":%llu,\"bytes\":%llu,\"gateways\":{\"msgs\":0,\"bytes\":0},"
+        ",\"%s\":{\"msgs\":%llu,\"bytes\":%llu,\"gateways\":{\"msgs\":%llu,\"bytes\":%llu},"
         "\"routes\":{\"msgs\":%llu,\"bytes\":%llu},\"leafs\":{\"msgs\":%llu,\"bytes\":%llu}}",
-        name, clients.msgs + routes.msgs + leafs.msgs, clients.bytes + routes.bytes + leafs.bytes,
+        name, clients.msgs + gateways.msgs + routes.msgs + leafs.msgs,
+        clients.bytes + gateways.bytes + routes.bytes + leafs.bytes, gateways.msgs, gateways.bytes,
         routes.msgs, routes.bytes, leafs.msgs, leafs.bytes);
 }
 
-static void write_account(Buf *out, Slice name, const ClientsStats *stats, const LinkCounts *routes,
+static void write_account(Buf *out, Slice name, const ClientsStats *stats,
+                          const LinkCounts *gateways, const LinkCounts *routes,
                           const LeafStats *leafs) {
     buf_append_char(out, '{');
     json_add_text(out, "acc", name);
@@ -54,9 +58,11 @@ static void write_account(Buf *out, Slice name, const ClientsStats *stats, const
         (unsigned long long)stats->open, (unsigned long long)leafs->open,
         (unsigned long long)(stats->open + leafs->open), (unsigned long long)stats->subscriptions);
     write_flow(out, "sent", (Flow){stats->out_msgs, stats->out_bytes},
+               (Flow){gateways->out_msgs, gateways->out_bytes},
                (Flow){routes->out_msgs, routes->out_bytes},
                (Flow){leafs->out_msgs, leafs->out_bytes});
     write_flow(out, "received", (Flow){stats->in_msgs, stats->in_bytes},
+               (Flow){gateways->in_msgs, gateways->in_bytes},
                (Flow){routes->in_msgs, routes->in_bytes}, (Flow){leafs->in_msgs, leafs->in_bytes});
     buf_printf(out, ",\"slow_consumers\":%llu}", (unsigned long long)stats->slow_consumers);
 }
@@ -77,13 +83,15 @@ static void finish(Gather *gather) {
         if (!is_first)
             buf_append_char(out, ',');
         is_first = false;
-        write_account(out, name, &all->by_account[i], &all->routes[i], &all->leafs[i]);
+        write_account(out, name, &all->by_account[i], &all->gateways[i], &all->routes[i],
+                      &all->leafs[i]);
     }
     buf_append_lit(out, "]}");
     page_finish(all->page);
     buf_done(&all->only);
     mem_free(all->by_account);
     mem_free(all->routes);
+    mem_free(all->gateways);
     mem_free(all->leafs);
     mem_free(all);
 }
@@ -103,6 +111,7 @@ static void accstatz_page(Page *page, void *cookie) {
         buf_append(&all->only, only);
     all->by_account = mem_zalloc(all->count * sizeof *all->by_account);
     all->routes = mem_zalloc(all->count * sizeof *all->routes);
+    all->gateways = mem_zalloc(all->count * sizeof *all->gateways);
     all->leafs = mem_zalloc(all->count * sizeof *all->leafs);
     gather_start(&all->gather, page->home);
 }

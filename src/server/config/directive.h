@@ -21,7 +21,7 @@ typedef struct OptionsReader {
     Map64 origins;             /* address of an export or import -> its ConfValue */
     size_t account;            /* whose block is being read */
     LeafRemoteOptions *remote; /* that is being read, or NULL */
-    const ConfValue *authorization_at, *gateway_at;
+    const ConfValue *authorization_at;
 } OptionsReader;
 
 typedef enum DirectiveKind {
@@ -119,6 +119,7 @@ DirectiveTable options_websocket_table(void);
 DirectiveTable options_mqtt_table(void);
 DirectiveTable options_leafnodes_table(void);
 DirectiveTable options_cluster_table(void);
+DirectiveTable options_gateway_table(void);
 
 /* Handlers of the files that are named after the blocks. read_auth_timeout: a double, seconds. */
 DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_auth_timeout,
@@ -128,9 +129,9 @@ DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_a
 /* After command_line_apply: what that says of the cluster. ERR_SYNTAX: text in errors. */
 MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
 
-/* Of options_gateway.c. options_apply_gateway: when the cluster's name is known. */
+/* Of options_gateway.c. options_resolve_gateway: when the cluster's name is known. */
 DirectiveHandler read_gateway;
-MUST_CHECK Status options_apply_gateway(OptionsReader *reader);
+void options_resolve_gateway(Options *options);
 
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;

@@ -1,6 +1,6 @@
 #include "server/config/moved_doors.h"
 
-enum { GUARD_TLS = 1, GUARD_CERTIFICATE = 2, GUARD_LOGIN = 4 };
+enum { GUARD_TLS = 1, GUARD_CERTIFICATE = 2, GUARD_LOGIN = 4, GUARD_KNOWN_CLUSTERS = 8 };
 
 typedef struct Door {
     const char *name;
@@ -9,7 +9,7 @@ typedef struct Door {
     unsigned guards;
 } Door;
 
-enum { DOORS = 5 };
+enum { DOORS = 6 };
 
 static unsigned guards_of(const TlsOptions *tls, bool has_login) {
     return (tls->is_set ? GUARD_TLS : 0u) | (tls->verify ? GUARD_CERTIFICATE : 0u) |
@@ -27,6 +27,7 @@ static void list_doors(const Options *options, Door out[DOORS]) {
     const MqttOptions *mqtt = &options->mqtt;
     const LeafOptions *leaf = &options->leafnodes;
     const ClusterOptions *cluster = &options->cluster;
+    const ClusterOptions *gateway = &options->gateway.link;
     const bool of_clients = (auth->users.len > 0 && options->no_auth_user.len == 0) ||
                             auth->token.len > 0 || auth->callout.issuer.len > 0 ||
                             operator_is_set(&options->operators);
@@ -41,6 +42,9 @@ static void list_doors(const Options *options, Door out[DOORS]) {
         (Door){"leafnodes", leaf->host, leaf->port, guards_of(&leaf->tls, of_leaf || of_clients)};
     out[4] = (Door){"cluster", cluster->host, cluster->port,
                     guards_of(&cluster->tls, cluster->user.len > 0)};
+    out[5] = (Door){"gateway", gateway->host, gateway->port,
+                    guards_of(&gateway->tls, gateway->user.len + gateway->password.len > 0) |
+                        (options->gateway.rejects_unknown ? GUARD_KNOWN_CLUSTERS : 0u)};
 }
 
 Status moved_doors_check(const Options *old, const Options *now, Buf *out_error) {

@@ -193,11 +193,15 @@ static void set_default(int64_t *value, int64_t to) {
 /* With TLS, a client gets time for the handshake too. */
 static void set_timeouts(Options *options) {
     const double default_s = 2;
-    TlsOptions *all[] = {&options->tls, &options->websocket.tls, &options->mqtt.tls,
-                         &options->leafnodes.tls, &options->cluster.tls};
+    TlsOptions *all[] = {&options->tls,         &options->websocket.tls,
+                         &options->mqtt.tls,    &options->leafnodes.tls,
+                         &options->cluster.tls, &options->gateway.link.tls};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (all[i]->timeout_s == 0)
             all[i]->timeout_s = default_s;
+    for (size_t i = 0; i < options->gateway.remote_count; i++)
+        if (options->gateway.remotes[i].tls.timeout_s == 0)
+            options->gateway.remotes[i].tls.timeout_s = options->gateway.link.tls.timeout_s;
     if (options->authorization.timeout_s == 0)
         options->authorization.timeout_s =
             options->tls.is_set ? options->tls.timeout_s + 1 : default_s;
@@ -219,6 +223,8 @@ static void fill_defaults(Options *options) {
         options->leafnodes.host = LIT("0.0.0.0");
     if (options->cluster.host.len == 0)
         options->cluster.host = LIT("0.0.0.0");
+    if (options->gateway.link.host.len == 0)
+        options->gateway.link.host = LIT("0.0.0.0");
     set_default(&options->port, 4222);
     set_default(&options->workers,
                 thread_cpu_count() < LIMIT_WORKERS ? thread_cpu_count() : LIMIT_WORKERS);
@@ -348,8 +354,6 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
         if (status == OK)
             status = options_apply_tls_flags(options, errors);
     }
-    if (status == OK)
-        status = options_apply_gateway(&reader);
     map_done(&reader.accounts);
     map_done(&reader.users);
     map_done(&reader.keys);
@@ -359,6 +363,7 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
         return status;
     }
     fill_defaults(options);
+    options_resolve_gateway(options);
     options_note_odd_logins(options);
     resolve(options);
     options_map_domains(options);
@@ -443,7 +448,9 @@ static Status check_advertised(const Options *options, Buf *out_error) {
         {"Unable to get websocket connect URLs:", options->websocket.advertise},
         {"Error setting server INFO with LeafNode.Advertise value of",
          options->leafnodes.advertise},
-        {"Error setting route INFO with Cluster.Advertise value of", options->cluster.advertise}};
+        {"Error setting route INFO with Cluster.Advertise value of", options->cluster.advertise},
+        {"Error setting gateway INFO with Gateway.Advertise value of",
+         options->gateway.link.advertise}};
     Advertised address;
     Buf why = {0};
     for (size_t i = 0; i < sizeof all / sizeof all[0] && out_error->len == 0; i++)
@@ -493,6 +500,7 @@ Status options_check_start(const Options *options, Buf *out_error) {
                options_check_mqtt(options, out_error) == OK &&
                options_check_leafnodes(options, out_error) == OK &&
                options_check_cluster(options, out_error) == OK &&
+               options_check_gateway(options, out_error) == OK &&
                options_check_domains(options, out_error) == OK) {
         return check_names(options, out_error);
     }

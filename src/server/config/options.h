@@ -17,7 +17,7 @@
 #include "base/slice.h"
 #include "base/vec.h"
 #include "bus/bus.h"
-#include "cluster/cluster_options.h"
+#include "cluster/gateway_options.h"
 #include "front/client/client_cookies.h"
 #include "leafnode/leaf_options.h"
 #include "proto/conf.h"
@@ -287,6 +287,7 @@ typedef struct Options {
     MqttOptions mqtt;
     LeafOptions leafnodes;
     ClusterOptions cluster;
+    GatewayOptions gateway;
     Slice cluster_listen, cluster_routes; /* as the command line has them */
 
     TextList tags;
@@ -360,6 +361,7 @@ void options_write_tls_names(Buf *out);
 
 /* Part of options_check_start. */
 MUST_CHECK Status options_check_cluster(const Options *options, Buf *out_error);
+MUST_CHECK Status options_check_gateway(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_leafnodes(const Options *options, Buf *out_error);
 
 /* What a reload changes. out_changed gets the names of what it can apply, one a line. What waits
@@ -372,7 +374,7 @@ bool options_keep_jetstream(const Options *old, const Options *now);
 /* The same of what JetStream may do in one account. */
 bool options_keep_account_jetstream(const AccountOptions *a, const AccountOptions *b);
 
-/* Neither a cluster nor leafnodes are configured. */
+/* No cluster, gateway or leafnodes are configured. */
 bool options_is_standalone(const Options *options);
 
 /* Index in accounts; SIZE_MAX when there is none. */

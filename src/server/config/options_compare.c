@@ -239,5 +239,7 @@ void options_compare(const Options *old, Options *now, Buf *out_restart, Buf *ou
                   out_changed);
     compare_table(options_cluster_table(), &old->cluster, &now->cluster, arena, out_restart,
                   out_changed);
+    compare_table(options_gateway_table(), &old->gateway, &now->gateway, arena, out_restart,
+                  out_changed);
     feature_flags_compare(old, now, out_restart);
 }

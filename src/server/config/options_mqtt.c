@@ -60,15 +60,16 @@ void read_mqtt(OptionsReader *reader, const ConfValue *value, void *target) {
 }
 
 bool options_is_standalone(const Options *options) {
-    return options->cluster.port == 0 && options->leafnodes.port == 0 &&
-           options->leafnodes.remote_count == 0;
+    return options->cluster.port == 0 && options->gateway.link.port == 0 &&
+           options->leafnodes.port == 0 && options->leafnodes.remote_count == 0;
 }
 
 Status options_check_mqtt(const Options *options, Buf *out_error) {
     const MqttOptions *mqtt = &options->mqtt;
     if (mqtt->port == 0)
         return OK;
-    if (options->server_name.len == 0 && options->cluster.port != 0)
+    if (options->server_name.len == 0 &&
+        (options->cluster.port != 0 || gateway_names_others(&options->gateway)))
         buf_append_lit(out_error, "mqtt requires server name to be explicitly set");
     else if (options_check_door_login(options, &mqtt->login, "mqtt", out_error) != OK)
         return ERR_SYNTAX;

@@ -111,7 +111,7 @@ static const Directive top_rows[] = {
     READ("proxies", read_proxies, proxies),
     ROW("proxy_protocol", BOOL, proxy_protocol, 0, 0, NULL, NULL),
     READ("cluster", read_cluster, cluster),
-    READ("gateway", read_gateway, port),
+    READ("gateway", read_gateway, gateway),
     READ("leafnodes|leaf", read_leafnodes, leafnodes),
     READ("websocket|ws", read_websocket, websocket),
     READ("mqtt", read_mqtt, mqtt),

@@ -603,7 +603,6 @@ static void leafnodes_that_make_no_sense_are_refused(void **state) {
 
 static void options_of_later_releases_are_refused_by_name(void **state) {
     static const char *const cases[][2] = {
-        {"gateway { name: g }", "gateway"},
         {"tls { cert_store: WindowsCurrentUser }", "cert_store"},
         {"jetstream { tpm { keys_file: a } }", "tpm"},
     };

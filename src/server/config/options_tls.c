@@ -393,16 +393,25 @@ Status options_apply_tls_flags(Options *options, Buf *errors) {
 
 bool options_tls_at(const Options *options, size_t index, TlsSection *out) {
     const TlsSection fixed[] = {
-        {&options->tls, "Client", true},         {&options->websocket.tls, "Client", true},
-        {&options->mqtt.tls, "Client", true},    {&options->leafnodes.tls, "Leafnode", true},
-        {&options->cluster.tls, "Router", true}, {&options->operators.tls, "Resolver", false},
+        {&options->tls, "Client", true},
+        {&options->websocket.tls, "Client", true},
+        {&options->mqtt.tls, "Client", true},
+        {&options->leafnodes.tls, "Leafnode", true},
+        {&options->cluster.tls, "Router", true},
+        {&options->operators.tls, "Resolver", false},
+        {&options->gateway.link.tls, "Gateway", true},
     };
-    if (index >= COUNT(fixed) + options->leafnodes.remote_count)
+    const size_t gateways_at = COUNT(fixed) + options->leafnodes.remote_count;
+
+    if (index < COUNT(fixed))
+        *out = fixed[index];
+    else if (index < gateways_at)
+        *out =
+            (TlsSection){&options->leafnodes.remotes[index - COUNT(fixed)].tls, "Leafnode", false};
+    else if (index < gateways_at + options->gateway.remote_count)
+        *out = (TlsSection){&options->gateway.remotes[index - gateways_at].tls, "Gateway", false};
+    else
         return false;
-    *out = index < COUNT(fixed)
-               ? fixed[index]
-               : (TlsSection){&options->leafnodes.remotes[index - COUNT(fixed)].tls, "Leafnode",
-                              false};
     return true;
 }
 

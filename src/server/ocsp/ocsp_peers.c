@@ -240,7 +240,8 @@ OcspPeers *ocsp_peers_new(Worker *main, OcspAdvise *advise, void *cookie) {
  * with OpenSSL, so its responder is asked; an outage of that must not split the cluster. */
 static OcspPeerOptions options_of(const Options *options, const TlsOptions *tls) {
     OcspPeerOptions implied = OCSP_PEER_DEFAULTS;
-    if (tls->ocsp_peer.verify || tls != &options->cluster.tls || tls->is_insecure ||
+    const bool is_of_servers = tls == &options->cluster.tls || tls == &options->gateway.link.tls;
+    if (tls->ocsp_peer.verify || !is_of_servers || tls->is_insecure ||
         !staples_are_wanted(&options->ocsp, tls->context))
         return tls->ocsp_peer;
     implied.verify = implied.allow_when_unreachable = true;

@@ -110,7 +110,8 @@ void account_sync_on_peers(AccountSync *sync, size_t peers) {
     const Options *options = sync->facts ? *sync->facts->options : NULL;
     if (!options || options->operators.resolver.kind != RESOLVER_FULL)
         return;
-    const bool awaits_first_route = sync->tries == 0 && options->cluster.route_count > 0;
+    const bool awaits_first_route = sync->tries == 0 && (options->cluster.route_count > 0 ||
+                                                         gateway_names_others(&options->gateway));
     sync->peers = peers;
     if (peers > 0 || awaits_first_route) {
         sync->tries = 0;

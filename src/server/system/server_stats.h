@@ -10,7 +10,7 @@
 typedef struct ServerStats {
     ClientsStats clients;
     LeafStats leafs;
-    ClusterStats routes;
+    ClusterStats routes, gateways;
     BusStats bus;
     uint64_t dropped_responses;
     JetStreamUsage usage;
@@ -18,7 +18,7 @@ typedef struct ServerStats {
 /* Adds the counters of one worker, on that worker. The main worker has no bus. */
 void server_stats_add(ServerStats *sum, Worker *here);
 
-/* Messages of clients, leafnodes and routes together. */
+/* Messages of clients, leafnodes, routes and gateways together. */
 typedef struct ServerFlow {
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
 } ServerFlow;

@@ -10,6 +10,7 @@ typedef struct ServiceBody {
     int64_t offset, limit, state;
     uint64_t cid;
     Slice sort, user, mqtt_client, acc, account, filter_subject, test, stream, group;
+    Slice name, account_name; /* of /gatewayz */
     Slice accounts, consumer; /* true, or something else with other endpoints */
     /* Servers that others are not asked. */
     Slice server_name, host, cluster, domain, *tags;
@@ -48,6 +49,8 @@ static const JsonField body_fields[] = {
     TEXT_FIELD(test),
     TEXT_FIELD(stream),
     TEXT_FIELD(group),
+    TEXT_FIELD(name),
+    TEXT_FIELD(account_name),
     TEXT_FIELD(server_name),
     TEXT_FIELD(host),
     TEXT_FIELD(cluster),
@@ -121,6 +124,9 @@ static void write_query(Buf *query, const ServiceBody *body) {
     put_text(query, "filter_subject", body->filter_subject);
     put_text(query, "test", body->test);
     put_text(query, "stream", body->stream);
+    put_bool(query, "accs", slice_equal(body->accounts, LIT("true")));
+    put_text(query, "gw_name", body->name);
+    put_text(query, "acc_name", body->account_name);
 }
 
 static bool is_named(Slice have, Slice want, bool is_exact) {

@@ -7,6 +7,7 @@
 #include "io/thread.h"
 #include "jetstream/catalog/meta/meta_view.h"
 #include "leafnode/leafnodes.h"
+#include "monitor/gateway_servers.h"
 #include "monitor/gather.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -22,7 +23,8 @@ typedef struct Varz {
     bool *is_active; /* [account_count]; statsz only */
     size_t account_count;
     uint64_t active_accounts;
-    Buf routes; /* statsz only: a comma in front of each */
+    Buf routes;              /* statsz only: a comma in front of each */
+    GatewayServers gateways; /* statsz only */
 } Varz;
 
 static void visit(Gather *gather, Worker *here) {
@@ -109,20 +111,23 @@ static void write_process(Buf *out, const VarzFacts *facts, int64_t now) {
 }
 
 static void write_by_kind(Buf *out, const char *name, uint64_t clients, uint64_t routes,
-                          uint64_t leafs) {
+                          uint64_t gateways, uint64_t leafs) {
     json_add_name(out, name);
-    buf_printf(out, "{\"clients\":%llu,\"routes\":%llu,\"gateways\":0,\"leafs\":%llu}",
-               (unsigned long long)clients, (unsigned long long)routes, (unsigned long long)leafs);
+    buf_printf(out, "{\"clients\":%llu,\"routes\":%llu,\"gateways\":%llu,\"leafs\":%llu}",
+               (unsigned long long)clients, (unsigned long long)routes,
+               (unsigned long long)gateways, (unsigned long long)leafs);
 }
 
 static void write_slow(Buf *out, const ServerStats *sum) {
     write_by_kind(out, "slow_consumer_stats", sum->clients.slow_consumers,
-                  sum->routes.slow_consumers, sum->leafs.slow_consumers);
+                  sum->routes.slow_consumers, sum->gateways.slow_consumers,
+                  sum->leafs.slow_consumers);
 }
 
 static void write_stale(Buf *out, const ServerStats *sum) {
     write_by_kind(out, "stale_connection_stats", sum->clients.stale_connections,
-                  sum->routes.stale_connections, sum->leafs.stale_connections);
+                  sum->routes.stale_connections, sum->gateways.stale_connections,
+                  sum->leafs.stale_connections);
 }
 
 static void finish(Gather *gather) {
@@ -130,7 +135,7 @@ static void finish(Gather *gather) {
     const VarzFacts *facts = varz->facts;
     Buf *out = &varz->page->body;
     server_stats_add(&varz->sum, gather->main);
-    varz_write_settings(out, facts);
+    varz_write_settings(out, facts, gather->main->cluster);
     write_jetstream(out, varz, true);
     write_process(out, facts, clock_wall_ns());
     write_traffic(out, varz, gather->main);
@@ -199,6 +204,21 @@ static void write_troubles(Buf *out, const ServerStats *sum) {
         json_add_u64(out, "stalled_clients", sum->clients.stalled_clients);
 }
 
+static void write_gateways(Buf *out, GatewayServers *servers) {
+    gateway_servers_finish(servers);
+    for (size_t at = 0; at < servers->all.len;) {
+        const size_t first = at;
+        const LinkInfo sum = gateway_servers_next_cluster(servers, &at);
+        buf_append(out, first ? LIT(",{") : LIT(",\"gateways\":[{"));
+        json_add_u64(out, "gwid", sum.id);
+        json_add_text(out, "name", sum.remote_cluster);
+        write_flow(out, "sent", sum.counts.out_msgs, sum.counts.out_bytes);
+        write_flow(out, "received", sum.counts.in_msgs, sum.counts.in_bytes);
+        json_add_u64(out, "inbound_connections", at - first);
+        buf_append(out, at < servers->all.len ? LIT("}") : LIT("}]"));
+    }
+}
+
 static void finish_statsz(Gather *gather) {
     Varz *varz = CONTAINER_OF(gather, Varz, gather);
     const VarzFacts *facts = varz->facts;
@@ -227,7 +247,9 @@ static void finish_statsz(Gather *gather) {
         buf_append(out, slice_from_at(buf_slice(&varz->routes), 1));
         buf_append_char(out, ']');
     }
-    json_add_u64(out, "active_servers", 1 + remote_count(gather->main));
+    write_gateways(out, &varz->gateways);
+    const Cluster *cluster = gather->main->cluster;
+    json_add_u64(out, "active_servers", 1 + (cluster ? cluster_peer_count(cluster) : 0));
     if (facts->monitor->jetstream)
         write_jetstream(out, varz, false);
     json_add_u64(out, "gomaxprocs", (uint64_t)facts->options->workers);
@@ -235,6 +257,7 @@ static void finish_statsz(Gather *gather) {
     page_finish(varz->page);
     mem_free(varz->is_active);
     buf_done(&varz->routes);
+    gateway_servers_done(&varz->gateways);
     mem_free(varz);
 }
 
@@ -263,7 +286,8 @@ static void visit_for_statsz(Gather *gather, Worker *here) {
         }
     }
     if (here->cluster)
-        cluster_each_lane(here->cluster, add_route, &varz->routes);
+        cluster_each_lane(here->cluster, LINK_ROUTE, add_route, &varz->routes);
+    gateway_servers_add(&varz->gateways, here);
     visit(gather, here);
 }
 

@@ -21,8 +21,8 @@ typedef struct VarzFacts { /* owned by the server; immutable but for what a relo
     const Pages *pages;
     const OcspPeers *ocsp_peers;
     const AccountDirectory *directory;
-    int64_t start_ns;                                  /* wall */
-    uint16_t port, http_port, leaf_port, cluster_port; /* as bound */
+    int64_t start_ns;                                                /* wall */
+    uint16_t port, http_port, leaf_port, cluster_port, gateway_port; /* as bound */
 } VarzFacts;
 
 /* facts must live on. */

@@ -14,7 +14,7 @@ enum { ACCOUNTS_MAX = 1000 };
 
 typedef struct AccountStats {
     ClientsStats clients;
-    LinkCounts routes;
+    LinkCounts routes; /* and gateways */
     LeafStats leafs;
 } AccountStats;
 
@@ -45,7 +45,8 @@ static void visit(void *state, Worker *here) {
         ClientsStats clients;
         clients_account_stats(here->clients, i, &clients);
         clients_stats_add(&all->accounts.at[i].clients, &clients);
-        cluster_account_stats(here->cluster, i, &all->accounts.at[i].routes);
+        cluster_account_stats(here->cluster, LINK_ROUTE, i, &all->accounts.at[i].routes);
+        cluster_account_stats(here->cluster, LINK_GATEWAY, i, &all->accounts.at[i].routes);
         if (here->leafnodes)
             leafnodes_account_stats(here->leafnodes, i, &all->accounts.at[i].leafs);
     }

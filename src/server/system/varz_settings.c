@@ -1,6 +1,7 @@
 #include "server/system/varz_settings.h"
 
 #include "io/clock.h"
+#include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/url.h"
 #include "server/config/feature_flags.h"
@@ -134,7 +135,62 @@ static void write_cluster(Buf *out, const ClusterOptions *options, Slice name, u
     varz_write_certificate(out, &options->tls);
 }
 
-void varz_write_settings(Buf *out, const VarzFacts *facts) {
+typedef struct UrlWriter {
+    Buf *out;
+    size_t count;
+} UrlWriter;
+
+static void add_gateway_url(void *cookie, const ClusterUrl *url) {
+    UrlWriter *writer = cookie;
+    Buf address = {0};
+    url_write_address(&address, url->host, url->port);
+    if (writer->count++)
+        buf_append_char(writer->out, ',');
+    json_write_string(writer->out, buf_slice(&address));
+    buf_done(&address);
+}
+
+/* Another cluster also has the addresses that gossip has brought. */
+static void write_gateway_remote(Buf *out, const GatewayRemote *remote, const Cluster *main) {
+    UrlWriter urls = {out, 0};
+    buf_append_char(out, '{');
+    json_add_text(out, "name", remote->name);
+    if (remote->tls.is_set)
+        buf_printf(out, ",\"tls_timeout\":%g", remote->tls.timeout_s);
+    buf_append_lit(out, ",\"urls\":[");
+    if (main)
+        cluster_each_gateway_url(main, remote->name, add_gateway_url, &urls);
+    for (size_t i = urls.count ? remote->url_count : 0; i < remote->url_count; i++)
+        add_gateway_url(&urls, &remote->urls[i]);
+    buf_append_lit(out, "]}");
+}
+
+static void write_gateway(Buf *out, const VarzFacts *facts, const Cluster *main) {
+    const GatewayOptions *options = &facts->options->gateway;
+    const ClusterOptions *link = &options->link;
+    if (facts->gateway_port == 0)
+        return;
+    json_add_text(out, "name", link->name);
+    json_add_text(out, "host", link->host);
+    buf_printf(out, ",\"port\":%u,\"auth_timeout\":%g,\"tls_timeout\":%g", facts->gateway_port,
+               link->auth_timeout_s > 0 ? link->auth_timeout_s : 2, link->tls.timeout_s);
+    write_rules(out, &link->tls);
+    json_add_text_unless_empty(out, "advertise", link->advertise);
+    if (link->connect_retries > 0)
+        json_add_u64(out, "connect_retries", (uint64_t)link->connect_retries);
+    for (size_t i = 0; i < options->remote_count; i++) {
+        buf_append(out, i ? LIT(",") : LIT(",\"gateways\":["));
+        write_gateway_remote(out, &options->remotes[i], main);
+    }
+    if (options->remote_count)
+        buf_append_char(out, ']');
+    json_add_true_if(out, "reject_unknown", options->rejects_unknown);
+    if (link->write_deadline_ns > 0)
+        json_add_u64(out, "write_deadline", (uint64_t)link->write_deadline_ns);
+    varz_write_certificate(out, &link->tls);
+}
+
+void varz_write_settings(Buf *out, const VarzFacts *facts, const Cluster *main) {
     const Options *options = facts->options;
     const ClientOptions *clients = facts->clients;
     buf_append_char(out, '{');
@@ -173,7 +229,11 @@ void varz_write_settings(Buf *out, const VarzFacts *facts) {
     json_add_u64(out, "max_pending", clients->max_pending);
     buf_append_lit(out, ",\"cluster\":{");
     write_cluster(out, &options->cluster, clients->cluster, facts->cluster_port);
-    buf_append_lit(out, "},\"gateway\":{},\"leaf\":{");
+    if (!options->cluster.is_configured && facts->gateway_port)
+        json_add_text(out, "name", clients->cluster);
+    buf_append_lit(out, "},\"gateway\":{");
+    write_gateway(out, facts, main);
+    buf_append_lit(out, "},\"leaf\":{");
     write_leafnodes(out, &options->leafnodes, facts->leaf_port);
     buf_append_lit(out, "},\"mqtt\":{");
     write_mqtt(out, &options->mqtt, clients->mqtt_port);
