@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/share.h"
 #include "journal/raft/replica_private.h"
 #include "store/format/block.h"
 #include "store/format/witness_file.h"
@@ -335,6 +336,10 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
 void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
     group->is_index_file_lost = true;
     journal->store->is_index_file_lost = true;
+}
+
+bool journal_has_lost_records(const Journal *journal) {
+    return journal->store->report->damaged_records != 0;
 }
 
 static Status load_checkpoint(Replay *replay) {

@@ -182,6 +182,25 @@ def make_operations(binary, folder, steps, look):
     return make(binary, folder, [with_operations(step) for step in steps], look, cluster=cluster)
 
 
+def make_shared(binary, folder, steps, look):
+    """As make. Each step has new equal payloads, a unique one, and a copy of the first step's."""
+    cluster = Cluster(binary, jetstream=True)
+
+    def with_copies(step, words, shared):
+        def run(wire):
+            step(wire)
+            create(wire, "COPIES", ["copies.>"], 3)
+            for word in words:
+                replicated.publish(wire, f"copies.{word}", word * 7000)
+            until(lambda: all(member.get("/jsz").get("hw_chunks", {}).get("messages") == shared for member in cluster))
+
+        return run
+
+    saved = with_copies(steps[0], ("first", "first", "alone"), 2)
+    logged = with_copies(steps[1], ("first", "later", "later", "unique"), 5)
+    return make(binary, folder, [saved, logged], look, cluster=cluster)
+
+
 def make_filling(binary, folder, steps, look):
     """As make. n3 misses the second step, gets the catalog in parts, and is killed during a fill."""
     tiny = "checkpoint_bytes: 64KB, segment_bytes: 64KB"

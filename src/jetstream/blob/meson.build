@@ -4,6 +4,7 @@ jetstream_sources += files(
   'stream_blob.c',
   'stream_blob_put.c',
   'stream_blob_save.c',
+  'stream_fingerprints.c',
 )
 world_tests += files(
   'stream_blob_test.c',

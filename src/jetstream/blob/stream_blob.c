@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/message/copy_entry.h"
+#include "journal/maintenance/share.h"
 
 static BlobTable *table_of(const Stream *stream) {
     return stream->js->blobs;
@@ -33,10 +34,13 @@ void stream_blobs_configure(Stream *stream) {
     const JetStreamOptions *options = stream->js->options;
     size_t min = options->blob_bytes_min ? options->blob_bytes_min : BLOB_PAYLOAD_MIN;
     bool is_on = table_of(stream) && stream_is_file(stream) && options->is_deduplicated &&
-                 !stream->is_replicated && /* the other servers may lack the blob */
                  jetstream_limits(options, account_index(stream->account))->is_deduplicated &&
                  !looks_at_payloads(config) && !is_off_in_metadata(config);
-    stream->blobs->bytes_min = is_on ? min : SIZE_MAX;
+    /* The streams of all accounts that this server lacks are parked in the system account. */
+    bool is_parked = account_of(stream) == JETSTREAM_SYSTEM_ACCOUNT;
+    stream->blobs->bytes_min = is_on && !stream->is_replicated ? min : SIZE_MAX;
+    stream_fingerprints_configure(stream,
+                                  is_on && stream->is_replicated && !is_parked ? min : SIZE_MAX);
 }
 
 /* ---- applying ---- */
@@ -221,6 +225,17 @@ void stream_blob_dropped_all(Stream *stream) {
         let_go(stream, use);
     map64_done(&stream->blob_uses);
     stream->blob_uses = (Map64){0};
+    stream_drop_fingerprints(stream);
+}
+
+/* They stay for as long as removed ones do: a start may apply a note that had no effect here. */
+void stream_blobs_unpin(Stream *stream) {
+    StreamBlobs *blobs = stream->blobs;
+    for (size_t i = 0; i < blobs->pinned.len; i++) {
+        blob_retire(table_of(stream), blobs->pinned.at[i]);
+        vec_push(&blobs->dropped[0], blobs->pinned.at[i]);
+    }
+    vec_clear(&blobs->pinned);
 }
 
 static void unref_dropped(Stream *stream, unsigned age) {
@@ -243,6 +258,7 @@ void stream_blobs_age(Stream *stream) {
 void stream_blobs_give_back(Stream *stream) {
     stream_blob_forget_fresh(stream);
     stream_blob_dropped_all(stream);
+    stream_blobs_unpin(stream);
     for (unsigned age = 0; age < DROP_AGES; age++)
         unref_dropped(stream, age);
 }
@@ -252,6 +268,9 @@ void stream_blobs_give_back(Stream *stream) {
 void stream_blobs_new(Stream *stream) {
     stream->blobs = mem_zalloc(sizeof *stream->blobs);
     stream->blobs->stream = stream;
+    stream->blobs->shared_bytes_min = SIZE_MAX;
+    stream->blobs->repeated.appended = journal_share_requests(stream->js->journal);
+    list_init(&stream->blobs->repeated.payloads);
     stream_blob_put_init(stream);
     stream_blobs_configure(stream);
 }
@@ -279,6 +298,8 @@ void stream_blobs_free(Stream *stream) {
     uint64_t seq;
     void *use;
     stream_blob_put_done(stream);
+    stream_drop_fingerprints(stream);
+    vec_done(&blobs->pinned);
     stream->usage->blob_messages -= stream->blob_uses.len;
     stream->usage->blob_bytes -= blobs->bytes;
     map64_done_with_values(&stream->blob_uses);

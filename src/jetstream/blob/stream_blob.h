@@ -3,6 +3,9 @@
  * and behind it a small message that refers to it; or, when the account has that content already,
  * byte for byte, the message alone.
  *
+ * The entries of a replicated stream have whole payloads, as another server may lack the blob. Each
+ * replica turns repeated ones into blobs later (compact/stream_move_share.c).
+ *
  * The slot of such a message has MSG_REF in its place and the whole length in its size. What the
  * stream keeps of it beside that is a BlobUse (message/blob_read.h). */
 #pragma once
@@ -25,7 +28,7 @@ typedef struct FreshBlob {
     Shared *owner;
 } FreshBlob;
 
-/* Opened by blob/ alone, and by the functions below. */
+/* Opened by blob/ and compact/ alone, and by the functions below. */
 typedef struct StreamBlobs {
     Stream *stream;
     size_t bytes_min; /* of a payload that becomes a blob; SIZE_MAX: none does */
@@ -41,6 +44,13 @@ typedef struct StreamBlobs {
     struct FingerprintFetch *fetch; /* what it waits for otherwise; NULL: nothing */
     List waiting;                   /* drafts, each with a reserved slot in the journal */
     Task put_task;
+
+    /* Of a replicated stream. */
+    size_t shared_bytes_min; /* of a payload that becomes a blob if it is repeated; or SIZE_MAX */
+    Map64 inlines;           /* seq -> InlinePayload: those that are no blobs */
+    InlineQueue repeated;    /* of those */
+    uint64_t scan_seq;       /* from here on messages may be missing in inlines; 0: none is */
+    VEC(Blob *) pinned;      /* references, for notes that are on their way to the log */
 } StreamBlobs;
 
 void stream_blobs_new(Stream *stream);
@@ -107,10 +117,33 @@ void stream_blob_stored(Stream *stream, uint64_t seq, Blob *blob, size_t headers
 /* A message with MSG_REF goes; all go. */
 void stream_blob_dropped(Stream *stream, uint64_t seq);
 void stream_blob_dropped_all(Stream *stream);
+/* The notes that name the pinned blobs are applied or refused. */
+void stream_blobs_unpin(Stream *stream);
 /* At a save. */
 void stream_blobs_age(Stream *stream);
 /* The stream is deleted: nothing of it is needed. */
 void stream_blobs_give_back(Stream *stream);
+
+/* ---- stream_fingerprints.c ---- */
+
+void stream_add_fingerprint(Stream *stream, uint64_t seq, Slice payload);
+void stream_drop_fingerprint(Stream *stream, uint64_t seq);
+void stream_drop_fingerprints(Stream *stream);
+/* The log has the record of seq, with that payload in it. */
+static inline void stream_note_payload(Stream *stream, uint64_t seq, Slice payload) {
+    if (__builtin_expect(payload.len >= stream->blobs->shared_bytes_min, 0))
+        stream_add_fingerprint(stream, seq, payload);
+}
+/* That record is not live any more. */
+static inline void stream_forget_payload(Stream *stream, uint64_t seq) {
+    if (__builtin_expect(stream->blobs->inlines.len != 0, 0))
+        stream_drop_fingerprint(stream, seq);
+}
+void stream_fingerprints_configure(Stream *stream, size_t bytes_min);
+/* It is a replica that deduplicates, and no server can go back to a release that does not. */
+bool stream_may_share(const Stream *stream);
+void stream_fingerprints_save(Stream *stream, Buf *out);
+MUST_CHECK Status stream_fingerprints_load(Stream *stream, Slice bytes);
 
 /* ---- stream_blob_save.c ---- */
 

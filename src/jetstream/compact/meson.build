@@ -1,4 +1,5 @@
-# Moves live records out of segments of the log that shall be given up, and compresses old ones.
+# Moves live records out of segments of the log that shall be given up, compresses old ones,
+# and turns the repeated payloads of replicas into blobs.
 # May include blob/ and what is below it.
 jetstream_sources += files(
   'stream_move.c',
@@ -6,6 +7,7 @@ jetstream_sources += files(
   'stream_move_blob.c',
   'stream_move_find.c',
   'stream_move_read.c',
+  'stream_move_share.c',
 )
 world_tests += files(
   'stream_blob_move_test.c',

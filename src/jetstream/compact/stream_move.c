@@ -33,6 +33,7 @@ static void finish(StreamMove *self) {
     if (self->fetch)
         self->fetch->move = NULL;
     stream_move_leave_blob(self);
+    stream_move_leave_sharing(self);
     vec_done(&self->found);
     vec_done(&self->found_blobs);
     moved_writer_done(&self->entry);
@@ -159,6 +160,8 @@ static void on_fetched(void *cookie, Status status) {
     StreamMove *self = fetch->move;
     if (self) {
         self->fetch = NULL;
+        self->fetched = status;
+        self->fetched_place = fetch->place;
         if (status == ERR_CORRUPT && !fetch->is_blob)
             stream_note_unreadable(self->stream, fetch->seq, fetch->place);
         if (status != OK)
@@ -220,15 +223,21 @@ static bool read_some(StreamMove *self, uint64_t began_ns) {
 
 /* ---- the whole ---- */
 
+static Phase first_phase(const GroupMove *move) {
+    return move->kind == MOVE_SHARE ? PHASE_SHARING : PHASE_WALKING;
+}
+
 /* Everything that was found was appended, and came back. True: it is over. */
 static bool end_or_go_on(StreamMove *self) {
     GroupMove *move = self->move;
+    if (self->sharing)
+        stream_move_end_sharing_piece(self);
     move->is_cut_short |= self->has_failed || move->bytes_left == 0;
     if (move->is_cut_short || self->is_walked) {
         finish(self);
         return true;
     }
-    self->phase = PHASE_WALKING;
+    self->phase = first_phase(move);
     return false;
 }
 
@@ -262,6 +271,11 @@ static void run_slice(Task *task) {
             end_piece(self);
             self->phase = PHASE_LANDING;
         }
+        if (self->phase == PHASE_SHARING) {
+            if (!stream_move_share(self, began_ns))
+                return;
+            self->phase = PHASE_LANDING;
+        }
         if (self->in_flight || end_or_go_on(self))
             return;
         if (!stream_move_has_time(began_ns, 1, &left)) {
@@ -290,20 +304,26 @@ void stream_move_completed(Stream *stream, Status status) {
         worker_run_next_turn(stream->group.home, &self->task);
 }
 
+static bool may_have_work(Stream *stream, GroupMoveKind kind) {
+    if (kind == MOVE_SHARE)
+        return stream_has_payloads_to_share(stream);
+    if (!stream->state.messages || (kind == MOVE_LOOK && stream->is_unpackable))
+        return false;
+    return kind == MOVE_OUT || stream->config->compression_s2;
+}
+
 bool stream_move(JournalGroup *group, GroupMove *move) {
     Stream *stream = (Stream *)group;
-    if (stream->move || !stream->state.messages)
-        return false;
-    if (move->kind != MOVE_OUT && !stream->config->compression_s2)
-        return false;
-    if (move->kind == MOVE_LOOK && stream->is_unpackable)
+    if (stream->move || !may_have_work(stream, move->kind))
         return false;
     StreamMove *self = mem_zalloc(sizeof *self);
     self->stream = stream;
     self->move = move;
+    self->phase = first_phase(move);
     task_init(&self->task, run_slice);
     timer_init(&self->timer, on_timer);
-    if (stream_move_find(self, clock_mono_ns()) && self->is_walked && !self->found.len) {
+    if (self->phase == PHASE_WALKING && stream_move_find(self, clock_mono_ns()) &&
+        self->is_walked && !self->found.len) {
         vec_done(&self->found);
         mem_free(self);
         return false;

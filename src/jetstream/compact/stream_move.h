@@ -28,6 +28,8 @@ void stream_note_unreadable(Stream *stream, uint64_t seq, LogPosition place);
  * others (removed, or moved since) stay as they are. */
 void stream_apply_moved(Stream *stream, const Record *record, LogPosition place);
 void stream_apply_frame(Stream *stream, const Record *record, LogPosition place);
+/* is_live: not in recovery. */
+void stream_apply_shared(Stream *stream, const Record *record, LogPosition place, bool is_live);
 
 /* An entry with PROPOSED_MOVED was applied (OK) or refused. */
 void stream_move_completed(Stream *stream, Status status);

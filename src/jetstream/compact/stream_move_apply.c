@@ -1,6 +1,7 @@
 /* Applies entries that moved records: their messages lie elsewhere from now on. */
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/message/messages.h"
+#include "journal/maintenance/share.h"
 #include "store/log/log_traces.h"
 
 /* Whether the record is that of the message. */
@@ -70,5 +71,88 @@ void stream_apply_frame(Stream *stream, const Record *record, LogPosition place)
         size_t subject_len = stream_slot_subject(stream, &slot).len;
         if (member.bytes == stream_record_bytes(subject_len, slot.size))
             take_new_place(stream, member.seq, &slot, subject_len, member.place);
+    }
+}
+
+/* ---- RECORD_SHARED ---- */
+
+static bool refers_for(const Stream *stream, const MsgSlot *slot, const MovedMember *member,
+                       RecordRef *out_ref) {
+    const Record *record = &member->record;
+    size_t subject_len = stream_slot_subject(stream, slot).len;
+    return record_ref_read(record, out_ref) &&
+           record->headers.len + out_ref->len == (slot->size & MSG_LEN_MASK) &&
+           member->bytes == blob_msg_bytes(subject_len, record->headers.len, slot->size);
+}
+
+/* A start has not come across the blob that a note names. It may be gone: an earlier start has
+ * passed over the note, and nothing else needed the blob; or a power cut with sync_interval has
+ * taken it, and left the later note. The message's old record is then the better one. */
+static bool is_old_record_safer(const Stream *stream, LogPosition old, LogPosition blob) {
+    Journal *journal = stream->js->journal;
+    const Log *log = journal_log(journal);
+    return log_size_of(log, log_position_segment(old)) &&
+           (!log_size_of(log, log_position_segment(blob)) || journal_has_lost_records(journal));
+}
+
+/* A reference; NULL: the message does without. */
+static Blob *take_blob(Stream *stream, LogPosition old, const RecordRef *ref, BlobSpot brought,
+                       bool is_live) {
+    BlobTable *table = stream->js->blobs;
+    if (!ref->place && !brought.place)
+        return NULL;
+    Blob *blob = blob_take(table, (uint32_t)account_index(stream->account), ref->id, ref->len);
+    if (!ref->place) {
+        blob_offer(table, blob, brought, false);
+        return blob;
+    }
+    BlobState state = blob_state(table, blob);
+    if (!is_live && !blob_state_is_good(&state) && is_old_record_safer(stream, old, ref->place)) {
+        blob_unref(table, blob);
+        return NULL;
+    }
+    blob_suggest(table, blob, (BlobSpot){ref->place, ref->bytes});
+    return blob;
+}
+
+/* False: the message stays as it is. */
+static bool share(Stream *stream, const MovedMember *member, BlobSpot brought, bool is_live) {
+    const MsgSlot *found = msg_index_get(stream->index, member->seq);
+    RecordRef ref;
+    if (!found || found->place != member->from || found->size & MSG_UNSEEN)
+        return false;
+    const MsgSlot slot = *found;
+    Blob *blob = refers_for(stream, &slot, member, &ref)
+                     ? take_blob(stream, slot.place, &ref, brought, is_live)
+                     : NULL;
+    if (!blob)
+        return false;
+    stream_forget_payload(stream, member->seq);
+    take_new_place(stream, member->seq, &slot, member->record.subject.len, member->place | MSG_REF);
+    stream_blob_stored(stream, member->seq, blob, member->record.headers.len);
+    blob_unref(stream->js->blobs, blob);
+    return true;
+}
+
+/* A start applies a replica's notes before its entries, so it may not know the message yet. An
+ * erasure of that message must find the note all the same. */
+static void leave_note(Stream *stream, const MovedMember *member, LogPosition note) {
+    const MsgSlot *slot = msg_index_get(stream->index, member->seq);
+    if (member->seq > stream->state.last_seq || (slot && slot->size & MSG_UNSEEN))
+        log_note_copy(journal_log(stream->js->journal), note, LOG_TRACE_ANY);
+    else
+        leave_copy(stream, slot, member->from, note);
+}
+
+void stream_apply_shared(Stream *stream, const Record *record, LogPosition place, bool is_live) {
+    MovedScan scan;
+    MovedMember member;
+    BlobSpot brought = {0};
+    moved_scan(&scan, record, place);
+    while (moved_next(&scan, false, &member)) {
+        if (member.record.type == RECORD_BLOB)
+            brought = (BlobSpot){member.place, (uint32_t)member.bytes};
+        else if (!share(stream, &member, brought, is_live))
+            leave_note(stream, &member, place);
     }
 }

@@ -1,4 +1,4 @@
-/* What stream_move.c and stream_move_find.c share. */
+/* What the files of a move share. */
 #pragma once
 
 #include "base/vec.h"
@@ -16,7 +16,7 @@ typedef struct ReadyFrame {
     size_t heads_len, block_len;
 } ReadyFrame;
 
-typedef enum Phase { PHASE_WALKING, PHASE_READING, PHASE_LANDING } Phase;
+typedef enum Phase { PHASE_WALKING, PHASE_READING, PHASE_SHARING, PHASE_LANDING } Phase;
 
 struct StreamMove {
     Stream *stream;
@@ -40,6 +40,9 @@ struct StreamMove {
     unsigned passed;                      /* pieces that were not even tried since */
     struct MoveFetch *fetch;              /* NULL: none under way */
     struct BlobPacking *packing, *packed; /* likewise; packed: it is done */
+    struct Sharing *sharing;              /* of MOVE_SHARE */
+    Status fetched;                       /* the outcome of the last fetch, */
+    LogPosition fetched_place;            /* and what it read */
     unsigned in_flight;                   /* entries that were appended */
     bool has_failed;                      /* one was refused */
     bool is_walked;                       /* nothing more will be found */
@@ -62,6 +65,14 @@ void stream_move_fetch(StreamMove *self, const Candidate *one, size_t bytes);
 bool stream_move_blob(StreamMove *self, const Candidate *one);
 /* Forgets what is being compressed. */
 void stream_move_leave_blob(StreamMove *self);
+
+/* stream_move_share.c. False: nothing, or not now; the stream then asks for another round. */
+bool stream_has_payloads_to_share(Stream *stream);
+/* Appends the notes of one piece. False: it has to wait; the move goes on with it then. */
+bool stream_move_share(StreamMove *self, uint64_t began_ns);
+/* Those notes are applied or refused. */
+void stream_move_end_sharing_piece(StreamMove *self);
+void stream_move_leave_sharing(StreamMove *self);
 
 /* stream_move_find.c: from self->seq on, until there is enough to be read, or no more. False: there
  * was no time for more. */

@@ -117,6 +117,18 @@ static void apply_blob(Stream *stream, const Entry *entry) {
     stream_move_completed(stream, OK);
 }
 
+static void apply_move(Stream *stream, const Entry *entry) {
+    const Record *record = entry->record;
+    if (record->type == RECORD_MOVED)
+        stream_apply_moved(stream, record, entry->place);
+    else if (record->type == RECORD_FRAME)
+        stream_apply_frame(stream, record, entry->place);
+    else
+        stream_apply_shared(stream, record, entry->place, entry->context != NULL);
+    if (entry->context)
+        stream_move_completed(stream, OK);
+}
+
 /* The leader knows already what it delivered; the followers learn it from the entry. */
 static void apply_consumer(Stream *stream, const Record *record, const ProposalContext *context) {
     ApiCall *call = context ? context->pointer : NULL;
@@ -199,14 +211,9 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     case RECORD_TXN_OUTCOME:
         return apply_batch(stream, entry);
     case RECORD_MOVED:
-        stream_apply_moved(stream, record, entry->place);
-        if (context)
-            stream_move_completed(stream, OK);
-        break;
     case RECORD_FRAME:
-        stream_apply_frame(stream, record, entry->place);
-        if (context)
-            stream_move_completed(stream, OK);
+    case RECORD_SHARED:
+        apply_move(stream, entry);
         break;
     case RECORD_EXPIRE:
         republish_apply_position(stream, record->payload);

@@ -56,8 +56,9 @@ static const Section sections[] = {
     /* Of this store alone: a fill leaves them out. */
     {BLOBS_SECTION, stream_blobs_save, stream_blobs_load},
     {41, save_fill, load_fill},
+    {42, stream_fingerprints_save, stream_fingerprints_load},
 };
-enum { SECTION_COUNT = sizeof sections / sizeof sections[0], LOCAL_SECTIONS = 2 };
+enum { SECTION_COUNT = sizeof sections / sizeof sections[0], LOCAL_SECTIONS = 3 };
 
 static void save_sections(Stream *stream, size_t end, Buf *out) {
     Buf all = {0}, bytes = {0};

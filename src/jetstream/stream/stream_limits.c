@@ -160,6 +160,8 @@ static void drop_one(Stream *stream, uint64_t seq, RemovalKind kind, bool is_by_
     drop_bytes(stream, &slot, subject.len);
     if (slot.place & MSG_REF)
         stream_blob_dropped(stream, seq);
+    else
+        stream_forget_payload(stream, seq);
     if (!(slot.place & MSG_IN_HEAP) && !(slot.size & MSG_UNSEEN))
         msg_index_drop_bytes(stream->index, seq, slot.place & ~MSG_REF,
                              stream_live_bytes(subject.len, slot.place, slot.size));

@@ -240,6 +240,7 @@ void stream_place(JournalGroup *group, const Record *record, LogPosition place) 
             place_message(stream, &member, member_place);
         break;
     case RECORD_MOVED:
+    case RECORD_SHARED:
         moved_scan(&moved, record, place);
         while (moved_next(&moved, true, &moved_member))
             place_message(stream, &moved_member.record, moved_member.place);
@@ -257,8 +258,9 @@ void stream_place_damaged(JournalGroup *group, const Record *record, LogPosition
     Stream *stream = (Stream *)group;
     const char *start = record->subject.ptr - RECORD_HEADER_BYTES;
     size_t len = record_bytes(record), used;
-    if (!stream->unseen || (!record_type_is_batch(record->type) &&
-                            record->type != RECORD_TXN_OUTCOME && record->type != RECORD_MOVED))
+    if (!stream->unseen ||
+        (!record_type_is_batch(record->type) && record->type != RECORD_TXN_OUTCOME &&
+         record->type != RECORD_MOVED && record->type != RECORD_SHARED))
         return;
     Placing *placing = placing_of(stream);
     Record member;

@@ -67,6 +67,8 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
                      stream_live_bytes(msg->subject.len, msg->place, size));
         if (msg->place & MSG_REF)
             stream_blob_stored(stream, seq, msg->blob, msg->headers.len);
+        else
+            stream_note_payload(stream, seq, msg->payload);
     } else {
         Shared *heap = heap_msg_new(msg->subject, msg->headers, msg->payload);
         slot->place = heap_place(heap);

@@ -7,7 +7,8 @@
  * larger than what is live in it; at last the log goes on in a smaller segment. When much of the
  * store is removed, checkpoints follow at once, and spare segments go without the usual wait. When
  * space is low, whatever yields most goes first, as far as there is room for it. Otherwise erasures
- * go first (clean_erase.c). */
+ * go first (clean_erase.c). Replicas deduplicate their payloads in rounds of the same kind
+ * (share.h). */
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -15,6 +16,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/share.h"
 #include "store/log/log_space.h"
 
 enum {
@@ -49,6 +51,8 @@ enum {
     CLEAN_MEASURED_SEGMENTS = 64,
     /* Of log that one round takes. */
     CLEAN_ROUND_BYTES = 256 * 1024 * 1024,
+    /* What one round of sharing reads and writes while clients write. */
+    CLEAN_SHARE_BUSY_BYTES = 64 * 1024 * 1024,
     /* Steps of a segment's size. */
     CLEAN_SEGMENT_STEP = 4,
     CLEAN_SEGMENT_BYTES_MIN = 4 * 1024 * 1024,
@@ -76,6 +80,9 @@ struct Cleaner {
     CleanOrder order;
     Packer packer;
     Eraser eraser;
+    AtomicCount share_requests;
+    uint64_t share_requests_seen; /* when the last round of sharing began */
+    bool has_shared; /* that round came to its end, and the cleaner has not looked since */
     uint64_t shrunk; /* number of the segment that the log shall leave for a smaller one */
     unsigned shrink_tries;
     uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
@@ -112,6 +119,17 @@ void cleaner_free(Cleaner *cleaner) {
     eraser_done(&cleaner->eraser);
     vec_done(&cleaner->tried);
     mem_free(cleaner);
+}
+
+AtomicCount *journal_share_requests(Journal *journal) {
+    Cleaner *cleaner = journal->store->cleaner;
+    return cleaner ? &cleaner->share_requests : NULL;
+}
+
+void journal_request_share(Journal *journal) {
+    AtomicCount *requests = journal_share_requests(journal);
+    if (requests)
+        (void)atomic_count_add(requests, 1);
 }
 
 /* --- looking --- */
@@ -272,7 +290,10 @@ static void on_round_done(void *cookie, const GroupMove *move) {
     LogSegment segment;
     cleaner->round = NULL;
     forget_gone(cleaner);
-    if (move->kind != MOVE_OUT) {
+    if (move->kind == MOVE_SHARE) {
+        cleaner->has_shared = !move->is_cut_short;
+        (void)atomic_count_add(&cleaner->share_requests, move->is_cut_short);
+    } else if (move->kind != MOVE_OUT) {
         Look seen;
         look(cleaner, &seen);
         packer_note(&cleaner->packer, &cleaner->order, move, worthwhile(cleaner, &seen));
@@ -429,6 +450,26 @@ static bool erase(Cleaner *cleaner) {
     return step == ERASE_ROUND ? begin(cleaner) : step != ERASE_NOTHING;
 }
 
+static bool has_share_requests(const Cleaner *cleaner) {
+    const JournalStore *store = cleaner->store;
+    return atomic_count_get(&cleaner->share_requests) != cleaner->share_requests_seen &&
+           !log_is_tight(store->log) && !log_is_failed(store->log) &&
+           !checkpointer_is_disabled(store->checkpointer);
+}
+
+/* A trickle of repeated payloads gets every other look, so that the cleaner tidies too. */
+static bool share_payloads(Cleaner *cleaner) {
+    bool is_passed_over = cleaner->has_shared;
+    cleaner->has_shared = false;
+    if (is_passed_over || !has_share_requests(cleaner))
+        return false;
+    cleaner->share_requests_seen = atomic_count_get(&cleaner->share_requests);
+    cleaner->order =
+        (CleanOrder){.kind = MOVE_SHARE,
+                     .bytes_max = cleaner->has_news ? CLEAN_SHARE_BUSY_BYTES : CLEAN_ROUND_BYTES};
+    return begin(cleaner);
+}
+
 /* What the rounds of an idle store waste themselves (parts of pages, ends of segments) is not given
  * up by more of them. */
 static bool was_in_vain(const Cleaner *cleaner, const Look *seen, uint64_t little) {
@@ -486,7 +527,8 @@ static bool decide(Cleaner *cleaner) {
     }
     if (packer_choose_old(&cleaner->packer, cleaner->store, &cleaner->order))
         return begin(cleaner);
-    return cleaner->idle_looks >= CLEAN_IDLE_LOOKS && tidy(cleaner, &seen);
+    return share_payloads(cleaner) ||
+           (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && tidy(cleaner, &seen));
 }
 
 /* True when clients have written something since the last look. */
@@ -522,7 +564,7 @@ static void on_timer(Timer *timer) {
         cleaner->has_news = cleaner->round || watch(cleaner, now_ns);
         is_caught_up = !decide(cleaner) && !cleaner->has_news &&
                        cleaner->idle_looks > CLEAN_IDLE_LOOKS &&
-                       !eraser_has_work(&cleaner->eraser, store);
+                       !eraser_has_work(&cleaner->eraser, store) && !has_share_requests(cleaner);
     }
     if (is_caught_up) {
         interval_ns = (interval_ns * CLEAN_QUIET_FACTOR) << cleaner->quiet_doublings;
@@ -541,7 +583,7 @@ static bool has_changed(const Cleaner *cleaner) {
     const JournalStore *store = cleaner->store;
     return log_head(store->log) != cleaner->head ||
            checkpointer_generation(store->checkpointer) != cleaner->looked_generation ||
-           eraser_has_work(&cleaner->eraser, store);
+           eraser_has_work(&cleaner->eraser, store) || has_share_requests(cleaner);
 }
 
 void cleaner_consider(Cleaner *cleaner) {

@@ -2,8 +2,8 @@
  *
  * An entry of it has a term above 0. A record with term 0 and index 0 is a note: what this store
  * alone knows. It takes no index and is never sent. Notes are those below, and records that say
- * where others lie (RECORD_MOVED, RECORD_FRAME, RECORD_BLOB). Before a group was replicated, its
- * entries have term 0 and an index. */
+ * where others lie (RECORD_MOVED, RECORD_FRAME, RECORD_BLOB, RECORD_SHARED). Before a group was
+ * replicated, its entries have term 0 and an index. */
 #pragma once
 
 #include <stddef.h>

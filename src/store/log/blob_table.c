@@ -34,6 +34,13 @@ struct Blob {
     bool is_dead; /* the log counts it as such: all references are retired */
 };
 
+/* The inline payloads of one key. */
+typedef struct InlineCount {
+    FingerprintKey key;
+    uint64_t payloads;
+    InlinePayload *single; /* it is not repeated so far; NULL: all were queued */
+} InlineCount;
+
 /* Records that others have taken the place of, of one log segment. */
 typedef struct Replaced {
     LogPosition place; /* of one of them */
@@ -45,7 +52,8 @@ struct BlobTable {
     Lock lock;
     VEC(Replaced) replaced;
     Log *log;
-    Map blobs; /* FingerprintKey -> the newest Blob, which has the key */
+    Map blobs;   /* FingerprintKey -> the newest Blob, which has the key */
+    Map inlines; /* FingerprintKey -> InlineCount */
     uint8_t secret[HASH_SECRET_BYTES];
     BlobTotals totals; /* of those with a place */
 };
@@ -88,6 +96,7 @@ void blob_table_free(BlobTable *table) {
             mem_free(blob);
         }
     map_done(&table->blobs);
+    map_done_with_values(&table->inlines);
     vec_done(&table->replaced);
     lock_done(&table->lock);
     mem_free(table);
@@ -177,6 +186,94 @@ Blob *blob_add(BlobTable *table, uint32_t account, const uint8_t *hash, uint32_t
     return blob;
 }
 
+/* ---- payloads that are no blobs ---- */
+
+static void enqueue(InlinePayload *payload) {
+    if (payload->count->single == payload)
+        payload->count->single = NULL;
+    if (!link_is_listed(&payload->link))
+        list_push_back(&payload->queue->payloads, &payload->link);
+    if (payload->queue->appended)
+        (void)atomic_count_add(payload->queue->appended, 1);
+}
+
+static bool is_repeated(const BlobTable *table, const InlineCount *count) {
+    const Blob *blob = map_get(&table->blobs, key_of(&count->key));
+    while (blob && (!blob->place || blob->is_damaged || blob->is_dead))
+        blob = blob->like;
+    return blob || count->payloads > 1;
+}
+
+void inline_payload_add(BlobTable *table, InlinePayload *payload, uint32_t account,
+                        const uint8_t *hash, uint32_t len) {
+    FingerprintKey key = make_key(account, hash, len);
+    link_init(&payload->link);
+    lock_take(&table->lock);
+    InlineCount *count = map_get(&table->inlines, key_of(&key));
+    if (!count) {
+        count = mem_alloc(sizeof *count);
+        *count = (InlineCount){.key = key};
+        (void)map_put(&table->inlines, key_of(&count->key), count);
+    }
+    payload->count = count;
+    count->payloads++;
+    if (count->single)
+        enqueue(count->single);
+    if (is_repeated(table, count))
+        enqueue(payload);
+    else
+        count->single = payload;
+    lock_give(&table->lock);
+}
+
+void inline_payload_remove(BlobTable *table, InlinePayload *payload) {
+    InlineCount *count = payload->count;
+    lock_take(&table->lock);
+    list_remove(&payload->link);
+    if (count->single == payload)
+        count->single = NULL;
+    if (--count->payloads == 0)
+        mem_free(map_remove(&table->inlines, key_of(&count->key)));
+    lock_give(&table->lock);
+}
+
+void inline_payload_queue(BlobTable *table, InlinePayload *payload) {
+    lock_take(&table->lock);
+    enqueue(payload);
+    lock_give(&table->lock);
+}
+
+bool inline_payloads_are_queued(BlobTable *table, const InlineQueue *queue) {
+    lock_take(&table->lock);
+    bool is_empty = list_is_empty(&queue->payloads);
+    lock_give(&table->lock);
+    return !is_empty;
+}
+
+Status inline_payloads_take(BlobTable *table, InlineQueue *queue, uint64_t *out_seq) {
+    Status status = ERR_NOT_FOUND;
+    lock_take(&table->lock);
+    Link *link = list_pop_front(&queue->payloads);
+    if (link) {
+        InlinePayload *payload = CONTAINER_OF(link, InlinePayload, link);
+        status = is_repeated(table, payload->count) ? OK : ERR_AGAIN;
+        if (status == OK)
+            *out_seq = payload->seq;
+        else
+            payload->count->single = payload;
+    }
+    lock_give(&table->lock);
+    return status;
+}
+
+const uint8_t *inline_payload_hash(const InlinePayload *payload) {
+    return payload->count->key.hash;
+}
+
+uint32_t inline_payload_len(const InlinePayload *payload) {
+    return payload->count->key.len;
+}
+
 /* ---- by id ---- */
 
 Blob *blob_take(BlobTable *table, uint32_t account, const uint8_t *id, uint32_t len) {
@@ -262,6 +359,9 @@ void blob_unref_retired(BlobTable *table, Blob *blob) {
 static void put_at(BlobTable *table, Blob *blob, BlobSpot spot) {
     log_add_live(table->log, spot.place, spot.bytes);
     if (!blob->place) {
+        const InlineCount *count = map_get(&table->inlines, key_of(&blob->key));
+        if (count && count->single)
+            enqueue(count->single);
         table->totals.blobs++;
         table->totals.bytes += blob->key.len;
     }

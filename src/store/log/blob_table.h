@@ -12,7 +12,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/list.h"
 #include "base/slice.h"
+#include "io/atomic_count.h"
 #include "store/format/record.h"
 #include "store/log/log.h"
 
@@ -96,6 +98,37 @@ static inline bool blob_state_is_good(const BlobState *state) {
 /* They never change. */
 const uint8_t *blob_id(const Blob *blob);
 uint32_t blob_len(const Blob *blob);
+
+/* ---- payloads that are no blobs ---- */
+
+/* The table appends to it on any thread, so only these functions may touch the list. */
+typedef struct InlineQueue {
+    List payloads;
+    AtomicCount *appended; /* rises with each; NULL: nobody asks */
+} InlineQueue;
+
+/* A large payload that lies in its message. It is repeated when its account has another one of that
+ * fingerprint and length, or a live blob. The table then appends it to its owner's queue. */
+typedef struct InlinePayload {
+    Link link;
+    InlineQueue *queue; /* set by the owner */
+    uint64_t seq;       /* likewise */
+    struct InlineCount *count;
+} InlinePayload;
+
+/* The table keeps the pointer until inline_payload_remove. */
+void inline_payload_add(BlobTable *table, InlinePayload *payload, uint32_t account,
+                        const uint8_t *hash, uint32_t len);
+void inline_payload_remove(BlobTable *table, InlinePayload *payload);
+/* Queues one that was taken, once more. */
+void inline_payload_queue(BlobTable *table, InlinePayload *payload);
+bool inline_payloads_are_queued(BlobTable *table, const InlineQueue *queue);
+/* Takes the first one off the queue. ERR_AGAIN: it is not repeated any more, and is queued when it
+ * is again. ERR_NOT_FOUND: the queue is empty. */
+MUST_CHECK Status inline_payloads_take(BlobTable *table, InlineQueue *queue, uint64_t *out_seq);
+/* They never change. */
+const uint8_t *inline_payload_hash(const InlinePayload *payload);
+uint32_t inline_payload_len(const InlinePayload *payload);
 
 /* Blobs in the log. */
 typedef struct BlobTotals {

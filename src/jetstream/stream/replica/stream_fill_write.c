@@ -144,6 +144,8 @@ static void add_message(Stream *stream, const MovedMember *member) {
         log_add_live(journal_log(stream->js->journal), member->place, member->bytes);
         stream_link(stream, id, member->seq, slot);
     }
+    if (record->type == RECORD_PUBLISH)
+        stream_note_payload(stream, member->seq, record->payload);
     state->last_seq = member->seq;
     if (state->messages == 1)
         state->first_seq = member->seq;

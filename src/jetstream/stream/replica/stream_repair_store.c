@@ -63,6 +63,7 @@ static void replace(Stream *stream, const MovedMember *member, MsgSlot slot) {
         ttl_queue_push(&stream->parts->expiry.ttls,
                        stream_ttl_flags(&ask, slot.time_ns, &(uint32_t){0}), member->seq);
     }
+    stream_note_payload(stream, member->seq, message->payload);
     stream_mark_whole(stream, member->seq);
 }
 
