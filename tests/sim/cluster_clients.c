@@ -204,10 +204,20 @@ Request *client_create(unsigned via, Book *book) {
                 config_of(book, book->replicas));
 }
 
+/* It gets the newest medium payload that its subject has not had, or is the first to have one. */
+static void repeat_payload(Value *value) {
+    for (const Value *other = value; other-- > ledger.values && !value->original;)
+        if (other->is_medium && !ledger_find_equal(other, value->book->number, value->key))
+            value->original = other;
+    value->is_medium = !value->original;
+}
+
 static Value *new_value(Book *book) {
     ASSERT(ledger.value_count < VALUES_MAX);
     Value *value = &ledger.values[ledger.value_count++];
     *value = (Value){.book = book, .key = pick(KEYS), .has_id = book->kind == BOOK_LOG && pick(2)};
+    if (world.repeats_payloads && pick(4) == 0)
+        repeat_payload(value);
     return value;
 }
 
@@ -357,6 +367,12 @@ Request *client_publish(unsigned via, Book *book) {
     return send_value(via, value);
 }
 
+Request *client_publish_equal(unsigned via, Book *book, unsigned key, const Value *original) {
+    Value *value = new_value(book);
+    *value = (Value){.book = book, .key = key, .is_medium = !original, .original = original};
+    return send_value(via, value);
+}
+
 static void count_in_a_batch(unsigned via, Book *book) {
     for (unsigned at = 1, count = 2 + pick(3), id = request_count; at <= count; at++)
         (void)ask(via, (Request){book}, text("s%u.0", book->number),
@@ -422,8 +438,9 @@ static void retry(unsigned via, const Book *book) {
 static void on_read(const Request *request, const Answer *answer) {
     uint64_t seq = number_after(answer->headers, "Nats-Sequence: ");
     if (seq != UINT64_MAX) {
+        Slice subject = slice_of_text(text("s%u.%u", request->book->number, request->key));
         if (answer->payload[0] || request->book->kind != BOOK_MIXED) /* else the server made it */
-            ledger_note_stored(ledger_value_of(slice_of_text(answer->payload)), seq);
+            ledger_note_stored(ledger_value_of(subject, slice_of_text(answer->payload)), seq);
         ledger_note_read(request->book, request->key, request->number, seq);
     } else if (strstr(answer->headers, "404 Message Not Found")) {
         ledger_note_read(request->book, request->key, request->number, 0);
@@ -574,7 +591,7 @@ static void on_delivery(const Message *message) {
     seed_tell("  delivered: %.*s\n", SLICE_ARG(message->reply));
     if (message->payload.len == 0) /* the server has made it */
         return;
-    Value *value = ledger_value_of(message->payload);
+    Value *value = ledger_value_of(message->subject, message->payload);
     if (value->book->is_written_off)
         return;
     ledger_note_stored(value, client_token(message->reply, 5));

@@ -25,6 +25,8 @@ Request *client_remove_server(unsigned via, unsigned server);
 /* Moves one replica, evacuates one, or cancels what is under way. */
 Request *client_move(unsigned via, Book *book);
 Request *client_publish(unsigned via, Book *book);
+/* With the payload of original, which that key has not had. NULL: with a new one of medium size. */
+Request *client_publish_equal(unsigned via, Book *book, unsigned key, const Value *original);
 /* The last message of a key, linearizable. */
 Request *client_read(unsigned via, Book *book);
 /* A plain direct get, which must be as new: for where that is promised. */

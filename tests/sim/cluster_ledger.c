@@ -30,7 +30,10 @@ Book *ledger_book_of(const Stream *stream) {
 
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]) {
     enum { MEDIUM_BYTES = 4984, LARGE_BYTES_MIN = 30 * 1000 };
-    unsigned number = number_of(value), more = number % 13 == 0 ? MEDIUM_BYTES : number % 40;
+    if (value->original)
+        value = value->original;
+    unsigned number = number_of(value);
+    unsigned more = value->is_medium || number % 13 == 0 ? MEDIUM_BYTES : number % 40;
     if (value->is_large)
         more = LARGE_BYTES_MIN + number % 70 * 1000;
     int len = snprintf(text, PAYLOAD_BYTES_MAX, "%u.", number);
@@ -43,13 +46,30 @@ const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]) {
     return text;
 }
 
-Value *ledger_value_of(Slice payload) {
+Value *ledger_find_equal(const Value *original, unsigned book_number, unsigned key) {
+    for (unsigned i = number_of(original); i < ledger.value_count; i++) {
+        Value *value = &ledger.values[i];
+        if ((value == original || value->original == original) &&
+            value->book->number == book_number && value->key == key)
+            return value;
+    }
+    return NULL;
+}
+
+Value *ledger_value_of(Slice subject, Slice payload) {
     char text[PAYLOAD_BYTES_MAX];
     uint64_t number = leading_number(payload);
     if (number >= ledger.value_count ||
         !slice_equal(payload, slice_of_text(ledger_payload(&ledger.values[number], text))))
         seed_fail("nobody published \"%.*s\"", SLICE_ARG(payload));
-    return &ledger.values[number];
+    Value *value = &ledger.values[number];
+    if (!value->is_medium)
+        return value;
+    unsigned key = (unsigned)(subject.ptr[subject.len - 1] - '0');
+    value = ledger_find_equal(value, (unsigned)leading_number(slice_from_at(subject, 1)), key);
+    if (!value)
+        seed_fail("nobody published value %" PRIu64 " to %.*s", number, SLICE_ARG(subject));
+    return value;
 }
 
 /* The value has had one outcome already, and has another one now. */

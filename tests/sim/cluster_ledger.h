@@ -25,13 +25,15 @@ typedef struct Value {
     struct Book *book;
     unsigned key;
     bool is_conditional, has_id, is_large;
-    bool follows;               /* the value before it, in one atomic batch */
-    unsigned fast_seq;          /* in its fast batch, which fails at a gap; 0: it has none */
-    bool is_confirmed;          /* by its fast batch, which does not tell the sequence */
-    uint64_t least;             /* of a fast batch: no lower sequence can be its own */
-    uint64_t expected;          /* last sequence of the key, if is_conditional */
-    uint64_t seq;               /* 0: not known */
-    unsigned retries, refusals; /* it is refused when each attempt was */
+    bool is_medium;               /* large enough for a blob */
+    const struct Value *original; /* it has the payload of that one, on another subject; or NULL */
+    bool follows;                 /* the value before it, in one atomic batch */
+    unsigned fast_seq;            /* in its fast batch, which fails at a gap; 0: it has none */
+    bool is_confirmed;            /* by its fast batch, which does not tell the sequence */
+    uint64_t least;               /* of a fast batch: no lower sequence can be its own */
+    uint64_t expected;            /* last sequence of the key, if is_conditional */
+    uint64_t seq;                 /* 0: not known */
+    unsigned retries, refusals;   /* it is refused when each attempt was */
     Certainty removed, acked;
     bool is_drained;                    /* delivered after the last fault */
     unsigned acked_in[MIXED_CONSUMERS]; /* the MixedConsumer.life that has confirmed an ack */
@@ -90,7 +92,9 @@ static inline bool book_is_live(const Book *book) {
 Book *ledger_book_of(const Stream *stream);
 /* Returns text. */
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);
-Value *ledger_value_of(Slice payload);
+Value *ledger_value_of(Slice subject, Slice payload);
+/* The value with that payload and subject; NULL: none so far. */
+Value *ledger_find_equal(const Value *original, unsigned book_number, unsigned key);
 
 /* Of a BOOK_COUNTER. text has the total as a member "val". */
 void ledger_note_total(Book *book, uint64_t seq, Slice text);

@@ -391,6 +391,7 @@ static uint64_t seed_now;
 
 static void choose_world(void) {
     world.has_large_payloads = pick(6) == 0;
+    world.repeats_payloads = pick(2);
     if (pick(3) == 0)
         spread_servers();
 }

@@ -315,7 +315,8 @@ static Value *read_next(unsigned n, const Book *book, uint64_t *seq) {
             continue;
         }
         if (status == OK) {
-            Value *value = message.payload.len ? ledger_value_of(message.payload) : NULL;
+            Value *value =
+                message.payload.len ? ledger_value_of(message.subject, message.payload) : NULL;
             stored_msg_done(&message);
             if (value)
                 return value;

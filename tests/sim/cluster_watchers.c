@@ -129,7 +129,7 @@ static void on_delivery(Watcher *watcher, const Message *message) {
                   book->name, seq, watcher->stream_seq, next_due(watcher));
     watcher->stream_seq = seq;
     if (message->payload.len)
-        ledger_note_stored(ledger_value_of(message->payload), seq);
+        ledger_note_stored(ledger_value_of(message->subject, message->payload), seq);
 }
 
 /* A heartbeat, or flow control. */

@@ -49,6 +49,7 @@ typedef struct World {
     bool is_never_cleaned, sends_entries_singly;
     bool has_large_caches;    /* else some servers get one of 4 KiB */
     bool has_large_payloads;  /* and segments that hold them */
+    bool repeats_payloads;    /* some publishes have the payload of an earlier one */
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
     bool has_garbled;
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */

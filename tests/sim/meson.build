@@ -57,6 +57,7 @@ if has_clusters
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
   mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'health_visit', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
+  mutated_calls += ['blob_fingerprint']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
@@ -65,6 +66,7 @@ if has_clusters
     'cluster_clients.c',
     'cluster_clock_scenarios.c',
     'cluster_consumer_scenarios.c',
+    'cluster_dedup_scenarios.c',
     'cluster_disk_scenarios.c',
     'cluster_read_scenarios.c',
     'cluster_region_scenarios.c',
