@@ -201,6 +201,40 @@ def make_shared(binary, folder, steps, look):
     return make(binary, folder, [saved, logged], look, cluster=cluster)
 
 
+def make_transactions(binary, folder, steps, look):
+    """As make. Each step has transactions. n1 and n2 stop while one of them waits for n3."""
+    cluster = Cluster(binary, jetstream=True)
+    for member in cluster:
+        member.more += f'server_tags: ["{member.name}"]\n'
+
+    def ops(streams, text, **more):
+        return {"ops": [{"stream": name, "subject": f"{name}.{text}", "text": text, **more} for name in streams]}
+
+    def stop_while_held(wire):
+        cluster["n3"].signal(signal.SIGSTOP)
+        wire.pub("$JS.API.HW.TXN", json.dumps(ops(("HELD", "DECIDES"), "held")))
+        cluster["n1"].until_logged("its transaction waits for other streams")
+        cluster["n1"].stop()
+        cluster["n2"].stop()
+        cluster["n3"].signal(signal.SIGCONT)
+
+    def with_transactions(step, text):
+        def run(wire):
+            step(wire)
+            create(wire, "HELD", ["HELD.>"], 1, placement={"tags": ["n1"]})
+            create(wire, "MIDDLE", ["MIDDLE.>"], 3)
+            create(wire, "DECIDES", ["DECIDES.>"], 1, placement={"tags": ["n3"]})
+            for streams in ("MIDDLE", "MIDDLE"), ("HELD", "MIDDLE", "DECIDES"):
+                replicated.call(wire, "HW.TXN", ops(streams, text))
+                assert wire.api("HW.TXN", ops(streams, text, expected_seq=0))["error"]["err_code"] == 19201
+            if step is steps[0]:
+                stop_while_held(wire)
+
+        return run
+
+    return make(binary, folder, [with_transactions(steps[0], "saved"), with_transactions(steps[1], "logged")], look, cluster=cluster)
+
+
 def make_filling(binary, folder, steps, look):
     """As make. n3 misses the second step, gets the catalog in parts, and is killed during a fill."""
     tiny = "checkpoint_bytes: 64KB, segment_bytes: 64KB"

@@ -19,6 +19,7 @@ cluster-roster (as killed; consumers of an empty memory stream, in the checkpoin
 cluster-erased (as killed; the checkpoint names a replicated stream that has erased),
 cluster-operations (as killed, at level 7: a republish position, a source whose origin went back, the tombstone of a deleted stream),
 cluster-shared (as killed, at level 8: replicas have turned equal payloads into blobs, before the checkpoints and behind them),
+cluster-transactions (as killed; a checkpoint has a held stream, and the log behind it the outcome and further transactions),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams.
 Of single servers, only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
@@ -414,7 +415,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "shared": cluster_store.make_shared, "operations": cluster_store.make_operations}
+                 "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
