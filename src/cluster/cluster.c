@@ -43,8 +43,11 @@ static void free_main(Cluster *cluster) {
     connection_counts_done(&main->counts);
     if (main->urls_arena)
         arena_free(main->urls_arena);
-    buf_done(&main->hashed_password);
-    buf_done(&main->hash);
+    for (size_t i = 0; i < main->hashes.len; i++) {
+        buf_done(&main->hashes.at[i].password);
+        buf_done(&main->hashes.at[i].hash);
+    }
+    vec_done(&main->hashes);
     release_options(main);
     mem_free(main->name);
     mem_free(main);

@@ -225,6 +225,11 @@ typedef struct Member {
     Map counts;      /* of connection_counts.c */
 } Member;
 
+/* A password of ours as bcrypt gives it with a peer's salt. */
+typedef struct KnownHash {
+    Buf password, hash;
+} KnownHash;
+
 typedef struct Route Route;
 typedef struct Greeting Greeting;
 
@@ -248,8 +253,9 @@ struct ClusterMain {
     bool is_started, is_lame_duck, is_closed, has_warned_of_gateways;
     Task news; /* gossips to all members in this turn */
     Timer news_timer;
-    Map counts;                /* of connection_counts.c: this server's */
-    Buf hashed_password, hash; /* the newest bcrypt that a member asked for */
+    Map counts; /* of connection_counts.c: this server's */
+    /* That members have asked for. Beyond CLUSTER_PEERS_MAX the oldest is forgotten. */
+    VEC(KnownHash) hashes;
 };
 
 static inline const ClusterOptions *cluster_options_of(const ClusterMain *main, LinkKind kind) {

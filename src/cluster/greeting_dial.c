@@ -42,6 +42,27 @@ static void run_hash(OffloadJob *job) {
     hash->status = auth_hash(buf_slice(&hash->password), buf_slice(&hash->salt), &hash->hash);
 }
 
+/* Empty: that password has not been hashed with that salt. */
+static Slice known_hash(const ClusterMain *main, Slice password, Slice salt) {
+    for (size_t i = 0; i < main->hashes.len; i++) {
+        const KnownHash *known = &main->hashes.at[i];
+        if (slice_equal(buf_slice(&known->password), password) &&
+            slice_starts_with(buf_slice(&known->hash), salt))
+            return buf_slice(&known->hash);
+    }
+    return (Slice){0};
+}
+
+/* Takes the buffers of known. */
+static void remember_hash(ClusterMain *main, KnownHash known) {
+    if (main->hashes.len == CLUSTER_PEERS_MAX) {
+        buf_done(&main->hashes.at[0].password);
+        buf_done(&main->hashes.at[0].hash);
+        vec_remove_ordered(&main->hashes, 0);
+    }
+    vec_push(&main->hashes, known);
+}
+
 static void hash_done(Worker *here, OffloadJob *job) {
     HashJob *hash = CONTAINER_OF(job, HashJob, job);
     ClusterMain *main = hash->main->main;
@@ -51,10 +72,7 @@ static void hash_done(Worker *here, OffloadJob *job) {
             send_connect(greeting, buf_slice(&hash->hash));
     }
     if (hash->status == OK) { /* its lanes ask for the same */
-        buf_done(&main->hashed_password);
-        buf_done(&main->hash);
-        main->hashed_password = hash->password;
-        main->hash = hash->hash;
+        remember_hash(main, (KnownHash){hash->password, hash->hash});
     } else {
         buf_done(&hash->password);
         buf_done(&hash->hash);
@@ -67,11 +85,11 @@ static void answer_secret(Greeting *greeting) {
     const ClusterMain *main = greeting->cluster->main;
     Slice salt = greeting->hello.salt;
     Slice password = credentials_of(greeting).password;
+    Slice known = known_hash(main, password, salt);
     if (salt.len == 0 || slice_starts_with(password, salt)) {
         send_connect(greeting, password);
-    } else if (main->hash.len && slice_equal(buf_slice(&main->hashed_password), password) &&
-               slice_starts_with(buf_slice(&main->hash), salt)) {
-        send_connect(greeting, buf_slice(&main->hash));
+    } else if (known.len) {
+        send_connect(greeting, known);
     } else {
         HashJob *hash = mem_zalloc(sizeof *hash);
         hash->job =

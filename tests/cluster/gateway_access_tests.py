@@ -8,6 +8,7 @@ import tempfile
 
 from certs import Certs
 from gateway_tests import counts_of, subscriber
+from member_tests import HASH_OF_RIGHT
 from regions import SuperCluster
 from run import Skip, test
 from server import Server, until
@@ -38,14 +39,17 @@ def greet(port, user, password, **hello):
 def a_gateway_needs_the_password_of_the_other_cluster(context):
     regions = SuperCluster(context, {"east": 2, "west": 1}, gateway=GATEWAY_LOGIN)
     west = regions["west"][0]
-    west.gateway = "authorization { user: w, password: west-secret }"
-    west.remotes_by_name["east"] = [server.gateway_url("gw:gw-secret@") for server in regions["east"]]
+    west.gateway = f'authorization {{ user: w, password: "{HASH_OF_RIGHT}" }}'
+    if context.is_ours:  # so that east has to dial; nats-server needs both directions
+        west.remotes_by_name = {}
+    else:
+        west.remotes_by_name["east"] = [server.gateway_url("gw:gw-secret@") for server in regions["east"]]
     for server in regions["east"]:
-        server.remotes_by_name["west"] = [west.gateway_url("w:west-secret@")]
+        server.remotes_by_name["west"] = [west.gateway_url("w:right@")]
     with regions:
         east = regions["east"][0]
         assert counts_of(west.wire(), "a", [subscriber(east, "a")], 3) == [3]
-        for name, credentials in (("none", ""), ("wrong", "gw:guess@"), ("other", "w:west-secret@")):
+        for name, credentials in (("none", ""), ("wrong", "gw:guess@"), ("other", "w:right@")):
             server = stranger(regions, name, east.gateway_url(credentials))
             server.until_logged("Authorization Violation")
             server.stop()
@@ -135,6 +139,24 @@ def gateways_are_encrypted_and_both_sides_show_who_they_are(context):
             assert "Reloaded server configuration" in east.log_text()
             west.stop()
             regions.until_whole([*regions["east"], west.start()])
+
+
+@test()
+def each_cluster_may_have_its_own_authority_and_check_known_urls(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        regions = SuperCluster(context, {"east": 1, "west": 1})
+        certs = {server.region: Certs(f"{folder}/{server.region}").make("server") for server in regions}
+        for server, other in zip(regions, reversed(regions.servers), strict=True):
+            server.gateway = f"tls {{ {certs[server.region].block()} verify_cert_and_check_known_urls: true }}"
+            server.remotes_by_name = {other.region: [f"nats://localhost:{other.gateway_port}"]}
+            server.remote_block = f"tls {{ {certs[other.region].block()} }}"
+        with regions:
+            east, west = regions
+            assert counts_of(west.wire(), "a", [subscriber(east, "a")], 3) == [3]
+            certs["east"].make("other", names="DNS:other.example,IP:127.0.0.1")
+            north = stranger(regions, "north", east.gateway_url(), f"tls {{ {certs['east'].block('other')} }}")
+            north.until_logged("Authorization Violation")
+            assert east.far_clusters() == {"west"}
 
 
 @test(only_ours=True)

@@ -208,6 +208,37 @@ def the_system_account_sees_all_clusters(context):
 
 
 @test()
+def imports_and_traces_cross_gateways(context):
+    regions = SuperCluster(context, {"east": 1, "west": 1})
+    for server in regions:
+        server.more = """accounts {
+          A { users: [{user: a, password: a}], exports: [{service: time}, {stream: news}] }
+          B { users: [{user: b, password: b}]
+              imports: [{service: {account: A, subject: time}}, {stream: {account: A, subject: news}, prefix: a}] }
+        }
+        no_auth_user: a\n"""
+    with regions:
+        east, west = regions
+        service, importer, tracer = subscriber(west, "time"), east.wire(user="b", **{"pass": "b"}), east.wire()
+        importer.sub("a.news")
+        importer.flush()
+        settle(tracer, service)
+        importer.pub("time", reply=importer.new_inbox())
+        service.pub(service.take(lambda op: isinstance(op, Msg) and op.subject == "time").reply, "noon")
+        assert importer.take(lambda op: isinstance(op, Msg)).data == b"noon"
+        tracer.sub("trace")
+        settle(service, tracer)
+        service.pub("news", "fresh")
+        assert importer.take(lambda op: isinstance(op, Msg))[::4] == ("a.news", b"fresh")
+
+        tracer.pub("time", headers={"Nats-Trace-Dest": "trace"})
+        traces = [json.loads(tracer.take(lambda op: getattr(op, "subject", "") == "trace").data) for _ in regions]
+        events = {trace["server"]["name"]: {event["type"]: event for event in trace["events"]} for trace in traces}
+        assert [events["east-1"]["eg"][key] for key in ("kind", "name", "hop")] == [2, "west-1", "1"]
+        assert [events["west-1"]["in"][key] for key in ("kind", "name")] == [2, "east-1"]
+
+
+@test()
 def permissions_of_the_cluster_do_not_apply_to_gateways(context):
     block = 'permissions { import: { deny: "secret" }, export: { deny: "secret" } }'
     with SuperCluster(context, {"east": 2, "west": 2}, block=block) as regions:
@@ -233,6 +264,23 @@ def messages_flow_again_after_a_cluster_was_cut_off(context):
 
 
 @test(only_ours=True)
+def a_cluster_without_jetstream_uses_that_of_another(context):
+    regions = SuperCluster(context, {"east": 3, "edge": 1}, jetstream=True)
+    edge = regions["edge"][0]
+    edge.store = lambda: ""
+    with regions, edge.wire() as wire:
+        info = ask(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["s"], "num_replicas": 3})
+        assert info["cluster"]["name"] == "east"
+        assert store(wire, "s", "once")["seq"] == 1
+        wire.sub("push", "q")
+        config = {"durable_name": "C", "deliver_subject": "push", "deliver_group": "q", "ack_policy": "explicit"}
+        ask(wire, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config})
+        message = wire.take(lambda op: isinstance(op, Msg) and op.subject == "s")
+        assert message.data == b"once" and wire.request(message.reply, "+ACK").headers is None
+        assert ask(wire, "CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"] == 1
+
+
+@test(only_ours=True)
 def clusters_with_different_jetstreams_exchange_no_messages(context):
     regions = SuperCluster(context, {"east": 1, "west": 1}, jetstream=True, knows={}, is_awaited=False)
     with regions, contextlib.ExitStack() as stack:
@@ -242,7 +290,7 @@ def clusters_with_different_jetstreams_exchange_no_messages(context):
             ask(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
         east.reload(remotes_by_name={"west": [west.gateway_url()]})
         for server in regions:
-            server.until_logged("Cluster has two JetStreams")
+            server.until_logged("Copy the other's streams to it with `holdwater move`")
         store(wires[0], "s", "once")
         assert [ask(wire, "STREAM.INFO.S")["state"]["messages"] for wire in wires] == [1, 0]
         assert east.far_clusters() == west.far_clusters() == set()

@@ -43,14 +43,15 @@ class WideLine(Line):
 
 
 class RegionServer(Member):
-    """gateway: more of its gateway block. remotes: the URLs of other clusters, by name."""
+    """gateway: more of its gateway block. remotes_by_name: the URLs of other clusters. remote_block:
+    more of each of their entries."""
 
     def __init__(self, regions, name, region, *, gateway=None, has_routes=True, **options):
         super().__init__(regions, name, cluster_name=region, routes=[], **options)
         self.held.append(hold_port())
         self.gateway_port = self.held[-1].getsockname()[1]
         self.gateway = regions.gateway if gateway is None else gateway
-        self.remotes_by_name, self.has_routes = {}, has_routes
+        self.remotes_by_name, self.remote_block, self.has_routes = {}, "", has_routes
 
     @property
     def region(self):
@@ -60,7 +61,9 @@ class RegionServer(Member):
         return f"nats://{credentials}127.0.0.1:{self.gateway_port}"
 
     def text(self):
-        remotes = ", ".join(f"{{ name: {name}, urls: {json.dumps(urls)} }}" for name, urls in self.remotes_by_name.items())
+        remotes = ", ".join(
+            f"{{ name: {name}, urls: {json.dumps(urls)}, {self.remote_block} }}" for name, urls in self.remotes_by_name.items()
+        )
         rest = super().text() if self.has_routes else f"server_name: {self.name}\n{self.store()}{self.more}"
         return (
             f'{rest}\ngateway {{ name: {self.region}, listen: "127.0.0.1:{self.gateway_port}"\n'
