@@ -2,7 +2,8 @@
 #include "base/limits.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/catalog/listings.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/catalog/route/host_route.h"
+#include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/message/stream_wait.h"
 #include "proto/timefmt.h"
@@ -26,6 +27,10 @@ static Stream *need_stream(ApiCall *call) {
     if (!stream)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
     return stream;
+}
+
+static ConsumerSet *set_of(const Stream *stream, const ApiCall *call) {
+    return hosting_set_of(stream, call->consumer);
 }
 
 /* Create: the three forms of the subject. */
@@ -88,6 +93,13 @@ static void create(ApiCall *call, CreateForm form) {
     if (api_failed(error)) {
         consumer_config_free(request.config);
         api_reply_error(call, error);
+        return;
+    }
+    if (stream->group.replica && !stream->is_started) {
+        if (!hosting_create(stream, &request, call)) {
+            consumer_config_free(request.config);
+            host_route_to_leader(call);
+        }
         return;
     }
     /* A repeated request needs no entry, which would prove the lead. Sources repeat none. */
@@ -191,7 +203,7 @@ void api_on_consumer_info(ApiCall *call) {
 
     if (!stream)
         return;
-    Consumer *consumer = consumer_set_find(stream->serving, call->consumer);
+    Consumer *consumer = consumer_set_find(set_of(stream, call), call->consumer);
     if (!consumer) { /* a replica without a leader may have missed its creation */
         api_reply_error(
             call, api_error(stream->is_started ? JSConsumerNotFoundErr : JSClusterNotAvailErr));
@@ -216,6 +228,10 @@ void api_on_consumer_delete(ApiCall *call) {
 
     if (!stream)
         return;
+    if (hosting_find(stream, call->consumer)) {
+        consumer_set_delete(set_of(stream, call), call->consumer, call);
+        return;
+    }
     /* Clients take "not found" for a delete, so only the true leader may say it. */
     bool is_waiting = consumer_set_knows(stream->serving, call->consumer)
                           ? stream_queue_behind_confirmations(stream, call)
@@ -244,7 +260,7 @@ void api_on_consumer_pause(ApiCall *call) {
         return;
     Stream *stream = need_stream(call);
     if (stream)
-        consumer_set_pause(stream->serving, call->consumer, request.until_ns, call);
+        consumer_set_pause(set_of(stream, call), call->consumer, request.until_ns, call);
 }
 
 typedef struct UnpinRequest {
@@ -270,7 +286,7 @@ void api_on_consumer_unpin(ApiCall *call) {
     }
     Stream *stream = need_stream(call);
     if (stream)
-        consumer_set_unpin(stream->serving, call->consumer, request.group, call);
+        consumer_set_unpin(set_of(stream, call), call->consumer, request.group, call);
 }
 
 typedef struct ResetRequest {
@@ -290,7 +306,7 @@ void api_on_consumer_reset(ApiCall *call) {
 
     /* nats-server serves this by a subscription of the consumer: nobody answers for a missing one.
      */
-    if (!stream || !consumer_set_find(stream->serving, call->consumer)) {
+    if (!stream || !consumer_set_find(set_of(stream, call), call->consumer)) {
         api_drop(call);
         return;
     }
@@ -300,5 +316,5 @@ void api_on_consumer_reset(ApiCall *call) {
     }
     if (call->body.len && !api_read_body(call, &reset_schema, JSON_LOOSE, &request))
         return;
-    consumer_set_reset(stream->serving, call->consumer, request.seq, request.is_forced, call);
+    consumer_set_reset(set_of(stream, call), call->consumer, request.seq, request.is_forced, call);
 }

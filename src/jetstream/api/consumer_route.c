@@ -6,9 +6,45 @@
 #include "jetstream/api/plain_call.h"
 #include "jetstream/call/remote_pulls.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/hosting.h"
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
+
+/* How far a message has come: a follower on this server may host its consumer. */
+typedef enum Way { TO_HOST, TO_LEADER } Way;
+
+static void route_ack(ApiPort *port, const Message *message, Way way);
+static void route_flow(ApiPort *port, const Message *message, Way way);
+static void route_pull(ApiPort *port, const Message *message, Way way);
+
+static void route(ApiPort *port, const Message *message, Way way) {
+    if (slice_starts_with(message->subject, API_ACK_PREFIX))
+        route_ack(port, message, way);
+    else if (slice_starts_with(message->subject, API_FLOW_PREFIX))
+        route_flow(port, message, way);
+    else
+        route_pull(port, message, way);
+}
+
+static void route_to_host(ApiPort *port, const Message *message) {
+    route(port, message, TO_HOST);
+}
+
+static void route_to_leader(ApiPort *port, const Message *message) {
+    route(port, message, TO_LEADER);
+}
+
+void consumer_route_ack(ApiPort *port, const Message *message) {
+    route_ack(port, message, TO_HOST);
+}
+
+void consumer_route_flow(ApiPort *port, const Message *message) {
+    route_flow(port, message, TO_HOST);
+}
+
+void consumer_route_pull(ApiPort *port, const Message *message) {
+    route_pull(port, message, TO_HOST);
+}
 
 /* No consumer here takes that pull, acknowledgement or answer to flow control. The sender gets a
  * 503 unless others may take it, in this cluster or across the leafnode link that it came by. */
@@ -20,8 +56,7 @@ static void send_unknown(ApiPort *port, const Message *message) {
 }
 
 static void run_waiting(ApiCall *call) {
-    plain_call_run(call, slice_starts_with(call->subject, API_ACK_PREFIX) ? consumer_route_ack
-                                                                          : consumer_route_pull);
+    plain_call_run(call, route_to_leader);
 }
 
 static const ApiEndpoint waiting = {.scope = API_STREAM, .flags = API_NO_JSON, .run = run_waiting};
@@ -45,10 +80,26 @@ static void send_far(ApiPort *port, StreamRef *ref, Slice stream, const Message 
         remote_pulls_note(ref, message);
 }
 
+/* On the leader. NULL: the message was passed to the consumer's host, or refused. */
+static Consumer *find_served(ApiPort *port, const Stream *stream, Slice name,
+                             const Message *message) {
+    Consumer *found = consumer_set_find(stream->serving, name);
+
+    if (found && consumer_is_stub(found)) {
+        if (hosting_pass_message(found, message, forward_hops(message)))
+            return NULL;
+        found = consumer_set_find(stream->serving, name);
+    }
+    if (found && !consumer_is_stub(found))
+        return found;
+    send_unknown(port, message);
+    return NULL;
+}
+
 /* The consumer when it lives here; else NULL, and the message was forwarded to its home, held or
  * refused. */
 static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, const Message *message,
-                               void (*route)(ApiPort *port, const Message *message)) {
+                               Way way) {
     StreamRef *ref = jetstream_find(port->api->js, port->account, stream);
 
     if (!ref) {
@@ -56,17 +107,22 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
             send_unknown(port, message);
         return NULL;
     }
+    if (ref->stream && !ref->stream->is_started) {
+        Consumer *hosted = hosting_find(ref->stream, consumer);
+        if (hosted)
+            return hosted;
+    } else if (!ref->stream && ref->hosts_consumers && way == TO_HOST &&
+               jetstream_home_of(ref->home, ref->group) != port->port.home) {
+        forward_to(port, jetstream_home_of(ref->home, ref->group), message, route_to_host);
+        return NULL;
+    }
     /* The link to a leader elsewhere is on ref->home too. */
     switch (ref->home == port->port.home ? stream_route(port->api->js, ref, NEED_CONSUMERS)
                                          : ROUTE_OTHER_WORKER) {
-    case ROUTE_HERE: {
-        Consumer *found = consumer_set_find(ref->stream->serving, consumer);
-        if (found)
-            return found;
-        break;
-    }
+    case ROUTE_HERE:
+        return find_served(port, ref->stream, consumer, message);
     case ROUTE_OTHER_WORKER:
-        forward_to(port, ref->home, message, route);
+        forward_to(port, ref->home, message, route_to_leader);
         return NULL;
     case ROUTE_OTHER_SERVER:
         send_far(port, ref, stream, message);
@@ -127,7 +183,7 @@ Slice consumer_route_flow_stream(Slice tail) {
     return tokens[cut_tokens(tail, tokens, FLOW_TOKENS_LONG) == FLOW_TOKENS_LONG ? 2 : 0];
 }
 
-void consumer_route_ack(ApiPort *port, const Message *message) {
+static void route_ack(ApiPort *port, const Message *message, Way way) {
     Slice tokens[ACK_TOKENS_LONG], *names = tokens;
     size_t count =
         cut_tokens(slice_from_at(message->subject, API_ACK_PREFIX.len), tokens, ACK_TOKENS_LONG);
@@ -140,7 +196,7 @@ void consumer_route_ack(ApiPort *port, const Message *message) {
         send_unknown(port, message);
         return;
     }
-    Consumer *consumer = find_consumer(port, names[0], names[1], message, consumer_route_ack);
+    Consumer *consumer = find_consumer(port, names[0], names[1], message, way);
     if (!consumer)
         return;
     const char *end = names[ACK_TOKENS - 1].ptr + names[ACK_TOKENS - 1].len;
@@ -149,7 +205,7 @@ void consumer_route_ack(ApiPort *port, const Message *message) {
         send_unknown(port, message);
 }
 
-void consumer_route_flow(ApiPort *port, const Message *message) {
+static void route_flow(ApiPort *port, const Message *message, Way way) {
     Slice tokens[FLOW_TOKENS_LONG], *names = tokens;
     size_t count =
         cut_tokens(slice_from_at(message->subject, API_FLOW_PREFIX.len), tokens, FLOW_TOKENS_LONG);
@@ -162,7 +218,7 @@ void consumer_route_flow(ApiPort *port, const Message *message) {
         send_unknown(port, message);
         return;
     }
-    Consumer *consumer = find_consumer(port, names[0], names[1], message, consumer_route_flow);
+    Consumer *consumer = find_consumer(port, names[0], names[1], message, way);
     if (consumer && consumer_has_flow_control(consumer))
         consumer_on_flow_reply(consumer, names[2], message);
     else if (consumer)
@@ -172,11 +228,12 @@ void consumer_route_flow(ApiPort *port, const Message *message) {
 /* In a later turn, when the strings of the body that was read are gone: it is read again. */
 static void pull_settled(ApiCall *call) {
     Stream *stream = api_call_stream(call);
-    Consumer *consumer = stream ? consumer_set_find(stream->serving, call->consumer) : NULL;
+    Consumer *consumer =
+        stream ? consumer_set_find(hosting_set_of(stream, call->consumer), call->consumer) : NULL;
     Message message = {.subject = call->subject, .reply = call->reply};
     PullBody body;
 
-    if (!consumer)
+    if (!consumer || consumer_is_stub(consumer))
         api_send_no_responders(call->js->api, call->account, &message);
     else if (consumer_read_pull(consumer, call->reply, call->body, &body))
         consumer_on_pull(consumer, call->reply, &body);
@@ -193,10 +250,14 @@ static void pull_when_settled(ApiPort *port, const Message *message) {
     Slice names = slice_from_at(call->subject, API_PREFIX.len + pull_verb.len);
     call->endpoint = &settled_pull;
     (void)(slice_cut(&names, '.', &call->stream) && slice_cut(&names, '.', &call->consumer));
-    stream_run_settled(api_call_stream(call), call);
+    Stream *stream = api_call_stream(call);
+    if (stream->is_started)
+        stream_run_settled(stream, call);
+    else
+        hosting_wait(stream, call, hosting_known_commit(stream), HOSTING_WAIT_NS, pull_settled);
 }
 
-void consumer_route_pull(ApiPort *port, const Message *message) {
+static void route_pull(ApiPort *port, const Message *message, Way way) {
     Slice names = slice_from_at(message->subject, API_PREFIX.len + pull_verb.len);
     Slice tokens[2];
     PullBody body;
@@ -205,7 +266,7 @@ void consumer_route_pull(ApiPort *port, const Message *message) {
         api_send_no_responders(port->api, port->account, message);
         return;
     }
-    Consumer *consumer = find_consumer(port, tokens[0], tokens[1], message, consumer_route_pull);
+    Consumer *consumer = find_consumer(port, tokens[0], tokens[1], message, way);
     if (!consumer)
         return;
     if (!api_level_is_met(message->headers)) {

@@ -67,6 +67,7 @@ jetstream_sources += files(
   'route/catalog_hold.c',
   'route/catalog_lead.c',
   'route/catalog_remote.c',
+  'route/host_route.c',
   'route/leads.c',
   'route/remote_ask.c',
   'route/stream_route.c',

@@ -3,6 +3,7 @@
 #include "jetstream/consumer/initial_list.h"
 
 #include "io/clock.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/pacing.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
@@ -187,7 +188,8 @@ static void count_kind(ConsumerSet *set, const ConsumerConfig *config, int delta
 static void enter_set(Consumer *consumer) {
     ConsumerSet *set = consumer->set;
     const ConsumerConfig *config = consumer_config(consumer);
-    index_filters(consumer);
+    if (!consumer->stub)
+        index_filters(consumer);
     consumer->set_at = (uint32_t)set->all.len;
     consumer->saved_in = set->save_round; /* what is being saved knows nothing of it */
     vec_push(&set->all, consumer);
@@ -219,6 +221,30 @@ Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original) {
     consumer->acked_at_ns = original->acked_at_ns;
     enter_set(consumer);
     return consumer;
+}
+
+Consumer *consumer_new_stub(ConsumerSet *set, const ConsumerConfig *config, Slice name,
+                            int64_t created_ns, const Stub *stub) {
+    ConsumerOptions *options = consumer_options_take(&set->options, config);
+    Consumer *consumer =
+        new_outside_set(set, config, options, &(ConsumerCreation){name, false, created_ns, NULL});
+    consumer->stub = mem_alloc(sizeof *stub);
+    *consumer->stub = *stub;
+    enter_set(consumer);
+    return consumer;
+}
+
+void consumer_leave_stub(Consumer *consumer) {
+    mem_free(consumer->stub);
+    consumer->stub = NULL;
+    index_filters(consumer);
+}
+
+void consumer_skip_to(Consumer *consumer, uint64_t seq) {
+    if (seq <= consumer->delivered.sseq + 1)
+        return;
+    initial_free(consumer);
+    consumer->delivered.sseq = consumer->floor.sseq = seq - 1;
 }
 
 static void leave_set(Consumer *consumer) {
@@ -261,7 +287,7 @@ static void stop_waiting(Consumer *consumer) {
     consumer->is_fetching = false;
 }
 
-static void forget_acks(Consumer *consumer) {
+void consumer_forget_acks(Consumer *consumer) {
     if (consumer->acks == NULL)
         return;
     pending_done(&consumer->acks->pending);
@@ -282,11 +308,24 @@ void consumer_free(Consumer *consumer) {
     pacing_free(consumer);
     priority_free(consumer);
     initial_free(consumer);
-    forget_acks(consumer);
+    consumer_forget_acks(consumer);
     mem_free(consumer->acks);
     consumer_options_release(&consumer->set->options, consumer->options);
     consumer_filters_free(consumer->filters);
+    mem_free(consumer->stub);
     mem_free(consumer);
+}
+
+static void withdraw(Consumer *consumer) {
+    ConsumerSet *set = consumer->set;
+    leave_set(consumer);
+    consumer->is_gone = true;
+    stop_waiting(consumer);
+    if (consumer->push)
+        push_stop(consumer);
+    consumer_delta_free(consumer);
+    vec_push(&set->gone, consumer);
+    worker_run_next_turn(set->home, &set->sweep);
 }
 
 void consumer_remove(Consumer *consumer) {
@@ -297,14 +336,13 @@ void consumer_remove(Consumer *consumer) {
     if (consumer->push && consumer_config(consumer)->sourcing)
         push_show_gap(consumer);
     consumer_advise_action(consumer, false);
-    leave_set(consumer);
-    consumer->is_gone = true;
-    stop_waiting(consumer);
-    if (consumer->push)
-        push_stop(consumer);
-    consumer_delta_free(consumer);
-    vec_push(&set->gone, consumer);
-    worker_run_next_turn(set->home, &set->sweep);
+    hosting_on_remove(consumer);
+    withdraw(consumer);
+}
+
+void consumer_discard(Consumer *consumer) {
+    withdraw(consumer);
+    pull_end_all(consumer, PULL_END_LEAD_LOST);
 }
 
 Acks *consumer_need_acks(Consumer *consumer) {
@@ -351,6 +389,27 @@ void consumer_leave_lagging(Consumer *consumer) {
         return;
     list_remove(&consumer->behind);
     consumer->set->lagging_count--;
+}
+
+void consumer_move(Consumer *consumer, ConsumerSet *to) {
+    ConsumerSet *from = consumer->set;
+    ConsumerOptions *options = consumer->options;
+    const bool has_pending_outside_filters = consumer->has_pending_outside_filters;
+    const size_t pulls = consumer_pulls_at_most(consumer);
+    leave_set(consumer);
+    consumer->set = to;
+    consumer->options = consumer_options_copy(&to->options, options);
+    consumer_options_release(&from->options, options);
+    from->pull_count -= pulls;
+    to->pull_count += pulls;
+    if (consumer->search) {
+        (void)map64_remove(&from->searching, (uintptr_t)consumer);
+        (void)map64_put(&to->searching, (uintptr_t)consumer, consumer);
+    }
+    enter_set(consumer);
+    note_pending_outside_filters(consumer, has_pending_outside_filters);
+    if (!consumer->stub)
+        consumer_note_lagging(consumer);
 }
 
 uint64_t consumer_first_needed(const Consumer *consumer) {
@@ -516,7 +575,7 @@ void consumer_pass_all(Consumer *consumer, uint64_t last_seq) {
     consumer_will_change(consumer);
     if (consumer->is_started && consumer_pending_count(consumer) > 0)
         consumer->acked_at_ns = consumer->set->wall_ns;
-    forget_acks(consumer);
+    consumer_forget_acks(consumer);
     initial_free(consumer);
     consumer->is_initial = false;
     if (consumer->delivered.sseq < last_seq)
@@ -568,7 +627,7 @@ void consumer_on_stream_config(Consumer *consumer) {
 
 void consumer_reset(Consumer *consumer, uint64_t seq) {
     consumer_will_change(consumer);
-    forget_acks(consumer);
+    consumer_forget_acks(consumer);
     consumer_lower_marks(consumer);
     consumer->delivered = consumer->floor = (SeqPair){0, seq - 1};
     consumer->delivered_at_ns = consumer->acked_at_ns = 0;

@@ -76,6 +76,8 @@ typedef struct Delta {
 typedef struct Pull Pull;
 typedef struct Push Push;
 typedef struct Priority Priority;
+typedef struct Stub Stub;
+typedef struct Hosting Hosting;
 
 struct Consumer {
     Worker *home;
@@ -101,6 +103,7 @@ struct Consumer {
     bool is_untold : 1;           /* the log refused what was delivered */
     bool is_state_refused : 1;    /* the log refused the entry of consumer_enter_log */
     bool may_lack_deliveries : 1; /* recovery: the disk lost an entry since its last delivery */
+    bool is_adopted : 1;          /* another server has hosted it before */
     bool is_paused : 1;
     bool is_fetching : 1;
     bool is_counting : 1; /* its search is for num_pending, which is too high meanwhile */
@@ -128,7 +131,9 @@ struct Consumer {
     Timer timer;
     Task pump_task;
     Wait fetch;
-    Search *search; /* for its next message, or its count; NULL = none */
+    Search *search;    /* for its next message, or its count; NULL = none */
+    Stub *stub;        /* not NULL: another server hosts it (hosting.h) */
+    uint32_t reported; /* a hash of its numbers in the host's last report; 0: there was none */
     char text[]; /* "$JS.ACK.<stream>.<name>.", or "$JS.ACK.<domain>.<account>.<stream>.<name>." */
 };
 
@@ -186,6 +191,10 @@ struct ConsumerSet {
     uint32_t save_round;
     struct ConsumerCopying *copying; /* NULL: no copy is made ahead */
     List archivings;                 /* consumer_archiving.h */
+    /* Of Stream.consumers; each may be NULL. This set passes on to local what it hears of the
+     * stream. */
+    Hosting *hosting;
+    ConsumerSet *local;
 };
 
 /* consumer_state.c: a consumer that is not yet in the state that is being saved goes into it. */
@@ -203,6 +212,11 @@ static inline void consumer_will_change(Consumer *consumer) {
 /* What its consumers have done with decides what the stream keeps. */
 static inline bool consumer_set_decides(const ConsumerSet *set) {
     return set == set->stream->consumers;
+}
+
+/* A follower serves its consumers, which propose nothing. */
+static inline bool consumer_set_is_local(const ConsumerSet *set) {
+    return set == set->stream->consumers->local;
 }
 
 /* It is deleted, or its set has ended. Until it is freed its timers, tasks and watches still call
@@ -270,6 +284,15 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
 /* Of a logged consumer, for a set that has only such copies: its config and times, but no position.
  * Not started. */
 Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original);
+/* Without a position. Copies stub. */
+Consumer *consumer_new_stub(ConsumerSet *set, const ConsumerConfig *config, Slice name,
+                            int64_t created_ns, const Stub *stub);
+/* It is a consumer like any other from now on, and has yet to start. */
+void consumer_leave_stub(Consumer *consumer);
+/* Into another started set of its stream, with all that it waits for. */
+void consumer_move(Consumer *consumer, ConsumerSet *to);
+/* Before it starts: it delivers nothing below seq. */
+void consumer_skip_to(Consumer *consumer, uint64_t seq);
 /* Timers, interest, exact num_pending, first pump. With may_search a long count goes in steps, and
  * the consumer delivers after them. */
 void consumer_start(Consumer *consumer, bool may_search);
@@ -278,6 +301,9 @@ void consumer_free(Consumer *consumer);
 /* The consumer is deleted: answers requests, advisory, leaves the set; freed later. Very many
  * requests, or any when the turn's budget is spent, get their answer later too. */
 void consumer_remove(Consumer *consumer);
+/* It leaves the set without an advisory, as another server may have it. Its pulls hear of a change
+ * of leader. */
+void consumer_discard(Consumer *consumer);
 /* It has no search, and takes this one, which may be NULL. */
 void consumer_keep_search(Consumer *consumer, Search *search);
 void consumer_stop_search(Consumer *consumer);
@@ -310,6 +336,7 @@ void consumer_set_note_hidden(ConsumerSet *set, const Consumer *consumer);
 /* A large set keeps its order before anybody asks, as sorting it at once would take too long. */
 void consumer_set_order_if_large(ConsumerSet *set);
 Acks *consumer_need_acks(Consumer *consumer);
+void consumer_forget_acks(Consumer *consumer);
 /* Frees memory; later when the consumer is sending from it. */
 void consumer_retire(Consumer *consumer, void *memory);
 
@@ -442,6 +469,10 @@ Slice consumer_prepare_sourcing(ConsumerSet *set, ConsumerConfig *config, Slice 
 void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_recovery);
 /* Adds a copy of original, if that is logged. */
 void consumer_copy_into(ConsumerSet *copy, Consumer *original, Buf *scratch);
+/* Its positions and what awaits an ack, as a checkpoint has them. */
+void consumer_save_positions(const Consumer *consumer, Buf *out);
+/* Replaces those of a consumer that has not started. ERR_CORRUPT. */
+MUST_CHECK Status consumer_load_positions(Consumer *consumer, Slice saved);
 /* Proposes its state, unless the log keeps it already. From now on it does. */
 void consumer_enter_log(Consumer *consumer);
 
@@ -450,6 +481,9 @@ void consumer_enter_log(Consumer *consumer);
 void consumer_archive_never(Consumer *consumer);
 /* The set goes: these archives get what they lack. */
 void consumer_set_archive_rest(ConsumerSet *set);
+
+/* hosting.c: the server stops, so the other replicas learn the last positions. */
+void consumer_set_report_hosted(ConsumerSet *set);
 
 /* consumer_advisory.c */
 void consumer_advise_action(const Consumer *consumer, bool is_create);
@@ -480,6 +514,9 @@ void consumer_reply_pause(const Consumer *consumer, ApiCall *call);
 bool consumer_set_ensure(ConsumerSet *set, ConsumerConfig *config);
 /* Whether such a consumer is kept in the log. */
 bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config);
+/* The same for a request. Where replicas can host it, an ordered consumer is not logged, whatever
+ * its storage. */
+bool consumer_set_will_log(const ConsumerSet *set, const ConsumerConfig *config);
 /* Whether the stream's roster keeps the definition of such a consumer, which is not logged. */
 bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config);
 /* Whether an update, a pause or its deletion takes an entry. */

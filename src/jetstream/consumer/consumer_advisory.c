@@ -59,7 +59,7 @@ void consumer_advise_action_of(JetStream *js, Account *account, Slice stream, Sl
 
 void consumer_advise_action(const Consumer *consumer, bool is_create) {
     Stream *stream = consumer_stream(consumer);
-    if (consumer->set->is_started)
+    if (consumer->set->is_started && !consumer->stub)
         consumer_advise_action_of(stream->js, stream->account, stream_name(stream),
                                   consumer_name(consumer), is_create);
 }

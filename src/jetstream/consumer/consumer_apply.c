@@ -2,6 +2,7 @@
  * and applies the entries. */
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/message/stream_wait.h"
 
 /* These take as long as so many more usual entries (journal_count_work). */
@@ -209,8 +210,9 @@ typedef struct ResetWait {
 static void answer_when_counted(Wait *wait, WaitEnd end) {
     ResetWait *reset = CONTAINER_OF(wait, ResetWait, wait);
     Stream *stream = reset->stream;
-    Consumer *consumer = consumer_set_find(stream->serving, reset->call->consumer);
-    if (end != WAIT_READY || !stream->is_started) {
+    ConsumerSet *set = hosting_set_of(stream, reset->call->consumer);
+    Consumer *consumer = consumer_set_find(set, reset->call->consumer);
+    if (end != WAIT_READY || !set->is_started) {
         stream_end_call(reset->call, end == WAIT_READY ? WAIT_ABANDONED : end);
     } else if (!consumer || consumer->created_ns != reset->created_ns) {
         api_reply_error(reset->call, api_error(JSConsumerNotFoundErr));
@@ -472,6 +474,8 @@ void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, S
     default:
         ASSERT(record->type == RECORD_CONSUMER_STATE);
     }
+    if (set->local)
+        hosting_on_entry(set, record->subject);
 }
 
 static ApiError refusal(Status why) {

@@ -8,6 +8,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_tier.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/origin_check.h"
 #include "jetstream/consumer/start_search.h"
@@ -62,7 +63,7 @@ static void draft_fail(ConsumerDraft *draft, ApiError error) {
     draft_free(draft);
 }
 
-/* In a cluster. Other consumers end with their leader, and clients create them again. */
+/* In a cluster. Other consumers live on one server (hosting.h). */
 static bool outlives_its_server(const ConsumerConfig *config) {
     return !config->direct &&
            (!config->mem_storage || config->durable_name.len > 0 || config->num_replicas > 1);
@@ -80,13 +81,25 @@ bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config) {
     return !config->direct && !config->mem_storage;
 }
 
+/* The watchers of nats.js do not ask for memory storage. */
+static bool is_ordered(const ConsumerConfig *config) {
+    return config->durable_name.len == 0 && config->ack_policy == ACK_NONE &&
+           config->num_replicas == 1 && config->max_deliver == 1;
+}
+
+bool consumer_set_will_log(const ConsumerSet *set, const ConsumerConfig *config) {
+    return consumer_set_logs(set, config) &&
+           !(is_ordered(config) && hosting_is_possible(set->stream));
+}
+
 bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config) {
     return stream_uses_roster(set->stream) && outlives_its_server(config);
 }
 
 bool consumer_changes_by_entry(const Consumer *consumer) {
     return consumer->is_logged ||
-           stream_roster_has(consumer_stream(consumer), consumer_name(consumer));
+           (!consumer_set_is_local(consumer->set) &&
+            stream_roster_has(consumer_stream(consumer), consumer_name(consumer)));
 }
 
 /* The consumers of mirrors and sources count against no limit, and share a work queue with any
@@ -129,7 +142,9 @@ static int64_t consumers_left(const ConsumerSet *set, const ConsumerConfig *conf
     unsigned tier = consumer_tier_for(stream, config->num_replicas, config->durable_name.len > 0);
     int64_t account = jetstream_tier(limits, tier)->max_consumers;
     int64_t own = stream->config->max_consumers;
-    int64_t all = (int64_t)counted(set), in_tier = all;
+    int64_t all =
+        (int64_t)(counted(set) + (consumer_set_is_local(set) ? counted(stream->consumers) : 0));
+    int64_t in_tier = all;
 
     if (own <= 0)
         own = account <= 0 && options->max_consumers_default > 0 ? options->max_consumers_default
@@ -168,7 +183,8 @@ static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
     const StreamConfig *stream = set->stream->config;
     if (draft->action == CONSUMER_UPDATE)
         return api_error(JSConsumerDoesNotExist);
-    if (!is_counted(draft->config))
+    if (!is_counted(draft->config) ||
+        draft->call->stage == API_FOR_HOST) /* the leader has counted */
         return API_OK;
     if (!has_tier(set->stream, draft->config))
         return api_error(JSNoLimitsErr);
@@ -248,7 +264,8 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     }
     set_default_threshold(config, consumer->is_durable);
     bool is_same = consumer_config_equal(config, &old);
-    if (!is_same && jetstream_is_clustered(set->stream->js) && consumer_set_logs(set, config))
+    if (!is_same && jetstream_is_clustered(set->stream->js) && !consumer_set_is_local(set) &&
+        consumer_set_will_log(set, config))
         consumer_enter_log(consumer); /* it may ask for replicas, or be durable, only now */
     if (!is_same && (consumer_changes_by_entry(consumer) || consumer_set_enrolls(set, config))) {
         consumer_log_flush(consumer);
@@ -271,7 +288,7 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
 /* initial and call may be NULL. */
 static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice name,
                            InitialList *initial, ApiCall *call) {
-    ConsumerCreation creation = {name, consumer_set_logs(set, config),
+    ConsumerCreation creation = {name, consumer_set_will_log(set, config),
                                  jetstream_now_ns(set->stream->js), initial};
     /* The stream itself asks without a call, and its next entry must find the consumer. A roster
      * would come too late for that, so it gets such a consumer with its first update. */
@@ -284,14 +301,19 @@ static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice
 }
 
 /* Takes draft. */
-static void put_new(ConsumerSet *set, ConsumerDraft *draft) {
+static void put_new(ConsumerSet *set, ConsumerDraft *draft, uint32_t host) {
     ApiError error = check_new(set, draft);
+    if (consumer_set_is_local(set) && consumer_set_will_log(set, draft->config))
+        error = api_error(JSClusterNotAvailErr); /* the retention has changed while it waited */
     if (api_failed(error)) {
         draft_fail(draft, error);
         return;
     }
     set_default_threshold(draft->config, draft->config->durable_name.len > 0);
-    begin_creation(set, draft->config, draft_name(draft), draft->initial, draft->call);
+    if (host)
+        hosting_delegate(set, draft->config, draft_name(draft), host, draft->call);
+    else
+        begin_creation(set, draft->config, draft_name(draft), draft->initial, draft->call);
     draft_free(draft);
 }
 
@@ -337,7 +359,7 @@ static void on_searched(void *set) {
  * A consumer with an entry searches when that is applied. */
 static bool prepare(ConsumerSet *set, ConsumerDraft *draft, const Consumer *existing) {
     bool has_entry = existing ? consumer_changes_by_entry(existing)
-                              : consumer_set_logs(set, draft->config) ||
+                              : consumer_set_will_log(set, draft->config) ||
                                     consumer_set_enrolls(set, draft->config);
     if (!existing && !draft->initial && !draft->search)
         draft->initial = initial_list_begin(set, draft->config);
@@ -360,14 +382,24 @@ static void delete_existing(Consumer *existing, ConsumerDraft *draft) {
 /* Takes draft. */
 static void decide(ConsumerSet *set, ConsumerDraft *draft) {
     Consumer *existing = consumer_set_find(set, draft_name(draft));
-    if (must_wait(set, draft, existing) || (draft->config && !prepare(set, draft, existing)))
+    if (existing && existing->stub) {
+        if (hosting_pass_call(existing, draft->call)) {
+            draft_free(draft);
+            return;
+        }
+        existing = consumer_set_find(set, draft_name(draft));
+    }
+    uint32_t host =
+        draft->config && !existing ? hosting_choose(set, draft->config, draft->call) : 0;
+    if (must_wait(set, draft, existing) ||
+        (draft->config && !host && !prepare(set, draft, existing)))
         list_push_back(&set->drafts, &draft->link);
     else if (!draft->config)
         delete_existing(existing, draft);
     else if (existing)
         put_existing(set, existing, draft);
     else
-        put_new(set, draft);
+        put_new(set, draft, host);
 }
 
 void consumer_set_run_drafts(ConsumerSet *set) {
@@ -459,6 +491,8 @@ void consumer_set_create(ConsumerSet *set, ConsumerRequest *request, Slice name,
         api_reply_error(call, error);
         return;
     }
+    if (name.len == 0 && hosting_ticket_of(call).name.len == GENERATED_NAME_LEN)
+        name = hosting_ticket_of(call).name;
     if (name.len == 0)
         name = generate_name(set, generated);
     ConsumerDraft *draft = draft_new(name, config, call);

@@ -150,4 +150,6 @@ void consumer_heartbeat_lines(const Consumer *consumer, Buf *out) {
         sseq = last_seq;
     header_append_u64(out, LIT("Nats-Last-Consumer"), consumer->delivered.dseq);
     header_append_u64(out, LIT("Nats-Last-Stream"), sseq);
+    if (consumer_stream(consumer)->unled_ns && consumer_set_is_local(consumer->set))
+        header_append(out, LIT("HW-Stale"), LIT("true"));
 }

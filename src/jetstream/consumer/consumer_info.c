@@ -1,5 +1,6 @@
 /* Writes consumer info for the API. */
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/origin_check.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
@@ -44,7 +45,9 @@ void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {
         .redelivered = acks && consumer_config(consumer)->max_deliver != 1
                            ? acks->redelivered + acks->max_delivered.len
                            : 0,
-        .waiting = consumer->pull ? pull_count(consumer) : 0,
+        .waiting = consumer->stub   ? consumer->stub->waiting
+                   : consumer->pull ? pull_count(consumer)
+                                    : 0,
         .pending = consumer->num_pending,
         .description = consumer_config(consumer)->description,
     };
@@ -99,6 +102,19 @@ size_t consumer_config_items(const Consumer *consumer) {
            config->metadata_count;
 }
 
+/* A consumer with one replica is led by its host. */
+static void write_host(Buf *out, const Consumer *consumer) {
+    const JetStream *js = consumer_stream(consumer)->js;
+    const RemoteServer *host = consumer->stub ? jetstream_server(js, consumer->stub->host) : NULL;
+    buf_append_lit(out, ",\"cluster\":{");
+    json_add_text(out, "name", js->options->cluster_name);
+    if (!consumer->stub)
+        json_add_text(out, "leader", js->options->server_name);
+    else if (host && hosting_state_of(consumer) == HOST_SERVES)
+        json_add_text(out, "leader", remote_server_name(host));
+    buf_append_char(out, '}');
+}
+
 void consumer_info_write(Buf *out, Consumer *consumer, ShownConfig shown) {
     ASSERT_HOME(consumer);
     ConsumerConfig config = consumer_whole_config(consumer);
@@ -116,9 +132,11 @@ void consumer_info_write(Buf *out, Consumer *consumer, ShownConfig shown) {
     }
     write_numbers(out, consumer);
     const Stream *stream = consumer_stream(consumer);
-    if (jetstream_is_clustered(stream->js))
+    if (consumer->stub || consumer_set_is_local(consumer->set))
+        write_host(out, consumer);
+    else if (jetstream_is_clustered(stream->js))
         stream->js->write_consumer_cluster(out, stream, consumer_shown_replicas(consumer));
-    if (consumer->push && push_is_active(consumer))
+    if (consumer->stub ? consumer->stub->is_bound : consumer->push && push_is_active(consumer))
         buf_append_lit(out, ",\"push_bound\":true");
     if (config.has_pause_until && config.pause_until_ns > now_ns) {
         buf_append_lit(out, ",\"paused\":true,\"pause_remaining\":");
@@ -144,7 +162,12 @@ size_t consumer_shown_replicas(const Consumer *consumer) {
 }
 
 bool consumer_awaits_entries(const Consumer *consumer) {
-    return consumer->num_pending == 0 && consumer_stream(consumer)->group.in_flight > 0;
+    const Stream *stream = consumer_stream(consumer);
+    if (consumer->num_pending > 0)
+        return false;
+    return consumer_set_is_local(consumer->set)
+               ? hosting_known_commit(stream) > stream->group.index_applied
+               : stream->group.in_flight > 0;
 }
 
 /* A mirror or source wants to know which incarnation of the stream answers. */

@@ -4,13 +4,16 @@
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_delta.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/start_search.h"
+#include "journal/raft/replica.h"
 #include "proto/json.h"
 
 static const Slice put_words[] = {LIT("create"), LIT("update"), LIT("pause")};
 
 void consumer_set_propose_put(ConsumerSet *set, PutKind kind, Slice name,
                               const ConsumerConfig *config, int64_t created_ns, ApiCall *call) {
+    ASSERT(!consumer_set_is_local(set));
     Buf payload = {0};
     buf_printf(&payload,
                "{\"op\":\"%.*s\",\"created\":%lld,\"config\":", SLICE_ARG(put_words[kind]),
@@ -28,7 +31,10 @@ void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
     Consumer *consumer = consumer_new(set, config, creation);
     if (!set->is_started)
         return;
+    if (consumer_set_is_local(set) && !journal_leader(&set->stream->group))
+        consumer_skip_to(consumer, stream_first_unaged(set->stream));
     consumer_start(consumer, false);
+    hosting_on_change(consumer);
     if (call)
         consumer_reply_info(consumer, call);
     consumer_advise_action(consumer, true);
@@ -43,6 +49,7 @@ void consumer_take_change(Consumer *consumer, const ConsumerConfig *config) {
     consumer_will_change(consumer);
     if (!config->sourcing) {
         consumer_change(consumer, config);
+        hosting_on_change(consumer);
         return;
     }
     consumer->is_pumping = true;
@@ -62,6 +69,7 @@ void consumer_take_pause(Consumer *consumer, const ConsumerConfig *with) {
     consumer_options_release(&consumer->set->options, old);
     if (!consumer->is_started)
         return;
+    hosting_on_change(consumer);
     consumer_refresh_pause(consumer);
     consumer_advise_pause(consumer);
     consumer_pump_soon(consumer);

@@ -21,7 +21,7 @@ static void reconfigure(Task *task) {
 }
 
 void consumer_start_if_due(Consumer *consumer) {
-    if (consumer->is_started || consumer->set->unstarted == 0)
+    if (consumer->is_started || consumer->set->unstarted == 0 || consumer->stub)
         return;
     /* It counts the newest message, which the set may be offering at this moment. */
     consumer->offered_seq = consumer_stream(consumer)->state.last_seq;
@@ -193,6 +193,8 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
 
 void consumer_set_on_config(ConsumerSet *set) {
     ASSERT_HOME(set);
+    if (set->local)
+        consumer_set_on_config(set->local);
     set->unconfigured = set->all.len;
     reconfigure(&set->reconfigure);
 }

@@ -57,7 +57,7 @@ void consumer_set_start(ConsumerSet *set);
 /* JetStream of the account is switched off: nothing is delivered any more, waiting pulls are
  * answered, very many in steps. Or on again: then those that are left wait on. */
 void consumer_set_serve(ConsumerSet *set, bool is_served);
-/* All waiting pulls get 409 Server Shutdown, in one turn. */
+/* The server stops: all waiting pulls get 409 Server Shutdown, in one turn. */
 void consumer_set_end_pulls(ConsumerSet *set);
 /* Another server serves from now on: waiting pulls and watchers are told, in steps if the set is
  * large. Frees the set. */
@@ -69,7 +69,9 @@ void consumer_set_stop(ConsumerSet *set);
  * the stream's deletion, which succeeds after the last. */
 bool consumer_set_holds_answer(ConsumerSet *set, ApiCall *call);
 
-/* The stream stored a message (bytes in memory): visits only consumers whose filters cover it;
+/* A follower's Stream.serving passes these events on to the consumers that it hosts (hosting.h).
+ *
+ * The stream stored a message (bytes in memory): visits only consumers whose filters cover it;
  * those that are caught up send it at once. */
 void consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg);
 typedef enum RemovalKind {

@@ -3,6 +3,7 @@
 #include "io/chore.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 
@@ -104,12 +105,14 @@ static void end_all_pulls(ConsumerSet *set, PullEnd why) {
 
 void consumer_set_end_pulls(ConsumerSet *set) {
     ASSERT_HOME(set);
+    set = set->local ? set->local : set;
     end_all_pulls(set, PULL_END_SHUTDOWN);
+    consumer_set_report_hosted(set);
 }
 
 void consumer_set_end_pulls_in_steps(ConsumerSet *set) {
     if (set->pull_count <= PULLS_ENDED_AT_ONCE) {
-        consumer_set_end_pulls(set);
+        end_all_pulls(set, PULL_END_SHUTDOWN);
         return;
     }
     set->unended = set->all.len;
@@ -176,7 +179,7 @@ static bool freeing_step(Chore *chore) {
         Consumer *consumer = set->all.at[set->all.len - 1];
         if (!tell_end(consumer, &allowance))
             return false;
-        if (set->owes_advisories)
+        if (set->owes_advisories && !consumer->stub)
             consumer_advise_action_of(freeing->js, set->last_account,
                                       slice_from(freeing->name, freeing->name_len),
                                       consumer_name(consumer), false);
@@ -233,6 +236,7 @@ static void free_in_steps(ConsumerSet *set) {
 void consumer_set_free(ConsumerSet *set) {
     if (set == NULL)
         return;
+    hosting_free(set);
     consumer_set_cancel_copy(set);
     consumer_set_archive_rest(set);
     consumer_set_drop_drafts(set, false);
@@ -260,6 +264,8 @@ void consumer_set_hand_over(ConsumerSet *set) {
 
 void consumer_set_stop(ConsumerSet *set) {
     ASSERT_HOME(set);
+    if (set->local)
+        consumer_set_stop(set->local);
     map_done(&set->by_name);
     end_set(set, SET_END_DELETED);
     set->owes_advisories = set->is_started && set->all.len > FREES_PER_STEP;

@@ -4,6 +4,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_prefetch.h"
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/pull.h"
 
@@ -52,6 +53,9 @@ static bool offer_to_node(void *cookie, FilterNode *node) {
 
 void consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg) {
     ASSERT_HOME(set);
+    if (set->local)
+        hosting_on_applied(set->hosting);
+    set = set->local ? set->local : set;
     if (!set->is_started)
         return;
     set->seen_seq = msg->seq;
@@ -138,8 +142,7 @@ static bool pass_removed_to_node(void *cookie, FilterNode *node) {
 
 /* To those that are behind, or to those whose filters cover the subject: whichever are fewer.
  * A message that all have finished with concerns none. */
-void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind) {
-    ASSERT_HOME(set);
+static void tell_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind) {
     if (!list_is_empty(&set->initial_lists))
         initial_lists_on_removed(set, seq);
     if (list_is_empty(&set->behind))
@@ -164,8 +167,16 @@ void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, Remo
     pass_removed(CONTAINER_OF(link, Consumer, behind), &removal);
 }
 
+void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind) {
+    ASSERT_HOME(set);
+    tell_removed(set, seq, subject, kind);
+    if (set->local)
+        tell_removed(set->local, seq, subject, kind == REMOVAL_UNNEEDED ? REMOVAL_SILENT : kind);
+}
+
 void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool is_damaged) {
     ASSERT_HOME(set);
+    set = set->local ? set->local : set;
     if (!set->is_started)
         return;
     for (size_t i = 0; i < set->all.len; i++) {
@@ -203,10 +214,14 @@ void consumer_set_on_purged(ConsumerSet *set, Slice filter) {
     Purged purged = {.filter = filter};
     (void)filter_index_visit_overlaps(&set->index, filter, pass_purged_to_node, &purged);
     map64_done(&purged.told);
+    if (set->local)
+        consumer_set_on_purged(set->local, filter);
 }
 
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq) {
     ASSERT_HOME(set);
+    if (set->local)
+        consumer_set_on_purged_all(set->local, last_seq);
     initial_lists_on_purged_all(set);
     if (set->is_started)
         consumer_set_note_time(set);

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_put.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/index/packed.h"
 
 enum { STATE_VERSION = 3, VERSION_TIMED = 3, VERSION_DELAYED = 2, VERSION_FIRST = 1 };
@@ -90,6 +91,10 @@ static void save_numbers(const Consumer *consumer, Buf *out) {
         before = entry->sseq;
     }
     save_delayed(consumer, wall_ns, out);
+}
+
+void consumer_save_positions(const Consumer *consumer, Buf *out) {
+    save_numbers(consumer, out);
 }
 
 static void consumer_save(const Consumer *consumer, Buf *out) {
@@ -202,6 +207,11 @@ void consumer_enter_log(Consumer *consumer) {
 void consumer_set_log_all(ConsumerSet *set) {
     for (size_t i = 0; i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
+        if (consumer->stub &&
+            (consumer->stub->is_reserved || hosting_state_of(consumer) == HOST_DELETED))
+            continue;
+        if (consumer->stub) /* its host drops it when the entry comes */
+            hosting_adopt(consumer);
         if (!set->stream->group.is_memory)
             consumer_enter_log(consumer);
         else if (consumer->ack_policy == ACK_NONE)
@@ -378,6 +388,13 @@ static Status load_numbers(Consumer *consumer, Slice *rest, int version) {
     if (status == OK)
         status = load_max_delivered(consumer, rest);
     return status == OK && version >= VERSION_DELAYED ? load_delayed(consumer, rest) : status;
+}
+
+Status consumer_load_positions(Consumer *consumer, Slice saved) {
+    ASSERT(!consumer->is_started);
+    consumer_will_change(consumer);
+    consumer_forget_acks(consumer);
+    return load_numbers(consumer, &saved, STATE_VERSION);
 }
 
 static void note_loaded(Consumer *consumer) {

@@ -1,4 +1,4 @@
-/* What consumers ask their stream to do. Implemented above them, in stream/. */
+/* What consumers ask their stream to do. Implemented above them. */
 #pragma once
 
 #include "jetstream/consumer/consumer_set.h"
@@ -17,6 +17,11 @@ bool stream_log_works(const Stream *stream);
 /* The stream logs only the definitions of its consumers, in a roster (stream/roster.h). */
 bool stream_uses_roster(const Stream *stream);
 bool stream_roster_has(const Stream *stream, Slice name);
+/* Of a follower: a live leader would serve its consumers better. has_progress: it has applied
+ * entries of late. */
+bool stream_lags_behind_leader(Stream *stream, bool has_progress);
+/* Only a leader removes what max_age has left: the first sequence behind such messages. */
+uint64_t stream_first_unaged(Stream *stream);
 
 /* A consumer has finished with seq (acked, termed, or delivered with ack none), from an applied
  * entry: on interest and work-queue streams the message goes when nobody else needs it. */

@@ -54,7 +54,7 @@ InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config) 
     Stream *stream = set->stream;
     const StreamState *state = &stream->state;
     if (config->deliver_policy != DELIVER_LAST_PER_SUBJECT ||
-        stream->config->retention != RETENTION_LIMITS || consumer_set_logs(set, config) ||
+        stream->config->retention != RETENTION_LIMITS || consumer_set_will_log(set, config) ||
         consumer_set_enrolls(set, config) || state->num_subjects <= AT_ONCE_SUBJECTS ||
         config->filter_count > FILTERS_MAX)
         return NULL;

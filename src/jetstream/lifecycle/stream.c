@@ -7,6 +7,7 @@
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
@@ -158,6 +159,7 @@ void stream_start(Stream *stream) {
         stream->serving = consumer_set_copy(stream->consumers);
     revive_consumers(stream);
     consumer_set_start(stream->serving);
+    hosting_on_lead(stream);
     sources_start(stream);
     mirror_direct_configure(stream);
 }
@@ -175,6 +177,7 @@ void stream_stop(Stream *stream) {
     sources_hand_over(stream);
     mirror_direct_configure(stream);
     stream->serving = stream->consumers;
+    hosting_on_lead_end(stream, served);
     consumer_set_hand_over(served);
     txn_state_stop(stream);
     stream->is_unserved = stream->is_in_doubt = false;
@@ -273,6 +276,7 @@ void stream_delete_replica(Stream *stream) {
     stream->is_leaving = true;
     if (stream->is_started && stream->is_replicated)
         stream_stop(stream);
+    hosting_end(stream);
     stream_end_waits(stream, WAIT_ABANDONED);
     stream_delete(stream);
 }
@@ -281,6 +285,7 @@ void stream_retire(Stream *stream) {
     stream->is_leaving = true;
     if (stream->is_started && stream->is_replicated)
         stream_stop(stream);
+    hosting_end(stream);
     stream_serve(stream, false);
     stream_parts_abandon(stream);
     txn_state_stop(stream);

@@ -2,6 +2,7 @@
  * of a checkpoint (stream_save.c), without the messages and without what only this store knows. */
 #include "base/hash.h"
 #include "jetstream/archive/snapshot.h"
+#include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/replica/stream_fill.h"
@@ -10,11 +11,11 @@
 
 /* Leaves the messages and the config. */
 static Status reset(Stream *stream) {
+    hosting_release(stream);
     Status status = stream->is_started ? ERR_BUSY : stream_fill_reset(stream);
     if (status != OK)
         return status;
-    consumer_set_free(stream->consumers);
-    stream->consumers = stream->serving = consumer_set_new(stream);
+    hosting_renew_consumers(stream);
     sources_free(stream->sources);
     stream->sources = NULL;
     sources_configure(stream);

@@ -1,5 +1,6 @@
 /* Implements consumer/consumer_stream.h: the calls from consumers up to their stream. */
 #include "jetstream/consumer/consumer_stream.h"
+#include "jetstream/stream/expired.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_write.h"
@@ -19,6 +20,10 @@ void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal) {
 
 bool stream_log_works(const Stream *stream) {
     return journal_health(stream->js->journal) != ERR_IO;
+}
+
+uint64_t stream_first_unaged(Stream *stream) {
+    return stream_skip_aged(stream, stream->state.first_seq);
 }
 
 void stream_on_consumed(Stream *stream, Consumer *consumer, uint64_t seq) {

@@ -136,6 +136,6 @@ void stream_apply_copy(Stream *stream, const Entry *entry) {
     bool is_live = stream_store(stream, &store, &stored);
     apply_end(stream, entry->record, store, before, seq);
     stream_remember_msg_id(stream, ask, seq, message.time_ns);
-    if (entry->context && is_live)
+    if (is_live)
         consumer_set_on_stored(stream->serving, &stored);
 }

@@ -191,6 +191,8 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *store,
     stream_remember_msg_id(stream, ask, seq, store->time_ns);
     if (context)
         notify(stream, store, is_live ? &msg : NULL, before, context);
+    else if (is_live) /* a follower may host consumers */
+        consumer_set_on_stored(stream->serving, &msg);
     if (has_leases)
         stream->js->leases->on_stored(stream, store, before, seq);
     if (!store->is_copy && ask && ask->schedule_next.len && stream->config->allow_msg_schedules)

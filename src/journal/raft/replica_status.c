@@ -114,6 +114,11 @@ bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status
     return true;
 }
 
+uint64_t journal_server_epoch(const JournalGroup *group, uint32_t server) {
+    const ReplicaWire *wire = group->replica ? group->replica->journal->wire : NULL;
+    return wire && wire->epoch ? wire->epoch(wire->cookie, server) : 1;
+}
+
 uint64_t journal_replica_log_bytes(const JournalGroup *group) {
     uint64_t bytes = 0;
     for (size_t i = 0; group->replica && i < group->replica->places.len; i++)

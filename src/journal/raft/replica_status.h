@@ -30,5 +30,9 @@ typedef struct ReplicaStatus {
 /* False: the group has one replica; *out_status is untouched. */
 bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status);
 
+/* 0: that server is away. Else a number that changes whenever messages to it or from it may have
+ * been lost (ReplicaWire.epoch). */
+uint64_t journal_server_epoch(const JournalGroup *group, uint32_t server);
+
 /* Of the entries that the replica can still send; 0 with one replica. O(entries). */
 uint64_t journal_replica_log_bytes(const JournalGroup *group);

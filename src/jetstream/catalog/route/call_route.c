@@ -1,6 +1,7 @@
 #include "jetstream/catalog/route/call_route.h"
 
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/route/host_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/roster.h"
@@ -61,7 +62,7 @@ void api_run_after_wait(Wait *wait, WaitEnd end) {
  * do. */
 static void run_on_stream(Stream *stream, ApiCall *call) {
     call->wait.done = api_run_after_wait;
-    if (stream_wait_for_subscriptions(stream, &call->wait))
+    if (stream_wait_for_subscriptions(stream, &call->wait) || host_route_passes_on(stream, call))
         return;
     if (!(call->endpoint->flags & API_SETTLED))
         call->endpoint->run(call);
@@ -89,6 +90,8 @@ static void await_catalog(ApiCall *call, const StreamRef *ref) {
 static void route_to_stream(ApiCall *call) {
     const StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
 
+    if (host_route_takes(call, ref))
+        return;
     /* All calls take the same way, so that they stay in order. */
     if (ref && ref->home != call->home) {
         api_move(call, ref->home);

@@ -50,6 +50,15 @@ static inline bool is_current(const StreamRef *ref) {
            !(is_leaving(stream) && journal_leader(&stream->group));
 }
 
+static __attribute__((noinline)) bool can_host(const StreamRef *ref) {
+    const Stream *stream = ref->stream;
+    ReplicaStatus status;
+
+    return !stream->is_started && journal_replica_status(&stream->group, &status) &&
+           !status.is_damaged && is_whole(ref) && !stream_has_slow_fetch(stream) &&
+           !is_leaving(stream);
+}
+
 static Route route_to_leader(const JetStream *js, const StreamRef *ref, RouteNeed need) {
     const Stream *stream = ref->stream;
     const bool leads = stream && stream->is_started;
@@ -71,7 +80,10 @@ Route stream_route(const JetStream *js, const StreamRef *ref, RouteNeed need) {
                                                                           : ROUTE_NO_STREAM;
     if (need == NEED_REPLICA && ref->stream && is_current(ref))
         return ROUTE_HERE;
-    if (need == NEED_REPLICA && jetstream_home_of(js->home, ref->group) != js->home)
+    if (need == NEED_HOST && ref->stream && can_host(ref))
+        return ROUTE_HERE;
+    if ((need == NEED_REPLICA || need == NEED_HOST) &&
+        jetstream_home_of(js->home, ref->group) != js->home)
         return ROUTE_OTHER_WORKER;
     return route_to_leader(js, ref, need);
 }

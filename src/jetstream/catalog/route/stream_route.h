@@ -8,6 +8,8 @@ typedef enum RouteNeed {
     NEED_LEADER,    /* as the catalog has announced it, so no call overtakes those that it holds */
     NEED_CONSUMERS, /* the leader as soon as it serves: an ack without a reply cannot wait */
     NEED_REPLICA,   /* any replica that is current, as far as it can know; else the leader */
+    NEED_HOST,      /* a follower that can serve consumers, also if it is a little behind; else the
+                       leader */
 } RouteNeed;
 
 typedef enum Route {

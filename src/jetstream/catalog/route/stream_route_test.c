@@ -120,7 +120,31 @@ static void only_who_knows_answers(void **state) {
     }
 }
 
+static void a_whole_follower_hosts_also_when_it_is_behind(void **state) {
+    const struct {
+        unsigned facts;
+        Route route;
+    } cases[] = {
+        {FOLLOWS | REMOTE, ROUTE_HERE},
+        {FOLLOWS | REMOTE | BEHIND, ROUTE_HERE},
+        {FOLLOWS | LEADERLESS, ROUTE_HERE},
+        {FOLLOWS | REMOTE | DAMAGED, ROUTE_OTHER_SERVER},
+        {FOLLOWS | REMOTE | SLOW_DISK, ROUTE_OTHER_SERVER},
+        {FOLLOWS | REMOTE | IN_SNAPSHOT, ROUTE_OTHER_SERVER},
+        {FOLLOWS | REMOTE | REAPPLYING, ROUTE_OTHER_SERVER},
+        {FOLLOWS | LEADERLESS | BEHIND, ROUTE_AWAIT_LEADER},
+        {ELSEWHERE | REMOTE, ROUTE_OTHER_WORKER},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        facts = cases[i].facts;
+        if (route_for(NEED_HOST) != cases[i].route)
+            fail_msg("case %zu: route %u", i, route_for(NEED_HOST));
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(only_who_knows_answers)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_who_knows_answers),
+        cmocka_unit_test(a_whole_follower_hosts_also_when_it_is_behind)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
