@@ -9,31 +9,20 @@
 
 enum { WATCHERS_MAX = 3, HEARTBEAT_MS = 1000, SILENCE_MS = 2500, CATCH_UP_MS = 10 * 1000 };
 
-typedef struct Watcher {
-    Book *book; /* NULL: unused */
-    unsigned via;
-    Sub *inbox;            /* NULL: it has no connection */
-    uint64_t resume_ms;    /* when it gives its consumer up; 0: it has */
-    uint64_t consumer_seq; /* of the last message from this consumer */
-    uint64_t stream_seq;
-    /* Up to here it wants only the last value of each key. UINT64_MAX until the first one comes. */
-    uint64_t initial_upto;
-    char flow_reply[128]; /* empty: none is due */
-} Watcher;
-
 static Watcher watchers[WATCHERS_MAX];
 static unsigned consumer_count;
 
-void watchers_add(unsigned via, Book *book) {
+Watcher *watchers_add(unsigned via, Book *book) {
     if (book->origin || book->kind == BOOK_QUEUE || book->kind == BOOK_COUNTER)
-        return;
+        return NULL;
     for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
         if (one->book)
             continue;
         bool wants_history = book->kind != BOOK_BUCKET || pick(2);
         *one = (Watcher){book, via, .initial_upto = wants_history ? 0 : UINT64_MAX};
-        return;
+        return one;
     }
+    return NULL;
 }
 
 static void unsubscribe(Watcher *watcher) {
@@ -60,6 +49,12 @@ void watchers_on_server_end(unsigned n) {
     }
 }
 
+void watcher_move(Watcher *watcher, unsigned via) {
+    unsubscribe(watcher);
+    watcher->via = via;
+    watcher->resume_ms = 0;
+}
+
 static void resume(Watcher *watcher) {
     char inbox[32], subject[96], start[64], config[512];
     Book *book = watcher->book;
@@ -69,7 +64,8 @@ static void resume(Watcher *watcher) {
     if (!server_is_running(watcher->via))
         return;
     int replicas = book->kind == BOOK_MIXED ? 0 : 1; /* interest retention refuses 1 */
-    unsigned number = consumer_count++;
+    unsigned number = watcher->number = consumer_count++;
+    watcher->consumers++;
     (void)snprintf(inbox, sizeof inbox, "watch.%u", number);
     (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.%s.W%u", book->name, number);
     if (watcher->stream_seq)
@@ -121,6 +117,8 @@ static void on_delivery(Watcher *watcher, const Message *message) {
         watcher->resume_ms = 0;
         return;
     }
+    if (watcher->consumer_seq == 1)
+        watcher->listed = seq + client_token(message->reply, 8);
     retention_catch_up();
     if (watcher->initial_upto == UINT64_MAX)
         watcher->initial_upto = book->last_applied;
@@ -136,6 +134,7 @@ static void on_delivery(Watcher *watcher, const Message *message) {
 static void on_status(Watcher *watcher, const Message *message) {
     Slice text, reply = message->reply;
     uint64_t sent;
+    watcher->is_stale = header_get(message->headers, LIT("HW-Stale"), &text);
     if (header_get(message->headers, LIT("Nats-Last-Consumer"), &text) &&
         slice_parse_u64(text, &sent) == OK && sent != watcher->consumer_seq)
         watcher->resume_ms = 0;

@@ -6,8 +6,26 @@
 
 #include "cluster_ledger.h"
 
-/* Does nothing if there are enough, or the stream is of a kind that is not watched. */
-void watchers_add(unsigned via, Book *book);
+typedef struct Watcher {
+    Book *book; /* NULL: unused */
+    unsigned via;
+    Sub *inbox;            /* NULL: it has no connection */
+    uint64_t resume_ms;    /* when it gives its consumer up; 0: it has */
+    uint64_t consumer_seq; /* of the last message from this consumer */
+    uint64_t stream_seq;
+    /* Up to here it wants only the last value of each key. UINT64_MAX until the first one comes. */
+    uint64_t initial_upto;
+    char flow_reply[128]; /* empty: none is due */
+    unsigned number;      /* its consumer is "W<number>" */
+    unsigned consumers;   /* that it has asked for */
+    uint64_t listed; /* by its last consumer's first message: its sequence, and those pending */
+    bool is_stale;   /* by the last heartbeat */
+} Watcher;
+
+/* NULL: there are enough, or the stream is of a kind that is not watched. */
+Watcher *watchers_add(unsigned via, Book *book);
+/* Its client connects to another server. */
+void watcher_move(Watcher *watcher, unsigned via);
 void watchers_stop(const Book *book);
 /* After the last fault: runs until each has come to the end of its stream. */
 void watchers_audit(void);

@@ -1,0 +1,167 @@
+"""The replica on a client's server serves its watchers, key listings and object reads."""
+
+import contextlib
+import json
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+from patient import nats
+from replicated import call, create, lead, publish
+from rig import Cluster, ask, healthy_cluster
+from run import test
+from server import until
+
+PROGRAMS = Path(__file__).with_name("watchers")
+HOUR = 3600 * 10**9
+IN_MEMORY = {"ack_policy": "none", "mem_storage": True, "inactive_threshold": HOUR}
+
+
+@contextlib.contextmanager
+def running(words):
+    """Yields the lines that the program has printed so far."""
+    lines = []
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as process:
+        reader = threading.Thread(target=lambda: lines.extend(map(str.strip, process.stdout)))
+        reader.start()
+        try:
+            yield lines
+        finally:
+            process.kill()
+            reader.join()
+
+
+def hosts_of(wire, stream):
+    consumers = call(wire, f"CONSUMER.LIST.{stream}")["consumers"]
+    return {info["name"]: info["cluster"].get("leader") for info in consumers}
+
+
+@test(only_ours=True)
+def real_watchers_run_through_a_step_down_and_a_leader_kill(context):
+    with contextlib.ExitStack() as stack:
+        go = str(Path(stack.enter_context(tempfile.TemporaryDirectory()), "watch"))
+        subprocess.run(["go", "build", "-o", go, "."], cwd=PROGRAMS, check=True)
+        clients = {"Go": [go], "JavaScript": ["node", PROGRAMS / "watch.mjs"], "Python": [sys.executable, PROGRAMS / "watch.py"]}
+        cluster = stack.enter_context(Cluster(context.binary, jetstream=True))
+        cluster.until_healthy()
+        create(cluster, "KV_B", subjects=["$KV.B.>"], max_msgs_per_subject=64, allow_rollup_hdrs=True, discard="new")
+        wire = stack.enter_context(cluster["n3"].wire())
+        for key in "abc":
+            publish(wire, f"$KV.B.{key}", b"old")
+        outputs = {
+            (client, server): stack.enter_context(running([*words, f"nats://{cluster[server].client_url}"]))
+            for client, words in clients.items()
+            for server in ("n1", "n2")
+        }
+        until(lambda: all("ready" in lines and "all 3" in lines for lines in outputs.values()), lambda: outputs)
+        hosts = hosts_of(wire, "KV_B")
+        assert sorted(hosts.values()) == ["n1"] * 5 + ["n2"] * 5, hosts
+        lead(cluster["n3"], "KV_B")
+        assert hosts_of(wire, "KV_B") == hosts
+        lead(cluster["n1"], "KV_B")
+
+        cluster["n1"].kill()  # the watchers of updates have had none
+        for key in "abcd" * 5:
+            last = publish(wire, f"$KV.B.{key}", b"new")["seq"]
+        for (client, server), lines in outputs.items():
+            for kind, first in [("all", 1)] if client == "Python" else [("all", 1), ("updates", 4)]:
+                until(lambda kind=kind, lines=lines: f"{kind} {last}" in lines, lambda: outputs)
+                seen = [int(line.split()[1]) for line in lines if line.startswith(kind)]
+                assert seen == list(range(first, last + 1)), (client, server, kind, seen)
+        assert {name for name, host in hosts.items() if host == "n2"} <= set(hosts_of(wire, "KV_B"))
+
+
+def route_bytes(member):
+    return sum(route["in_bytes"] for route in member.get("/routez")["routes"])
+
+
+@test(only_ours=True)
+async def a_follower_reads_keys_history_and_objects_from_its_own_replica(context):
+    with Cluster(context.binary, jetstream=True) as cluster:
+        cluster.until_healthy()
+        async with await nats.connect(cluster["n1"].client_url) as writer, await nats.connect(cluster["n2"].client_url) as reader:
+            bucket = await writer.jetstream().create_key_value(bucket="B", history=5, replicas=3)
+            objects = await writer.jetstream().create_object_store("O", config=nats.js.api.ObjectStoreConfig(replicas=3))
+            for stream in ("KV_B", "OBJ_O"):
+                lead(cluster["n1"], stream)
+            near_bucket, near_objects = await reader.jetstream().key_value("B"), await reader.jetstream().object_store("O")
+            for count in range(1, 30):
+                await bucket.put(f"k{count}", b"v")
+                assert len(await near_bucket.keys()) == count
+            await bucket.put("k1", b"w")
+            assert [entry.value for entry in await near_bucket.history("k1")] == [b"v", b"w"]
+            data = bytes(range(256)) * 20_000  # more than the window of flow control
+            await objects.put("o", data)
+            assert (await near_objects.get("o")).data == data
+            before = route_bytes(cluster["n2"])
+            assert (await near_objects.get("o")).data == data
+            assert route_bytes(cluster["n2"]) - before < len(data) / 20
+
+
+def without_times(info):
+    return {name: value for name, value in info.items() if name not in ("ts", "type", "config")}
+
+
+@test()
+def a_consumer_in_memory_is_managed_through_any_server(context):
+    with healthy_cluster(context.binary) as cluster, contextlib.ExitStack() as stack:
+        wires = [stack.enter_context(member.wire()) for member in cluster]
+        create(cluster, "S", max_consumers=1)
+        publish(wires[0], "S.x", b"one")
+        request = {"stream_name": "S", "config": IN_MEMORY}
+        for creator, deleter in zip(wires, wires[1:] + wires[:1], strict=True):
+            name = ask(creator, "CONSUMER.CREATE.S", request)["name"]
+            infos = [without_times(ask(wire, f"CONSUMER.INFO.S.{name}")) for wire in wires]
+            assert infos == [infos[0]] * 3 and infos[0]["num_pending"] == 1, infos
+            for wire in wires:
+                assert wire.api("CONSUMER.NAMES.S")["consumers"] == [name]
+                assert [without_times(info) for info in wire.api("CONSUMER.LIST.S")["consumers"]] == infos[:1]
+                assert wire.api("STREAM.INFO.S")["state"]["consumer_count"] == 1
+                assert wire.api("CONSUMER.CREATE.S", request)["error"]["err_code"] == 10026
+            assert deleter.api(f"CONSUMER.DELETE.S.{name}")["success"]
+            for wire in wires:
+                ask(wire, f"CONSUMER.INFO.S.{name}", wanted=lambda info: info.get("error", {}).get("err_code") == 10014)
+
+
+@test(only_ours=True)
+def a_consumer_in_memory_keeps_its_pulls_and_acks_over_a_step_down(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        create(cluster, "S")
+        call(wire, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": IN_MEMORY | {"ack_policy": "explicit", "ack_wait": HOUR}})
+        wire.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", json.dumps({"batch": 3}), inbox := wire.new_inbox())
+        ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: info.get("num_waiting") == 1)
+        for count, leader in enumerate(("n2", "n3", "n1"), 1):
+            lead(cluster[leader], "S")
+            publish(wire, "S.x", leader.encode())
+            message = wire.take(lambda op: getattr(op, "reply", None) or getattr(op, "subject", None) == inbox)
+            assert message.data == leader.encode(), message
+            assert not wire.request(message.reply, "+ACK").headers
+            info = wire.api("CONSUMER.INFO.S.C")
+            assert (info["ack_floor"]["consumer_seq"], info["cluster"]["leader"]) == (count, "n1"), info
+
+
+IMPORTS = """accounts {
+  A { jetstream: enabled, users: [{user: a, password: a}],
+      exports: [{service: "$JS.API.>"}, {stream: "to.>"}] }
+  B { users: [{user: b, password: b, permissions: {publish: {deny: "theirs.CONSUMER.DELETE.>"}}}],
+      imports: [{service: {account: A, subject: "$JS.API.>"}, to: "theirs.>"}, {stream: {account: A, subject: "to.>"}}] }
+}
+no_auth_user: a
+"""
+
+
+@test(only_ours=True)
+def a_follower_serves_the_watcher_of_an_importing_account(context):
+    with Cluster(context.binary, jetstream=True, conf=IMPORTS) as cluster:
+        cluster.until_healthy()
+        create(cluster, "S")
+        with cluster["n1"].wire() as owner, cluster["n2"].wire(**{"user": "b", "pass": "b"}) as guest:
+            sid = guest.sub("to.b")
+            request = {"stream_name": "S", "config": IN_MEMORY | {"deliver_subject": "to.b"}}
+            assert json.loads(guest.request("theirs.CONSUMER.CREATE.S.W", json.dumps(request)).data)["cluster"]["leader"] == "n2"
+            guest.pub("theirs.CONSUMER.DELETE.S.W", "", guest.new_inbox())
+            assert json.loads(guest.request("theirs.CONSUMER.INFO.S.W").data)["push_bound"]
+            publish(owner, "S.x", b"one")
+            assert guest.take(lambda op: getattr(op, "sid", None) == sid).data == b"one"
