@@ -197,7 +197,8 @@ static void relay(const PeerPort *peer, Slice to, Message message) {
     message.trace = NULL;
     message.via = VIA_PEER;
     if (js && js->api)
-        api_on_relayed(js, peer->account->account, &message);
+        api_on_relayed(js, peer->account->account, &message,
+                       peer_cluster(link_peer(peer->lane->link)));
 }
 
 static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner, unsigned reroutes) {

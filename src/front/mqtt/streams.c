@@ -32,13 +32,18 @@ static size_t replicas_of(const Broker *broker) {
         return brokers->settings.stream_replicas;
     if (!js || !slice_equal(broker->domain, brokers->facts->own_domain))
         return 1;
-    /* A device may come before all servers have joined: the routes tell how many to expect. */
-    const size_t members = js->servers.len + 1, routes = brokers->settings.route_count;
-    size_t servers = members > routes ? members : routes;
+    size_t members = 1, left = 0;
     uint64_t number;
     void *server;
-    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
-        servers -= atomic_count_get(&((const RemoteServer *)server)->has_left);
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);) {
+        if (jetstream_is_far(js, (uint32_t)number))
+            continue;
+        members++;
+        left += atomic_count_get(&((const RemoteServer *)server)->has_left);
+    }
+    /* A device may come before all servers have joined: the routes tell how many to expect. */
+    const size_t routes = brokers->settings.route_count;
+    const size_t servers = (members > routes ? members : routes) - left;
     return servers < REPLICAS_DEFAULT_MAX ? servers : REPLICAS_DEFAULT_MAX;
 }
 

@@ -220,16 +220,29 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
         enter(port, sub->cookie, message);
 }
 
-void api_on_relayed(JetStream *js, Account *account, const Message *message) {
+/* 0: JetStream has no other server in that cluster. */
+static uint32_t any_server_in(const JetStream *js, Slice cluster) {
+    uint64_t number;
+    void *name;
+
+    for (size_t at = 0; cluster.len && map64_next(&js->server_clusters, &at, &number, &name);)
+        if (slice_equal(slice_of_text(name), cluster))
+            return (uint32_t)number;
+    return 0;
+}
+
+void api_on_relayed(JetStream *js, Account *account, const Message *message, Slice cluster) {
     ApiPort *port = api_port_of(js->api, account);
 
     if (jetstream_is_yet_to_join(js)) /* it would act besides the leader of the others */
         return;
+    js->api->relay_origin = any_server_in(js, cluster);
     for (size_t i = 0; i < PREFIX_COUNT; i++) {
         const Sub *door = port->subs[i];
         if (door && subject_matches(sub_subject(door), message->subject) && !is_echo(door, message))
             enter_shared(port, door, message);
     }
+    js->api->relay_origin = 0;
 }
 
 /* Snapshots and restores have advisories of their own, which name the client. */
@@ -295,7 +308,10 @@ static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Sl
     ApiCall *call = port->api->calls < API_CALLS_MAX ? mem_try_alloc(sizeof *call + len) : NULL;
 
     if (call) {
-        *call = (ApiCall){.home = port->port.home, .js = port->api->js, .account = port->account};
+        *call = (ApiCall){.home = port->port.home,
+                          .js = port->api->js,
+                          .account = port->account,
+                          .origin = port->api->relay_origin};
         set_call_bytes(call, message, client, presence);
         port->api->calls++;
     } else {

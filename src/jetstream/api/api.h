@@ -15,5 +15,6 @@ void api_on_accounts(Api *api);
 /* What another server of the cluster has passed on, on the home of account. */
 void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest *request);
 /* The same for any message that a member without JetStream has sent for one of its clients. It
- * sends requests to all servers with JetStream, and one of them acts (shared_request.h). */
-void api_on_relayed(JetStream *js, Account *account, const Message *message);
+ * sends requests to all servers with JetStream, and one of them acts (shared_request.h).
+ * cluster: of that member; empty: this server's. */
+void api_on_relayed(JetStream *js, Account *account, const Message *message, Slice cluster);
