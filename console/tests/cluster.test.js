@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { serveCluster, until } from "./server.js";
+import { serveCluster, serveRegions, until } from "./server.js";
 
 /** Bucket "all" on three servers with two keys, and "one" on n2 with one. */
 async function filledCluster(serve) {
@@ -50,6 +50,22 @@ export default {
     await Promise.all([n1.start(), n2.start()]);
     await user.seesColumn("Buckets", ["2", "1"], 2);
     await banner.waitFor({ state: "detached" });
+  },
+
+  async "a super-cluster shows its regions, and the one that is away"({ serve, browse }) {
+    const [east, west] = await serveRegions(serve);
+    await until(() => west.kvm.create("far").catch(() => null));
+    const user = await browse(east.url);
+    await user.visit("buckets");
+    await user.seesColumn("Buckets", ["west"], 10);
+    await user.follow("Cluster");
+    await user.seesColumn("Regions", ["east", "south", "west"]);
+    await user.seesColumn("Regions", /^this one\|\d.*s\|\d.*s$/, 5);
+    await user.seesColumn("Servers", ["east", "south", "west"], 2);
+
+    await west.kill();
+    await user.seesColumn("Regions", ["online", "online", "unreachable"], 2);
+    await user.reads(user.the("region", "Cluster health"), /Cluster west cannot be reached/);
   },
 
   async "a read-only page lists offline buckets, and leads on when its server dies"({

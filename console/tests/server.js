@@ -48,6 +48,22 @@ export async function serveCluster(serve) {
   );
 }
 
+/** The servers "east", "west" and "south", each a cluster of its own. */
+export async function serveRegions(serve) {
+  const names = ["east", "west", "south"];
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const all = JSON.stringify(
+    names.map((name, i) => ({ name, url: `nats://127.0.0.1:${ports[i]}` })),
+  );
+  return Promise.all(
+    names.map((name, i) =>
+      serve({
+        conf: `console: on, server_name: ${name}-1\ngateway { name: ${name}, listen: "127.0.0.1:${ports[i]}", gateways: ${all} }`,
+      }),
+    ),
+  );
+}
+
 export class Server {
   dir = mkdtempSync(`${tmpdir()}/hw-console-`);
 

@@ -21,6 +21,15 @@ groups:
           description: Start it or repair its routes. Stop no other server meanwhile.
           runbook: docs/operations/recovery.md
 
+      - alert: HoldwaterRegionUnreachable
+        expr: max by (job, peer_cluster) (holdwater_gateway_connected_servers) == 0 or max by (job, peer_cluster) (holdwater_region_servers_online == 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Cluster {{ $labels.peer_cluster }} cannot be reached from another cluster"
+          description: Repair the network. If it is only cut off, it still serves its streams.
+          runbook: docs/operations/regions.md
+
       - alert: HoldwaterNoMetaLeader
         expr: holdwater_cluster_has_meta_leader == 0
         for: 1m

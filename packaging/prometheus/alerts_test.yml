@@ -42,6 +42,24 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'holdwater_region_servers_online{job="hw", instance="e1", peer_cluster="west"}'
+        values: 3x4 0x3 1x9
+      - series: 'holdwater_region_servers_online{job="hw", instance="w1", peer_cluster="west"}'
+        values: 3x20
+    alert_rule_test:
+      - { alertname: HoldwaterRegionUnreachable, eval_time: 5m }
+      - alertname: HoldwaterRegionUnreachable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw, peer_cluster: west }
+            exp_annotations:
+              summary: Cluster west cannot be reached from another cluster
+              description: Repair the network. If it is only cut off, it still serves its streams.
+              runbook: docs/operations/regions.md
+      - { alertname: HoldwaterRegionUnreachable, eval_time: 10m }
+
+  - interval: 1m
+    input_series:
       - series: 'holdwater_cluster_has_meta_leader{job="hw", instance="n1"}'
         values: 1x4 0x2 1x20
     alert_rule_test:

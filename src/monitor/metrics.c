@@ -12,6 +12,7 @@
 #include "monitor/gather.h"
 #include "monitor/metrics_assets.h"
 #include "monitor/metrics_cluster.h"
+#include "monitor/metrics_gateways.h"
 #include "monitor/metrics_store.h"
 #include "monitor/metrics_text.h"
 
@@ -32,6 +33,7 @@ typedef struct Metrics {
     uint64_t failed_writes;
     StoreStats store;
     ReplicationStats replication;
+    GatewayServers gateways;
     Health health;
     AssetSamples assets;
     Buf prefix, account;            /* as asked for */
@@ -45,6 +47,7 @@ static void begin_worker(Metrics *all, Worker *here) {
     if (all->part)
         all->facts->part.visit(all->part, here);
     vec_push(&all->longest_turns_ns, worker_take_longest_turn_ns(here));
+    gateway_servers_add(&all->gateways, here);
     if (js == NULL)
         return;
     monitor_add_usage(here, &all->usage);
@@ -202,6 +205,7 @@ static void metrics_free(Metrics *all) {
     if (all->part)
         all->facts->part.done(all->part);
     replication_stats_done(&all->replication);
+    gateway_servers_done(&all->gateways);
     health_done(&all->health);
     asset_samples_done(&all->assets);
     vec_done(&all->by_account);
@@ -234,6 +238,8 @@ static void write_totals(Metrics *all, Buf *out) {
     write_health(all, buf_slice(&id), out);
     write_turns(all, buf_slice(&id), out);
     write_server(all, common, out);
+    gateway_servers_finish(&all->gateways);
+    gateway_metrics_write(&all->gateways, all->page->home->cluster, buf_slice(&id), &all->tail);
     if (all->facts->monitor->jetstream && !all->is_recovering) {
         write_accounts(all, common, out);
         write_left_out(all, buf_slice(&id), &all->tail);

@@ -79,7 +79,7 @@ static void write_clusters(const Diagnosis *diagnosis, Slice common, Buf *out) {
             const uint32_t values[] = {cluster->servers, cluster->online, cluster->replicas};
             buf_clear(&labels);
             buf_append(&labels, common);
-            metric_label(&labels, "region", cluster->name);
+            metric_label(&labels, "peer_cluster", cluster->name);
             metric_u64(out, families[f].name, buf_slice(&labels), values[f]);
         }
     }

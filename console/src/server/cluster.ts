@@ -20,8 +20,17 @@ export interface DegradedStream extends Trouble {
   current: number;
 }
 
+/** One cluster of a super-cluster. */
+export interface Region {
+  name: string;
+  servers: number;
+  online: number;
+  replicas: number;
+}
+
 export interface ClusterServer {
   name: string;
+  cluster?: string;
   state: string;
   replicas: number;
   storage?: number;
@@ -35,6 +44,8 @@ export interface Diagnosis extends Record<Trouble["state"], number> {
   status: "ok" | "degraded" | "outage";
   summary?: string;
   meta_leader?: string;
+  /** Absent outside a super-cluster. */
+  clusters?: Region[];
   servers: ClusterServer[];
   /** The worst of them. */
   streams: DegradedStream[];
@@ -42,6 +53,9 @@ export interface Diagnosis extends Record<Trouble["state"], number> {
 
 /** The last one seen: it stays when the server stops answering. None outside of clusters. */
 export const diagnosis = new Cell<Diagnosis | undefined>(undefined);
+
+/** To the other clusters, by name, as the server writes them. */
+export const roundTrips = new Cell(new Map<string, string | undefined>());
 
 /** For streams that the diagnosis does not list, or not yet. */
 function troubleInInfo({ cluster }: StreamInfo): Trouble | undefined {

@@ -69,6 +69,10 @@ export interface Pages {
   };
   clusterz: { cluster?: Diagnosis };
   routez: { routes?: { remote_name: string; ip: string; rtt?: string }[] };
+  gatewayz: {
+    outbound_gateways: Record<string, { connection: { rtt?: string } }>;
+    inbound_gateways: Record<string, { connection: { hw_server_name: string; ip: string } }[]>;
+  };
   jsz: {
     disabled?: boolean;
     streams: number;

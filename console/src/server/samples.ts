@@ -1,7 +1,7 @@
 // Samples the server's figures each second, in every view, so that the charts have a past.
 import { Cell } from "../lib/cell";
 import { rest } from "../lib/load";
-import { diagnosis } from "./cluster";
+import { diagnosis, roundTrips } from "./cluster";
 import { page, type Pages } from "./monitoring";
 
 const SAMPLES_MAX = 300;
@@ -15,17 +15,26 @@ export const isReachable = new Cell(true);
 /** Of the other servers, by name. */
 export const addresses = new Map<string, string>();
 
+function noteGateways({ outbound_gateways, inbound_gateways }: Pages["gatewayz"]) {
+  for (const { connection } of Object.values(inbound_gateways).flat())
+    addresses.set(connection.hw_server_name, connection.ip);
+  const outbound = Object.entries(outbound_gateways);
+  roundTrips.set(new Map(outbound.map(([name, { connection }]) => [name, connection.rtt])));
+}
+
 export async function keepSampling(): Promise<never> {
   for (;;) {
     try {
-      const [varz, healthz, { store }, { cluster }, routez] = await Promise.all([
+      const [varz, healthz, { store }, { cluster }, routez, gatewayz] = await Promise.all([
         page("varz"),
         page("healthz", "?details=true"),
         page("diskz"),
         page("clusterz", `?limit=${DEGRADED_STREAMS_MAX}`),
         diagnosis.value && page("routez"),
+        diagnosis.value?.clusters && page("gatewayz"),
       ]);
       for (const { remote_name, ip } of routez?.routes ?? []) addresses.set(remote_name, ip);
+      if (gatewayz) noteGateways(gatewayz);
       diagnosis.set(cluster);
       const kept = samples.value.filter((old) => old.varz.server_id === varz.server_id);
       samples.set(

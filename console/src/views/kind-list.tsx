@@ -72,9 +72,12 @@ const PLACEMENT: Column<Row>[] = [
   whileUp(["Leader", leaderOf, "wider", leaderOf]),
 ];
 
+const clusterOf = ({ info }: Row) => info?.cluster?.name ?? "–";
+const CLUSTER: Column<Row> = ["Cluster", clusterOf, "wide", clusterOf];
+
 export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route }) {
   const loaded = useLoad(listStreams, [], { everyMs: 2000 });
-  const isClustered = useCell(diagnosis) !== undefined;
+  const cluster = useCell(diagnosis);
   const nameOf = ({ name }: Listed) => name.slice(kind.prefix.length);
   const all =
     loaded.data?.filter(({ name }) => (/^(KV|OBJ)_(?=.)/.exec(name)?.[0] ?? "") === kind.prefix) ??
@@ -137,7 +140,8 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                     nameOf,
                   ],
                   ...[...kind.columns, ...FIGURES].map(whileUp),
-                  ...(isClustered ? PLACEMENT : []),
+                  ...(cluster ? PLACEMENT : []),
+                  ...(cluster?.clusters ? [CLUSTER] : []),
                 ]}
               />
             ) : all.length ? (

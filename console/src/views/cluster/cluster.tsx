@@ -1,11 +1,12 @@
-// The degraded streams of all accounts, then the servers.
+// The degraded streams of all accounts, then the regions and the servers.
 import { useCell } from "../../lib/cell";
 import { count, plural, size } from "../../lib/format";
 import { type ClusterServer, type Diagnosis, diagnosis, STATES } from "../../server/cluster";
 import { addresses, isReachable, samples } from "../../server/samples";
 import { Badge, Card, Heading } from "../../ui/parts";
 import { Empty, Loading } from "../../ui/states";
-import { PagedTable, Table } from "../../ui/table";
+import { type Column, PagedTable, Table } from "../../ui/table";
+import { Regions } from "./regions";
 import { Explanation, TroubleBadge } from "./trouble";
 
 const FAULTS: Record<string, string> = {
@@ -13,6 +14,8 @@ const FAULTS: Record<string, string> = {
   needs_repair: "needs repair",
   disk: "disk trouble",
 };
+
+const CLUSTER: Column<ClusterServer> = ["Cluster", ({ cluster }) => cluster ?? "–"];
 
 /** A server that listens on all addresses is linked by the address of its route. */
 function consoleOf({ name, monitor_url = "" }: ClusterServer): string | undefined {
@@ -44,6 +47,7 @@ function ServerTable({ of, own }: { of: Diagnosis; own: string }) {
       id={({ name }) => name}
       columns={[
         ["Server", nameOf, "grow"],
+        ...(of.clusters ? [CLUSTER] : []),
         ["State", stateOf],
         ["Role", ({ name }) => (name === of.meta_leader ? "meta leader" : ""), "wide"],
         ["Replicas", ({ replicas }) => count(replicas), "number wide"],
@@ -107,6 +111,7 @@ export function Cluster() {
         <p class="notice good">All servers are online, and all streams have their replicas.</p>
       )}
       {now.streams.length > 0 && <DegradedStreams of={now} />}
+      {now.clusters && <Regions of={now.clusters} own={varz.cluster.name} />}
       <Card title="Servers">
         <ServerTable of={now} own={varz.server_name} />
       </Card>

@@ -110,7 +110,9 @@ export function Overview() {
         {([jsz, { routes }]) => (
           <>
             {varz.cluster.name && (
-              <Card title={`Cluster ${varz.cluster.name}`}>
+              <Card
+                title={diagnosis.value?.clusters ? "Super-cluster" : `Cluster ${varz.cluster.name}`}
+              >
                 <Servers
                   group={jsz.hw_servers}
                   linked={[varz.server_name, ...(routes ?? []).map((route) => route.remote_name)]}

@@ -72,6 +72,7 @@ export function Details({ stream }: TabProps) {
               ["Storage", config.storage],
               ["Retention", config.retention],
               ["Replicas", config.num_replicas],
+              ["Cluster", cluster?.name],
               ["Created", <Time of={stream.created} />],
             ]}
           />
