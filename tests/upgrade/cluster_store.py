@@ -264,14 +264,14 @@ def make_filling(binary, folder, steps, look):
     return answers
 
 
-def check(binary, fixture, look, differences):
+def check(binary, fixture, look, differences, cluster=None):
     """Yields what is wrong."""
     with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder:
         with tarfile.open(fixture) as tar:
             tar.extractall(folder, filter="data")
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)
-        cluster = Cluster(binary, jetstream=True)  # n1 to n3, which are not started
+        cluster = cluster or Cluster(binary, jetstream=True)  # n1 to n3, which are not started
         for member in cluster:
             shutil.move(f"{folder}/store/{member.name}", f"{member.dir}/store")
         with cluster:

@@ -19,6 +19,7 @@ cluster-roster (as killed; consumers of an empty memory stream, in the checkpoin
 cluster-erased (as killed; the checkpoint names a replicated stream that has erased),
 cluster-operations (as killed, at level 7: a republish position, a source whose origin went back, the tombstone of a deleted stream),
 cluster-shared (as killed, at level 8: replicas have turned equal payloads into blobs, before the checkpoints and behind them),
+cluster-regions (as killed; a super-cluster, which a third cluster joined behind the checkpoints),
 cluster-transactions (as killed; a checkpoint has a held stream, and the log behind it the outcome and further transactions),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams.
@@ -31,6 +32,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "fault
 from layer import FaultyServer  # noqa: E402
 import archive  # noqa: E402
 import cluster_store  # noqa: E402
+import regions_store  # noqa: E402
 from results import Results, add_options  # noqa: E402
 from server import Server, until  # noqa: E402
 from space import files_with, until_erased  # noqa: E402
@@ -415,7 +417,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "regions": regions_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -525,7 +527,8 @@ def main():
         name = file.split(".")[0]
         if file.endswith(".tar.xz") and (not names or name in names):
             if "-cluster-" in name:
-                wrong = list(cluster_store.check(options.binary, f"{FIXTURES}/{file}", look, differences))
+                stores = regions_store if name.endswith("-regions") else cluster_store
+                wrong = list(stores.check(options.binary, f"{FIXTURES}/{file}", look, differences))
             else:
                 wrong = list(check(options.binary, name))
             results.add(name, "failed" if wrong else "passed", "\n".join(wrong))
