@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operations/recovery.md as they are printed, with the real nats tool."""
+"""Runs the commands of docs/operations/recovery.md, or of another page, as they are printed, with the real nats tool."""
 
 import contextlib
 import fcntl
@@ -19,15 +19,15 @@ PAGE = ROOT / "docs/operations/recovery.md"
 APP_ACCOUNTS = ACCOUNTS.replace("  A {", "  APP {").replace("user: a", "user: app")
 
 
-def commands_by_section():
-    _, *parts = re.split(r"^#+ (.*)\n", PAGE.read_text(), flags=re.M)
+def commands_by_section(page=PAGE):
+    _, *parts = re.split(r"^#+ (.*)\n", page.read_text(), flags=re.M)
     sections = zip(parts[::2], parts[1::2], strict=True)
     return {title: re.findall(r"```sh\n(.*?)```", text, flags=re.S) for title, text in sections}
 
 
 class Runbook:
-    def __init__(self, cluster, folder):
-        self.cluster, self.folder = cluster, folder
+    def __init__(self, cluster, folder, page=PAGE):
+        self.cluster, self.folder, self.page = cluster, folder, page
         os.symlink(cluster.binary, f"{folder}/holdwater")
         path = f"{folder}:{ROOT}/.deps:{os.environ['PATH']}"
         self.env = {"PATH": path, "XDG_CONFIG_HOME": folder, "XDG_DATA_HOME": folder, "SYS_PASSWORD": "sys", "APP_PASSWORD": "a"}
@@ -52,12 +52,12 @@ class Runbook:
         return ends[-1].stdout
 
     def run(self, section, block=0):
-        return self.shell(commands_by_section()[section][block])
+        return self.shell(commands_by_section(self.page)[section][block])
 
     def run_in_terminal(self, section, answer):
         ours, theirs = pty.openpty()
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 50, 200, 0, 0))
-        words = ["timeout", "--foreground", str(HANG_S), *self.script(commands_by_section()[section][0])]
+        words = ["timeout", "--foreground", str(HANG_S), *self.script(commands_by_section(self.page)[section][0])]
         shown, positions = b"", 0
         with subprocess.Popen(words, env=self.env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
             os.close(theirs)
@@ -73,7 +73,7 @@ class Runbook:
 
     def until_symptom(self, text):
         """The page and the servers use the same words."""
-        assert text in PAGE.read_text()
+        assert text in self.page.read_text()
 
         def pages():
             return [member.health("?details=true") for member in self.cluster.running()]

@@ -1,0 +1,207 @@
+"""JetStream in a super-cluster: where streams go, mirrors that answer locally, and lost regions."""
+
+import re
+import tempfile
+import urllib.request
+from pathlib import Path
+
+from regions import SuperCluster
+from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, peers_of, until_on, wipe
+from rig import Cluster, ask, hold_port, store
+from run import test
+from runbook import APP_ACCOUNTS, ROOT, Runbook, commands_by_section
+from server import until
+
+PAGE = ROOT / "docs/operations/regions.md"
+EAST, WEST = "east-1 east-2 east-3", "west-1 west-2 west-3"
+
+
+def create_mirror(wire, name, origin, count, replicas=1, **source):
+    configure(wire, "CREATE", name, replicas, mirror={"name": origin, **source}, mirror_direct=True, allow_direct=True)
+    ask(wire, f"STREAM.INFO.{name}", wanted=lambda info: info.get("state", {}).get("messages") == count)
+
+
+def answered_by(wire, name, headers=None):
+    """The stream that answers a direct get of name's last message; None: none does."""
+    answer = wire.request(f"$JS.API.DIRECT.GET.{name}.{name}", "", headers, timeout=2)
+    return re.search(r"Nats-Stream: (\S+)", answer.headers)[1] if answer and answer.data else None
+
+
+def metrics_of(server):
+    with urllib.request.urlopen(f"{server.monitor}/metrics") as page:
+        return [line for line in page.read().decode().splitlines() if not line.startswith("#")]
+
+
+def metric(server, name, label):
+    return [float(line.rsplit(" ", 1)[1]) for line in metrics_of(server) if line.startswith(name + "{") and label in line]
+
+
+@test()
+def streams_are_placed_and_moved_by_cluster(context):
+    regions = SuperCluster(context, {"east": 3, "west": 3}, jetstream=True)
+    for server in regions:
+        server.more += f'server_tags: ["in:{server.region}"]\n'
+    with regions, regions["east"][0].wire() as east, regions["west"][0].wire() as west:
+        regions.until_healthy()
+
+        def meta_leader_is_in_the_east():
+            if not regions["west"][1].get("/jsz")["meta_cluster"].get("leader", "").startswith("west"):
+                return regions["west"][1].get("/jsz")["meta_cluster"].get("leader")
+            administer(regions["west"][0], "META.LEADER.STEPDOWN", {"placement": {"cluster": "east"}})
+
+        until(meta_leader_is_in_the_east, "a meta leader in the east")
+        meta = regions["west"][1].get("/jsz")["meta_cluster"]
+        assert (meta["name"], meta["cluster_size"]) == ("west", 6), meta
+
+        messages = create_filled(west, "S", 1, allow_direct=True)
+        assert ask(east, "STREAM.INFO.S")["cluster"]["name"] == "west"
+        assert configure(west, "CREATE", "NAMED", 1, placement={"cluster": "east"})["cluster"]["name"] == "east"
+        assert configure(west, "CREATE", "TAGGED", 1, ["in:east"])["cluster"]["name"] == "east"
+        for placement in ({"cluster": "south"}, {"cluster": "west", "tags": ["in:east"]}):
+            assert error_of(east, "STREAM.CREATE.X", {"name": "X", "placement": placement}) == 10005
+        assert error_of(east, "STREAM.CREATE.X", {"name": "X", "num_replicas": 5}) == 10005
+
+        configure(east, "UPDATE", "S", 3, allow_direct=True)
+        until_on(east, "S", WEST)
+        assert error_of(east, "STREAM.LEADER.STEPDOWN.S", {"placement": {"cluster": "east"}}) == 10005
+        consumer = {"stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit"}}
+        assert ask(east, "CONSUMER.CREATE.S.C", consumer)["cluster"]["name"] == "west"
+
+        create_mirror(east, "M", "S", len(messages))
+        until(lambda: answered_by(east, "S") == "M", "the mirror's answer")
+        assert {answered_by(east, "S") for _ in range(10)} == {"M"}
+        assert {answered_by(west, "S") for _ in range(10)} == {"S"}
+        for wire, wanted in ((east, [("M", "east"), ("S", "west")]), (west, [("S", "west"), ("M", "east")])):
+            assert [(one["name"], one["cluster"]) for one in ask(wire, "STREAM.INFO.S")["alternates"]] == wanted
+
+        configure(west, "UPDATE", "S", 3, allow_direct=True, placement={"cluster": "east"})
+        until_on(west, "S", EAST)
+        assert ask(west, "STREAM.INFO.S")["cluster"]["name"] == "east"
+        ask(west, "CONSUMER.INFO.S.C", wanted=lambda info: info.get("cluster", {}).get("name") == "east")
+        assert messages_of(west, "S") == messages
+
+
+@test(only_ours=True)
+def cut_off_cluster_serves_its_streams_and_mirrors(context):
+    with SuperCluster(context, {"east": 2, "west": 1}, jetstream=True, rtt_s=0) as regions:
+        e1, w1 = regions["east"][0], regions["west"][0]
+        with e1.wire() as east, w1.wire() as west:
+            regions.until_healthy()
+            create_filled(east, "S", 2, allow_direct=True)
+            messages = create_filled(west, "OWN", 1)
+            create_mirror(west, "PART", "S", 1, opt_start_seq=10)
+            assert {answered_by(west, "S") for _ in range(5)} == {"S"}
+            create_mirror(west, "M", "S", 10)
+            assert {answered_by(west, "S") for _ in range(10)} == {"M"}
+            assert answered_by(west, "S", {"HW-Linearizable": "1"}) == "S"
+            ask(west, "STREAM.DELETE.PART")
+            assert metric(w1, "holdwater_gateway_connected_servers", 'peer_cluster="east"') == [2]
+            assert sum(metric(w1, "holdwater_gateway_received_bytes_total", 'peer_cluster="east"')) > 0
+
+            regions.cut("west")
+            assert answered_by(west, "S") == "M"
+            until(lambda: metric(e1, "holdwater_region_servers_online", 'peer_cluster="west"') == [0], "the loss of the west")
+            error = ask(east, "STREAM.DELETE.OWN", wanted=lambda answer: "error" in answer)["error"]
+            assert error["err_code"] == 10118 and 'cluster "west" cannot be reached' in error["description"], error
+            listed = {info["config"]["name"]: info["cluster"]["name"] for info in ask(east, "STREAM.LIST")["streams"]}
+            assert listed == {"M": "west", "OWN": "west", "S": "east"}, listed
+            diagnosis = e1.get("/clusterz")["cluster"]
+            assert [(one["name"], one["online"]) for one in diagnosis["clusters"]] == [("east", 2), ("west", 0)]
+            assert {stream["cluster"] for stream in diagnosis["streams"]} == {"west"}
+            assert e1.health()[0] == 200
+
+            until(lambda: w1.health()[0] == 503, "the west without a meta leader")
+            assert w1.health("?js-server-only=true")[0] == 200
+            store(west, "OWN", "cut off")
+            for name in ("OWN", "M"):
+                ask(west, f"CONSUMER.CREATE.{name}.C", {"stream_name": name, "config": {"durable_name": "C"}})
+            assert answered_by(west, "S") == "M"
+            assert error_of(west, "STREAM.CREATE.NEW", {"name": "NEW"}) == 10008
+
+            regions.heal()
+            store(east, "S", "later")
+            ask(west, "STREAM.INFO.M", wanted=lambda info: info.get("state", {}).get("messages") == 11)
+            assert messages_of(east, "OWN") == [*messages, "cut off"]
+
+
+@test(only_ours=True)
+def member_without_jetstream_places_streams_in_its_cluster(context):
+    regions = SuperCluster(context, {"east": 1, "west": 2}, jetstream=True)
+    regions.server("west-2").store = str
+    with regions, regions.server("west-2").wire() as wire:
+        lead_catalog_from(regions.server("east-1"))
+        until(lambda: regions.server("east-1").get("/clusterz")["cluster"]["status"] == "ok", "all servers online")
+        assert configure(wire, "CREATE", "S", 1)["cluster"]["name"] == "west"
+
+
+@test(only_ours=True)
+def each_block_of_the_page_on_regions_has_a_test(_):
+    tests = Path(__file__).read_text()
+    for section, blocks in commands_by_section(PAGE).items():
+        assert len(blocks) <= 1 and (not blocks or f'("{section}"' in tests), section
+
+
+@test(only_ours=True)
+def runbook_for_a_lost_region(context):
+    regions = SuperCluster(context, {"east": 3, "west": 3}, jetstream=True)
+    for server in regions:
+        server.more = APP_ACCOUNTS
+    with regions, tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, regions["west"][0].wire() as wire:
+        regions.until_healthy()
+        runbook = Runbook(regions, folder, PAGE)
+
+        def until_count(name, count):
+            ask(wire, f"STREAM.INFO.{name}", wanted=lambda info: info.get("state", {}).get("messages") == count)
+
+        runbook.shell("nats -s east-1.example:4222 kv add flags --replicas 3")
+        for value in ("off", "on"):
+            runbook.shell(f"nats -s east-1.example:4222 kv put flags dark {value}")
+        runbook.run("Local reads from a mirror")
+        ask(wire, "STREAM.INFO.KV_flags_west", wanted=lambda info: info.get("state", {}).get("last_seq") == 2 and peers_of(info))
+        runbook.run("Local watchers")
+        until_count("KV_flags_copy", 1)
+
+        for server in regions["east"]:
+            wipe(server)
+        assert runbook.shell("nats kv ls flags_copy").strip() == "dark"
+        assert wire.request("$JS.API.DIRECT.GET.KV_flags.$KV.flags.dark").data == b"on"
+        runbook.until_symptom("cluster has no majority")
+        runbook.run_in_terminal("1. Get a meta leader", b"3")
+        until(lambda: "leader" in regions["west"][0].get("/jsz")["meta_cluster"], "a meta leader")
+        runbook.run("2. Remove the lost servers")
+        runbook.run("3. Copy the mirror to the origin's name")
+        until_count("KV_flags", 1)
+        assert "KV_flags_west" in runbook.shell("nats stream ls --all")
+        runbook.run("4. Switch it on")
+        assert runbook.shell("nats kv get flags dark --raw").strip() == "on"
+        runbook.shell("nats kv update flags dark auto 2")
+
+        for server in regions["east"]:
+            server.start()
+        regions.until_healthy()
+        runbook.run("5. Rebuild the region")
+        until_on(wire, "KV_flags", EAST)
+        assert runbook.shell("nats -s east-2.example:4222 kv get flags dark --raw").strip() == "auto"
+
+
+@test(only_ours=True)
+def runbook_for_a_lost_hub(context):
+    sides = Cluster(context.binary, 0, jetstream=True)
+    hub, leaf = (sides.add(name, routes=[]) for name in ("hub", "leaf"))
+    hub.held.append(hold_port())
+    address = f"127.0.0.1:{hub.held[-1].getsockname()[1]}"
+    hub.text = lambda: f'jetstream {{ domain: hub, store_dir: "{hub.dir}/store" }}\nleafnodes {{ listen: "{address}" }}'
+    remote = f'leafnodes {{ remotes: [{{ url: "nats-leaf://{address}" }}] }}'
+    leaf.text = lambda: f'jetstream {{ domain: leaf, store_dir: "{leaf.dir}/store" }}\n{remote}'
+    with sides, tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, leaf.wire() as wire:
+        until(lambda: leaf.get("/leafz")["leafnodes"], "the link")
+        runbook = Runbook(sides, folder, PAGE)
+        runbook.shell("nats context add leaf --server leaf.example:4222 --select; nats -s hub.example:4222 kv add flags")
+        runbook.run("Leafnode mirrors")
+        runbook.shell("nats kv put flags dark on")
+        ask(wire, "STREAM.INFO.KV_flags", wanted=lambda info: info["state"]["messages"] == 1)
+        hub.kill()
+        assert runbook.shell("nats kv ls flags").strip() == "dark"
+        runbook.run("The hub is lost")
+        runbook.shell("nats kv update flags dark off 1")
+        assert runbook.shell("nats kv get flags dark --raw").strip() == "off"
