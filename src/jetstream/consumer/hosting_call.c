@@ -19,8 +19,8 @@ uint32_t hosting_choose(const ConsumerSet *set, const ConsumerConfig *config, co
     ConsensusMember members[ASSIGNED_MAX];
 
     /* One with acks is often shared by clients of several servers. */
-    if (!call->origin || call->stage != API_ASKED || !stream->is_started ||
-        config->ack_policy != ACK_NONE || !hosting_takes(set, config) ||
+    if (!jetstream_server(stream->js, call->origin) || call->stage != API_ASKED ||
+        !stream->is_started || config->ack_policy != ACK_NONE || !hosting_takes(set, config) ||
         !hosting_is_possible(stream))
         return 0;
     const size_t count = journal_members(&stream->group, members, ASSIGNED_MAX);
