@@ -109,6 +109,14 @@ static uint64_t next_due(const Watcher *watcher) {
     return seq;
 }
 
+/* A replica without a leader begins a consumer behind the messages that are older than max_age. */
+static void pass_aged(Watcher *watcher, uint64_t first) {
+    const Book *book = watcher->book;
+    for (uint64_t seq; book->max_age_ns && (seq = next_due(watcher)) < first &&
+                       book->fates[seq].stored_ns + book->max_age_ns <= world.latest_ns;)
+        watcher->stream_seq = seq;
+}
+
 static void on_delivery(Watcher *watcher, const Message *message) {
     const Book *book = watcher->book;
     uint64_t seq = client_token(message->reply, 5);
@@ -122,6 +130,8 @@ static void on_delivery(Watcher *watcher, const Message *message) {
     retention_catch_up();
     if (watcher->initial_upto == UINT64_MAX)
         watcher->initial_upto = book->last_applied;
+    if (watcher->consumer_seq == 1)
+        pass_aged(watcher, seq);
     if (seq <= watcher->stream_seq || seq > next_due(watcher))
         seed_fail("a watcher of %s gets %" PRIu64 " after %" PRIu64 ", and not %" PRIu64,
                   book->name, seq, watcher->stream_seq, next_due(watcher));
