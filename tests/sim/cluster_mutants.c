@@ -4,10 +4,13 @@
 
 #include "cluster/pulses.h"
 #include "cluster_retention.h"
+#include "cluster_transfers.h"
 #include "cluster_world.h"
 #include "io/clock.h"
+#include "jetstream/call/call.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/meta/census.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
@@ -45,6 +48,10 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [IGNORE_HANDSHAKES] = {"take a peer in its handshake for down", "only_witness_is_far"},
     [HEALTHY_WITHOUT_REPLICAS] = {"be healthy before the replicas are", "operator_does_anything"},
     [RESCUE_WITHOUT_SURVIVOR] = {"rescue a stream as an empty one", "rescue_is_sudden"},
+    [FORGET_A_COMMIT] = {"tell a held stream of an abort after a commit"},
+    [NEW_LEADER_IGNORES_THE_HOLD] = {"let the next leader of a held stream write",
+                                     "held_stream_loses_its_leader"},
+    [ANSWER_BRINGS_NO_COMMITS] = {"answer a transaction ahead of its commits", "transfer_then_get"},
 };
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
@@ -245,6 +252,38 @@ Census mutant_census_take(const Assignment *assignment, const ReplicaReports *re
     if (cluster_mutation == RESCUE_WITHOUT_SURVIVOR && assignment->rescue == RESCUE_FROZEN)
         census.best = NULL;
     return census;
+}
+
+WRAP(txn_on_applied);
+void mutant_txn_on_applied(Stream *stream, ApiCall *call, const Record *record,
+                           const TxnResult *result) {
+    TxnResult told = *result;
+    if (cluster_mutation == FORGET_A_COMMIT && record->type == RECORD_TXN_OUTCOME &&
+        record->flags == TXN_OPEN && told.outcome == TXN_COMMITTED)
+        told.outcome = TXN_ABORTED;
+    if (transfer_faults.loses_outcomes && told.outcome != TXN_OPEN)
+        api_drop(call);
+    else
+        real_txn_on_applied(stream, call, record, &told);
+}
+
+WRAP(txn_on_overdue);
+void mutant_txn_on_overdue(Stream *stream, const TxnChain *chain) {
+    real_txn_on_overdue(stream, chain);
+    if (transfer_faults.asks_twice)
+        real_txn_on_overdue(stream, chain);
+}
+
+WRAP(journal_lock_first);
+void mutant_journal_lock_first(Journal *journal, JournalGroup *group, uint64_t key) {
+    if (cluster_mutation != NEW_LEADER_IGNORES_THE_HOLD)
+        real_journal_lock_first(journal, group, key);
+}
+
+WRAP(journal_note_commit);
+void mutant_journal_note_commit(JournalGroup *group, uint64_t index) {
+    if (cluster_mutation != ANSWER_BRINGS_NO_COMMITS)
+        real_journal_note_commit(group, index);
 }
 
 /* ---- no mutations: what cluster_retention.c has to see ---- */

@@ -13,6 +13,7 @@
 #include "cluster_faults.h"
 #include "cluster_operator.h"
 #include "cluster_regions.h"
+#include "cluster_transfers.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
@@ -62,6 +63,7 @@ Book *cluster_make_book(BookKind kind, unsigned replicas) {
 void cluster_finish(void) {
     fault_heal_all();
     watch_until_settled(world.has_damage || theme.has_moves ? REPAIR_MS : SETTLE_MS);
+    transfers_audit();
     watch_audit();
     regions_audit();
 }
@@ -128,6 +130,8 @@ static void use(unsigned via, Book *book) {
     Book *origin = book->origin ? book->origin : book;
     if (origin->kind == BOOK_QUEUE && origin->is_origin && book_is_live(origin))
         (void)client_publish(via, origin);
+    else if (book->kind == BOOK_BUCKET && pick(2))
+        transfers_do_anything(via, book);
     else
         client_do_anything(via, book);
     if (pick(4) == 0)
@@ -327,6 +331,7 @@ static void go_back_to(unsigned survivor) {
             ledger_go_back_to(book, stream);
     }
     clients_forget();
+    transfers_forget();
     watch_forget();
 }
 
@@ -436,6 +441,8 @@ static void run_faults(void) {
         watch_until_settled(SETTLE_MS);
         if (theme.has_wrong_clock)
             make_book_with_an_age();
+        for (unsigned count = pick(3) ? 0 : 2 + pick(2); count > 0; count--)
+            (void)cluster_make_book(BOOK_BUCKET, any_replicas()); /* for transfers */
         for (unsigned count = 1 + pick(3); count > 0; count--) {
             BookKind kind = (BookKind)pick(BOOK_KINDS);
             Book *book = cluster_make_book(kind, any_replicas());

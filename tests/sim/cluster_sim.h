@@ -29,6 +29,7 @@ extern const ClusterScenario cluster_dedup_scenarios[];
 extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_scenarios[],
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];
+extern const ClusterScenario cluster_txn_scenarios[];
 
 /* For runs. A stream that exists. */
 Book *cluster_make_book(BookKind kind, unsigned replicas);

@@ -382,7 +382,8 @@ static uint64_t first_undelivered(const Book *book) {
     const Stream *stream = replica_on(watch_leader_of(book), book);
     uint64_t seq = 1;
     while ((seq = stream_next_of_all(stream, seq)) != 0 &&
-           (book->at[seq]->acked != NO || book->at[seq]->is_drained))
+           (!book->at[seq] /* an account */ || book->at[seq]->acked != NO ||
+            book->at[seq]->is_drained))
         seq++;
     return seq;
 }

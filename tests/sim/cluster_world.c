@@ -13,6 +13,7 @@
 #include "cluster_faults.h"
 #include "cluster_mutants.h"
 #include "cluster_regions.h"
+#include "cluster_transfers.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "disk_sim.h"
@@ -46,7 +47,9 @@ ClusterDials cluster_dials(const Cluster *main) {
 /* ---- a server's life ---- */
 
 static void on_message(Port *port, Sub *sub, const Message *message) {
-    if (!disk_sim_is_stopped()) /* else the process is dead already */
+    if (disk_sim_is_stopped()) /* the process is dead already */
+        return;
+    if (!transfers_on_message(message))
         clients_on_message(message);
 }
 

@@ -58,6 +58,7 @@ if has_clusters
   mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'health_visit', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint']
+  mutated_calls += ['journal_lock_first', 'journal_note_commit', 'txn_on_applied', 'txn_on_overdue']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
@@ -88,6 +89,8 @@ if has_clusters
     'cluster_scenarios.c',
     'cluster_sim.c',
     'cluster_state_scenarios.c',
+    'cluster_transfers.c',
+    'cluster_txn_scenarios.c',
     'cluster_watch.c',
     'cluster_watchers.c',
     'cluster_world.c',
