@@ -39,6 +39,7 @@ foreach name : [
   'timefmt_fuzz',
   'trace_context_fuzz',
   'transform_fuzz',
+  'txn_step_fuzz',
   'url_fuzz',
   'websocket_fuzz',
 ]

@@ -122,6 +122,7 @@ typedef struct LinkSetup {
     uint64_t peer_jetstream_id;
     uint16_t port;
     bool takes_congestion, takes_reroutes, takes_withdrawals, takes_raft_lanes, is_dialled;
+    bool checks_extensions;
     Compression offered;    /* by this side: in the handshake, or since a reload */
     CompressionMode agreed; /* for this side */
     uint64_t ping_interval_ns, write_deadline_ns;

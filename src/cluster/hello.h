@@ -27,13 +27,14 @@ typedef struct Hello {
     int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
     Slice cluster, gateway;
-    bool dynamic;          /* the cluster's name is generated */
-    bool congestion;       /* it understands FRAME_CONGESTION */
-    bool reroutes;         /* and FRAME_REROUTED */
-    bool withdrawals;      /* and FRAME_WITHDRAWAL */
-    bool raft_lanes;       /* it accepts LANE_RAFT and LANE_BULK */
-    Slice compression;     /* its mode for lanes; empty: it cannot compress */
-    uint64_t jetstream_id; /* cluster_set_jetstream_id; older releases send none */
+    bool dynamic;           /* the cluster's name is generated */
+    bool congestion;        /* it understands FRAME_CONGESTION */
+    bool reroutes;          /* and FRAME_REROUTED */
+    bool withdrawals;       /* and FRAME_WITHDRAWAL */
+    bool raft_lanes;        /* it accepts LANE_RAFT and LANE_BULK */
+    bool checks_extensions; /* by the permissions of its clients (bus/extensions.h) */
+    Slice compression;      /* its mode for lanes; empty: it cannot compress */
+    uint64_t jetstream_id;  /* cluster_set_jetstream_id; older releases send none */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */

@@ -49,6 +49,10 @@ bool link_takes_reroutes(const PeerLink *link) {
     return link->setup->takes_reroutes;
 }
 
+bool link_checks_extensions(const PeerLink *link) {
+    return link->setup->checks_extensions;
+}
+
 bool link_takes_withdrawals(const PeerLink *link) {
     return link->setup->takes_withdrawals;
 }

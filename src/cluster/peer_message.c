@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "bus/reroute.h"
+#include "bus/rights.h"
 #include "bus/trace_report.h"
 #include "cluster/peer_private.h"
 #include "jetstream/api/api.h"
@@ -18,12 +19,24 @@ static Slice origin_of(const Port *port);
 static uint64_t ring_distance(const Port *port);
 static Slice cluster_of(const Port *port, uint64_t *out_rtt_ns);
 
+/* Permissions are checked by the client's own server. */
+static bool is_unrestricted(Port *port) {
+    return true;
+}
+
+static bool is_unchecked(Port *port, Slice subject) {
+    const PeerLane *lane = CONTAINER_OF(port, PeerPort, port)->lane;
+    return lane == NULL || !link_checks_extensions(lane->link);
+}
+
+static const Rights rights = {.is_unrestricted = is_unrestricted, .is_unchecked = is_unchecked};
+
 #define OPS_OF(gateway_)                                                                           \
     {                                                                                              \
         .kind = PORT_PEER, .is_congested = is_congested,                                           \
         .has_congested_stream = peer_has_congested_stream, .describe = describe,                   \
         .identify = identify, .forward = forward, .objection = objection, .origin = origin_of,     \
-        .ring_distance = ring_distance, .gateway = (gateway_)                                      \
+        .ring_distance = ring_distance, .rights = &rights, .gateway = (gateway_)                   \
     }
 const PortOps PEER_PORT_OPS[LINK_KINDS] = {
     [LINK_ROUTE] = OPS_OF(NULL), [LINK_GATEWAY] = OPS_OF(cluster_of)};

@@ -111,6 +111,9 @@ bool link_takes_congestion(const PeerLink *link) {
 bool link_takes_reroutes(const PeerLink *link) {
     return !link->is_of_old_release;
 }
+bool link_checks_extensions(const PeerLink *link) {
+    return !link->is_of_old_release;
+}
 bool link_takes_withdrawals(const PeerLink *link) {
     return !link->is_of_old_release;
 }

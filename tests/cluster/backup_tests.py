@@ -131,7 +131,10 @@ def a_members_backup_without_a_cluster_block_says_so_and_is_rescued(context):
                 for peer in "n1", "n2":
                     ask(system, "SERVER.REMOVE", {"peer": peer})
                 store(wire, "ALL", "alone")
-                assert messages_of(wire, "ALL") == [*messages, "alone"]
+                ops = [{"stream": name, "subject": name, "text": "both"} for name in ("ALL", "ONE")]
+                assert "results" in wire.api("HW.TXN", {"ops": ops})
+                assert messages_of(wire, "ALL") == [*messages, "alone", "both"]
+                assert messages_of(wire, "ONE") == [*messages, "both"]
 
 
 @test(only_ours=True)

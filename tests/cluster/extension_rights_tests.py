@@ -200,7 +200,7 @@ def extensions_follow_the_permissions_on_each_member(context):
         with cluster["j1"].wire() as wire:
             fill(wire, 3)
         for member in cluster:
-            check_users(member.port, "$JS.API", ALL - WRITES if member.name == "m1" else ALL)
+            check_users(member.port, "$JS.API")
 
 
 @contextlib.contextmanager

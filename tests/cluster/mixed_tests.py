@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 
 import nats
 from move_tests import until_pulls_arrive
@@ -153,3 +154,26 @@ def an_only_server_with_jetstream_serves_all_members_and_their_leafnodes(context
         cluster["j1"].stop()
         with hub.wire() as wire:
             until(lambda: (answer := wire.request("$JS.API.INFO", timeout=1)) and "503" in answer.headers)
+
+
+@test(only_ours=True)
+def transactions_and_bound_leases_work_through_a_member_without_jetstream(context):
+    with mixed_cluster(context.binary, 3, 1) as cluster, cluster["m1"].wire() as wire:
+        for name in "ab":
+            configure(wire, "CREATE", f"KV_{name}", 3, subjects=[f"$KV.{name}.>"])
+        answer = wire.api("HW.TXN", {"ops": [{"bucket": name, "key": "k"} for name in "ab"]})
+        assert [result["seq"] for result in answer["results"]] == [1, 1], answer
+
+        def last():
+            return ask(wire, "STREAM.MSG.GET.KV_a", {"last_by_subj": "$KV.a.lock"})["message"]
+
+        wire.sub("stays")
+        with cluster["m1"].wire() as holder:
+            seq = store(holder, "$KV.a.lock", "mine", {"HW-Lease": "1h"})["seq"]
+            touch = json.dumps({"subject": "$KV.a.lock", "seq": seq, "connection": True})
+            answer = holder.request("$JS.API.HW.TOUCH.KV_a", touch, {"HW-Presence": "stays"})
+            assert json.loads(answer.data)["success"], answer
+            store(wire, "$KV.a.later", "a write behind the touch")
+            assert last()["seq"] == seq
+        until(lambda: last()["seq"] > seq, "the lease to end with its connection")
+        assert not wire.pending and not wire.flush(), "each request has one answer"

@@ -465,6 +465,10 @@ bool link_takes_reroutes(const PeerLink *link) {
     return true;
 }
 
+bool link_checks_extensions(const PeerLink *link) {
+    return true;
+}
+
 bool link_takes_withdrawals(const PeerLink *link) {
     return true;
 }
