@@ -41,8 +41,11 @@ static size_t replicas_of(const Broker *broker) {
         members++;
         left += atomic_count_get(&((const RemoteServer *)server)->has_left);
     }
-    /* A device may come before all servers have joined: the routes tell how many to expect. */
-    const size_t routes = brokers->settings.route_count;
+    /* A device may come before all servers have joined: the routes tell how many to expect,
+     * but for those that lead to members without JetStream. */
+    const size_t named = js->remote_ops ? js->remote_ops->named(js->remote_ops->cookie) : 1;
+    const size_t routes =
+        brokers->settings.route_count < named ? brokers->settings.route_count : named;
     const size_t servers = (members > routes ? members : routes) - left;
     return servers < REPLICAS_DEFAULT_MAX ? servers : REPLICAS_DEFAULT_MAX;
 }
