@@ -2,15 +2,18 @@
 
 import re
 import tempfile
+import types
 import urllib.request
 from pathlib import Path
 
+from mqtt_tests import MQTT, connected
 from regions import SuperCluster
 from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, peers_of, until_on, wipe
 from rig import Cluster, ask, hold_port, store
 from run import test
 from runbook import APP_ACCOUNTS, ROOT, Runbook, commands_by_section
 from server import until
+from takeover_tests import genuine, swap
 
 PAGE = ROOT / "docs/operations/regions.md"
 EAST, WEST = "east-1 east-2 east-3", "west-1 west-2 west-3"
@@ -125,13 +128,34 @@ def cut_off_cluster_serves_its_streams_and_mirrors(context):
 
 
 @test(only_ours=True)
-def member_without_jetstream_places_streams_in_its_cluster(context):
+def member_without_jetstream_and_mqtt_place_streams_in_their_cluster(context):
     regions = SuperCluster(context, {"east": 1, "west": 2}, jetstream=True)
     regions.server("west-2").store = str
+    regions.server("west-1").more += MQTT
     with regions, regions.server("west-2").wire() as wire:
         lead_catalog_from(regions.server("east-1"))
         until(lambda: regions.server("east-1").get("/clusterz")["cluster"]["status"] == "ok", "all servers online")
         assert configure(wire, "CREATE", "S", 1)["cluster"]["name"] == "west"
+        connected(regions.server("west-1"), "device")
+        assert until_on(wire, "$MQTT_sess", 1) == ["west-1"]
+
+
+@test(only_ours=True)
+def streams_of_a_swapped_super_cluster_stay_in_their_clusters(context):
+    before = types.SimpleNamespace(binary=genuine(context), is_ours=False)
+    with SuperCluster(before, {"east": 2, "west": 2}, jetstream=True) as regions:
+        for region in ("east", "west"):
+            with regions[region][0].wire() as wire:
+                messages = create_filled(wire, region, 2, placement={"cluster": region})
+                configure(wire, "UPDATE", region, 2)
+        swap(regions, context.binary)
+        for server in regions:
+            server.start()
+        regions.until_healthy()
+        with regions["east"][0].wire() as wire:
+            for region in ("east", "west"):
+                until_on(wire, region, f"{region}-1 {region}-2")
+                assert messages_of(wire, region) == messages
 
 
 @test(only_ours=True)
