@@ -232,6 +232,34 @@ static void stream_moves_between_clusters(void) {
     cluster_finish();
 }
 
+static bool has_two_voters(unsigned n) {
+    const JournalGroup *group = &server_stream(n, book->name)->group;
+    ConsensusMember members[2];
+    return group->replica && journal_members(group, members, 2) == 2 && !members[0].is_learner &&
+           !members[1].is_learner;
+}
+
+/* The target loses its disk in the middle of the move, and the stream goes on from its old replica.
+ * It ends in its new cluster all the same. */
+static void move_outlasts_a_rescue(void) {
+    lay_out("eeeww");
+    book = create(3, 1);
+    a = watch_leader_of(book);
+    regions_place(book, EAST);
+    (void)client_scale(a, book, 1);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !has_two_voters(a); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the new replica gets no vote");
+    for (b = 0; !server_stream(b, book->name);)
+        b++;
+    server_end(b, END_KILL);
+    fault_wipe(b);
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    cluster_finish();
+    expect_in(book, EAST);
+}
+
 /* ---- clusters that cannot be reached ---- */
 
 static void cut_off_cluster_keeps_its_streams(void) {
@@ -252,7 +280,7 @@ static void cut_off_cluster_keeps_its_streams(void) {
     (void)client_wait(client_pull(3, book, VALUES_MAX));
     if (!book->at[1]->is_drained)
         seed_fail("the consumer delivers nothing in the cut-off cluster");
-    must(client_read(4, book), "a read in the cut-off cluster");
+    must(ask_about(4, "STREAM.MSG.GET", "{\"seq\":1}"), "a read in the cut-off cluster");
     cluster_finish();
     expect_in(book, WEST);
 }
@@ -313,6 +341,7 @@ const ClusterScenario cluster_region_scenarios[] = {
     SCENARIO(restore_goes_to_the_clients_cluster),
     SCENARIO(scaling_and_repairs_stay_in_the_cluster),
     SCENARIO(stream_moves_between_clusters),
+    SCENARIO(move_outlasts_a_rescue),
     SCENARIO(cut_off_cluster_keeps_its_streams),
     SCENARIO(lost_cluster_is_removed),
     SCENARIO(health_ignores_repairs_of_other_clusters),

@@ -8,6 +8,7 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 #include "proto/json_members.h"
 
 /* An entry that is not applied by then is proposed again. */
@@ -53,10 +54,27 @@ static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementG
     return count;
 }
 
+/* A wanted replica is outside the stream's cluster, as after a rescue that has ended a move. */
+static bool is_misplaced(const Catalog *catalog, const Asset *asset) {
+    uint32_t wanted[ASSIGNED_MAX];
+
+    if (!members_have_clusters(catalog->members))
+        return false;
+    const Slice cluster =
+        asset->config->placement_cluster.len
+            ? asset->config->placement_cluster
+            : super_cluster_name_of(catalog, assignment_cluster_server(&asset->assignment));
+    for (size_t i = assignment_wanted(&asset->assignment, wanted); i-- > 0;)
+        if (!slice_equal(super_cluster_name_of(catalog, wanted[i]), cluster))
+            return true;
+    return false;
+}
+
 bool repair_is_due(const Catalog *catalog, const Asset *asset) {
     PlacementGoal goal;
     size_t wanted = keep_wanted(catalog, asset, &goal);
-    return goal.kept_count < wanted || wanted < (size_t)asset->config->num_replicas;
+    return goal.kept_count < wanted || wanted < (size_t)asset->config->num_replicas ||
+           is_misplaced(catalog, asset);
 }
 
 static bool has_survivor(const Assignment *assignment) {
@@ -90,13 +108,33 @@ static bool give_up_memory(Catalog *catalog, Asset *asset) {
     return true;
 }
 
+/* True: it has proposed to move the replicas into the stream's cluster. They stay where they are
+ * until all fit there. */
+static bool move_into_cluster(Catalog *catalog, Asset *asset) {
+    uint32_t servers[STREAM_REPLICAS_MAX];
+    PlacementGoal goal;
+
+    if (asset->assignment.change != CHANGE_NONE || !is_misplaced(catalog, asset))
+        return false;
+    (void)keep_wanted(catalog, asset, &goal);
+    goal.keeps_all = false;
+    goal.count = (size_t)asset->config->num_replicas;
+    Assignment next = next_of(asset);
+    if (api_failed(catalog_choose(catalog, asset->config, &goal, servers)) ||
+        !catalog_want(catalog, &next, servers, goal.count))
+        return false;
+    reassign_propose(catalog, asset, &next, NULL, NULL);
+    return true;
+}
+
 static void consider_rescue(Catalog *catalog, Asset *asset);
 
 void repair_placement(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     PlacementGoal goal;
 
-    if (!may_propose(catalog, asset) || give_up_memory(catalog, asset))
+    if (!may_propose(catalog, asset) || give_up_memory(catalog, asset) ||
+        move_into_cluster(catalog, asset))
         return;
     if (!has_survivor(&asset->assignment)) {
         consider_rescue(catalog, asset);
