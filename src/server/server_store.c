@@ -60,6 +60,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->tag_count = fresh.tag_count;
     js->max_consumers_default = fresh.max_consumers_default;
     js->is_deduplicated = fresh.is_deduplicated;
+    js->max_cluster_level = fresh.max_cluster_level;
     js->account_is_enabled = fresh.account_is_enabled;
     js->account_shares_api = fresh.account_shares_api;
     js->account_limits = fresh.account_limits;

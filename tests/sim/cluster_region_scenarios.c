@@ -126,7 +126,7 @@ static void empty_cluster_joins(void) {
     world_begin(3);
     watch_until_settled(SETTLE_MS);
     Book *old = create(0, 2);
-    if (regions_catalog_on(0).saved_version > 4)
+    if (regions_catalog_on(0).has_clusters)
         seed_fail("one cluster writes the state of a super-cluster");
     world_grow();
     world_grow();

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/limits.h"
 #include "cluster_clients.h"
 #include "cluster_watch.h"
@@ -154,17 +153,11 @@ void regions_do_anything(Book *book) {
 
 CatalogFacts regions_catalog_on(unsigned n) {
     Catalog *catalog = world.servers[n].is_up ? world.servers[n].all[0]->jetstream->catalog : NULL;
-    Buf state = {0};
 
     if (!catalog || !catalog->group.replica)
         return (CatalogFacts){0};
-    machine_enter(n);
-    catalog_give(&catalog->group, &state);
-    const CatalogFacts facts = {members_cluster(catalog->members),
-                                members_last_number(catalog->members),
-                                bytes_get_u32(buf_slice(&state).ptr)};
-    buf_done(&state);
-    return facts;
+    return (CatalogFacts){members_cluster(catalog->members), members_last_number(catalog->members),
+                          members_have_clusters(catalog->members)};
 }
 
 unsigned regions_cluster_of(const Book *book) {

@@ -34,8 +34,8 @@ void regions_do_anything(Book *book);
 /* All zero on a server that is down, or has no replica of a meta group. */
 typedef struct CatalogFacts {
     uint64_t id;
-    uint32_t members; /* also former ones */
-    uint32_t saved_version;
+    uint32_t members;  /* also former ones */
+    bool has_clusters; /* it records those of its members */
 } CatalogFacts;
 CatalogFacts regions_catalog_on(unsigned n);
 

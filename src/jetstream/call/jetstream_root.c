@@ -25,14 +25,43 @@ StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name) {
     return map_get(&js->directory, make_key(account, name, key));
 }
 
+uint8_t jetstream_allowed_level(const JetStreamOptions *options) {
+    const uint8_t max = options->max_cluster_level;
+    return max && max < OWN_LEVEL ? max : OWN_LEVEL;
+}
+
 bool jetstream_has_level(const JetStream *js, unsigned level) {
     uint64_t number;
-    void *server;
+    void *value;
 
-    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
-        if (atomic_count_get(&((const RemoteServer *)server)->level) < level)
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);) {
+        const RemoteServer *server = value;
+        if (atomic_count_get(&server->required_level) >= level)
+            return true;
+        if (level >= COMMITTED_LEVEL_MIN || atomic_count_get(&server->level) < level)
             return false;
-    return true;
+    }
+    return jetstream_allowed_level(js->options) >= level;
+}
+
+void jetstream_write_missing_level(const JetStream *js, unsigned level, Buf *out) {
+    Buf names = {0};
+    uint64_t number;
+    void *value;
+
+    if (jetstream_allowed_level(js->options) < level)
+        buf_printf(&names, " %.*s", SLICE_ARG(js->options->server_name));
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);) {
+        const RemoteServer *server = value;
+        if (atomic_count_get(&server->level) < level)
+            buf_printf(&names, " %.*s", SLICE_ARG(remote_server_name(server)));
+    }
+    buf_printf(out, "cluster level %u", level);
+    if (names.len)
+        buf_printf(out, "; upgrade, or remove max_cluster_level, on:%s", buf_text(&names));
+    else
+        buf_append_lit(out, ", which the meta leader has yet to commit");
+    buf_done(&names);
 }
 
 typedef struct PingMail {

@@ -7,6 +7,9 @@
 #include "io/clock.h"
 #include "jetstream/config/assignment.h"
 
+struct JetStream;
+struct JetStreamOptions;
+
 /* What the release of a server understands. For levels 1 and 2 see CATALOG_LEVEL. */
 enum {
     RULE_FLAGS_LEVEL = 3,      /* streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED */
@@ -16,6 +19,8 @@ enum {
     OPERATIONS_LEVEL = 7,      /* tombstones, republish positions and positions of sources */
     REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
     OWN_LEVEL = REGIONS_LEVEL,
+    /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
+    COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
 };
 
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may
@@ -26,7 +31,9 @@ typedef struct RemoteServer {
      * link has gone down since. */
     AtomicCount reported_ns, is_lost;
     AtomicCount unfit_until_ns; /* until then it asks for no lead */
-    AtomicCount level;          /* of its release; OWN_LEVEL when it has left the cluster */
+    AtomicCount level;          /* that it offers; OWN_LEVEL when it has left the cluster */
+    AtomicCount required_level; /* of all members, as the catalog has committed it; 0: none */
+    AtomicCount is_refused;     /* its last report has offered less */
     AtomicCount has_left;       /* it is removed or replaced, or about to be removed */
     uint16_t name_len;
     char name[];
@@ -56,6 +63,11 @@ static inline bool remote_server_is_overdue(const RemoteServer *server, uint64_t
 static inline Slice remote_server_name(const RemoteServer *server) {
     return slice_from(server->name, server->name_len);
 }
+
+/* The level of this release, unless max_cluster_level is lower. */
+uint8_t jetstream_allowed_level(const struct JetStreamOptions *options);
+/* Appends why the cluster lacks that level, with the names of the servers that hold it back. */
+void jetstream_write_missing_level(const struct JetStream *js, unsigned level, Buf *out);
 
 /* How tools know a server: eight characters of its name's SHA-256, and a zero. */
 enum { SERVER_ID_LEN = 8 };

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
@@ -200,6 +201,8 @@ void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalC
         catalog_apply_member(catalog, record);
     else if (record->type == RECORD_SERVER_CLUSTER)
         super_cluster_apply(catalog, record);
+    else if (record->type == RECORD_LEVEL)
+        cluster_level_apply(catalog, record);
     else
         refuse(&applied, JSStreamInvalidErr);
 }

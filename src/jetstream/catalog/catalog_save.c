@@ -2,18 +2,22 @@
  *   u32 version | u32 group_last | u32 count | count x (u32 key_len | u32 facts_len | key | facts)
  * Version 1 has no hidden streams. Version 3 is of a cluster: members_save follows. In version 4
  * replicas or members have changed. Version 5 is of a super-cluster: members_save_clusters follows
- * the members. Then come the tombstones, up to the end:
+ * the members. Version 6 has that form in any cluster, and says that REGIONS_LEVEL is committed.
+ * Then come the tombstones, up to the end:
  *   u64 index | u32 key_len | u32 facts_len | key | facts
  * A release without them stops reading before, so they need no version. */
 #include <string.h>
 
 #include "base/bytes.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/tombstones.h"
 #include "store/log/blob_table.h"
 
 enum {
-    SAVED_VERSION = 5,
+    CLUSTERS_VERSION = 5,
+    REGIONS_VERSION = 6,
+    SAVED_VERSION = REGIONS_VERSION,
     STREAMS_MANY = 512, /* more are saved in steps */
     SAVE_BYTES_PER_STEP = 128 * 1024,
 };
@@ -49,8 +53,10 @@ static void save_tombstones(const Catalog *catalog, Buf *facts, Buf *out) {
 }
 
 static uint32_t lowest_version(const Catalog *catalog) {
+    if (catalog->members && members_committed_level(catalog->members) >= REGIONS_LEVEL)
+        return REGIONS_VERSION;
     if (members_have_clusters(catalog->members))
-        return 5;
+        return CLUSTERS_VERSION;
     if (catalog->members)
         return catalog->has_changed_members ? 4 : 3;
     return catalog->hidden.len ? 2 : 1;
@@ -77,6 +83,8 @@ static bool save_body(const Catalog *catalog, size_t *at, size_t bytes_max, Buf 
         save_asset(catalog, value, &facts, out);
     if (is_whole && catalog->members) {
         catalog_save_promise(catalog, out);
+        if (lowest_version(catalog) >= CLUSTERS_VERSION && !members_have_clusters(catalog->members))
+            members_save_clusters(catalog->members, out); /* none */
         save_tombstones(catalog, &facts, out);
     }
     buf_done(&facts);
@@ -229,7 +237,10 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     for (uint32_t i = 0; i < count; i++)
         if (!cut_asset(&members, &key, &json))
             return ERR_CORRUPT;
-    Status status = version >= 3 ? catalog_load_promise(catalog, &members, version >= 5) : OK;
+    Status status =
+        version >= 3 ? catalog_load_promise(catalog, &members, version >= CLUSTERS_VERSION) : OK;
+    if (status == OK && version >= REGIONS_VERSION)
+        cluster_level_raise(catalog, REGIONS_LEVEL);
     Arena *arena = arena_new();
     for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
         status = load_asset(catalog, key, json, arena, kept);

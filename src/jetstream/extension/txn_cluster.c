@@ -139,15 +139,9 @@ static bool add_stream(TxnChain *chain, Slice name, uint32_t group) {
 static void refuse_for_level(ApiCall *call) {
     ApiError error = api_error(JSClusterUnSupportFeatureErr);
     Buf text = {0};
-    uint64_t number;
-    void *value;
 
-    buf_append_lit(&text, "transactions need a newer release on:");
-    for (size_t at = 0; map64_next(&call->js->servers, &at, &number, &value);) {
-        const RemoteServer *server = value;
-        if (atomic_count_get(&server->level) < REGIONS_LEVEL)
-            buf_printf(&text, " %.*s", SLICE_ARG(remote_server_name(server)));
-    }
+    buf_append_lit(&text, "transactions need ");
+    jetstream_write_missing_level(call->js, REGIONS_LEVEL, &text);
     error.text = buf_slice(&text);
     api_reply_error(call, error);
     buf_done(&text);

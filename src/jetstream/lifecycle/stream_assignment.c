@@ -201,7 +201,12 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
 
 /* Replicas from before a rescue know only its seed, and the seed needs only later ones. */
 bool stream_accepts(const JournalGroup *group, uint64_t from) {
-    const StreamAssignment *assigned = ((const Stream *)group)->assigned;
+    const Stream *stream = (const Stream *)group;
+    const StreamAssignment *assigned = stream->assigned;
+    const RemoteServer *server = jetstream_server(stream->js, replica_server(from));
+
+    if (server && atomic_count_get(&server->is_refused))
+        return false;
     return !assigned || replica_life(from) > assigned->assignment.rescue_epoch ||
            replica_life(assigned->own) > assigned->assignment.rescue_epoch;
 }

@@ -78,6 +78,7 @@ typedef enum RecordType {
     RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta/meta_members.h) */
     RECORD_SERVER_CLUSTER = 52, /* group 0: a member is in that cluster
                                    (jetstream/catalog/meta/super_cluster.c) */
+    RECORD_LEVEL = 53, /* group 0: the cluster has a level (catalog/meta/cluster_level.c) */
 } RecordType;
 
 /* A type that this version knows. */

@@ -7,6 +7,7 @@
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/leader_advisory.h"
 #include "jetstream/catalog/health/server_summary.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
 #include "jetstream/catalog/meta/start_wait.h"
@@ -35,6 +36,7 @@ static void on_timer(Timer *timer) {
         restore_points_tick(cluster->restore_points);
         restore_report_tick(cluster->catalog);
         tombstones_tick(cluster->catalog);
+        cluster_level_tick(cluster->catalog);
         super_cluster_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);

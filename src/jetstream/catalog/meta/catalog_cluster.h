@@ -17,9 +17,9 @@ enum { NEIGHBOURS_MAX = META_SEATS_MAX };
 typedef struct Neighbour {
     FoundingServer facts; /* its name and cluster name are owned */
     uint64_t heard_ns;
-    bool has_begun;              /* it has a replica of its cluster's meta group */
-    bool has_leader;             /* of that group */
-    bool is_refused, is_foreign; /* the log has said so */
+    bool has_begun;                           /* it has a replica of its cluster's meta group */
+    bool has_leader;                          /* of that group */
+    bool is_refused, is_foreign, is_outdated; /* the log has said so */
 } Neighbour;
 
 struct CatalogCluster {
@@ -33,8 +33,10 @@ struct CatalogCluster {
     DiskWatch disk;
     uint64_t single_id; /* JetStreamIdentity.id of a single server, and of the cluster it founds */
     StoreFate store_fate;
-    Buf trouble;         /* catalog_write_join_trouble at the last tick */
-    uint64_t warning_ns; /* when that is logged next */
+    Buf trouble;          /* catalog_write_join_trouble at the last tick */
+    uint64_t warning_ns;  /* when that is logged next */
+    uint64_t level_index; /* of the last proposal of a level, or of a member that lacks ours */
+    uint8_t logged_level; /* jetstream_allowed_level at the last tick */
     bool is_promising, is_beginning;
     bool is_repeating; /* the server ended, or lost it, between its promise and the replica */
 };

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/lone_member.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
@@ -207,6 +208,8 @@ bool catalog_expects_servers(const Catalog *catalog) {
 }
 
 static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
+    if (!cluster_level_admits(catalog, level))
+        return;
     if (super_cluster_concerns(catalog, &neighbour->facts)) {
         super_cluster_admit(catalog, neighbour, level);
     } else if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
@@ -294,7 +297,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     neighbour->has_leader = report.status.has_leader;
     neighbour->has_begun = head.cluster && (report.status.seat || report.status.level == 1);
     promise_judge(cluster);
-    if (!catalog->members)
+    if (!catalog->members || cluster_level_refuses(catalog, neighbour, report.status.level))
         return;
     report.tags = tags;
     report.tag_count = head.tag_count;
@@ -305,6 +308,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
     if (member) {
         meta_seat_check(catalog, member);
+        cluster_level_consider(catalog);
         catalog_release_for_servers(catalog, member->server);
     }
     if (is_back)

@@ -10,6 +10,7 @@ struct Members {
     uint64_t cluster, own_store;
     char *own_name;
     uint32_t own_number, leader;
+    uint8_t committed_level;
     bool have_had_leader;
     VEC(Member) all; /* ascending by number */
     VEC(char *) cluster_names;
@@ -109,6 +110,7 @@ void members_add(Members *members, uint32_t number, uint64_t store, Slice name) 
     Member member = {
         .server = mem_zalloc(sizeof *member.server + name.len), .store = store, .seat = 1};
     member.server->number = number;
+    atomic_count_set(&member.server->required_level, members->committed_level);
     member.server->name_len = (uint16_t)name.len;
     memcpy(member.server->name, name.ptr, name.len);
     vec_push(&members->all, member);
@@ -116,6 +118,16 @@ void members_add(Members *members, uint32_t number, uint64_t store, Slice name) 
     if (store == members->own_store &&
         (!members->own_number || slice_equal(name, slice_of_text(members->own_name))))
         members->own_number = number;
+}
+
+uint8_t members_committed_level(const Members *members) {
+    return members->committed_level;
+}
+
+void members_commit_level(Members *members, uint8_t level) {
+    members->committed_level = level;
+    for (size_t i = 0; i < members->all.len; i++)
+        atomic_count_set(&members->all.at[i].server->required_level, level);
 }
 
 void members_record_cluster(Members *members, uint32_t number, Slice name) {

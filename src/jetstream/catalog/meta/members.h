@@ -15,7 +15,7 @@ typedef struct Members Members;
 
 /* The version of the catalog's entries that a release understands. The leader writes no entry that
  * a member would not understand. 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and
- * RECORD_SERVER. REGIONS_LEVEL adds RECORD_SERVER_CLUSTER. */
+ * RECORD_SERVER. REGIONS_LEVEL adds RECORD_SERVER_CLUSTER and RECORD_LEVEL. */
 enum { CATALOG_LEVEL = 2 };
 
 /* The values are stored. */
@@ -117,6 +117,10 @@ const RemoteServer *members_remote(const Members *members, uint32_t number);
 
 /* All that were ever known, without this one; returns how many there are. */
 size_t members_each_remote(const Members *members, const RemoteServer **list, size_t max);
+
+/* The level that the catalog requires of all; 0: none. */
+uint8_t members_committed_level(const Members *members);
+void members_commit_level(Members *members, uint8_t level);
 
 /* The number of the meta leader; 0 = none is known. */
 void members_set_leader(Members *members, uint32_t number);

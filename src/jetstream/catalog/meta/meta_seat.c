@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "proto/json_members.h"
 
 /* CATALOG_SEAT, little-endian. */
@@ -21,7 +22,7 @@ MemberStatus meta_seat_status(const Catalog *catalog) {
     LastEntry last = journal_last_entry(group);
 
     return (MemberStatus){
-        .level = OWN_LEVEL,
+        .level = cluster_level_offered(catalog),
         .has_leader = journal_leader(group) != 0,
         .is_damaged = journal_is_damaged(group),
         .seat = replica_life(journal_replica(group)),
@@ -34,7 +35,8 @@ MemberStatus meta_seat_status(const Catalog *catalog) {
 
 bool meta_seat_accepts(const JournalGroup *group, uint64_t from) {
     const Member *member = members_find(((const Catalog *)group)->members, replica_server(from));
-    return !member || replica_life(from) >= member->seat;
+    return !member ||
+           (replica_life(from) >= member->seat && !atomic_count_get(&member->server->is_refused));
 }
 
 void meta_seat_check(Catalog *catalog, const Member *member) {

@@ -4,6 +4,7 @@
 
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "proto/json_members.h"
@@ -72,6 +73,7 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     out_view->cluster = catalog->js->options->cluster_name;
     out_view->is_removed = catalog->seat.is_removed;
     out_view->holds_streams = start_wait_holds_streams(catalog);
+    out_view->level = catalog->members ? cluster_level_in_use(catalog) : 0;
     out_view->led_ns = catalog->led_ns;
     if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns &&
         !journal_leader(&catalog->group))
@@ -143,6 +145,8 @@ static void write_group(Buf *out, const char *member, const MetaView *view, bool
     json_add_u64(out, "quorum_needed",
                  view->rescue_quorum ? view->rescue_quorum : group_view_quorum(group));
     write_voters(out, group);
+    if (view->level)
+        json_add_u64(out, "hw_level", view->level);
     json_add_true_if(out, "rescue", view->rescue_quorum > 0 || view->is_rescued);
     json_add_u64(out, "pending", view->pending);
     json_add_u64(out, "pending_requests", view->pending);

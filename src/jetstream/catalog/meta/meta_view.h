@@ -16,6 +16,7 @@ typedef struct MetaView {
     bool holds_streams;      /* it has just started: start_wait_holds_streams */
     bool is_rescued;         /* without servers that have neither come back nor been removed */
     size_t rescue_quorum;    /* of a META.RESCUE that waits; 0: none */
+    uint8_t level;           /* cluster_level_in_use; 0: not known */
     Slice cluster;
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
     size_t pending;                       /* API requests that wait for a leader */

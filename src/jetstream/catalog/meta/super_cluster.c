@@ -92,7 +92,8 @@ void super_cluster_admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) 
                 server->name, cluster);
         return;
     }
-    if (neighbour->is_refused)
+    bool awaits_commit = !namesake && level >= REGIONS_LEVEL && !find_outdated(catalog).len;
+    if (neighbour->is_refused || awaits_commit)
         return;
     neighbour->is_refused = true;
     if (namesake) {

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/leader_advisory.h"
+#include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 
@@ -50,6 +51,7 @@ void catalog_on_leader(Catalog *catalog, uint32_t number) {
         return;
     advise_meta_leader(catalog);
     start_wait_note_meta_leader(catalog);
+    cluster_level_consider(catalog);
     catalog_release_all(catalog);
 }
 

@@ -1,0 +1,113 @@
+/* The payload of RECORD_LEVEL is the level, one byte. It has a type of its own, so that an earlier
+ * release does not open a store that has it. */
+#include "jetstream/catalog/meta/cluster_level.h"
+
+#include "base/log.h"
+#include "journal/maintenance/share.h"
+
+static uint8_t committed_level(const Catalog *catalog) {
+    return catalog->members ? members_committed_level(catalog->members) : 0;
+}
+
+uint8_t cluster_level_offered(const Catalog *catalog) {
+    uint8_t allowed = jetstream_allowed_level(catalog->js->options);
+    return allowed > committed_level(catalog) ? allowed : committed_level(catalog);
+}
+
+/* 0: a member has never reported. */
+static uint8_t lowest_offer(const Catalog *catalog) {
+    uint64_t lowest = cluster_level_offered(catalog);
+    const Member *member;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (atomic_count_get(&member->server->level) < lowest)
+            lowest = atomic_count_get(&member->server->level);
+    return (uint8_t)lowest;
+}
+
+uint8_t cluster_level_in_use(const Catalog *catalog) {
+    uint8_t level = OWN_LEVEL;
+    while (level > 0 && !jetstream_has_level(catalog->js, level))
+        level--;
+    return level;
+}
+
+/* ---- raising it ---- */
+
+/* A server below this release's level and a higher level are never proposed at the same time. */
+static bool is_undecided(const Catalog *catalog) {
+    return catalog->group.in_flight > 0 &&
+           catalog->group.index_applied < catalog->cluster->level_index;
+}
+
+void cluster_level_consider(Catalog *catalog) {
+    if (!catalog->cluster || !catalog->group.replica || !catalog_is_leading(catalog) ||
+        committed_level(catalog) == OWN_LEVEL || is_undecided(catalog) || catalog->group.pause)
+        return;
+    const uint8_t level = lowest_offer(catalog);
+    if (level < COMMITTED_LEVEL_MIN || level <= committed_level(catalog))
+        return;
+    catalog_append(catalog, catalog_new_proposal(catalog, NULL), RECORD_LEVEL, (Slice){0},
+                   slice_from(&level, sizeof level));
+    catalog->cluster->level_index = catalog->group.index_last;
+}
+
+void cluster_level_raise(Catalog *catalog, uint8_t level) {
+    if (!catalog->members || level <= committed_level(catalog))
+        return;
+    members_commit_level(catalog->members, level);
+    journal_request_share(catalog->js->journal);
+    if (catalog->is_started)
+        LOG_INFO("JetStream cluster has a new level", "level=%u", level);
+}
+
+void cluster_level_apply(Catalog *catalog, const Record *record) {
+    if (record->payload.len == sizeof(uint8_t))
+        cluster_level_raise(catalog, (uint8_t)record->payload.ptr[0]);
+}
+
+void cluster_level_tick(Catalog *catalog) {
+    const uint8_t allowed = jetstream_allowed_level(catalog->js->options);
+
+    cluster_level_consider(catalog);
+    if (allowed == catalog->cluster->logged_level)
+        return;
+    catalog->cluster->logged_level = allowed;
+    if (allowed < committed_level(catalog))
+        LOG_WARNING("max_cluster_level has no effect:",
+                    "the cluster has level %u already, and cannot go back to %u",
+                    committed_level(catalog), allowed);
+    else if (allowed < OWN_LEVEL)
+        LOG_INFO("max_cluster_level holds the cluster back", "level=%u possible=%u", allowed,
+                 OWN_LEVEL);
+}
+
+/* ---- servers below it ---- */
+
+bool cluster_level_refuses(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
+    const FoundingServer *server = &neighbour->facts;
+    const bool is_outdated = level < committed_level(catalog);
+    const Member *member = members_find(
+        catalog->members, members_number_of(catalog->members, server->name, server->store));
+
+    if (member)
+        atomic_count_set(&member->server->is_refused, is_outdated);
+    if (is_outdated)
+        members_note_lost(catalog->members, server->name);
+    if (is_outdated && !neighbour->is_outdated)
+        LOG_ERR("JetStream refuses a server:",
+                "\"%.*s\" has level %u, and the cluster has level %u. Upgrade it, or remove its "
+                "max_cluster_level",
+                SLICE_ARG(server->name), level, committed_level(catalog));
+    neighbour->is_outdated = is_outdated;
+    return is_outdated;
+}
+
+bool cluster_level_admits(Catalog *catalog, uint8_t level) {
+    if (level >= OWN_LEVEL)
+        return true;
+    if (is_undecided(catalog) || catalog->group.pause)
+        return false;
+    catalog->cluster->level_index = catalog->group.index_last + 1;
+    return true;
+}
