@@ -99,11 +99,23 @@ void retention_begin_entry(Stream *stream, const Record *record) {
         fate_of(stream, bytes_get_u64(numbers))->may_be_gone = true;
 }
 
+static bool is_of_transaction(const Record *record) {
+    return record->type >= RECORD_TXN && record->type <= RECORD_TXN_OUTCOME;
+}
+
+static void note_superseded(Stream *stream, Slice subject) {
+    SubjectState state;
+    stream_subject_state(stream, subject, &state);
+    if (state.count > 1)
+        fate_of(stream, state.first_seq)->is_superseded = true;
+}
+
 static void note_stored(Stream *stream, const Record *record, uint64_t seq) {
     Fate *fate = fate_of(stream, seq);
     bool is_publish = record->type == RECORD_PUBLISH;
     bool is_of_client = is_publish ? record->payload.len > 0
-                                   : record->type == RECORD_BATCH || record->type == RECORD_COPY;
+                                   : record->type == RECORD_BATCH || record->type == RECORD_COPY ||
+                                         is_of_transaction(record);
     Slice ttl;
     int64_t ttl_ns;
     fate->stored_ns = record->time_ns;
@@ -131,12 +143,14 @@ void retention_end_entry(Stream *stream) {
         book->last_applied = stream->state.last_seq;
     if (book && stream->config->max_age_ns > 0)
         book->max_age_ns = stream->config->max_age_ns;
+    for (uint64_t seq = last_seq_before + 1;
+         is_of_transaction(record) && seq <= stream->state.last_seq; seq++)
+        note_superseded(stream, subject_at(stream, seq));
     if (record->type != RECORD_PUBLISH && record->type != RECORD_REFRESH)
         return;
     stream_subject_state(stream, record->subject, &of_subject);
     if (record->type == RECORD_REFRESH && of_subject.count)
         note_ttl(fate_of(stream, of_subject.last_seq),
                  record->time_ns + (int64_t)bytes_get_u64(record->payload.ptr + 8));
-    if (of_subject.count > 1)
-        fate_of(stream, of_subject.first_seq)->is_superseded = true;
+    note_superseded(stream, record->subject);
 }

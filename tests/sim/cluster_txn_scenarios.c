@@ -1,6 +1,7 @@
 /* Runs in which a transaction over several streams could be split, or hold a stream for good. */
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
+#include "cluster_watchers.h"
 #include "jetstream/call/api_error.h"
 
 enum { LONG_HOLD_MS = 7000 };
@@ -294,6 +295,64 @@ static void restored_stream_is_held(void) {
     cluster_finish();
 }
 
+/* One server is left, with all that the streams know. */
+static void held_stream_is_rescued(void) {
+    begin_with_buckets(3);
+    commit_unheard(2);
+    world_run(FAILOVER_MS);
+    for (unsigned n = 1; n < 3; n++) {
+        server_end(n, END_KILL);
+        fault_wipe(n);
+    }
+    world_run(ELECTIONS_MS);
+    must(client_ask(0, NULL, "$JS.API.META.RESCUE", "{\"quorum_needed\":1}"), "the rescue");
+    world_run(ELECTIONS_MS);
+    for (unsigned n = 1; n < 3; n++) {
+        server_start(n);
+        world_run(SETTLE_MS);
+    }
+    end_with_rival_puts();
+}
+
+/* The entry that has stored a transfer's message rots in a stream's only replica. */
+static void entry_of_a_transfer_rots(void) {
+    char path[64], subject[64], body[32];
+    world.checkpoint_bytes = (uint64_t)CHECKPOINT_BYTES_MIN << 6;
+    begin_with_buckets(1);
+    Book *victim = buckets[pick(3)];
+    const unsigned n = watch_leader_of(victim);
+    const uint64_t seq = leader_of(victim)->state.last_seq;
+    const LogPosition place = msg_index_get(leader_of(victim)->index, seq)->place;
+    publish(n, victim, 2);
+    server_end(n, END_KILL);
+    world.has_damage = true;
+    (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
+    for (unsigned i = 0; i < 4; i++)
+        (void)disk_sim_flip(path, log_position_offset(place) + RECORD_HEADER_BYTES + i, 0);
+    server_start(n);
+    watch_until_settled(SETTLE_MS);
+    const Stream *stream = leader_of(victim);
+    if (stream->hold != HOLD_NONE || stream->state.last_seq != seq + 2 ||
+        !stream_is_damaged(stream, seq))
+        seed_fail("the lost entry does not keep its sequences");
+    transfers_forget();
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.PURGE.%s", victim->name);
+    (void)snprintf(body, sizeof body, "{\"seq\":%" PRIu64 "}", seq + 1);
+    must(client_ask(n, victim, subject, body), "a purge");
+    cluster_finish();
+}
+
+static void transfers_are_watched(void) {
+    begin_with_buckets(3);
+    for (unsigned i = 0; i < 12; i++) {
+        if (i < 3)
+            watchers_add(i, buckets[pick(3)]);
+        if (transfer_wait(transfer_send(pick(3), buckets, 1 + pick(3))))
+            seed_fail("a transfer fails");
+    }
+    cluster_finish();
+}
+
 /* A replica of an older release would stop at the entry. */
 static void transaction_needs_the_level(void) {
     begin_with_buckets(3);
@@ -333,5 +392,8 @@ const ClusterScenario cluster_txn_scenarios[] = {
     SCENARIO(deciding_stream_is_down),
     SCENARIO(restored_stream_is_held),
     SCENARIO(transaction_needs_the_level),
+    SCENARIO(held_stream_is_rescued),
+    SCENARIO(entry_of_a_transfer_rots),
+    SCENARIO(transfers_are_watched),
     {0},
 };

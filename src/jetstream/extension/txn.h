@@ -1,8 +1,9 @@
 /* Transactions: writes and conditions on several streams of an account, all or nothing
  * ($JS.API.HW.TXN, docs/reference/extensions.md).
  *
- * txn_cluster.h has those of a cluster. On a single server,
- * worker 0 runs one after the other. It holds the catalog's group, then those of all streams that
+ * txn_cluster.h has those of a cluster. The rest of this is about a single server.
+ *
+ * Worker 0 runs one after the other. It holds the catalog's group, then those of all streams that
  * take part: what comes in meanwhile waits, so that each home decides on a state that stays. When
  * all agree, one entry of group 0 has the messages of all parts: it is in the log or it is not.
  * When it is durable each home stores its part and lets go. Recovery does the same at the entry's
