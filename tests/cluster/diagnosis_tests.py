@@ -11,6 +11,7 @@ from pathlib import Path
 
 from certs import Certs
 from monitor_tests import gauges, make_stream
+from regions import SuperCluster
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -153,6 +154,8 @@ def the_alert_rules_ask_for_metrics_and_labels_that_exist(context):
     labels = set(re.findall(r"\$labels\.(\w+)", rules)) - {"instance"}  # which Prometheus adds
     states = set(re.findall(r'state="\w+"', rules))
     assert names and labels and states
+    with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True) as regions:
+        of_regions = "".join(re.findall(r"^holdwater_(?:region|gateway)_.*\n", metrics(regions["east"][0]), re.M))
     with tempfile.TemporaryDirectory() as folder:
         tls = f"tls {{ {Certs(folder).make('server').block()} }}"
         with healthy_cluster(context.binary, block=tls) as cluster, cluster["n1"].wire() as wire:
@@ -161,6 +164,6 @@ def the_alert_rules_ask_for_metrics_and_labels_that_exist(context):
             n2.kill(), n3.kill()
             until(lambda: all(state in metrics(n1) for state in states), lambda: view(n1))
             for page in (metrics(n1), metrics(n1, "?prefix=nats")):
-                series = {name: re.search(rf"^{name}{{.*", page, re.M) for name in names}
+                series = {name: re.search(rf"^{name}{{.*", page + of_regions, re.M) for name in names}
                 assert all(series.values()), series
                 assert labels <= set(re.findall(r'(\w+)="', "".join(each[0] for each in series.values())))
