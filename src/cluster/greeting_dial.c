@@ -2,6 +2,8 @@
 #include "auth/auth.h"
 #include "cluster/greeting.h"
 
+enum { COST_AT = 4, COST_MAX = 17 }; /* of bcrypt: "$2a$11$" */
+
 static ClusterUrl credentials_of(const Greeting *greeting) {
     const ClusterUrl *url = &greeting->purpose.url;
     const ClusterOptions *options = greeting_options(greeting);
@@ -68,8 +70,13 @@ static void hash_done(Worker *here, OffloadJob *job) {
     ClusterMain *main = hash->main->main;
     for (size_t i = 0; i < main->greetings.len; i++) {
         Greeting *greeting = main->greetings.at[i];
-        if (greeting->id == hash->greeting && greeting->phase == AWAITS_HASH)
+        if (greeting->id != hash->greeting || greeting->phase != AWAITS_HASH)
+            continue;
+        if (hash->status == OK)
             send_connect(greeting, buf_slice(&hash->hash));
+        else /* anybody could prove an empty hash */
+            greeting_fail(greeting, "the password cannot be hashed with its salt");
+        break;
     }
     if (hash->status == OK) { /* its lanes ask for the same */
         remember_hash(main, (KnownHash){hash->password, hash->hash});
@@ -81,6 +88,13 @@ static void hash_done(Worker *here, OffloadJob *job) {
     mem_free(hash);
 }
 
+/* The peer has proved nothing yet, and must not keep a thread hashing for days. */
+static bool is_usable_salt(Slice salt) {
+    uint64_t cost;
+    return salt.len == SALT_LEN && conf_password_kind(salt) == PASSWORD_BCRYPT &&
+           slice_parse_u64(slice_from(salt.ptr + COST_AT, 2), &cost) == OK && cost <= COST_MAX;
+}
+
 static void answer_secret(Greeting *greeting) {
     const ClusterMain *main = greeting->cluster->main;
     Slice salt = greeting->hello.salt;
@@ -90,6 +104,10 @@ static void answer_secret(Greeting *greeting) {
         send_connect(greeting, password);
     } else if (known.len) {
         send_connect(greeting, known);
+    } else if (!is_usable_salt(salt)) {
+        greeting_fail(greeting,
+                      "the password cannot be hashed with its salt: use bcrypt, with a cost of 17 "
+                      "at most");
     } else {
         HashJob *hash = mem_zalloc(sizeof *hash);
         hash->job =

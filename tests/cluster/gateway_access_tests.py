@@ -4,14 +4,17 @@ import base64
 import hashlib
 import hmac
 import json
+import re
+import socket
 import tempfile
 
 from certs import Certs
 from gateway_tests import counts_of, subscriber
 from member_tests import HASH_OF_RIGHT
 from regions import SuperCluster
+from responder import Responder
 from run import Skip, test
-from server import Server, until
+from server import HANG_S, Server, until
 from wire import Wire
 
 GATEWAY_LOGIN = "authorization { user: gw, password: gw-secret }"
@@ -25,12 +28,16 @@ def stranger(regions, name, url, gateway="", server_name=None):
     return server.start()
 
 
+def proof_of(password, nonce, server_id):
+    code = hmac.digest(password.encode(), f"{nonce} {server_id}".encode(), hashlib.sha256)
+    return base64.urlsafe_b64encode(code).decode()
+
+
 def greet(port, user, password, **hello):
     """Our handshake, as a server would speak it; returns the answer to CONNECT."""
     with Wire(port, None) as wire:
         hello = {"link": 1, "server_id": "GUEST", "server_name": "guest", "nonce": "n", "user": user, **hello}
-        code = hmac.digest(password.encode(), f"{wire.info['nonce']} {hello['server_id']}".encode(), hashlib.sha256)
-        hello["proof"] = base64.urlsafe_b64encode(code).decode()
+        hello["proof"] = proof_of(password, wire.info["nonce"], hello["server_id"])
         wire.send(f"CONNECT {json.dumps(hello)}\r\n")
         return wire.line()
 
@@ -101,6 +108,43 @@ def gossip_lets_nobody_past_the_password_of_a_gateway(context):
         assert east.far_clusters() == {"open"}
 
 
+def answer_with_salt(context, salt):
+    regions = SuperCluster(context, {"east": 1}, gateway=GATEWAY_LOGIN, is_awaited=False)
+    (east,) = regions
+    with socket.create_server(("127.0.0.1", 0)) as mock:
+        mock.settimeout(HANG_S)
+        east.remotes_by_name = {"west": [f"nats://127.0.0.1:{mock.getsockname()[1]}"]}
+        with regions, mock.accept()[0] as connection, connection.makefile("rw", newline="") as lines:
+            connection.settimeout(HANG_S)
+            info = {"link": 1, "server_id": "GUEST", "server_name": "guest", "cluster": "west", "gateway": "west"}
+            info |= {"nonce": "n", "auth_required": True, "salt": salt}
+            print("INFO", json.dumps(info), end="\r\n", file=lines, flush=True)
+            if connect := lines.readline():
+                proof = proof_of("", json.loads(connect.removeprefix("CONNECT "))["nonce"], "GUEST")
+                print("INFO", json.dumps({"link": 1, "agreed": True, "proof": proof}), end="\r\n", file=lines, flush=True)
+            until(lambda: "registered" in east.log_text() or "cannot be hashed" in east.log_text(), east.log_text)
+            assert "registered" not in east.log_text()
+
+
+@test(only_ours=True)
+def a_dialled_server_with_a_bad_salt_does_not_join_without_the_password(context):
+    for salt in ("*", "$2a$04$" + "*" * 22, "$2a$31$" + "." * 22):
+        answer_with_salt(context, salt)
+
+
+@test()
+def a_cluster_without_a_password_joins_one_that_has_one(context):
+    regions = SuperCluster(context, {"hub": 2, "spoke": 2})
+    for server in regions["hub"]:
+        server.gateway = GATEWAY_LOGIN
+    for server in regions["spoke"]:
+        server.remotes_by_name["hub"] = [regions["hub"][0].gateway_url("gw:gw-secret@")]
+    with regions:
+        wires = [subscriber(server, "a") for server in regions]
+        for server in regions:
+            assert counts_of(server.wire(), "a", wires, 1) == [1] * 4
+
+
 @test()
 def reject_unknown_cluster_keeps_out_clusters_that_gateways_does_not_name(context):
     regions = SuperCluster(context, {"east": 1, "west": 1})
@@ -156,6 +200,38 @@ def each_cluster_may_have_its_own_authority_and_check_known_urls(context):
             certs["east"].make("other", names="DNS:other.example,IP:127.0.0.1")
             north = stranger(regions, "north", east.gateway_url(), f"tls {{ {certs['east'].block('other')} }}")
             north.until_logged("Authorization Violation")
+            assert east.far_clusters() == {"west"}
+
+
+@test()
+def a_reload_closes_gateways_whose_key_is_not_pinned(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        block = Certs(folder).make("server").block()
+        with SuperCluster(context, {"east": 1, "west": 1}, gateway=f"tls {{ {block} }}") as regions:
+            east, west = regions
+            east.reload(gateway=f'tls {{ {block} pinned_certs: ["{"a" * 64}"] }}')
+            until(lambda: not east.far_clusters() and not west.far_clusters(), east.log_text)
+            if context.is_ours:
+                until(lambda: "Error connecting" in east.log_text().rpartition("Reloaded server")[2], east.log_text)
+            east.reload(gateway=f"tls {{ {block} }}")
+            regions.until_whole()
+
+
+@test(only_ours=True)
+def a_revoked_gateway_joins_in_neither_direction(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder, Responder(certs := Certs(folder)) as responder:
+        certs.make("server", more=responder.extension).make("revoked", more=responder.extension)
+        responder.revoke("revoked")
+        regions = SuperCluster(context, {"east": 1, "west": 1, "north": 1}, is_awaited=False)
+        east, west, north = regions
+        east.gateway = east.remote_block = west.gateway = f"tls {{ {certs.block()} }}"
+        east.more += f'ocsp {{ mode: always }}\nstore_dir: "{east.dir}/store"\n'
+        north.gateway = f"tls {{ {certs.block('revoked')} }}"
+        with regions:
+            refused = f'"north" at 127.0.0.1:{north.gateway_port} .*: TLS gateway handshake error'
+            until(lambda: re.search(refused, east.log_text()) or "north" in east.far_clusters(), east.log_text)
+            until(lambda: re.search(r"gid:\d+ - TLS gateway handshake error", east.log_text()) or "north" in east.far_clusters())
+            until(lambda: "west" in east.far_clusters(), east.log_text)
             assert east.far_clusters() == {"west"}
 
 

@@ -236,12 +236,18 @@ OcspPeers *ocsp_peers_new(Worker *main, OcspAdvise *advise, void *cookie) {
     return peers;
 }
 
+static bool is_for_members(const Options *options, const TlsOptions *tls) {
+    for (size_t i = 0; i < options->gateway.remote_count; i++)
+        if (tls == &options->gateway.remotes[i].tls)
+            return true;
+    return tls == &options->cluster.tls || tls == &options->gateway.link.tls;
+}
+
 /* Servers of a cluster that staple refuse a revoked member. The one that dials cannot show a staple
  * with OpenSSL, so its responder is asked; an outage of that must not split the cluster. */
 static OcspPeerOptions options_of(const Options *options, const TlsOptions *tls) {
     OcspPeerOptions implied = OCSP_PEER_DEFAULTS;
-    const bool is_of_servers = tls == &options->cluster.tls || tls == &options->gateway.link.tls;
-    if (tls->ocsp_peer.verify || !is_of_servers || tls->is_insecure ||
+    if (tls->ocsp_peer.verify || !is_for_members(options, tls) || tls->is_insecure ||
         !staples_are_wanted(&options->ocsp, tls->context))
         return tls->ocsp_peer;
     implied.verify = implied.allow_when_unreachable = true;
