@@ -106,7 +106,9 @@ const Slice *cluster_others_with_jetstream(const Cluster *main, size_t *out_coun
 /* What the dials say of the servers that have no link yet. */
 typedef struct ClusterDials {
     bool is_connecting; /* a handshake runs, or the first attempt of a route has not ended */
-    unsigned failed;    /* routes whose last dial was refused or has timed out */
+    /* Routes whose last dial was refused or has timed out. Gateways do not count: one may fail
+     * while its server is up and about to dial in, or lead to a server without JetStream. */
+    unsigned failed;
 } ClusterDials;
 ClusterDials cluster_dials(const Cluster *main);
 /* Whether servers with JetStream may come although cluster_named_count is 1: its routes lead to

@@ -470,7 +470,8 @@ ClusterDials cluster_dials(const Cluster *main) {
         if (route->is_gone || has_arrived(route))
             continue;
         dials.is_connecting |= !route->failure;
-        dials.failed += route->failure && !route->is_under_way && !is_route_error(route->failure);
+        dials.failed += !route->cluster.len && route->failure && !route->is_under_way &&
+                        !is_route_error(route->failure);
     }
     return dials;
 }

@@ -59,6 +59,25 @@ def a_distant_witness_is_heard_before_a_rolled_back_server_votes(context):
             assert "replica is healed account=$G stream=S from=n" in n1.log_text()
 
 
+@test(only_ours=True)
+def a_gateway_that_is_down_does_not_excuse_a_witness_that_has_yet_to_dial_in(context):
+    with Cluster(context.binary, jetstream=True) as cluster, hold_port() as closed:
+        n1, n2, n3 = cluster
+        cluster.until_healthy()
+        for member in cluster:
+            member.kill()
+        address = f"127.0.0.1:{closed.getsockname()[1]}"
+        n1.routes, n2.routes = [n2.route], [n1.route, n3.route]
+        n1.more += f"""debug: true
+            gateway {{ name: {cluster.name}, listen: "127.0.0.1:-1", gateways: [{{ name: far, url: "nats://{address}" }}] }}\n"""
+        before = len(n1.log_text())
+        n2.start()
+        n1.start()
+        until(lambda: re.search("new .*leader", n1.log_text()[before:]), n1.log_text)
+        waiting = re.split("new .*leader", n1.log_text()[before:])[0]
+        assert waiting.count(f"Trying to connect to route on {address}") >= 4, waiting  # it dials each second
+
+
 def outvote_n3(cluster, payloads):
     """The others go on without the payloads, while n3 is down."""
     n1, n2, n3 = cluster
