@@ -175,7 +175,7 @@ static Sub *add(Account *account, Port *port, Slice subject, Slice queue, Slice 
         sub->flags |= SUB_FILTERED;
     sub->max = queue_is_marked(queue) ? members : 0;
     interest_add(&account->interest, sub);
-    bus->stats.subscriptions++;
+    bus->stats.subscriptions += !port->ops->gateway;
     bus->stats.inserts++;
     announce(account, sub, 0, members);
     if (account->imports.streams.len > 0)
@@ -258,7 +258,7 @@ void sub_remove(Sub *sub) {
     if (sub->flags & SUB_SHADOWED)
         shadows_remove(sub);
     if (!(sub->flags & SUB_LINKED)) {
-        bus->stats.subscriptions--;
+        bus->stats.subscriptions -= !sub->port->ops->gateway;
         bus->stats.removes++;
     }
     announce(account, sub, sub_members(sub), 0);

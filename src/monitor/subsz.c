@@ -66,6 +66,8 @@ static void add_sub(void *cookie, Sub *sub) {
     Subsz *all = cookie;
     Slice test = buf_slice(&all->test);
     all->looks++;
+    if (sub->port->ops->gateway) /* /gatewayz has those of other clusters */
+        return;
     all->walked++;
     if (!all->is_listing || (test.len && !subject_matches(sub_subject(sub), test)))
         return;

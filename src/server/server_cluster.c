@@ -253,6 +253,21 @@ Status server_open_cluster(Server *server) {
     return OK;
 }
 
+static void log_gateway(const Server *server) {
+    const ClusterOptions *options = &server->options->gateway.link;
+    const Slice name = server->facts.cluster;
+    const Slice address = cluster_own_address(server->main->cluster, LINK_GATEWAY);
+
+    LOG_INFO("Gateway name is", "%.*s", SLICE_ARG(name));
+    LOG_INFO("Listening for gateways connections on", "%.*s:%u", SLICE_ARG(options->host),
+             server->facts.gateway_port);
+    if (options->advertise.len)
+        LOG_INFO("Advertise address for gateway", "\"%.*s\" is set to %.*s", SLICE_ARG(name),
+                 SLICE_ARG(address));
+    else if (address.ptr[0] != ':') /* else each peer fills in the host that it sees */
+        LOG_INFO("Address for gateway", "\"%.*s\" is %.*s", SLICE_ARG(name), SLICE_ARG(address));
+}
+
 void server_start_cluster(Server *server) {
     const Cluster *cluster = server->main->cluster;
     if (cluster == NULL)
@@ -263,11 +278,8 @@ void server_start_cluster(Server *server) {
     if (server->cluster_listener != NULL)
         LOG_INFO("Listening for route connections on", "%.*s:%u",
                  SLICE_ARG(server->options->cluster.host), server->facts.cluster_port);
-    if (server->gateway_listener != NULL) {
-        LOG_INFO("Gateway name is", "%.*s", SLICE_ARG(server->facts.cluster));
-        LOG_INFO("Listening for gateways connections on", "%.*s:%u",
-                 SLICE_ARG(server->options->gateway.link.host), server->facts.gateway_port);
-    }
+    if (server->gateway_listener != NULL)
+        log_gateway(server);
     tell_of_self(server);
     on_members(server);
     cluster_start(server->main->cluster);

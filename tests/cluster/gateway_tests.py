@@ -3,13 +3,15 @@
 import contextlib
 import itertools
 import json
+import os
+import signal
 
 from line import Line
 from regions import SuperCluster
 from rig import SYSTEM, ask, store
 from run import test
 from server import Server, until
-from wire import Msg
+from wire import Msg, Wire
 
 MARKS = itertools.count()
 
@@ -134,6 +136,19 @@ def a_cluster_is_found_again_at_a_gossiped_address(context):
 
 
 @test(only_ours=True)
+def connect_backoff_lengthens_the_wait_for_gateways_and_not_for_routes(context):
+    regions = SuperCluster(context, {"east": 2, "west": 1}, conf="debug: true\n", gateway="connect_backoff: true", is_awaited=False)
+    east, near, far = regions
+    try:
+        east.start()
+        route, gateway = (f"Trying to connect to route on 127.0.0.1:{port}\n" for port in (near.cluster_port, far.gateway_port))
+        until(lambda: east.log_text().count(route) > 5, east.log_text)
+        assert 0 < route.join(east.log_text().split(route)[:6]).count(gateway) < 5
+    finally:
+        regions.close()
+
+
+@test(only_ours=True)
 def all_servers_behind_a_load_balancer_get_a_link(context):
     regions = SuperCluster(context, {"east": 1, "west": 3}, knows={})
     turns = itertools.cycle([server.gateway_port for server in regions["west"]])
@@ -179,6 +194,50 @@ def monitoring_keeps_routes_and_gateways_apart(context):
         assert not east.get("/gatewayz?gw_name=north")["outbound_gateways"]
         (stats,) = east.get("/accstatz?unused=1&acc=A")["account_statz"] if context.is_ours else [None]
         assert stats is None or stats["sent"]["gateways"]["msgs"] >= 10 > stats["sent"]["routes"]["msgs"]
+
+
+@test()
+def subscriptions_of_other_clusters_are_listed_in_gatewayz_alone(context):
+    regions = SuperCluster(context, {"east": 1, "west": 1})
+    east, west = regions
+    east.more = west.more = "no_system_account: true\n"
+    west.gateway = 'advertise: "localhost"'
+
+    def far_subjects():
+        accounts = east.get("/gatewayz?accs=1&subs=1")["outbound_gateways"]["west"].get("accounts", [])
+        return sorted(subject for account in accounts for subject in account.get("subscriptions_list", []))
+
+    def counts():
+        page = east.get("/subsz?subs=1")
+        return east.get("/varz")["subscriptions"], page["num_subscriptions"], len(page.get("subscriptions_list", []))
+
+    with regions:
+        wires = [subscriber(east, "near"), subscriber(west, "a"), subscriber(west, "b", "q")]
+        until(lambda: far_subjects() == ["a", "b"], far_subjects)
+        assert counts() == (1, 1, 1)
+        for wire in wires[1:]:
+            wire.send("UNSUB 1\r\n")
+        until(lambda: far_subjects() == [], far_subjects)
+        assert counts() == (1, 1, 1)
+        assert f'Address for gateway "east" is 127.0.0.1:{east.gateway_port}' in east.log_text()
+        assert f'Advertise address for gateway "west" is set to localhost:{west.gateway_port}' in west.log_text()
+
+
+@test(only_ours=True)
+def a_gateway_that_takes_nothing_is_closed_at_its_write_deadline(context):
+    limits = 'write_deadline: "1h", max_pending: 1GB\n'
+    with SuperCluster(context, {"east": 1, "west": 1}, conf=limits, gateway='write_deadline: "200ms", write_timeout: close') as regions:
+        east, west = regions
+        publisher, wire = east.wire(), subscriber(west, "big")
+        settle(publisher, wire)
+        west.signal(signal.SIGSTOP)
+        try:
+            for _ in range(20):
+                publisher.pub("big", os.urandom(1_000_000))
+            until(lambda: east.get("/varz")["slow_consumer_stats"]["gateways"] > 0, east.log_text)
+        finally:
+            west.signal(signal.SIGCONT)
+        assert counts_of(publisher, "small", [subscriber(west, "small")], 3) == [3]
 
 
 @test()
@@ -236,6 +295,24 @@ def imports_and_traces_cross_gateways(context):
         events = {trace["server"]["name"]: {event["type"]: event for event in trace["events"]} for trace in traces}
         assert [events["east-1"]["eg"][key] for key in ("kind", "name", "hop")] == [2, "west-1", "1"]
         assert [events["west-1"]["in"][key] for key in ("kind", "name")] == [2, "east-1"]
+
+
+@test()
+def leafnodes_of_two_clusters_get_each_message_once(context):
+    with SuperCluster(context, {"east": 2, "west": 2}, conf='leafnodes { listen: "127.0.0.1:-1" }\n') as regions:
+
+        def leafnode_of(hub):
+            url = f"nats://a:a@127.0.0.1:{hub.get('/varz')['leaf']['port']}"
+            return Server(context.binary, f'leafnodes {{ remotes: [{{ url: "{url}" }}] }}\n', jetstream=False)
+
+        with leafnode_of(regions["east"][1]) as near, leafnode_of(regions["west"][1]) as far:
+            near.wire, far.wire = lambda: Wire(near.port), lambda: Wire(far.port)
+            publisher = near.wire()
+            assert counts_of(publisher, "a", [subscriber(server, "a") for server in (near, far, *regions)], 20) == [20] * 6
+            workers = [subscriber(server, "work", "q") for server in (regions["west"][0], far)]
+            assert sum(counts_of(publisher, "work", workers, 20)) == 20
+            workers[0].send("UNSUB 1\r\n")
+            assert counts_of(publisher, "work", workers, 20) == [0, 20]
 
 
 @test()
