@@ -100,6 +100,24 @@ async def a_follower_reads_keys_history_and_objects_from_its_own_replica(context
             assert route_bytes(cluster["n2"]) - before < len(data) / 20
 
 
+@test(only_ours=True)
+async def the_last_replica_serves_new_watchers_and_key_listings(context):
+    with Cluster(context.binary, jetstream=True) as cluster:
+        cluster.until_healthy()
+        async with await nats.connect(cluster["n3"].client_url) as client:
+            bucket = await client.jetstream().create_key_value(bucket="B", replicas=3, direct=True)
+            lead(cluster["n1"], "KV_B")
+            await bucket.put("k", b"v")
+            assert await bucket.keys() == ["k"]
+            cluster["n2"].kill()
+            cluster["n1"].kill()
+            with cluster["n3"].wire() as wire:
+                ask(wire, "STREAM.INFO.KV_B", wanted=lambda info: "cluster" in info and "leader" not in info["cluster"])
+            assert await bucket.keys() == ["k"]
+            watcher = await bucket.watchall()
+            assert (await watcher.updates()).value == b"v"
+
+
 def without_times(info):
     return {name: value for name, value in info.items() if name not in ("ts", "type", "config")}
 

@@ -162,6 +162,25 @@ static void cut_off_replica_lacks_an_acknowledged_put(void) {
     cluster_finish();
 }
 
+/* It knows no leader, and hears of no commits. */
+static void replica_with_a_failed_disk_creates_nothing(void) {
+    begin(3);
+    machine_enter(c);
+    disk_sim_fail_for(1, UINT32_MAX);
+    publish(a, book, 3);
+    world_run(FAILOVER_MS);
+    for (unsigned i = 0; i < 300; i++) {
+        (void)create(c, "L", "\"ack_policy\":\"none\"," IN_MEMORY);
+        world_run(7);
+        if (hosts(c, "L"))
+            seed_fail("a replica that lacks messages serves a listing");
+    }
+    world_run(FAILOVER_MS);
+    if (!hosts(a, "L"))
+        seed_fail("the leader does not serve the listing");
+    cluster_finish();
+}
+
 static void cut_off_replica_lists_nothing_expired(void) {
     begin_with(BOOK_AGING, "\"storage\":\"file\"");
     publish(a, book, 3);
@@ -340,6 +359,7 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(listing_follows_a_put),
     SCENARIO(cut_off_replica_serves_watchers),
     SCENARIO(cut_off_replica_lacks_an_acknowledged_put),
+    SCENARIO(replica_with_a_failed_disk_creates_nothing),
     SCENARIO(cut_off_replica_lists_nothing_expired),
     SCENARIO(watcher_sees_no_entry_that_is_cut),
     SCENARIO(watcher_resumes_on_an_older_replica),

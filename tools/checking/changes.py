@@ -31,7 +31,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/jetstream/archive/.*", {"oracle": "snapshot", "blackbox": "backup"}),
     (r"src/jetstream/blob/.*", {"oracle": "chunk", "blackbox": "chunk"}),
     (r"src/jetstream/compact/.*", {"blackbox": "frame space"}),
-    (r"src/jetstream/consumer/.*", {"oracle": "consumer restart", "cluster": "consumer"}),
+    (r"src/jetstream/consumer/.*", {"oracle": "consumer restart", "cluster": "consumer watch"}),
     (r"src/jetstream/extension/.*", {"blackbox": "extension upload"}),
     (r"src/jetstream/source/.*", {"oracle": "copy", "cluster": "source"}),
     (r"src/jetstream/takeover/.*", {"blackbox": "takeover", "cluster": "takeover backup"}),

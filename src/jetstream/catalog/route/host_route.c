@@ -6,7 +6,7 @@
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/stream/expired.h"
-#include "journal/raft/replica.h"
+#include "journal/raft/replica_status.h"
 
 /* An election usually ends sooner. Then a replica creates watchers without a leader. */
 #define ELECTION_NS ((int64_t)1 * NS_PER_S)
@@ -62,14 +62,20 @@ static void run_if_hosted(ApiCall *call) {
         host_route_to_leader(call);
 }
 
+/* A replica whose disk has failed knows no leader either, while its server reaches one. */
+static bool is_cut_off(const StreamRef *ref) {
+    const JournalGroup *group = &ref->stream->group;
+    return !journal_leader(group) &&
+           (ref->remote ? journal_server_epoch(group, ref->remote->number) == 0 : ref->is_unled);
+}
+
 /* It must show every write that was acknowledged through this server, and no expired message.
  * Consumers can skip only those that max_age has left. */
 static void create_without_leader(ApiCall *call) {
     const StreamRef *ref = follower_of(call);
     Stream *stream = ref ? ref->stream : NULL;
 
-    if (stream && !journal_leader(&stream->group) &&
-        may_create(call, ref, hosting_known_commit(stream)) &&
+    if (stream && is_cut_off(ref) && may_create(call, ref, hosting_known_commit(stream)) &&
         !(stream->config->allow_msg_ttl && stream_has_expired(stream)))
         call->endpoint->run(call);
     else
@@ -99,8 +105,7 @@ static void route_at_replica(ApiCall *call) {
     else if (stream && !is_create(call) && hosting_find(stream, call->consumer))
         hosting_wait(stream, call, hosting_known_commit(stream), HOSTING_WAIT_NS, run_if_hosted);
     else if (is_whole && is_create(call) && call->stage == API_ASKED &&
-             stream->config->allow_direct && hosting_is_possible(stream) &&
-             !journal_leader(&stream->group) && may_lack_leader(call, ref))
+             stream->config->allow_direct && hosting_is_possible(stream) && is_cut_off(ref))
         await_election(stream, call);
     else
         host_route_to_leader(call);
