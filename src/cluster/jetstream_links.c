@@ -31,6 +31,7 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
         set->links[i] = (JetStreamLinks){remote_calls_ops(set->calls[i]),
                                          replica_link_wire(set->replicas[i]), set->clock};
     }
+    replica_link_join(set->replicas, set->workers);
     return set;
 }
 

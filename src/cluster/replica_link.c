@@ -26,8 +26,10 @@ struct ReplicaLink {
     Worker *home;
     const Pulses *pulses;
     ReplicaWire wire;
-    ClusterDials dials; /* as the main worker told them last */
-    Map64 processes;    /* number of a member -> hash of the peer_id that has reported its store */
+    ReplicaLink *bulk_carrier;       /* that of the worker of the bulk lanes */
+    ClusterDials dials;              /* as the main worker told them last */
+    VEC(struct FrameMail *) untaken; /* sent on a bulk lane that is congested */
+    Map64 processes; /* number of a member -> hash of the peer_id that has reported its store */
 };
 
 typedef struct Way {
@@ -40,6 +42,11 @@ typedef struct Way {
 typedef struct FrameMail {
     Mail mail;
     Way way; /* of one that is to be sent */
+    /* Of bulk: the mail returns to the group's home when the lane has room for more. */
+    Worker *from;
+    ReplicaLink *carrier; /* on the lane's worker */
+    uint32_t server;
+    const PeerLink *link; /* that it waits for */
     size_t size;
     char body[];
 } FrameMail;
@@ -57,18 +64,20 @@ static unsigned lane_of_notice(const Worker *here, uint32_t group) {
                                      : lane_of(here, group);
 }
 
-static void send_here(const Cluster *cluster, Way way, const Slice *parts, size_t count,
-                      Shared *owner) {
+/* Returns the link; NULL: it is down. */
+static PeerLink *send_here(const Cluster *cluster, Way way, const Slice *parts, size_t count,
+                           Shared *owner) {
     Peer *peer = cluster_find_peer(cluster, remote_server_name(way.to));
     PeerLink *link = peer ? peer_lane(peer, way.lane) : NULL;
     if (link)
         (way.is_urgent ? link_send : link_send_paced)(link, FRAME_REPLICA, parts, count, owner);
+    return link;
 }
 
 static void mail_arrived(Worker *here, Mail *mail) {
     FrameMail *frame = CONTAINER_OF(mail, FrameMail, mail);
     Slice body = slice_from(frame->body, frame->size);
-    send_here(here->cluster, frame->way, &body, 1, NULL);
+    (void)send_here(here->cluster, frame->way, &body, 1, NULL);
     mem_free(frame);
 }
 
@@ -87,17 +96,17 @@ static FrameMail *new_mail(const Slice *parts, size_t count) {
     return frame;
 }
 
-static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
-                 const RecordSpan *records, size_t count, bool is_urgent) {
-    const ReplicaLink *replicas = cookie;
-    Worker *here = replicas->home;
-    const RemoteServer *to = jetstream_server(here->jetstream, replica_server(message->to));
-    bool is_notice = message->asker == REPLICA_NOTICE;
-    unsigned lane = is_notice ? lane_of_notice(here, group) : lane_of(here, group);
-    const Way way = {to, lane, is_urgent};
+typedef struct Frame {
+    ReplicaHead head;
     uint64_t members[2 * CLUSTER_PEERS_MAX];
-    Slice *parts = arena_alloc(here->turn, (count + 2) * sizeof *parts);
-    ReplicaHead head = {
+    Slice *parts; /* in the memory of the turn; they point to the above, and to the records */
+    size_t count;
+} Frame;
+
+/* False: the message has too many members. */
+static bool make_frame(Frame *frame, Worker *here, uint32_t group, const ConsensusMessage *message,
+                       const RecordSpan *records, size_t count) {
+    frame->head = (ReplicaHead){
         .group = group,
         .member_count = (uint32_t)message->members.count,
         .from = message->from,
@@ -116,27 +125,112 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
         .is_forced = message->is_forced,
     };
 
-    if (!to || message->members.count > CLUSTER_PEERS_MAX)
-        return;
+    if (message->members.count > CLUSTER_PEERS_MAX)
+        return false;
     for (size_t i = 0; i < message->members.count; i++) {
-        members[2 * i] = message->members.list[i].replica;
-        members[2 * i + 1] = message->members.list[i].is_learner;
+        frame->members[2 * i] = message->members.list[i].replica;
+        frame->members[2 * i + 1] = message->members.list[i].is_learner;
     }
-    parts[0] = slice_from(&head, sizeof head);
-    parts[1] = slice_from(members, 2 * message->members.count * sizeof *members);
+    frame->count = count + 2;
+    frame->parts = arena_alloc(here->turn, frame->count * sizeof *frame->parts);
+    frame->parts[0] = slice_from(&frame->head, sizeof frame->head);
+    frame->parts[1] = slice_from(frame->members, 2 * message->members.count * sizeof(uint64_t));
     for (size_t i = 0; i < count; i++)
-        parts[i + 2] = records[i].bytes;
+        frame->parts[i + 2] = records[i].bytes;
+    return true;
+}
+
+static bool is_far(void *cookie, uint32_t number) {
+    const ReplicaLink *replicas = cookie;
+    if (cluster_rtt_max_ns(replicas->cluster) < LINK_FAR_NS)
+        return false;
+    const RemoteServer *server = jetstream_server(replicas->home->jetstream, number);
+    return server && cluster_is_far(replicas->cluster, remote_server_name(server));
+}
+
+static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
+                 const RecordSpan *records, size_t count, bool is_urgent) {
+    const ReplicaLink *replicas = cookie;
+    Worker *here = replicas->home;
+    uint32_t number = replica_server(message->to);
+    bool is_notice = message->asker == REPLICA_NOTICE;
+    unsigned lane = is_notice                ? lane_of_notice(here, group)
+                    : is_far(cookie, number) ? LANE_RAFT
+                                             : lane_of(here, group);
+    const Way way = {jetstream_server(here->jetstream, number), lane, is_urgent};
+    Frame frame;
+
+    if (!way.to || !make_frame(&frame, here, group, message, records, count))
+        return;
     if (lane % here->count == here->index) {
-        send_here(replicas->cluster, way, parts, count + 2, count == 1 ? records[0].owner : NULL);
+        (void)send_here(replicas->cluster, way, frame.parts, frame.count,
+                        count == 1 ? records[0].owner : NULL);
         return;
     }
-    FrameMail *frame = new_mail(parts, count + 2);
-    frame->mail.arrive = mail_arrived;
-    frame->way = way;
-    worker_post(here, here->all[lane % here->count], &frame->mail);
+    FrameMail *mail = new_mail(frame.parts, frame.count);
+    mail->mail.arrive = mail_arrived;
+    mail->way = way;
+    worker_post(here, here->all[lane % here->count], &mail->mail);
     if (is_notice)
         worker_fence(here);
 }
+
+/* ---- bulk ---- */
+
+static void bulk_returned(Worker *here, Mail *mail) {
+    FrameMail *frame = CONTAINER_OF(mail, FrameMail, mail);
+    if (here->journal)
+        journal_on_bulk_taken(here->journal, frame->server, frame->size);
+    mem_free(frame);
+}
+
+static void return_bulk(Worker *here, FrameMail *frame) {
+    frame->mail.arrive = bulk_returned;
+    worker_post(here, frame->from, &frame->mail);
+}
+
+static void bulk_arrived(Worker *here, Mail *mail) {
+    FrameMail *frame = CONTAINER_OF(mail, FrameMail, mail);
+    Slice body = slice_from(frame->body, frame->size);
+    frame->link = send_here(here->cluster, frame->way, &body, 1, NULL);
+    if (frame->link && link_is_congested(frame->link))
+        vec_push(&frame->carrier->untaken, frame);
+    else
+        return_bulk(here, frame);
+}
+
+/* The link has drained, or is down. */
+static void return_untaken(void *cookie, PeerLink *link) {
+    ReplicaLink *replicas = cookie;
+    for (size_t i = replicas->untaken.len; i-- > 0;)
+        if (replicas->untaken.at[i]->link == link) {
+            return_bulk(replicas->home, replicas->untaken.at[i]);
+            vec_remove_unordered(&replicas->untaken, i);
+        }
+}
+
+static size_t send_bulk(void *cookie, uint32_t group, const ConsensusMessage *message,
+                        const RecordSpan *records, size_t count) {
+    const ReplicaLink *replicas = cookie;
+    Worker *here = replicas->home;
+    uint32_t number = replica_server(message->to);
+    const Way way = {jetstream_server(here->jetstream, number), LANE_BULK, true};
+    Frame frame;
+
+    if (!way.to || !make_frame(&frame, here, group, message, records, count))
+        return 0;
+    FrameMail *mail = new_mail(frame.parts, frame.count);
+    size_t size = mail->size;
+    mail->mail.arrive = bulk_arrived;
+    mail->way = way;
+    mail->from = here;
+    mail->carrier = replicas->bulk_carrier;
+    mail->server = number;
+    worker_post(here, here->all[LANE_BULK % here->count], &mail->mail);
+    return size;
+}
+
+/* ---- frames in ---- */
 
 /* A leader that does not know the cluster's time yet would expire messages by its own clock. */
 static bool is_early_vote(const Worker *here, const ConsensusMessage *message) {
@@ -248,6 +342,12 @@ static Slice name(void *cookie, uint32_t number) {
     return server ? remote_server_name(server) : (Slice){0};
 }
 
+static uint64_t rtt_ns(void *cookie, uint32_t number) {
+    const ReplicaLink *replicas = cookie;
+    return number ? cluster_rtt_ns(replicas->cluster, name(cookie, number))
+                  : cluster_rtt_max_ns(replicas->cluster);
+}
+
 /* Goes to the main worker and back. */
 typedef struct DialsMail {
     Mail mail;
@@ -281,18 +381,31 @@ static bool count_down(void *cookie, unsigned *out_count) {
 
 ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
-    LinkHandler handler = {.cookie = replicas, .frame = on_frame, .never_keeps = true};
+    LinkHandler handler = {.cookie = replicas,
+                           .frame = on_frame,
+                           .drained = return_untaken,
+                           .down = return_untaken,
+                           .never_keeps = true};
 
-    *replicas = (ReplicaLink){.cluster = cluster,
-                              .home = home,
-                              .pulses = pulses,
-                              .wire = {replicas, send, epoch, count_down, name},
-                              .dials.is_connecting = true};
+    *replicas =
+        (ReplicaLink){.cluster = cluster,
+                      .home = home,
+                      .pulses = pulses,
+                      .wire = {replicas, send, epoch, count_down, name, rtt_ns, is_far, send_bulk},
+                      .dials.is_connecting = true};
     cluster_handle(cluster, FRAME_LOG_FIRST, FRAME_LOG_LAST, &handler);
     return replicas;
 }
 
+void replica_link_join(ReplicaLink *const *all, unsigned count) {
+    for (unsigned i = 0; i < count; i++)
+        all[i]->bulk_carrier = all[LANE_BULK % count];
+}
+
 void replica_link_free(ReplicaLink *replicas) {
+    while (replicas->untaken.len)
+        mem_free(vec_pop(&replicas->untaken));
+    vec_done(&replicas->untaken);
     map64_done(&replicas->processes);
     mem_free(replicas);
 }

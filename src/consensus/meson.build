@@ -5,7 +5,7 @@ if has_clusters
   rust_target = meson.is_cross_build() ? [host_machine.cpu_family() + '-unknown-linux-gnu'] : []
   consensus_lib = custom_target(
     'consensus',
-    input: ['Cargo.toml', 'Cargo.lock', 'src/abi.rs', 'src/engine.rs', 'src/engine/pump.rs', 'src/engine/reads.rs', 'src/engine/runs.rs', 'src/engine/view.rs', 'src/host.rs', 'src/lib.rs', 'src/message.rs'],
+    input: ['Cargo.toml', 'Cargo.lock', 'src/abi.rs', 'src/engine.rs', 'src/engine/pace.rs', 'src/engine/pump.rs', 'src/engine/reads.rs', 'src/engine/runs.rs', 'src/engine/view.rs', 'src/host.rs', 'src/lib.rs', 'src/message.rs'],
     output: 'libconsensus.a',
     command: [files('build.sh'), cargo, '@OUTPUT@', find_program('strip'), rust_target],
   )

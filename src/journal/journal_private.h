@@ -7,6 +7,7 @@
 #include "io/timer.h"
 #include "journal/journal.h"
 #include "journal/progress.h"
+#include "journal/raft/replica_bulk.h"
 #include "journal/raft/replica_fill.h"
 #include "journal/raft/replica_quiet.h"
 #include "store/format/checkpoint.h"
@@ -106,6 +107,7 @@ struct Journal {
     List replicas_gone; /* freed when no caller uses them */
     Map64 replicas_by_group;
     JournalFills fills;
+    JournalBulk bulk;
     const struct ReplicaWire *wire;
     VEC(struct Proposal *) spare_proposals;
     struct Outbox *outbox; /* messages of this turn */

@@ -30,6 +30,7 @@ extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_sce
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];
 extern const ClusterScenario cluster_txn_scenarios[];
+extern const ClusterScenario cluster_wide_scenarios[];
 
 /* For runs. A stream that exists. */
 Book *cluster_make_book(BookKind kind, unsigned replicas);

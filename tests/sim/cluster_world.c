@@ -129,8 +129,10 @@ void server_start(unsigned n) {
     if (status != OK)
         seed_fail("the store of n%u does not open: %s", n, status_text(status));
     bool is_crowded = pick(2); /* a few streams then behave as thousands do */
-    for (unsigned i = 0; is_crowded && i < workers; i++)
+    for (unsigned i = 0; is_crowded && i < workers; i++) {
         all[i]->journal->ticks.window = 1;
+        all[i]->journal->bulk.lag_bytes = 512; /* and small entries as uploads do */
+    }
     server->port = (Port){.ops = &port_ops, .home = all[pick(workers)], .id = 1};
     server->watch_port = (Port){.ops = &watch_ops, .home = server->port.home, .id = 2};
     (void)snprintf(inbox, sizeof inbox, "r.%u.>", n);

@@ -93,6 +93,7 @@ if has_clusters
     'cluster_txn_scenarios.c',
     'cluster_watch.c',
     'cluster_watchers.c',
+    'cluster_wide_scenarios.c',
     'cluster_world.c',
     'link_sim.c',
     'marks_sim.c',

@@ -1,5 +1,6 @@
 //! One replica: the crate's RawNode with what it leaves to its host.
 
+mod pace;
 mod pump;
 mod reads;
 mod runs;

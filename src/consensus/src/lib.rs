@@ -163,6 +163,25 @@ pub extern "C" fn consensus_unreachable(consensus: &mut Consensus, replica: u64)
 }
 
 #[no_mangle]
+pub extern "C" fn consensus_set_paced(
+    consensus: &mut Consensus,
+    replica: u64,
+    is_paced: bool,
+) -> u32 {
+    consensus.run(|engine| engine.set_paced(replica, is_paced))
+}
+
+#[no_mangle]
+pub extern "C" fn consensus_send_append(
+    consensus: &mut Consensus,
+    replica: u64,
+    may_be_empty: bool,
+    out_has_entries: &mut bool,
+) -> u32 {
+    consensus.run(|engine| *out_has_entries = engine.send_append(replica, may_be_empty))
+}
+
+#[no_mangle]
 pub extern "C" fn consensus_gone(consensus: &mut Consensus, replica: u64) -> u32 {
     consensus.run(|engine| engine.gone(replica))
 }

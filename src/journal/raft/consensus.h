@@ -235,6 +235,16 @@ MUST_CHECK Status consensus_filled(Consensus *consensus, uint64_t replica, bool 
 /* The host has dropped messages to that replica: the engine probes it before it sends more. */
 MUST_CHECK Status consensus_unreachable(Consensus *consensus, uint64_t replica);
 
+/* Leader: a paced replica gets entries only by consensus_send_append, and as probes. That lasts
+ * until the end of the term at most. */
+MUST_CHECK Status consensus_set_paced(Consensus *consensus, uint64_t replica, bool is_paced);
+
+/* Leader: the next pump sends one append to a paced replica, unless that is being probed, or has
+ * many to answer. may_be_empty: also if it was sent all entries; its reply then shows whether some
+ * were lost. */
+MUST_CHECK Status consensus_send_append(Consensus *consensus, uint64_t replica, bool may_be_empty,
+                                        bool *out_has_entries);
+
 /* The server of that replica is gone. If the replica led, this one stands for election within a few
  * ticks. */
 MUST_CHECK Status consensus_gone(Consensus *consensus, uint64_t replica);

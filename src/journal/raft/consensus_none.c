@@ -72,6 +72,18 @@ Status consensus_unreachable(Consensus *consensus, uint64_t replica) {
     return ERR_UNSUPPORTED;
 }
 
+Status consensus_set_paced(Consensus *consensus, uint64_t replica, bool is_paced) {
+    (void)consensus, (void)replica, (void)is_paced;
+    return ERR_UNSUPPORTED;
+}
+
+Status consensus_send_append(Consensus *consensus, uint64_t replica, bool may_be_empty,
+                             bool *out_has_entries) {
+    (void)consensus, (void)replica, (void)may_be_empty;
+    *out_has_entries = false;
+    return ERR_UNSUPPORTED;
+}
+
 Status consensus_gone(Consensus *consensus, uint64_t replica) {
     (void)consensus, (void)replica;
     return ERR_UNSUPPORTED;

@@ -51,6 +51,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
 static void replica_free(Replica *replica) {
     consensus_close(replica->engine);
     replica_quiet_done(replica);
+    replica_pace_end(replica);
     for (size_t i = 0; i < replica->entries.len; i++) {
         shared_unref(replica->entries.at[i].owner);
         mem_free(replica->entries.at[i].proposal);
@@ -109,6 +110,7 @@ void replica_leave(JournalGroup *group) {
     replica_drop_fetch(&replica->send_fetch);
     replica_drop_fetch(&replica->reappend_fetch);
     replica_forget_messages(replica, false);
+    replica_pace_end(replica);
     replica_quiet_done(replica);
     replica->is_gone = true;
     group->replica = NULL;
@@ -128,6 +130,7 @@ void replicas_done(Journal *journal) {
         mem_free(vec_pop(&journal->spare_proposals));
     vec_done(&journal->spare_proposals);
     replica_outbox_free(journal);
+    bulk_done(journal);
     replicas_stop_ticks(journal);
 }
 

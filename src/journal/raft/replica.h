@@ -124,11 +124,26 @@ typedef struct ReplicaWire {
     bool (*count_down)(void *cookie, unsigned *out_count);
     /* The name of another server, for the log; empty when it is not known. May be NULL. */
     Slice (*name)(void *cookie, uint32_t server);
+    /* The round trip to a server; with 0, to the furthest. 0: it is not known. May be NULL. */
+    uint64_t (*rtt_ns)(void *cookie, uint32_t server);
+    /* The server is far, and send_bulk reaches it. NULL: none is. */
+    bool (*is_far)(void *cookie, uint32_t server);
+    /* As send, by a way that holds no other message up. Returns a size, which the wire later gives
+     * to journal_on_bulk_taken: when that way has room for more, or the message is lost. */
+    size_t (*send_bulk)(void *cookie, uint32_t group, const ConsensusMessage *message,
+                        const RecordSpan *records, size_t count);
 } ReplicaWire;
 /* Sets this worker's wire, and keeps the pointer. Without one the journal sends nothing. */
 void journal_set_wire(Journal *journal, const ReplicaWire *wire);
 /* The wire calls this when an epoch has changed. An idle worker would notice within a second. */
 void journal_tick_soon(Journal *journal);
+void journal_on_bulk_taken(Journal *journal, uint32_t server, size_t bytes);
+
+/* The round trip to the furthest server, a second at most. 0 without one, or without a journal. */
+uint64_t journal_rtt_ns(const Journal *journal);
+/* Waits for a change of leader grow by so many of these: for the last commit, the vote, the first
+ * commit of the next leader and the news of it, with some to spare. */
+enum { ELECTION_ROUND_TRIPS = 8 };
 
 /* Takes a message from the wire, and fills in message->entries from records, which it borrows for
  * the call. It ignores broken messages and those of unknown groups. */

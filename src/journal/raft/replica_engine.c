@@ -12,6 +12,7 @@ static void lose_lead(Replica *replica) {
     JournalGroup *group = replica->group;
     bool has_led = replica->leads;
     replica->leads = replica->takes = false;
+    replica_pace_end(replica);
     replica_wake_followers(replica);
     if (has_led && group->ops->lead)
         group->ops->lead(group, false);
@@ -417,6 +418,7 @@ static void resign(Replica *replica) {
 
 static void tick(Replica *replica) {
     replica->is_tick_due = false;
+    replica_pace_on_tick(replica);
     let_old_go(replica);
     replica_forget(replica, log_floor(replica->journal->store->log));
     if (replica->reappend_next)
@@ -481,6 +483,8 @@ static void run_engine(Replica *replica) {
         (void)tell_synced(replica);
     if (can_go_on(replica))
         replica_pump(replica);
+    if (replica->paced.len)
+        replica_pace_run(replica);
 }
 
 static JournalRead *next_ready_read(const Replica *replica) {
@@ -523,5 +527,6 @@ uint64_t replicas_run(Journal *journal) {
 void replicas_end_turn(Journal *journal) {
     fills_end_turn(journal);
     replicas_send(journal);
+    bulk_end_turn(journal);
     replicas_plan_tick(journal);
 }

@@ -36,6 +36,10 @@ enum {
 enum {
     /* Chunks on their way to one worker or not yet durable there; its fills share them. */
     FILL_WINDOW_CHUNKS = 16,
+    /* The window grows by as many chunks for each such part of the round trip, up to the maximum.
+     */
+    FILL_WINDOW_RTT_MS = 32,
+    FILL_WINDOW_CHUNKS_MAX = 128,
     /* Fills that one worker receives at a time; the others wait. */
     FILLS_MAX = 16,
     /* Either side gives a fill up after so many ticks without a message from the other. */

@@ -52,7 +52,7 @@ typedef struct FillReceiver {
 
     uint64_t snapshot, term, index, index_term; /* see MESSAGE_FILL_CHUNK */
     MemberList members;
-    Shared *chunks[FILL_WINDOW_CHUNKS]; /* numbers [written, received) */
+    Shared *chunks[FILL_WINDOW_CHUNKS_MAX]; /* numbers [written, received) */
     uint64_t written, received, granted;
     uint64_t missed; /* 1 + the number of the chunk that was asked for again last */
     Buf state;
@@ -99,7 +99,7 @@ void fill_receiver_free(Replica *replica) {
     task_cancel(&receiver->task);
     timer_cancel(replica->journal->home, &receiver->timer);
     for (uint64_t n = receiver->written; n < receiver->received; n++)
-        shared_unref(receiver->chunks[n % FILL_WINDOW_CHUNKS]);
+        shared_unref(receiver->chunks[n % FILL_WINDOW_CHUNKS_MAX]);
     vec_done(&receiver->members);
     buf_done(&receiver->state);
     mem_free(receiver);
@@ -211,10 +211,16 @@ void fill_receivers_start(Task *task) {
 
 /* --- receiving --- */
 
+static uint64_t window_chunks(const FillReceiver *receiver) {
+    uint64_t rtt_ms = replica_rtt_ns(receiver->replica, receiver->source) / NS_PER_MS;
+    uint64_t chunks = FILL_WINDOW_CHUNKS * (1 + rtt_ms / FILL_WINDOW_RTT_MS);
+    return chunks < FILL_WINDOW_CHUNKS_MAX ? chunks : FILL_WINDOW_CHUNKS_MAX;
+}
+
 static void grant(FillReceiver *receiver, Ack ack) {
     const Replica *replica = receiver->replica;
     uint64_t unsynced = replica->group->in_flight, running = replica->journal->fills.running;
-    uint64_t window = FILL_WINDOW_CHUNKS / (running ? running : 1);
+    uint64_t window = window_chunks(receiver) / (running ? running : 1);
     uint64_t granted = receiver->written + (window > unsynced ? window - unsynced : 0);
     if (granted <= receiver->granted && ack == ACK_IF_NEW)
         return;
@@ -244,11 +250,11 @@ static void keep_chunk(FillReceiver *receiver, const ConsensusMessage *message, 
         grant(receiver, ACK_RESEND);
     }
     if (message->hint != receiver->received || receiver->has_last ||
-        receiver->received - receiver->written == FILL_WINDOW_CHUNKS)
+        receiver->received - receiver->written == FILL_WINDOW_CHUNKS_MAX)
         return;
     Shared *copy = shared_new(raw.len);
     memcpy(shared_bytes(copy), raw.ptr, raw.len);
-    receiver->chunks[receiver->received++ % FILL_WINDOW_CHUNKS] = copy;
+    receiver->chunks[receiver->received++ % FILL_WINDOW_CHUNKS_MAX] = copy;
     receiver->has_last = message->is_forced;
     receiver->bytes += raw.len;
     fill_receiver_wake(receiver->replica);
@@ -343,7 +349,7 @@ static Status begin(FillReceiver *receiver) {
 
 static Status write_chunk(FillReceiver *receiver) {
     JournalGroup *group = receiver->replica->group;
-    Shared *raw = receiver->chunks[receiver->written % FILL_WINDOW_CHUNKS];
+    Shared *raw = receiver->chunks[receiver->written % FILL_WINDOW_CHUNKS_MAX];
     Record chunk;
     Status status =
         record_parse_trusted(slice_from(shared_bytes(raw), shared_len(raw)), &chunk, &(size_t){0});

@@ -15,6 +15,7 @@ enum { ASKS_BEFORE_COMMIT = 10 };
 typedef struct FillSender {
     Replica *replica;
     Task task;
+    BulkWait wait;
     Timer silence;
     uint64_t heard_ns;
     uint64_t to, request, position;
@@ -24,7 +25,7 @@ typedef struct FillSender {
     FillReader *reader; /* NULL: all data was read */
     Buf state;
     size_t state_at;
-    Shared *chunks[FILL_WINDOW_CHUNKS]; /* numbers [acked, made) */
+    Shared *chunks[FILL_WINDOW_CHUNKS_MAX]; /* numbers [acked, made) */
     uint64_t acked, sent, made, granted;
     bool has_last;
     unsigned asks;
@@ -44,7 +45,7 @@ bool replica_is_filling(const Replica *replica, uint64_t member) {
 
 static void drop_chunks(FillSender *sender, uint64_t below) {
     for (; sender->acked < below; sender->acked++)
-        shared_unref(sender->chunks[sender->acked % FILL_WINDOW_CHUNKS]);
+        shared_unref(sender->chunks[sender->acked % FILL_WINDOW_CHUNKS_MAX]);
 }
 
 static void close_reader(FillSender *sender) {
@@ -61,6 +62,7 @@ static void sender_free(FillSender *sender) {
     close_reader(sender);
     drop_chunks(sender, sender->made);
     task_cancel(&sender->task);
+    list_remove(&sender->wait.link);
     timer_cancel(sender->replica->journal->home, &sender->silence);
     vec_done(&sender->members);
     buf_done(&sender->state);
@@ -136,21 +138,32 @@ static Status make_chunk(FillSender *sender) {
     } else if (status != OK) {
         return status;
     }
-    sender->chunks[sender->made++ % FILL_WINDOW_CHUNKS] = replica_encode(sender->replica, &chunk);
+    sender->chunks[sender->made++ % FILL_WINDOW_CHUNKS_MAX] =
+        replica_encode(sender->replica, &chunk);
     return OK;
+}
+
+static bool may_send(FillSender *sender) {
+    return !replica_is_far(sender->replica, sender->to) ||
+           bulk_may_send(sender->replica->journal, sender->to, &sender->wait);
+}
+
+static void on_turn(BulkWait *wait) {
+    FillSender *sender = CONTAINER_OF(wait, FillSender, wait);
+    worker_run_next_turn(sender->replica->journal->home, &sender->task);
 }
 
 static void on_task(Task *task) {
     FillSender *sender = CONTAINER_OF(task, FillSender, task);
     Status status = sender->index ? OK : take_snapshot(sender);
     if (status == OK && sender->sent == sender->made && !sender->has_last &&
-        sender->made < sender->granted && sender->made - sender->acked < FILL_WINDOW_CHUNKS)
+        sender->made < sender->granted && sender->made - sender->acked < FILL_WINDOW_CHUNKS_MAX)
         status = make_chunk(sender);
     if (status != OK && status != ERR_AGAIN) {
         reject(sender->replica, sender->to, sender->request);
         sender_free(sender);
-    } else if (sender->sent < sender->made) {
-        send(sender, sender->chunks[sender->sent % FILL_WINDOW_CHUNKS]);
+    } else if (sender->sent < sender->made && may_send(sender)) {
+        send(sender, sender->chunks[sender->sent % FILL_WINDOW_CHUNKS_MAX]);
         sender->sent++;
         worker_run_next_turn(sender->replica->journal->home, task);
     }
@@ -189,7 +202,9 @@ static FillSender *sender_new(Replica *replica, const ConsensusMessage *ask) {
                            .index_min = barrier > ask->index ? barrier : ask->index,
                            .snapshot = rand_u64(&replica->journal->home->rand),
                            .term = replica->term,
-                           .granted = 1};
+                           .granted = 1,
+                           .wait.wake = on_turn};
+    link_init(&sender->wait.link);
     task_init(&sender->task, on_task);
     timer_init(&sender->silence, on_silence);
     vec_push(&replica->fills.senders, sender);

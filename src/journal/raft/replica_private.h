@@ -12,6 +12,7 @@
  * replica_ticks.c    when ticks come, and who waits for its turn
  * replica_quiet.c    the groups that need no ticks
  * replica_send.c     messages to the others, with records
+ * replica_bulk.h     those that are large, and for a server that is far
  * replica_urgency.c  which of these can wait
  * replica_slow_disk.c  a disk that is slow, or hangs
  * replica_room.c     a disk that is full
@@ -209,6 +210,7 @@ typedef struct Replica {
     uint64_t state_index;    /* of the last one that was written: older notes do not stand for it */
     MemberList given;        /* of the snapshot that the engine was told of */
     VEC(Filling) filling;
+    VEC(struct PacedFollower *) paced; /* replica_pace.c */
 
     /* The message that is being received. */
     VEC(Slice) received;
@@ -389,6 +391,8 @@ void replica_continue_reappend(Replica *replica);
 void replica_on_reappended(Replica *replica, const Record *record, LogPosition place);
 
 /* replica_send.c */
+/* Whether the entry's bytes are in memory; they stay there for this turn. */
+bool replica_is_in_memory(const Replica *replica, uint64_t index);
 uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last);
 /* The records to be sent are read, so the engine may ask again. False: they cannot be read; the
  * replica is damaged, or the next reply to a heartbeat tries again. */

@@ -44,8 +44,7 @@ bool replica_end_fetch(Replica *replica) {
     return false;
 }
 
-/* Whether its bytes are in memory; they stay there for this turn. */
-static bool is_near(const Replica *replica, uint64_t index) {
+bool replica_is_in_memory(const Replica *replica, uint64_t index) {
     const ReplicaEntry *entry = replica_entry_of(replica, index);
     Record record;
     Shared *owner;
@@ -59,9 +58,9 @@ static bool is_near(const Replica *replica, uint64_t index) {
 
 uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last) {
     uint64_t index = first;
-    bool is_late = first <= replica->group->index_applied;
+    bool is_late = first <= replica->group->index_applied || replica->paced.len;
     size_t bytes = 0, bytes_max = is_late ? LATE_SEND_BYTES : REPLICA_SEND_BYTES;
-    while (index <= last && bytes < bytes_max && is_near(replica, index))
+    while (index <= last && bytes < bytes_max && replica_is_in_memory(replica, index))
         bytes += replica_place_of(replica, index++)->bytes;
     if (index > first)
         return index - 1;
@@ -198,6 +197,16 @@ static void send_witness(Journal *journal, const Outgoing *out, bool is_urgent) 
                         is_urgent);
 }
 
+/* A fill's messages keep their order with its chunks. An append calls the engine: if that fails,
+ * the replica may leave, and the outbox may move. */
+static bool is_bulk(struct Outbox *outbox, size_t at) {
+    Outgoing *out = &outbox->messages.at[at];
+    if (out->message.type == CONSENSUS_APPEND)
+        return replica_pace_append(out->replica, &out->message);
+    return (int)out->message.type == MESSAGE_FILL_CHUNK &&
+           replica_is_far(out->replica, out->message.to);
+}
+
 void replicas_send(Journal *journal) {
     struct Outbox *outbox = journal->outbox;
     const ReplicaWire *wire = journal->wire;
@@ -208,7 +217,13 @@ void replicas_send(Journal *journal) {
             send_witness(journal, out, is_urgent);
         if ((int)out->message.type == MESSAGE_WITNESS)
             continue;
-        if (out->replica && gather(outbox, out))
+        bool takes_bulk_lane = out->replica && is_bulk(outbox, i);
+        out = &outbox->messages.at[i];
+        bool is_whole = out->replica && gather(outbox, out);
+        if (is_whole && takes_bulk_lane)
+            bulk_send(journal, out->replica->group->id, &out->message, outbox->spans.at,
+                      outbox->spans.len);
+        else if (is_whole)
             wire->send(wire->cookie, out->replica->group->id, &out->message, outbox->spans.at,
                        outbox->spans.len, is_urgent);
         else if (out->replica)

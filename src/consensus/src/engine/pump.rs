@@ -81,9 +81,12 @@ impl Engine {
     }
 
     fn hand_out(&mut self, mut ready: Ready) -> bool {
+        let now = (self.role(), self.raw.raft.leader_id, self.raw.raft.term);
+        if now != self.told_role {
+            self.end_pacing();
+        }
         let raft = &self.raw.raft;
         let host = self.raw.store();
-        let now = (self.role(), raft.leader_id, raft.term);
         if now != self.told_role {
             self.told_role = now;
             (host.ops.role)(host.cookie, now.0, now.1, now.2);

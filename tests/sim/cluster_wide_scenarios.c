@@ -1,0 +1,141 @@
+/* Uploads over links that are long and slow. */
+#include "cluster_stage.h"
+
+enum { RTT_MS = 80, BYTES_PER_MS = 100, UPLOAD_PUBLISHES = 120 };
+
+static void begin_with_large_payloads(void) {
+    world.has_large_payloads = true;
+    world.checkpoint_bytes = 64 * CHECKPOINT_BYTES_MIN; /* the log keeps a whole upload */
+    begin(3);
+}
+
+static void stretch(unsigned one, unsigned other) {
+    link_sim_set_path(one, other, (LinkPath){RTT_MS / 2, BYTES_PER_MS, 2 * RTT_MS});
+}
+
+/* Through A. It keeps a stretched link busy for about ten seconds. Returns the last publish. */
+static const Request *upload(void) {
+    const Request *last = NULL;
+    for (unsigned i = 0; i < UPLOAD_PUBLISHES; i++) {
+        last = client_publish(a, book);
+        world_run(1);
+    }
+    return last;
+}
+
+static uint64_t applied_on(unsigned n, const Book *of) {
+    return server_stream(n, of->name)->group.index_applied;
+}
+
+/* Runs until that server has all that A has, and A has answered the request. */
+static void run_with_one_leader(const Request *request, unsigned n) {
+    uint64_t term = journal_term(&server_stream(a, book->name)->group);
+    uint64_t until_ms = world.now_ms + 3 * SETTLE_MS;
+
+    while (!client_answer_count(request) || applied_on(n, book) < applied_on(a, book)) {
+        if (world.now_ms > until_ms)
+            seed_fail("n%u does not get the upload", n);
+        world_run(RETRY_MS);
+        for (unsigned i = 0; i < world.count; i++) {
+            const JournalGroup *group = &server_stream(i, book->name)->group;
+            if (!journal_leader(group) || journal_term(group) != term)
+                seed_fail("n%u loses its leader during an upload", i);
+        }
+    }
+}
+
+static void upload_causes_no_election(void) {
+    begin_with_large_payloads();
+    stretch(a, b);
+    stretch(a, c);
+    stretch(b, c);
+    const Request *last = upload();
+    run_with_one_leader(last, c);
+    must(last, "the end of an upload");
+    cluster_finish();
+}
+
+/* Some of the other groups would share a lane with the upload. */
+static void small_appends_overtake_an_upload(void) {
+    enum { OTHERS = CLUSTER_LANES };
+    Book *others[OTHERS];
+
+    begin_with_large_payloads();
+    Book *uploaded = book;
+    for (unsigned i = 0; i < OTHERS; i++) {
+        book = others[i] = cluster_make_book(BOOK_LOG, 3);
+        give_lead_to(a);
+    }
+    book = uploaded;
+    for (unsigned i = 0; i < world.servers[a].all[0]->count; i++) /* else no entry is small */
+        world.servers[a].all[i]->journal->bulk.lag_bytes = 0;
+    stretch(a, c);
+    stretch(b, c);
+    const Request *last = upload();
+    world.has_large_payloads = false;
+    world_run(FAILOVER_MS / 2); /* its first 64 KiB take the Raft lane */
+    for (unsigned i = 0; i < OTHERS; i++) {
+        publish(a, others[i], 1);
+        world_run(3 * RTT_MS);
+        if (applied_on(c, others[i]) < applied_on(a, others[i]))
+            seed_fail("an entry of %s waits behind an upload", others[i]->name);
+    }
+    world.has_large_payloads = true;
+    run_with_one_leader(last, c);
+    cluster_finish();
+}
+
+/* No entry follows the upload, so only the leader's own checks can show a gap at its end. */
+static void bulk_lane_breaks(void) {
+    begin_with_large_payloads();
+    stretch(a, c);
+    stretch(b, c);
+    link_sim_slow_lane(a, c, LANE_BULK, true);
+    must(upload(), "an upload");
+    world_run(pick(2) * SETTLE_MS);
+    for (unsigned i = 0; i < 3; i++) {
+        link_sim_break_lane(a, c, LANE_BULK);
+        link_sim_slow_lane(a, c, LANE_BULK, false);
+        world_run(pick(FAILOVER_MS));
+    }
+    world_run(SETTLE_MS);
+    if (applied_on(c, book) < applied_on(a, book))
+        seed_fail("n%u does not get what a broken lane has lost", c);
+    cluster_finish();
+}
+
+/* A leads again while C, which it has paced in its last term, lacks little. */
+static void pacing_ends_with_the_term(void) {
+    begin_with_large_payloads();
+    stretch(a, c);
+    stretch(b, c);
+    must(upload(), "an upload");
+    give_lead_to(b);
+    give_lead_to(a);
+    server_end(b, END_KILL);
+    publish_within(a, book, FAILOVER_MS);
+    cluster_finish();
+}
+
+static void snapshot_and_upload_share_a_link(void) {
+    begin_with_large_payloads();
+    server_end(c, END_KILL);
+    must(upload(), "an upload");
+    stretch(a, c);
+    stretch(b, c);
+    fault_wipe(c);
+    server_start(c);
+    world_run(pick(ELECTIONS_MS));
+    must(upload(), "an upload");
+    world_run(SETTLE_MS);
+    cluster_finish();
+}
+
+const ClusterScenario cluster_wide_scenarios[] = {
+    SCENARIO(upload_causes_no_election),
+    SCENARIO(small_appends_overtake_an_upload),
+    SCENARIO(bulk_lane_breaks),
+    SCENARIO(pacing_ends_with_the_term),
+    SCENARIO(snapshot_and_upload_share_a_link),
+    {0},
+};
