@@ -1,8 +1,10 @@
 #include "server/hand_over.h"
 
 #include "base/mem.h"
+#include "cluster/link.h"
 #include "io/clock.h"
 #include "jetstream/catalog/meta/step_down.h"
+#include "journal/raft/replica.h"
 
 #define LOOK_NS ((uint64_t)15 * NS_PER_MS)
 /* Groups that are still led here by then elect when the server is gone. */
@@ -53,6 +55,8 @@ static void on_announce_timer(Timer *timer) {
 }
 
 void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cookie), void *cookie) {
+    uint64_t rtt_ns = main->cluster ? cluster_rtt_max_ns(main->cluster) : 0;
+
     if (hand_over->announcer)
         timer_cancel(main, &hand_over->announce_timer);
     hand_over->announcer = done ? NULL : main;
@@ -62,7 +66,7 @@ void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cooki
     }
     hand_over->done = done;
     hand_over->cookie = cookie;
-    hand_over->until_ns = main->now_ns + HAND_OVER_NS_MAX;
+    hand_over->until_ns = main->now_ns + HAND_OVER_NS_MAX + ELECTION_ROUND_TRIPS * rtt_ns;
     if (hand_over->is_running)
         return;
     hand_over->is_running = true;

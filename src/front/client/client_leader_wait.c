@@ -12,9 +12,10 @@
 #include "front/client/client_private.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/index/prefix_filter.h"
+#include "journal/raft/replica.h"
 #include "proto/subject.h"
 
-#define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
+#define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S) /* and ELECTION_ROUND_TRIPS */
 #define LOOK_NS        ((uint64_t)2 * NS_PER_MS)
 /* After a wait in vain the client gets its refusals at once for so long: the quorum may be lost. */
 #define IMPATIENT_NS ((uint64_t)30 * NS_PER_S)
@@ -40,6 +41,10 @@ typedef struct Question {
     size_t account, subject_len;
     char subject[];
 } Question;
+
+static uint64_t wait_end_ns(const Worker *home) {
+    return home->now_ns + LEADER_WAIT_NS + ELECTION_ROUND_TRIPS * journal_rtt_ns(home->journal);
+}
 
 static void refuse(Client *client, const Message *message) {
     if (client->wants_no_responders)
@@ -94,7 +99,7 @@ static void on_answer(Worker *here, Mail *mail) {
     LeaderWait *wait = client ? client->leader_wait : NULL;
 
     if (wait && question->expects_leader) {
-        wait->until_ns = here->now_ns + LEADER_WAIT_NS;
+        wait->until_ns = wait_end_ns(here);
         look(&wait->timer);
     } else if (wait) {
         wait->plain_hash = hash_slice(wait->message.subject);
@@ -178,7 +183,7 @@ void client_on_unanswered(Client *client, const Message *message) {
     keep(wait, message);
     conn_pause_reading(&client->conn, PAUSE_LEADER);
     wait->awaits_catalog = awaits_catalog(home);
-    wait->until_ns = home->now_ns + LEADER_WAIT_NS;
+    wait->until_ns = wait_end_ns(home);
     if (wait->awaits_catalog)
         timer_set(home, &wait->timer, home->now_ns + LOOK_NS);
     else

@@ -5,6 +5,7 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/message/stream_read.h"
+#include "journal/raft/replica.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
 
@@ -51,7 +52,8 @@ bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stre
     if (!call)
         return false;
     set_stream(call, stream, message);
-    call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS;
+    call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS +
+                          ELECTION_ROUND_TRIPS * journal_rtt_ns(port->port.home->journal);
     if (call->hops < REMOTE_HOPS_MAX / 2)
         api_run(call);
     else /* two servers take each other for the leader */

@@ -26,6 +26,10 @@ typedef struct StepDown {
     bool is_withdrawing;   /* those beyond the stream's reach may not know it yet */
 } StepDown;
 
+static uint64_t hand_over_end_ns(const JetStream *js) {
+    return js->home->now_ns + HAND_OVER_NS + ELECTION_ROUND_TRIPS * journal_rtt_ns(js->journal);
+}
+
 /* NULL: it is gone. */
 static JournalGroup *find_group(const StepDown *down) {
     if (down->group == 0)
@@ -38,7 +42,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     StepDown *down = cookie;
     down->is_drained = true;
     bool has_begun = journal_transfer(down->js->journal, group, down->to) == OK;
-    down->until_ns = has_begun ? down->js->home->now_ns + HAND_OVER_NS : 0;
+    down->until_ns = has_begun ? hand_over_end_ns(down->js) : 0;
 }
 
 /* While a stream hands over its lead, the servers of publishers hold their publishes. The stream
@@ -142,7 +146,7 @@ static void on_timer(Timer *timer) {
     bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
 
     if (stream && stream_is_subscribing(stream) && !down->has_paused) /* its steps do not count */
-        down->until_ns = home->now_ns + HAND_OVER_NS;
+        down->until_ns = hand_over_end_ns(down->js);
     if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
         timer_set(home, timer, home->now_ns + POLL_NS);
         replace_offline_target(down, group);
@@ -178,7 +182,7 @@ static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_pre
                        .from = journal_replica(group),
                        .to = to,
                        .may_choose_again = !is_preferred,
-                       .until_ns = js->home->now_ns + HAND_OVER_NS};
+                       .until_ns = hand_over_end_ns(js)};
     map64_put(&js->step_downs, group->id, down);
     link_init(&down->withdrawal.link);
     timer_init(&down->timer, on_timer);

@@ -1,8 +1,11 @@
 #include "jetstream/catalog/route/remote_ask.h"
 
 #include "io/clock.h"
+#include "journal/raft/replica.h"
 
 #define ANSWER_WAIT_NS ((uint64_t)2 * NS_PER_S)
+/* Every wait is so many round trips longer: question and answer may queue behind other frames. */
+enum { ASK_ROUND_TRIPS = 4 };
 
 static void finish(RemoteAsk *ask) {
     list_remove(&ask->link);
@@ -26,7 +29,8 @@ uint64_t remote_ask_await(RemoteAsk *ask, Catalog *catalog, size_t count, uint64
     if (count == 0)
         finish(ask);
     else
-        timer_set(home, &ask->timer, home->now_ns + wait_ns);
+        timer_set(home, &ask->timer,
+                  home->now_ns + wait_ns + ASK_ROUND_TRIPS * journal_rtt_ns(home->journal));
     return id;
 }
 
