@@ -12,11 +12,22 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
 from rig import Cluster  # type: ignore[import-not-found]  # noqa: E402
+from stretched import limit, stretched  # type: ignore[import-not-found]  # noqa: E402
 from wire import Wire  # type: ignore[import-not-found]  # noqa: E402
 
 from server import Server, until  # type: ignore[import-not-found]  # noqa: E402
 
-__all__ = ["Figures", "Generator", "Server", "Wire", "add_generator_options", "started", "until"]
+__all__ = [
+    "Figures",
+    "Generator",
+    "Server",
+    "Wire",
+    "add_generator_options",
+    "limit",
+    "started",
+    "stretched",
+    "until",
+]
 
 Figures = dict[str, float]
 
