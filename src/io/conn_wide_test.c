@@ -232,7 +232,8 @@ static void an_owner_may_close_another_when_drained(void **state) {
     assert_int_equal(owners[0].drained, 1);
     assert_int_equal(owners[1].closed, 1);
     assert_int_equal(owners[1].end, CONN_END_OURS);
-    assert_was_told(1);
+    if (!all[0]->loop->is_ringless) /* else it is closed before its own send */
+        assert_was_told(1);
     assert_was_told(2);
 }
 
@@ -267,6 +268,7 @@ int main(void) {
         WITH(whose_peer_is_gone_is_closed_alone),
         WITHOUT(whose_peer_is_gone_is_closed_alone),
         WITH(an_owner_may_close_another_when_drained),
+        WITHOUT(an_owner_may_close_another_when_drained),
         WITH(last_words_are_said_among_many),
         WITHOUT(last_words_are_said_among_many),
     };

@@ -102,7 +102,8 @@ static void what_is_written_in_many_parts_is_read_back(void **state) {
     assert_int_equal(disk_read(file, got, want.len, 11), ERR_RANGE);
     Status cached = disk_read_cached(file, got, want.len, 10);
     assert_true(cached == OK || cached == ERR_AGAIN); /* the file system decides */
-    assert_memory_equal(got, want.ptr, want.len);
+    if (cached == OK)
+        assert_memory_equal(got, want.ptr, want.len);
     assert_int_equal(disk_read_cached(file, got, want.len, 11), ERR_AGAIN);
     mem_free(got);
     buf_done(&want);
