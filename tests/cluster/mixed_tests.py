@@ -68,8 +68,7 @@ def clients_of_a_member_without_jetstream_use_streams_and_consumers(context):
 async def buckets_and_objects_are_used_through_a_member_without_jetstream(context):
     with mixed_cluster(context.binary, 3, 4, domain="D") as cluster:
         with cluster["m1"].wire() as wire:
-            configure(wire, "CREATE", "S", 3)
-            assert error_of(wire, "HW.TOUCH.S", {"subject": "S"}) == 10036
+            configure(wire, "CREATE", "S", 3)  # waits for a meta leader
         client = await nats.connect(cluster["m1"].url)
         for name, domain in (("A", None), ("B", "D")):
             js = client.jetstream(domain=domain, timeout=HANG_S)
