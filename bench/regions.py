@@ -111,7 +111,7 @@ class Watchers:
         async def follow(number: int, watcher: KeyValue.KeyWatcher) -> None:
             while True:
                 with contextlib.suppress(nats.errors.TimeoutError):
-                    if entry := await watcher.updates(PATIENCE_S):
+                    if entry := await watcher.updates(PATIENCE_S):  # type: ignore[no-untyped-call]
                         self.revisions[number] = entry.revision or 0
                         self.changed.set()
 
@@ -206,16 +206,16 @@ async def eight_uploads(regions: Regions) -> Figures:
 
     for client in regions.clients.values():
         await client.subscribe("$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.>", cb=count)
-    size, began, ends = regions.bytes_per_s, time.monotonic(), []
+    size, began = regions.bytes_per_s, time.monotonic()  # each upload needs the link for a second
 
-    async def run_uploads() -> None:
-        ends.extend(await asyncio.gather(*(regions.upload("n1", n, size) for n in range(8))))
-        ends.append(time.monotonic() - began)
+    async def share_of_link() -> float:
+        ends = await asyncio.gather(*(regions.upload("n1", n, size) for n in range(8)))
+        return 8 / (time.monotonic() - began) if all(ends) else float("nan")
 
-    times = await regions.puts_during(run_uploads(), "n3", "beside")
-    share = 8 * size / ends.pop() / regions.bytes_per_s
+    uploads = asyncio.create_task(share_of_link())
+    times = await regions.puts_during(uploads, "n3", "beside")
     return put_figures("far puts beside eight uploads", times) | {
-        "eight uploads: share of the link": share if all(ends) else float("nan"),
+        "eight uploads: share of the link": uploads.result(),
         "eight uploads: elections": len(elections),
     }
 
