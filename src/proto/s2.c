@@ -378,9 +378,10 @@ void s2_write_chunk_at(Buf *out, Slice plain, S2Level level) {
         (uint8_t *)buf_reserve(out, CHUNK_HEAD_BYTES + CRC_BYTES + plain.len + plain.len / 6 + 64);
     uint8_t *body = head + CHUNK_HEAD_BYTES + CRC_BYTES;
     uint8_t *end = body + plain.len;
-    if (level == S2_FAST)
+    if (level != S2_STORED)
         end = compress(from, plain.len, put_length(body, plain.len));
-    else if (level != S2_STORED)
+    /* The fast pass skips through bytes that do not shrink; the thorough one would try each. */
+    if (level > S2_FAST && (size_t)(end - body) < plain.len)
         end = compress_more(from, plain.len, level, put_length(body, plain.len));
     head[0] = CHUNK_COMPRESSED;
     if ((size_t)(end - body) >= plain.len - plain.len / 16) {
