@@ -188,6 +188,8 @@ async def objects(regions: Regions) -> Figures:
         figures[f"put of a {name} object: link bytes per byte"] = (
             regions.carried() - before
         ) / len(data)
+    if (await regions.api("STREAM.INFO.OBJ_things"))["cluster"].get("leader") != "n1":
+        raise TimeoutError("the leader has changed, so the counts mean nothing")
     before = regions.carried()
     assert (await far.get("random")).data == noise
     return figures | {
