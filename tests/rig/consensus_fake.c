@@ -516,6 +516,17 @@ Status consensus_unreachable(Consensus *self, uint64_t replica) {
     return OK;
 }
 
+/* Its wires have no far server, so no follower is paced. */
+Status consensus_set_paced(Consensus *self, uint64_t replica, bool is_paced) {
+    return ERR_UNSUPPORTED;
+}
+
+Status consensus_send_append(Consensus *self, uint64_t replica, bool may_be_empty,
+                             bool *out_has_entries) {
+    *out_has_entries = false;
+    return ERR_UNSUPPORTED;
+}
+
 Status consensus_gone(Consensus *self, uint64_t replica) {
     (void)self, (void)replica;
     return OK;
