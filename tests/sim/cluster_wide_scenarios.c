@@ -44,12 +44,16 @@ static void run_with_one_leader(const Request *request, unsigned n) {
     }
 }
 
+/* The publishes come at once, so one append may take longer than an election time-out. */
 static void upload_causes_no_election(void) {
+    const Request *last = NULL;
+
     begin_with_large_payloads();
     stretch(a, b);
     stretch(a, c);
     stretch(b, c);
-    const Request *last = upload();
+    for (unsigned i = 0; i < UPLOAD_PUBLISHES; i++)
+        last = client_publish(a, book);
     run_with_one_leader(last, c);
     must(last, "the end of an upload");
     cluster_finish();
