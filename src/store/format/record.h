@@ -85,12 +85,12 @@ typedef enum RecordType {
 bool record_type_is_known(uint8_t type);
 
 /* Its payload is a batch of new messages. */
-static inline bool record_type_is_batch(uint8_t type) {
+static inline bool record_type_is_batch(RecordType type) {
     return type == RECORD_BATCH || type == RECORD_TXN || type == RECORD_TXN_PART;
 }
 
 /* Other streams act on such an entry, so it is synced even with sync_interval. */
-static inline bool record_type_needs_sync(uint8_t type) {
+static inline bool record_type_needs_sync(RecordType type) {
     return type == RECORD_TXN_PART || type == RECORD_TXN_OUTCOME;
 }
 
