@@ -3,14 +3,15 @@
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
+#include "journal/lock_wait.h"
 
 typedef enum HeldKind { HELD_ENTRY, HELD_NOTE, HELD_RESERVED, HELD_HOLD, HELD_LOCK } HeldKind;
 
 typedef struct HeldEntry {
     Link link; /* in GroupPause.waiting */
     HeldKind kind;
-    Task *at_front; /* HELD_RESERVED */
-    uint64_t key;   /* HELD_LOCK */
+    Task *at_front;         /* HELD_RESERVED */
+    uint64_t key, since_ns; /* HELD_LOCK */
     Record record;
     ProposalContext context;
     bool is_small;
@@ -203,7 +204,9 @@ void journal_leave_slot(Journal *journal, JournalGroup *group) {
 
 void journal_lock(Journal *journal, JournalGroup *group, uint64_t key) {
     ASSERT_HOME(journal);
-    push(journal, group, HELD_LOCK, 0)->key = key;
+    HeldEntry *lock = push(journal, group, HELD_LOCK, 0);
+    lock->key = key;
+    lock->since_ns = journal->home->now_ns;
 }
 
 static bool is_lock(const HeldEntry *entry, uint64_t key) {
@@ -233,6 +236,29 @@ void journal_unlock(Journal *journal, JournalGroup *group, uint64_t key) {
     take_out(group, lock);
     mem_free(lock);
     go_on_after_lock(journal, group);
+}
+
+/* A lock follows its owner's entry while that waits. No entry is first, so nothing can go on. */
+uint64_t journal_refuse_late_locks(Journal *journal, JournalGroup *group, uint64_t wait_ns) {
+    ASSERT_HOME(journal);
+    if (!group->pause)
+        return 0;
+    LIST_FOR_EACH(link, &group->pause->waiting) {
+        HeldEntry *lock = CONTAINER_OF(link, HeldEntry, link);
+        if (lock->kind != HELD_LOCK || lock == first_of(group))
+            continue;
+        HeldEntry *owner = CONTAINER_OF(link->prev, HeldEntry, link);
+        if (owner->kind != HELD_ENTRY)
+            continue;
+        if (journal->home->now_ns < lock->since_ns + wait_ns)
+            return lock->since_ns + wait_ns;
+        take_out(group, lock);
+        take_out(group, owner);
+        journal_refuse(journal, group, &owner->record, &owner->context, ERR_BUSY);
+        mem_free(lock);
+        mem_free(owner);
+    }
+    return 0;
 }
 
 void journal_drop_locks(Journal *journal, JournalGroup *group) {

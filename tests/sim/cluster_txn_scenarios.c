@@ -76,6 +76,34 @@ static void held_stream_never_decides_alone(void) {
     end_with_rival_puts();
 }
 
+/* Each of them would hold the stream for round trips, long after its client has given up. The hold
+ * ahead of them is a long one, or there are many short ones. */
+static void held_stream_keeps_no_backlog(void) {
+    enum { WAITING = 60, CLIENT_WAIT_MS = 5000 };
+    const Transfer *waiting[WAITING];
+    begin_with_buckets(3);
+    fault_move_away(1, 250);
+    world_run(SETTLE_MS);
+    if (pick(2)) {
+        transfer_faults.loses_outcomes = true;
+        (void)transfer_send(0, buckets, 2);
+        await_hold(first, true);
+    } else { /* those that wait pass their check in the first stream, and fail in the second */
+        (void)transfer_put(1, second, first);
+    }
+    for (unsigned i = 0; i < WAITING; i++)
+        waiting[i] = transfer_send(pick(3), buckets, 2);
+    world_run(CLIENT_WAIT_MS);
+    for (unsigned i = 0; i < WAITING; i++)
+        if (!transfer_is_answered(waiting[i]))
+            seed_fail("a transaction still waits for the held stream");
+    if (transfer_wait(waiting[WAITING - 1]) != HWTransactionAbortedErr)
+        seed_fail("the last transaction is not aborted");
+    transfer_faults.loses_outcomes = false;
+    await_hold(first, false);
+    cluster_finish();
+}
+
 static void held_stream_loses_its_leader(void) {
     begin_with_buckets(3);
     commit_unheard(2);
@@ -375,6 +403,7 @@ static void transaction_needs_the_level(void) {
 
 const ClusterScenario cluster_txn_scenarios[] = {
     SCENARIO(held_stream_never_decides_alone),
+    SCENARIO(held_stream_keeps_no_backlog),
     SCENARIO(held_stream_loses_its_leader),
     SCENARIO(hold_is_in_a_checkpoint),
     SCENARIO(hold_is_in_a_snapshot),

@@ -286,6 +286,8 @@ void txn_on_refused(Stream *stream, ApiCall *call, const Record *record, Status 
         api_drop(call);
     else if (has_left && !may_count)
         api_retry(call);
+    else if (why == ERR_BUSY)
+        give_up(call, &step, api_error(HWTransactionAbortedErr));
     else
         give_up(call, &step,
                 has_left ? api_error(JSClusterNotAvailErr)

@@ -7,12 +7,16 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_decide.h"
+#include "journal/lock_wait.h"
 #include "store/log/log_traces.h"
 
 /* A held stream asks for the outcome this often. */
 #define ASK_NS ((uint64_t)1 * NS_PER_S)
 /* A new leader asks sooner, as the outcome may have gone to the previous one. */
 #define FIRST_ASK_NS ((uint64_t)100 * NS_PER_MS)
+/* A part waits so long for its turn to hold the stream. Each hold takes round trips, so a longer
+ * queue would keep the stream from all writes, for clients that have given up. */
+#define QUEUE_NS ((uint64_t)3 * NS_PER_S)
 enum { ASKS_BEFORE_WARNING = 5 };
 
 typedef struct Fence {
@@ -28,17 +32,19 @@ typedef struct TxnState {
     Buf chain, messages;
     /* On the leader. */
     Map64 coming; /* id -> ApiCall: transactions whose operations are proposed */
-    Timer timer;
+    Timer timer, queue_timer;
     unsigned asks;
 } TxnState;
 
 static void on_timer(Timer *timer);
+static void on_queue_timer(Timer *timer);
 
 static TxnState *state_of(Stream *stream) {
     if (!stream->txns) {
         stream->txns = mem_zalloc(sizeof *stream->txns);
         stream->txns->stream = stream;
         timer_init(&stream->txns->timer, on_timer);
+        timer_init(&stream->txns->queue_timer, on_queue_timer);
     }
     return stream->txns;
 }
@@ -138,6 +144,7 @@ void txn_state_stop(Stream *stream) {
     if (!stream->txns)
         return;
     timer_cancel(stream->group.home, &stream->txns->timer);
+    timer_cancel(stream->group.home, &stream->txns->queue_timer);
     if (stream->hold == HOLD_OVERDUE)
         stream->hold = HOLD_PREPARED;
     journal_drop_locks(stream->js->journal, &stream->group);
@@ -147,6 +154,23 @@ void txn_state_stop(Stream *stream) {
 
 static bool prepares(const Record *record, const TxnChain *chain) {
     return record->type == RECORD_TXN_PART && !txn_chain_is_at_end(chain);
+}
+
+static void on_queue_timer(Timer *timer) {
+    Stream *stream = CONTAINER_OF(timer, TxnState, queue_timer)->stream;
+    const uint64_t next_ns =
+        journal_refuse_late_locks(stream->js->journal, &stream->group, QUEUE_NS);
+
+    if (next_ns)
+        timer_set(stream->group.home, timer, next_ns);
+}
+
+static void lock(Stream *stream, uint64_t id) {
+    Worker *home = stream->group.home;
+
+    if (stream->group.pause && !timer_is_set(&stream->txns->queue_timer))
+        timer_set(home, &stream->txns->queue_timer, home->now_ns + QUEUE_NS);
+    journal_lock(stream->js->journal, &stream->group, id);
 }
 
 /* Outcomes and questions pass the lock, and a full disk: they are what ends a hold. */
@@ -163,7 +187,7 @@ void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chai
     stream_note_flight(stream, draft);
     journal_append(journal, &stream->group, draft, &context, draft->payload.len == 0);
     if (prepares(draft, chain))
-        journal_lock(journal, &stream->group, chain->id);
+        lock(stream, chain->id);
 }
 
 /* The operations of call are applied or refused. Its wait.mark is the transaction's id. */
@@ -428,6 +452,7 @@ void txn_state_free(Stream *stream) {
     if (!state)
         return;
     timer_cancel(stream->group.home, &state->timer);
+    timer_cancel(stream->group.home, &state->queue_timer);
     map64_done_with_values(&state->fences);
     map64_done(&state->coming);
     buf_done(&state->chain);
