@@ -193,6 +193,33 @@ static void cut_off_replica_lists_nothing_expired(void) {
     cluster_finish();
 }
 
+/* It starts with the damage, and no repair begins before it hears of a leader. */
+static void cut_off_replica_skips_no_damaged_message(void) {
+    const uint64_t seq = 1 + pick(5);
+    char path[64];
+    begin(3);
+    fault_isolate(c);
+    Stream *stream = server_stream(c, book->name);
+    const LogPosition place = msg_index_get(stream->index, seq)->place;
+    (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
+    world.has_damage = true;
+    for (unsigned i = 0; i < 4; i++)
+        (void)disk_sim_flip(path, log_position_offset(place) + RECORD_HEADER_BYTES + i, 0);
+    (void)stream_mark_damaged(stream, seq);
+    checkpoint(c);
+    world_run(FAILOVER_MS);
+    restart(c, END_STOP);
+    fault_isolate(c);
+    world_run(ELECTIONS_MS);
+    if (!server_stream(c, book->name)->state.damaged)
+        seed_fail("the replica starts without damage");
+    const Watcher *watcher = watchers_add(c, book);
+    world_run(ELECTIONS_MS);
+    fault_heal(c);
+    expect_current(watcher, SETTLE_MS);
+    cluster_finish();
+}
+
 static void watcher_sees_no_entry_that_is_cut(void) {
     begin(3);
     const Watcher *watcher = watch(a);
@@ -361,6 +388,7 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(cut_off_replica_lacks_an_acknowledged_put),
     SCENARIO(replica_with_a_failed_disk_creates_nothing),
     SCENARIO(cut_off_replica_lists_nothing_expired),
+    SCENARIO(cut_off_replica_skips_no_damaged_message),
     SCENARIO(watcher_sees_no_entry_that_is_cut),
     SCENARIO(watcher_resumes_on_an_older_replica),
     SCENARIO(snapshot_comes_under_a_watcher),

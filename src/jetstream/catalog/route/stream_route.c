@@ -50,13 +50,15 @@ static inline bool is_current(const StreamRef *ref) {
            !(is_leaving(stream) && journal_leader(&stream->group));
 }
 
+/* Consumers wait only for damaged messages whose repair has begun. After a start, that is when the
+ * replica hears of a leader. */
 static __attribute__((noinline)) bool can_host(const StreamRef *ref) {
     const Stream *stream = ref->stream;
     ReplicaStatus status;
 
     return !stream->is_started && journal_replica_status(&stream->group, &status) &&
-           !status.is_damaged && is_whole(ref) && !stream_has_slow_fetch(stream) &&
-           !is_leaving(stream);
+           !status.is_damaged && !stream->state.damaged && is_whole(ref) &&
+           !stream_has_slow_fetch(stream) && !is_leaving(stream);
 }
 
 static Route route_to_leader(const JetStream *js, const StreamRef *ref, RouteNeed need) {
