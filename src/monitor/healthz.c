@@ -3,7 +3,7 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/hosting.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
 #include "monitor/gather.h"
@@ -42,7 +42,10 @@ typedef struct Healthz {
  * the servers that its info names. */
 static bool is_shown_here(const Stream *stream, const Consumer *consumer) {
     GroupView view;
+    Slice host;
 
+    if (hosting_host_of(consumer, &host))
+        return !consumer_is_stub(consumer);
     if (!group_view_take(stream->js, &stream->group, &view) || view.leader.len == 0)
         return true;
     group_view_narrow(&view, view.leader, consumer_shown_replicas(consumer));
@@ -81,9 +84,9 @@ static void visit(Gather *gather, Worker *here) {
     if (ref == NULL || ref->stream == NULL)
         return;
     all->has_stream = true;
+    const Slice name = buf_slice(&all->consumer);
     const Consumer *consumer =
-        all->consumer.len ? consumer_set_find(ref->stream->serving, buf_slice(&all->consumer))
-                          : NULL;
+        name.len ? consumer_set_find(hosting_set_of(ref->stream, name), name) : NULL;
     if (consumer && is_shown_here(ref->stream, consumer))
         all->has_consumer = true;
 }

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "jetstream/call/group_view.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/hosting.h"
 #include "jetstream/source/source.h"
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
@@ -209,11 +209,17 @@ static void add_sources(StreamSamples *of, Stream *stream) {
 
 static void add_consumer(StreamSamples *of, const Stream *stream, Consumer *consumer) {
     ConsumerStats stats;
+    Slice host;
     Buf labels = {0};
     consumer_stats(consumer, &stats);
     metric_label(&labels, "consumer_name", consumer_name(consumer));
     metric_label(&labels, "consumer_desc", stats.description);
-    add_leader_labels(&labels, stream, "consumer_leader", "is_consumer_leader");
+    if (hosting_host_of(consumer, &host)) { /* its only series, which dashboards must not hide */
+        metric_label(&labels, "consumer_leader", host);
+        metric_label(&labels, "is_consumer_leader", LIT("true"));
+    } else {
+        add_leader_labels(&labels, stream, "consumer_leader", "is_consumer_leader");
+    }
     const Sample sample = {slice_to_text(buf_slice(&labels)),
                            {(double)stats.delivered_dseq, (double)stats.delivered_sseq,
                             (double)stats.floor_dseq, (double)stats.floor_sseq,

@@ -8,6 +8,7 @@ import tempfile
 import threading
 from pathlib import Path
 
+from diagnosis_tests import metrics
 from patient import nats
 from replicated import call, create, lead, publish
 from rig import Cluster, ask, healthy_cluster
@@ -158,6 +159,28 @@ def a_consumer_in_memory_keeps_its_pulls_and_acks_over_a_step_down(context):
             assert not wire.request(message.reply, "+ACK").headers
             info = wire.api("CONSUMER.INFO.S.C")
             assert (info["ack_floor"]["consumer_seq"], info["cluster"]["leader"]) == (count, "n1"), info
+
+
+@test(only_ours=True)
+def monitoring_and_peer_removal_know_the_server_of_a_watcher(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        create(cluster, "S")
+        for host in ("n1", "n2"):
+            with cluster[host].wire() as own:
+                call(own, f"CONSUMER.CREATE.S.{host}", {"stream_name": "S", "config": IN_MEMORY})
+        until(lambda: hosts_of(wire, "S") == {"n1": "n1", "n2": "n2"})
+        for host in ("n1", "n2"):
+            for member in cluster:
+                status, error = (200, 10075) if member.name == host else (404, 10040)
+                assert member.health(f"?account=A&stream=S&consumer={host}")[0] == status, (host, member.name)
+                answer = wire.api(f"CONSUMER.PEER.REMOVE.S.{host}", {"peer": member.name})
+                assert answer.get("error", {}).get("err_code") == error, (host, member.name, answer)
+        assert sum(member.get("/jsz")["consumers"] for member in cluster) == 2
+        lines = [line for member in cluster for line in metrics(member).splitlines()]
+        series = [line for line in lines if line.startswith("jetstream_consumer_num_pending{")]
+        for host, line in zip(("n1", "n2"), series, strict=True):
+            for label in (f'consumer_name="{host}"', f',consumer_leader="{host}"', 'is_consumer_leader="true"'):
+                assert label in line, line
 
 
 IMPORTS = """accounts {

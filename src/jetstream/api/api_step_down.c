@@ -4,7 +4,7 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/meta/step_down.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/hosting.h"
 
 typedef struct StepDownRequest {
     bool has_placement;
@@ -184,17 +184,22 @@ static bool lead_away(Stream *stream, const GroupView *view, size_t replicas, Sl
 
 /* Consumers live in their stream's group, and the servers that they are shown on follow from its
  * leader. So a consumer leaves a server by a change of leader, if it has fewer replicas than its
- * stream. */
+ * stream. A hosted consumer would stay where it is. */
 void api_on_consumer_peer_remove(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     const Consumer *consumer = stream ? consumer_set_find(stream->serving, call->consumer) : NULL;
-    Slice here = call->js->options->server_name, peer;
+    Slice here = call->js->options->server_name, peer, host;
     GroupView view = {.count = 1, .peers = {{.name = here, .is_self = true}}};
 
     if (!catalog_read_peer(call, &peer))
         return;
     if (!consumer) {
         api_reply_error(call, api_error(stream ? JSConsumerNotFoundErr : JSStreamNotFoundErr));
+        return;
+    }
+    if (hosting_host_of(consumer, &host)) {
+        const bool is_host = host.len && remote_server_is_called(host, peer);
+        api_reply_error(call, api_error(is_host ? JSPeerRemapErr : JSClusterPeerNotMemberErr));
         return;
     }
     size_t replicas = consumer_shown_replicas(consumer);

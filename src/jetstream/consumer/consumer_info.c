@@ -105,13 +105,11 @@ size_t consumer_config_items(const Consumer *consumer) {
 /* A consumer with one replica is led by its host. */
 static void write_host(Buf *out, const Consumer *consumer) {
     const JetStream *js = consumer_stream(consumer)->js;
-    const RemoteServer *host = consumer->stub ? jetstream_server(js, consumer->stub->host) : NULL;
+    Slice host;
     buf_append_lit(out, ",\"cluster\":{");
     json_add_text(out, "name", js->options->cluster_name);
-    if (!consumer->stub)
-        json_add_text(out, "leader", js->options->server_name);
-    else if (host && hosting_state_of(consumer) == HOST_SERVES)
-        json_add_text(out, "leader", remote_server_name(host));
+    if (hosting_host_of(consumer, &host))
+        json_add_text_unless_empty(out, "leader", host);
     buf_append_char(out, '}');
 }
 

@@ -39,6 +39,21 @@ bool consumer_is_hosted(const Consumer *consumer) {
     return !consumer->stub && !consumer->is_logged && !config->direct && !config->sourcing;
 }
 
+bool hosting_host_of(const Consumer *consumer, Slice *out_name) {
+    const Stream *stream = consumer_stream(consumer);
+
+    if (consumer->stub) {
+        *out_name = hosting_state_of(consumer) == HOST_SERVES
+                        ? remote_server_name(jetstream_server(stream->js, consumer->stub->host))
+                        : (Slice){0};
+        return true;
+    }
+    if (!consumer_is_hosted(consumer) || !(hosting_of(stream) || hosting_is_possible(stream)))
+        return false;
+    *out_name = stream->js->options->server_name;
+    return true;
+}
+
 Consumer *hosting_find(const Stream *stream, Slice name) {
     const ConsumerSet *local = stream->consumers->local;
     Consumer *consumer = local ? consumer_set_find(local, name) : NULL;

@@ -14,6 +14,10 @@
 /* The stream is replicated and has limits retention, and all servers understand hosts. */
 bool hosting_is_possible(const Stream *stream);
 
+/* False: the consumer lives with its stream's leader. Else *out_name is that of its host, or empty
+ * while none serves it. */
+bool hosting_host_of(const Consumer *consumer, Slice *out_name);
+
 /* ---- the life of the stream ---- */
 
 /* Stream.serving has started: it takes the local set's consumers. */
