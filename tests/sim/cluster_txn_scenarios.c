@@ -390,14 +390,19 @@ static void transaction_needs_the_level(void) {
     uint64_t number;
     void *value;
     world_run(ELECTIONS_MS);
-    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);)
-        if (slice_equal(remote_server_name(value), LIT("n2")))
-            atomic_count_set(&((RemoteServer *)value)->level, REGIONS_LEVEL - 1);
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);) {
+        RemoteServer *server = value;
+        atomic_count_set(&server->required_level, 0); /* the catalog has committed none */
+        if (slice_equal(remote_server_name(server), LIT("n2")))
+            atomic_count_set(&server->level, REGIONS_LEVEL - 1);
+    }
     for (unsigned count = 1; count <= 2; count++)
         if (transfer_wait(transfer_send(0, buckets, count)) != JSClusterUnSupportFeatureErr)
             seed_fail("a transaction is not refused");
     if (leader_of(first)->group.index_last != before)
         seed_fail("a refused transaction has an entry");
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);)
+        atomic_count_set(&((RemoteServer *)value)->required_level, REGIONS_LEVEL);
     cluster_finish();
 }
 
