@@ -31,7 +31,7 @@ journal_sources = files(
   'raft/replica_notice.c',
   'raft/replica_pace.c',
   'raft/replica_quiet.c',
-  'raft/former_leader.c',
+  'raft/recent_start.c',
   'raft/replica_reappend.c',
   'raft/replica_renew.c',
   'raft/replica_room.c',

@@ -1,6 +1,7 @@
 /* Scenarios with an operator or far servers. */
 #include "cluster_operator.h"
 #include "cluster_stage.h"
+#include "cluster_transfers.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
 enum { FAR_MS = 250 };
@@ -161,10 +162,53 @@ static void leader_loses_its_unwitnessed_block(void) {
     cluster_finish();
 }
 
+/* A crashes before it has saved that B had the last message. It is far away, so B and C could
+ * elect one of them before its vote arrives. */
+static void only_witness_crashes(void) {
+    begin(3);
+    fault_move_away(a, FAR_MS);
+    world_run(FAILOVER_MS);
+    server_end(c, END_KILL);
+    fault_back_up(b);
+    publish(a, book, 1);
+    server_end(a, END_POWER_CUT);
+    server_end(b, END_POWER_CUT);
+    fault_roll_back(b);
+    cluster_finish();
+}
+
+/* The old store has the commit and could come back, so the held stream waits until the operator
+ * gives that store up, as the log advises. */
+static void deciding_stream_loses_its_store(void) {
+    char subject[64], body[32];
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    Book *held = cluster_make_book(BOOK_BUCKET, 3), *deciding = cluster_make_book(BOOK_BUCKET, 1);
+    const unsigned lost = watch_leader_of(deciding), up = (lost + 1) % world.count;
+    transfer_faults.loses_outcomes = true;
+    (void)transfer_send(up, (Book *[]){held, deciding}, 2);
+    world_run(FAILOVER_MS);
+    server_end(lost, END_KILL);
+    transfer_faults.loses_outcomes = false;
+    ledger_write_off(deciding);
+    watch_forget_group(deciding->group);
+    fault_wipe(lost);
+    server_start(lost);
+    world_run(SETTLE_MS);
+    if (server_stream(up, held->name)->hold == HOLD_NONE)
+        seed_fail("the held stream decides alone");
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.PEER.REMOVE.%s", deciding->name);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", lost);
+    must(client_ask(up, deciding, subject, body), "the removal of a peer");
+    publish_within(up, held, ELECTIONS_MS);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_operator_scenarios[] = {
     {"operator_does_anything", cluster_run_operator},
     {"rescue_is_sudden", cluster_run_sudden_rescue},
     SCENARIO(only_witness_is_far),
+    SCENARIO(only_witness_crashes),
     SCENARIO(replacement_follows_a_removal),
     SCENARIO(replacement_follows_a_scaling),
     SCENARIO(second_voter_lacks_its_promotion),
@@ -172,5 +216,6 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(deposed_leader_refuses_a_publish),
     SCENARIO(deposed_leader_ends_a_race),
     SCENARIO(leader_loses_its_unwitnessed_block),
+    SCENARIO(deciding_stream_loses_its_store),
     {0},
 };

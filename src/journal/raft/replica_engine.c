@@ -174,6 +174,7 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
         sent.hint = replica->committed;
     if (sent.type == CONSENSUS_APPEND_REPLY)
         sent.is_forced = replica_has_readers(replica);
+    recent_start_on_send(replica, &sent);
     replica_send(replica, &sent);
 }
 

@@ -27,7 +27,7 @@
 
 #include "base/log.h"
 #include "journal/journal_private.h"
-#include "journal/raft/former_leader.h"
+#include "journal/raft/recent_start.h"
 #include "journal/raft/replica.h"
 #include "journal/raft/replica_tail.h"
 #include "store/format/replica_record.h"
@@ -145,7 +145,7 @@ typedef struct Replica {
     LogPosition created_at; /* records of the group before it are an earlier replica's */
     bool is_stopped;        /* is_damaged too, and does not heal: journal_stop_replica */
     bool is_forced;         /* the engine opens when what journal_force_members wrote is durable */
-    FormerLeader former_leader;
+    RecentStart recent_start;
     ReplicaQuiet quiet;
     ReplicaSlowDisk slow_disk;
     struct {

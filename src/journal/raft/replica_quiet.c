@@ -312,7 +312,7 @@ bool replica_is_at_rest(const Replica *replica) {
 bool replica_quiet_on_tick(Replica *replica) {
     if (replica->quiet.is_quiet)
         return false;
-    former_leader_on_tick(replica);
+    recent_start_on_tick(replica);
     return replica->is_leading ? tick_leader(replica) : tick_follower(replica);
 }
 

@@ -211,7 +211,7 @@ void replicas_check(Journal *journal, bool has_damage) {
             replica_forgot(replica, "its index file is lost");
         }
         replica->recovered = replica_tail_last(&replica->tail);
-        former_leader_start(replica);
+        recent_start_begin(replica);
         list_old(replica);
         vec_done(&replica->old);
     }

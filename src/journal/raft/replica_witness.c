@@ -55,6 +55,10 @@ static KnownPeer known_of(Witness *witness, uint64_t replica) {
     return peer;
 }
 
+bool witness_has_heard(Witness *witness, uint64_t replica) {
+    return known_of(witness, replica).is_heard;
+}
+
 Replica *witness_catalog(const Witness *witness) {
     const Journal *first = witness->store->journals;
     return first->wire ? map64_get(&first->replicas_by_group, 0) : NULL;

@@ -1,4 +1,4 @@
-/* What replica_witness.c and witness_save.c share. */
+/* What replica_witness.c shares with witness_save.c and recent_start.c. */
 #pragma once
 
 #include "io/lock.h"
@@ -49,6 +49,8 @@ struct Witness {
 
 /* Under the lock. */
 KnownPeer *witness_peer(Witness *witness, uint64_t server);
+/* The server of that replica has spoken since this one started. */
+bool witness_has_heard(Witness *witness, uint64_t replica);
 /* NULL: the server is no member of a cluster. */
 Replica *witness_catalog(const Witness *witness);
 
