@@ -119,6 +119,31 @@ def stores_of_different_points_wait_for_an_operator(context):
 
 
 @test(only_ours=True)
+def stores_of_one_point_have_all_of_a_transaction_or_nothing(context):
+    with filled_cluster(context) as (cluster, folder, messages):
+        names = "ALL", "ONE", "DECIDES"
+        with cluster["n1"].wire() as wire:
+            create_filled(wire, "DECIDES", 1, ["on:n2"])
+            cluster.until_healthy()
+            results = wire.api("HW.TXN", {"ops": [{"stream": name, "subject": name, "text": "part"} for name in names]})["results"]
+            _, prepared, committed = (ask(wire, f"STREAM.MSG.GET.{one['stream']}", {"seq": one["seq"]})["message"]["time"] for one in results)
+        back_up(context, cluster["n1"])
+
+        # At both points the first two streams are held, and have no outcome in their logs.
+        for point, parts in (prepared, []), (committed, ["part"]):
+            for member in cluster:
+                wipe(member)
+            for member in cluster:
+                tool(context, "restore", f"{folder}/{member.name}", f"{member.dir}/store", "--at", point)
+                member.start()
+            cluster.until_healthy()
+            with cluster["n1"].wire() as wire:
+                for name in names:
+                    store(wire, name, "later")  # it waits for the outcome
+                    assert messages_of(wire, name) == [*messages, *parts, "later"], (point, name)
+
+
+@test(only_ours=True)
 def a_members_backup_without_a_cluster_block_says_so_and_is_rescued(context):
     with filled_cluster(context) as (cluster, folder, messages):
         back_up(context, cluster["n1"])

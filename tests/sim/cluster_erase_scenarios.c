@@ -1,7 +1,9 @@
 /* Runs in which messages are erased under faults: in the end no server's files have them. */
 #include "cluster_stage.h"
+#include "cluster_transfers.h"
 #include "journal/maintenance/erase.h"
 #include "marks_sim.h"
+#include "proto/json_members.h"
 
 enum { STEPS = 120, ERASE_MS = 20 * 60 * 1000 };
 
@@ -17,11 +19,15 @@ static void erase_any(unsigned via) {
     (void)client_ask(via, book, subject, body);
 }
 
-static void expect_erased(unsigned n) {
+static void await_erasure(unsigned n) {
     for (uint64_t until_ms = world.now_ms + ERASE_MS;
          journal_store_is_erasing(world.servers[n].store); world_run(FAILOVER_MS))
         if (world.now_ms > until_ms)
             seed_fail("the erasure on n%u does not end", n);
+}
+
+static void expect_erased(unsigned n) {
+    await_erasure(n);
     Marks erased = {0};
     Stream *stream = server_stream(n, book->name);
     for (uint64_t seq = 1; seq <= book->last_seq; seq++)
@@ -61,8 +67,94 @@ static void memory_stream_erases(void) {
     erase_under_faults("\"storage\":\"memory\"");
 }
 
+enum { PART_MARK = 1 << 30 };
+
+/* The outcome is lost, so the stream stays held. */
+static void prepare_marked_part(const Book *deciding) {
+    char mark[MARK_BYTES];
+    Buf body = {0};
+    mark_write(PART_MARK, mark);
+    buf_printf(&body, "{\"ops\":[{\"stream\":\"%s\",\"subject\":\"s%u.part\"", book->name,
+               book->number);
+    json_add_text(&body, "text", slice_from(mark, sizeof mark));
+    buf_printf(&body,
+               "},{\"stream\":\"%s\",\"subject\":\"s%u.part\",\"op\":\"check\","
+               "\"expected_seq\":0}]}",
+               deciding->name, deciding->number);
+    transfer_faults.loses_outcomes = true;
+    (void)client_ask(a, book, "$JS.API.HW.TXN", buf_text(&body));
+    buf_done(&body);
+    world_run(FAILOVER_MS);
+    if (server_stream(a, book->name)->hold == HOLD_NONE)
+        seed_fail("the stream is not held");
+}
+
+/* With live messages, so that the cleaner leaves them alone. */
+static void fill_segments(Book *other) {
+    for (unsigned round = 0; round < 6; round++) {
+        for (unsigned i = 0; i < 8; i++)
+            (void)client_publish_equal(a, other, 0, NULL);
+        publish(a, other, 1);
+    }
+}
+
+/* The message lies in the entry of the outcome. Its copies are in an earlier segment: in the entry
+ * of the part, and in the checkpoints and snapshots of the held stream. */
+static void erase_part(void (*while_held)(void)) {
+    char subject[64], body[32];
+    world.is_never_encrypted = true;
+    begin(3);
+    Book *deciding = cluster_make_book(BOOK_LOG, 3);
+    fill_segments(deciding);
+    watch_until_settled(SETTLE_MS);
+    prepare_marked_part(deciding);
+    if (while_held)
+        while_held();
+    fill_segments(deciding);
+    transfer_faults.loses_outcomes = false;
+    world_run(FAILOVER_MS);
+    watch_until_settled(SETTLE_MS);
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.MSG.DELETE.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"seq\":%" PRIu64 "}", book->last_seq + 1);
+    must(client_ask(a, book, subject, body), "an erasure");
+    watch_until_settled(SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++) {
+        Marks erased = {0};
+        await_erasure(n);
+        machine_enter(n);
+        seed_tell("the disk of n%u is searched\n", n);
+        marks_add(&erased, PART_MARK);
+        marks_expect_gone(&erased);
+    }
+    cluster_finish();
+}
+
+static void restart_from_checkpoints(void) {
+    for (unsigned n = 0; n < world.count; n++)
+        checkpoint(n);
+    cut_all_power();
+    world_run(ELECTIONS_MS);
+}
+
+static void fill_a_follower(void) {
+    server_end(c, END_KILL);
+    fault_wipe(c);
+    server_start(c);
+    world_run(SETTLE_MS);
+}
+
+static void prepared_part_is_erased(void) {
+    erase_part(pick(2) ? restart_from_checkpoints : NULL);
+}
+
+static void prepared_part_is_erased_in_a_snapshot(void) {
+    erase_part(fill_a_follower);
+}
+
 const ClusterScenario cluster_erase_scenarios[] = {
     SCENARIO(file_stream_erases),
     SCENARIO(memory_stream_erases),
+    SCENARIO(prepared_part_is_erased),
+    SCENARIO(prepared_part_is_erased_in_a_snapshot),
     {0},
 };
