@@ -67,14 +67,18 @@ static void delete_what_is_lost(void) {
         }
 }
 
+/* A stream may wait for its only store, and a transaction with that stream holds others. */
+static void wait_or_give_up_stores(const char *awaited) {
+    wait_a_moment(awaited);
+    if (world.now_ms - began_ms > PATIENCE_MS / 2)
+        delete_what_is_lost();
+}
+
 /* A slow disk makes a false answer last long enough to do harm. */
 void operator_await_health(unsigned n) {
     world.servers[n].disk_ms = pick(3) ? 0 : pick(100);
-    for (const char *trouble; (trouble = trouble_of(n)) != NULL;) {
-        wait_a_moment(trouble);
-        if (world.now_ms - began_ms > PATIENCE_MS / 2) /* a stream may wait for its only store */
-            delete_what_is_lost();
-    }
+    for (const char *trouble; (trouble = trouble_of(n)) != NULL;)
+        wait_or_give_up_stores(trouble);
     seed_tell("n%u is healthy\n", n);
 }
 
@@ -112,7 +116,7 @@ static void scale(Book *book, unsigned replicas) {
     if (!book_is_live(book) || book->kind == BOOK_MIXED)
         return;
     while (!client_wait(client_scale(pick(world.count), book, replicas)))
-        wait_a_moment("a scaling");
+        wait_or_give_up_stores("a scaling");
     book->replicas = replicas;
     operator_await_health_of_all();
 }
@@ -148,7 +152,7 @@ static void shrink(void) {
             break;
     }
     while (world.servers[n].is_up && !server_is_removed(n))
-        wait_a_moment("the end of a removal");
+        wait_or_give_up_stores("the end of a removal");
     server_end(n, END_STOP);
     world.count--;
     world.has_damage = true; /* its store is gone */
