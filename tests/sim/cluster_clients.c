@@ -487,8 +487,19 @@ static uint64_t term_at(unsigned n, const Book *book) {
                : 0;
 }
 
+/* It learns that its origin went back only when that answers again. */
+static bool is_from_lost_mirror(const Book *origin, const Answer *answer) {
+    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
+        if (book->origin == origin && book->is_written_off &&
+            strstr(answer->headers, text("Nats-Stream: %s\r\n", book->name)))
+            return true;
+    return false;
+}
+
 static void on_plain_get(const Request *request, const Answer *answer) {
     Request judged = *request;
+    if (is_from_lost_mirror(request->book, answer))
+        return;
     if (!request->term || request->book->is_origin ||
         request->term != term_at(request->via, request->book))
         judged.number = 0;

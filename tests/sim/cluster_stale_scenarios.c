@@ -193,6 +193,35 @@ static void copy_in_doubt_is_a_mirror(void) {
     finish_with_t();
 }
 
+static void make_origin(unsigned messages) {
+    must(client_ask(a, book, "$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}"), "a create");
+    while (messages--)
+        must(client_ask(a, book, "O", "x"), "a publish");
+    world_run(SETTLE_MS);
+}
+
+static bool is_answered_without_origin(void) {
+    return client_wait(client_ask(a, book, "$JS.API.DIRECT.GET.O.O", ""));
+}
+
+/* The second origin ends before the mirror does, or has used its sequences again. */
+static void stopped_mirror_answers_for_no_origin(void) {
+    const bool is_longer = pick(2);
+    begin_with_t("\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
+    make_origin(2);
+    must(client_ask(a, book, "$JS.API.STREAM.DELETE.O", ""), "a delete");
+    if (!is_answered_without_origin())
+        seed_fail("a mirror does not answer for its origin");
+    make_origin(is_longer ? 3 : 0);
+    must(client_ask(a, book, "$JS.API.STREAM.DELETE.O", ""), "a delete");
+    if (is_longer && pick(2))
+        restart(a, END_STOP);
+    world_run(SETTLE_MS);
+    if (is_answered_without_origin())
+        seed_fail("a stopped mirror answers with what its origin has lost");
+    finish_with_t();
+}
+
 static void hold_checkpoint_at_the_stream(void) {
     server_stream(a, book->name)->group.wants_index_file = true;
     world.servers[a].are_jobs_stalled = true;
@@ -416,6 +445,7 @@ const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(copy_in_doubt_has_a_schedule),
     SCENARIO(copy_in_doubt_has_a_lease),
     SCENARIO(copy_in_doubt_is_a_mirror),
+    SCENARIO(stopped_mirror_answers_for_no_origin),
     SCENARIO(stale_copy_is_being_saved),
     SCENARIO(stale_copy_meets_a_reload),
     SCENARIO(stale_copy_founds_its_group_again),

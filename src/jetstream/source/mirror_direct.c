@@ -5,6 +5,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/message/get_options.h"
 #include "jetstream/message/stream_read.h"
+#include "jetstream/source/source_origin.h"
 
 struct MirrorDirect {
     Port port; /* first */
@@ -69,10 +70,17 @@ void mirror_direct_note_lag(Stream *mirror, uint64_t lag) {
     }
 }
 
+/* Its origin went back, so it has messages that the origin has lost or replaced. */
+static bool has_stopped(const Stream *mirror) {
+    const Sources *sources = mirror->sources;
+    return sources && sources->len &&
+           (sources->at[0]->is_ahead || source_has_diverged(sources->at[0]));
+}
+
 void mirror_direct_configure(Stream *stream) {
     const StreamConfig *config = stream->config;
     bool is_wanted = stream_is_served(stream) && config->has_mirror && config->mirror_direct &&
-                     !source_config_is_too_long(&config->mirror);
+                     !source_config_is_too_long(&config->mirror) && !has_stopped(stream);
     if (!is_wanted || !copies_all(config))
         mirror_direct_note_lag(stream, UINT64_MAX);
     if (!is_wanted) {

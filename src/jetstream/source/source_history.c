@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/consumer/origin_check.h"
+#include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
 
 /* In place of the identity in a mirror's position. No identity has a space. */
@@ -83,7 +84,9 @@ static void wait_because(SourceOrigin *source, const char *why) {
     if (!slice_equal(buf_slice(&source->error), error.text))
         LOG_OF_SOURCE(LOG_ERR, source, "mirror or source stopped, as its origin went back", ": %s",
                       why);
+    source->is_ahead = true;
     source_note_error(source, error.http, error.code, error.text);
+    mirror_direct_configure(source_stream(source));
     source_origin_restart(source);
 }
 

@@ -421,6 +421,8 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
         identity.len == SOURCE_IDENTITY_LEN)
         memcpy(source->identity, identity.ptr, SOURCE_IDENTITY_LEN);
     source_adopt_identity(source);
+    source->is_ahead = false;
+    mirror_direct_configure(source_stream(source));
     mirror_direct_offer(source_stream(source));
     buf_clear(&source->consumer);
     buf_append(&source->consumer, answer.name);
