@@ -63,6 +63,27 @@ static void replacement_follows_a_scaling(void) {
     cluster_finish();
 }
 
+/* The catalog has not heard that the scaling has ended, so the rescue and the repair count as parts
+ * of it. The next replica may go to another server than A. */
+static void restore_follows_a_scaling(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, 1);
+    must(client_scale(a, book, 2), "a scaling");
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !has_two_voters(a); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the new replica gets no vote");
+    b = next_replica(a);
+    fault_back_up(a);
+    server_end(a, END_KILL);
+    fault_restore(a);
+    server_start(a);
+    operator_await_health(a);
+    if (!has_two_voters(b))
+        seed_fail("a restored server is healthy while its stream has one replica");
+    cluster_finish();
+}
+
 /* A commits the promotion alone. */
 static void second_voter_lacks_its_promotion(void) {
     world_begin(3);
@@ -211,6 +232,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(only_witness_crashes),
     SCENARIO(replacement_follows_a_removal),
     SCENARIO(replacement_follows_a_scaling),
+    SCENARIO(restore_follows_a_scaling),
     SCENARIO(second_voter_lacks_its_promotion),
     SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),

@@ -71,6 +71,7 @@ typedef struct Asset {
     Link unsettled;                 /* in catalog->unsettled */
     uint64_t proposed_ns;           /* its next assignment is on its way since then; 0: none */
     struct ReplicaReports *reports; /* repair.c; may be NULL */
+    bool has_lost_own_replica;      /* this server has, during that change */
     /* While it is hidden (restore_report.h). */
     bool is_being_read;   /* this server takes its archive */
     ApiCall *verdict;     /* it has taken all: the call that waits; may be NULL */

@@ -76,6 +76,7 @@ static const char *awaited_repair(const Catalog *catalog, Membership membership,
                    : NULL;
     /* A move or a scaling keeps its kind when it also has to replace a lost replica. */
     if (assignment->change == CHANGE_REPLACE || repair_is_coming(catalog, asset) ||
+        asset->has_lost_own_replica ||
         (assignment->change != CHANGE_NONE && membership.is_replacement))
         return "a replica is being replaced";
     if (membership.is_replacement && repair_is_due(catalog, asset) &&
