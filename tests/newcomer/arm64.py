@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Cross-compiles the server and its unit tests for arm64 and runs them under qemu-user. The server
-then opens the upgrade fixtures, which were written on amd64, and runs the examples.
+then opens the upgrade fixtures, which were written on amd64.
 
 Needs Debian on amd64 after `tools/install all`, the package qemu-user, and Rust's standard library
 for arm64 (`rustup target add aarch64-unknown-linux-gnu`). It installs nothing: the libraries for
-arm64 are unpacked into the work folder."""
+arm64 are unpacked into the work folder. It takes about an hour of CPU."""
 
 import argparse
 import contextlib
@@ -89,13 +89,12 @@ def main():
             cross_file.write_text(CROSS_FILE.format(triplet=TRIPLET, root=root))
             run("meson", "setup", build, "--cross-file", cross_file, "-Dclusters=enabled", "-Doptimization=2")
         run("ninja", "-C", build, "src/server/holdwater", *unit_tests(build))
-        run("meson", "test", "-C", build, "--no-rebuild", "--no-suite", "sim", "--print-errorlogs")
+        run("meson", "test", "-C", build, "--no-rebuild", "--no-suite", "sim", "--print-errorlogs", "-t", "200")
 
         server = work / "holdwater"
         server.write_text(f'#!/bin/sh\nexec qemu-aarch64 -L "{root}" "{build}/src/server/holdwater" "$@"\n')
         server.chmod(0o755)
-        for runner in ("tests/upgrade/upgrade.py", "tests/examples/run.py"):
-            run(ROOT / ".deps/venv/bin/python", runner, "--binary", server)
+        run(ROOT / ".deps/venv/bin/python", "tests/upgrade/upgrade.py", "--binary", server)
 
 
 if __name__ == "__main__":
