@@ -61,7 +61,7 @@ def main() -> None:
         if any(str(path) in text for text in names_by_text):
             names_by_text.setdefault(path.read_text(), []).append(str(path))
     print("Holdwater is shipped with the following software.")
-    print("The sources of Debian's packages are at https://snapshot.debian.org/.")
+    print("The sources of Debian's packages are in Debian's snapshot archive.")
     for text, names in names_by_text.items():
         print("", "=" * 80, *names, "=" * 80, text.strip(), sep="\n")
 
