@@ -2,6 +2,7 @@
 #include "cluster_stage.h"
 #include "file_damage.h"
 #include "jetstream/message/stream_read.h"
+#include "journal/raft/replica_private.h"
 #include "store/index_file/index_file.h"
 
 /* ---- stores that forget ---- */
@@ -80,6 +81,18 @@ static void only_witness_is_slow(void) {
             (void)client_publish(c, book);
     for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
         link_sim_slow_lane(a, b, lane, false);
+    cluster_finish();
+}
+
+/* A has restarted too, and dies as soon as B has heard it: before it could win an election. */
+static void only_witness_speaks_and_dies(void) {
+    forget_behind_c(fault_roll_back, FAILOVER_MS);
+    fault_heal_all();
+    do
+        world_step(1);
+    while (witness_is_waiting(world.servers[b].all[0]->journal->store->witness));
+    server_end(a, END_KILL);
+    publish_in_vain();
     cluster_finish();
 }
 
@@ -629,6 +642,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(restored_store_votes),
     SCENARIO(copied_store_has_no_witness),
     SCENARIO(only_witness_is_slow),
+    SCENARIO(only_witness_speaks_and_dies),
     SCENARIO(restart_while_one_is_down),
     SCENARIO(all_stores_move_to_new_disks),
     SCENARIO(rotten_store_votes),
