@@ -145,6 +145,29 @@ static void held_stream_is_scaled(void) {
     end_with_rival_puts();
 }
 
+/* It gets its replicas only after the outcome. Its server learns of the change after the others
+ * have restarted, so they do not know who serves the stream. */
+static void held_stream_is_scaled_over_a_restart(void) {
+    begin_with_buckets(1);
+    commit_unheard(2);
+    const unsigned own = watch_leader_of(first), other = (own + 1) % world.count;
+    fault_move_away(own, 80);
+    restart(own, END_KILL);
+    world_run(pick(1500));
+    (void)client_scale(other, first, 3);
+    for (unsigned ms = 0; ms < ELECTIONS_MS && !server_stream(other, first->name); ms++)
+        world_step(1);
+    fault_isolate(own);
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (n != own)
+            restart(n, END_STOP);
+    restart(own, END_KILL);
+    world_run(ELECTIONS_MS);
+    fault_heal_all();
+    end_with_rival_puts();
+}
+
 static void held_stream_steps_down(void) {
     begin_with_buckets(3);
     commit_unheard(2);
@@ -413,6 +436,7 @@ const ClusterScenario cluster_txn_scenarios[] = {
     SCENARIO(hold_is_in_a_checkpoint),
     SCENARIO(hold_is_in_a_snapshot),
     SCENARIO(held_stream_is_scaled),
+    SCENARIO(held_stream_is_scaled_over_a_restart),
     SCENARIO(held_stream_steps_down),
     SCENARIO(decision_comes_after_the_abort),
     SCENARIO(outcome_comes_twice),

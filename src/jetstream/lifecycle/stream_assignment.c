@@ -91,6 +91,10 @@ static void found(Stream *stream) {
         stream_doubt(stream, true);
         txn_state_stop(stream); /* no outcome comes to this copy, and the pause must drain */
         timer_set(home, &stream->assigned->found_timer, home->now_ns + FOUND_AGAIN_NS);
+    } else if (stream->hold == HOLD_OVERDUE) {
+        /* The pause waits for a transaction's outcome. A server that has started since the change
+         * does not know where to send that. */
+        stream->js->on_lead(stream, true);
     }
     if (journal_is_paused(&stream->group) || journal_is_saving(stream->js->journal))
         return;

@@ -53,20 +53,21 @@ static void lead_arrived(Worker *here, Mail *mail) {
     LeadSaid said = {lead->group, lead->leads ? members_own_number(catalog->members) : 0,
                      lead->term};
 
-    if (note(catalog, said.group, said.server, said.term))
+    /* A stream serves in term 0 until it has replicas, and repeats that for late servers. */
+    if (note(catalog, said.group, said.server, said.term) || (lead->leads && lead->term == 0))
         tell(catalog, (Slice){0}, &said, 1);
-    if (lead->leads)
+    if (lead->leads && lead->term > 0)
         reconciler_note_lead(catalog, lead->group, lead->term);
     mem_free(lead);
 }
 
 static void on_lead(Stream *stream, bool leads) {
     Worker *here = stream->js->home;
+    const uint64_t term = journal_term(&stream->group);
     LeadMail *lead = mem_zalloc(sizeof *lead);
-    *lead =
-        (LeadMail){{.arrive = lead_arrived}, stream->group.id, leads, journal_term(&stream->group)};
+    *lead = (LeadMail){{.arrive = lead_arrived}, stream->group.id, leads, term};
     worker_post(here, here->all[0], &lead->mail);
-    if (leads)
+    if (leads && term > 0)
         advise_stream_leader(stream);
 }
 
