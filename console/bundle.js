@@ -26,7 +26,7 @@ function bundle(entry) {
 }
 
 /**
- * The licence of each bundled package. Packages with the same text share one copy.
+ * The licence of each bundled package, without indentation. Packages with the same text share one copy.
  * @param {string[]} inputs
  */
 function licences(inputs) {
@@ -43,7 +43,7 @@ function licences(inputs) {
     packagesByText.set(text, [...(packagesByText.get(text) ?? []), `${name} ${version}`]);
   }
   const notices = [...packagesByText].map(
-    ([text, names]) => `==== ${names.join(", ")} ====\n\n${text}\n`,
+    ([text, names]) => `==== ${names.join(", ")} ====\n\n${text.replace(/^ +/gm, "")}\n`,
   );
   return ["Holdwater's console contains these packages.\n", ...notices].join("\n");
 }
