@@ -152,11 +152,11 @@ def a_transaction_goes_by_the_subjects_of_the_latest_config(context):
 
 @test()
 def an_mqtt_packet_with_thousands_of_filters_is_answered_whole_and_in_order(context):
-    filters = [(f"t/{i}" if i % 700 else "no blanks", int(i % 600 == 1)) for i in range(3000)]
+    filters = [(f"t/{i}" if i % 700 else "no\ttabs", int(i % 600 == 1)) for i in range(3000)]
     with Server(context.binary, conf="workers: 1\n" + mq.mqtt_block('ack_wait: "1h"'), monitor=True) as server:
         sender, reader = mq.device(server, "sender"), mq.device(server, "reader", clean=False)
         sender.publish("t/2999", b"kept", 1, retain=True)
-        assert reader.subscribe(*filters) == [0x80 if " " in topic else qos for topic, qos in filters]
+        assert reader.subscribe(*filters) == [0x80 if "\t" in topic else qos for topic, qos in filters]
         assert reader.receive().payload == b"kept"
         reader.unsubscribe(*(topic for topic, _ in filters[:2401]))
         reader.disconnect()
