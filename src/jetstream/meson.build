@@ -16,6 +16,7 @@ foreach room : [
   'archive',
   'lifecycle',
   'catalog',
+  'object',
   'extension',
   'api',
   'start',

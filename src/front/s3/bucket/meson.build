@@ -1,0 +1,4 @@
+# Operations on buckets, and listings.
+s3_sources += files(
+  'bucket_operations.c',
+)

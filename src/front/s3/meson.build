@@ -1,0 +1,16 @@
+# The S3 port: HTTP, XML and signatures. src/jetstream/object stores and reads.
+s3_sources = []
+s3_tests = []
+subdir('auth')
+subdir('read')
+subdir('write')
+subdir('upload')
+subdir('bucket')
+s3_deps = [http_dep, jetstream_dep, auth_dep, openssl, dependency('expat')]
+s3_lib = static_library('s3', s3_sources, include_directories: inc, dependencies: s3_deps)
+s3_dep = declare_dependency(link_with: s3_lib, include_directories: inc, dependencies: s3_deps)
+
+foreach source : s3_tests
+  name = fs.stem(source)
+  test(name, executable(name, source, dependencies: [s3_dep, cmocka]), suite: 'unit')
+endforeach

@@ -1,0 +1,4 @@
+# Multipart uploads.
+s3_sources += files(
+  'upload_operations.c',
+)

@@ -1,0 +1,3 @@
+jetstream_sources += files(
+  'bucket_verbs.c',
+)

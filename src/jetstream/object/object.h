@@ -1,0 +1,115 @@
+/* Typed operations on object buckets, for front ends. They run on the caller's worker, check the
+ * user's permissions, and reach the bucket's leader on any server by object_call.h.
+ *
+ * An operation reports through a callback, never inside the call that began it. Its owner may end
+ * it at any time, also inside that callback. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "bus/bus.h"
+#include "jetstream/object/digests.h"
+
+/* Sent between servers: the values stay. */
+typedef enum ObjectStatus {
+    OBJECT_OK = 0,
+    OBJECT_DENIED,
+    OBJECT_READ_ONLY,   /* a mirror, or sealed */
+    OBJECT_UNSUPPORTED, /* by the stream's config, the account or the cluster's level */
+    OBJECT_NO_BUCKET,
+    OBJECT_NOT_FOUND,
+    OBJECT_BUCKET_EXISTS,
+    OBJECT_BUCKET_NOT_EMPTY,
+    OBJECT_CONDITION_FAILED,
+    OBJECT_CONFLICT, /* others kept changing it, or its chunks were removed before the commit */
+    OBJECT_BAD_RANGE,
+    OBJECT_INVALID,
+    OBJECT_TOO_LARGE, /* its description */
+    OBJECT_FULL,      /* the bucket, the account or the disk */
+    OBJECT_CHANGED,   /* during a read */
+    OBJECT_CORRUPT,
+    OBJECT_NO_UPLOAD,
+    OBJECT_INVALID_PART,
+    OBJECT_PART_TOO_SMALL,
+    OBJECT_NOT_DONE, /* no leader in time, or too busy: nothing has changed */
+    OBJECT_OUTCOME_UNKNOWN,
+    OBJECT_STATUSES,
+} ObjectStatus;
+
+typedef struct ObjectResult {
+    ObjectStatus status;
+    Slice reason; /* for the user; may be empty. Borrowed for the callback */
+} ObjectResult;
+
+/* Who asks, and of which bucket. It outlives the operations that point to it. */
+typedef struct ObjectAccess {
+    struct JetStream *js; /* of the caller's worker */
+    Account *account;
+    Port *user;   /* whose Rights apply */
+    Slice bucket; /* the stream is OBJ_<bucket> */
+} ObjectAccess;
+
+typedef enum ObjectRight {
+    MAY_READ, /* and list */
+    MAY_WRITE,
+    MAY_CREATE_BUCKET,
+    MAY_DELETE_BUCKET,
+    MAY_CONFIGURE_BUCKET,
+    MAY_LIST_BUCKETS,
+} ObjectRight;
+
+/* name: of the object, for MAY_WRITE. */
+bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
+
+typedef struct ObjectPair {
+    Slice name, value;
+} ObjectPair;
+
+typedef struct ObjectPairs {
+    const ObjectPair *at;
+    size_t len;
+} ObjectPairs;
+
+/* What a writer says about an object. */
+typedef struct ObjectAttributes {
+    ObjectPairs headers; /* Content-Type and its kin */
+    ObjectPairs metadata, tags;
+} ObjectAttributes;
+
+typedef struct ObjectChecksum {
+    DigestKind kind;   /* DIGEST_NONE: there is none */
+    bool is_composite; /* a checksum of the parts' checksums */
+    Slice text;        /* base64; a composite one ends in "-<parts>" */
+} ObjectChecksum;
+
+typedef struct ObjectPartInfo {
+    uint32_t number;
+    uint64_t size;
+    Slice checksum; /* base64, or empty */
+} ObjectPartInfo;
+
+/* An object's description. */
+typedef struct ObjectInfo {
+    Slice name, nuid;
+    Slice digest; /* "SHA-256=<base64>" */
+    Slice etag;   /* without quotes; made from the digest if a NATS client wrote the object */
+    uint64_t size, chunks;
+    ObjectAttributes attributes;
+    ObjectChecksum checksum;
+    const ObjectPartInfo *parts; /* of a multipart upload */
+    size_t part_count;
+    bool is_deleted;
+    Slice link_bucket, link_name; /* empty: it is no link */
+    uint64_t seq;                 /* of the message, as is time_ns */
+    int64_t time_ns;
+} ObjectInfo;
+
+/* Its texts lie in json or in arena. Leaves seq and time_ns 0. */
+MUST_CHECK Status object_info_parse(Slice json, Arena *arena, ObjectInfo *out_info);
+void object_info_write(Buf *out, Slice bucket, const ObjectInfo *info);
+
+/* What a write demands of the current object. Zeroed: nothing. */
+typedef struct ObjectCondition {
+    bool must_be_absent;
+    Slice etag; /* without quotes; "*": any */
+} ObjectCondition;

@@ -1,0 +1,62 @@
+/* ObjectCall: an internal request to the leader of a bucket, on this server or another. It is
+ * routed as an ApiCall, but no client can send one or read its answer. Permissions are the sender's
+ * job.
+ *
+ * Calls that one worker sends to one leader arrive in order. A change of leader may drop or
+ * overtake some, so writes say where they belong. */
+#pragma once
+
+#include "jetstream/call/call.h"
+#include "jetstream/object/object.h"
+
+/* Bytes of an object, passed by reference within a server. */
+typedef struct ObjectChunk {
+    Slice bytes;
+    Shared *owner; /* NULL: bytes are borrowed for the call */
+} ObjectChunk;
+
+/* The content of a request or an answer. */
+typedef struct ObjectMessage {
+    Slice body; /* packed (index/packed.h); its verb knows the fields */
+    const ObjectChunk *chunks;
+    size_t chunk_count;
+} ObjectMessage;
+
+typedef enum VerbKind {
+    VERB_WRITES,        /* never sent twice: a lost answer is OBJECT_OUTCOME_UNKNOWN */
+    VERB_REPEATABLE,    /* goes to the next leader by itself */
+    VERB_READS,         /* likewise, and sees every write that was acknowledged before it */
+    VERB_READS_REPLICA, /* runs on a replica of this server if there is one; after OBJECT_NOT_DONE
+                           from that, on the leader */
+} VerbKind;
+
+typedef struct ObjectVerb {
+    Slice name; /* on the wire */
+    VerbKind kind;
+    /* On the stream's home. Takes call, and ends it with one object_answer, now or later. request
+     * lives as long as call. */
+    void (*run)(ApiCall *call, Stream *stream, const ObjectMessage *request);
+} ObjectVerb;
+
+/* Each ends with NULL. */
+extern const ObjectVerb *const OBJECT_READ_VERBS[],
+    *const OBJECT_WRITE_VERBS[], *const OBJECT_UPLOAD_VERBS[], *const OBJECT_BUCKET_VERBS[];
+
+/* answer may be NULL, and is borrowed. Frees call. */
+void object_answer(ApiCall *call, ObjectResult result, const ObjectMessage *answer);
+/* The result for a write that the stream has refused. */
+ObjectResult object_result_of(ApiError error);
+
+/* Embedded in its owner. Zeroed, it is idle. */
+typedef struct ObjectCall ObjectCall;
+struct ObjectCall {
+    /* Once for each send. answer is borrowed, and empty if the leader has not answered. */
+    void (*done)(ObjectCall *call, ObjectResult result, const ObjectMessage *answer);
+    struct OpenCall *open; /* private; NULL: idle */
+};
+
+/* Copies what it needs. With call NULL nobody waits for the answer. */
+void object_call_send(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
+                      const ObjectMessage *request);
+/* done is not called. The leader may still act. Harmless when idle. */
+void object_call_cancel(ObjectCall *call);

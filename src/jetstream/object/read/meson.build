@@ -1,0 +1,3 @@
+jetstream_sources += files(
+  'read_verbs.c',
+)

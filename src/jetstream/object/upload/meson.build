@@ -1,0 +1,3 @@
+jetstream_sources += files(
+  'upload_verbs.c',
+)

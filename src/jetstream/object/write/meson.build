@@ -1,0 +1,3 @@
+jetstream_sources += files(
+  'write_verbs.c',
+)
