@@ -13,10 +13,15 @@ unsigned auth_connection(Slice name) {
     static const struct {
         const char *name;
         AuthConnection way;
-    } known[] = {{"STANDARD", AUTH_STANDARD}, {"WEBSOCKET", AUTH_WEBSOCKET},
-                 {"LEAFNODE", AUTH_LEAFNODE}, {"LEAFNODE_WS", AUTH_LEAFNODE_WEBSOCKET},
-                 {"MQTT", AUTH_MQTT},         {"MQTT_WS", AUTH_MQTT_WEBSOCKET},
-                 {"IN_PROCESS", AUTH_ELSE},   {"INPROCESS", AUTH_ELSE}};
+    } known[] = {{"STANDARD", AUTH_STANDARD},
+                 {"WEBSOCKET", AUTH_WEBSOCKET},
+                 {"LEAFNODE", AUTH_LEAFNODE},
+                 {"LEAFNODE_WS", AUTH_LEAFNODE_WEBSOCKET},
+                 {"MQTT", AUTH_MQTT},
+                 {"MQTT_WS", AUTH_MQTT_WEBSOCKET},
+                 {"IN_PROCESS", AUTH_ELSE},
+                 {"INPROCESS", AUTH_ELSE},
+                 {"S3", AUTH_S3}};
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
         if (slice_equal_ignoring_case(name, slice_of_text(known[i].name)))
             return known[i].way;
@@ -34,6 +39,8 @@ static const Login *login_of(const Credentials *credentials, unsigned way) {
         door = &credentials->doors[AUTH_DOOR_WEBSOCKET];
     else if (way & (AUTH_MQTT | AUTH_MQTT_WEBSOCKET))
         door = &credentials->doors[AUTH_DOOR_MQTT];
+    else if (way & AUTH_S3)
+        door = &credentials->doors[AUTH_DOOR_S3];
     bool overrides =
         door && (door->no_auth_user || (has_own(door) && way != AUTH_LEAFNODE_WEBSOCKET));
     return overrides ? door : &credentials->top;
@@ -70,12 +77,15 @@ static bool is_delegated(const CalloutOptions *callout, const AuthUser *user, un
            (way & (AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET));
 }
 
+bool auth_needs_callout(const Credentials *credentials, const AuthUser *user, AuthConnection way) {
+    const CalloutOptions *callout = &credentials->callout;
+    return callout->issuer.len > 0 && !callout_spares(callout, user->name) &&
+           is_delegated(callout, user, way);
+}
+
 const AuthUser *auth_anonymous(const Credentials *credentials, AuthConnection way) {
     const AuthUser *user = login_of(credentials, way)->no_auth_user;
-    const CalloutOptions *callout = &credentials->callout;
-    if (user && !user->needs_proxy &&
-        (callout->issuer.len == 0 || callout_spares(callout, user->name) ||
-         !is_delegated(callout, user, way)))
+    if (user && !user->needs_proxy && !auth_needs_callout(credentials, user, way))
         return user;
     return auth_is_required(credentials, way) ? NULL : &credentials->anonymous;
 }

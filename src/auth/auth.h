@@ -31,7 +31,8 @@ typedef enum AuthConnection {
     AUTH_LEAFNODE_WEBSOCKET = 8,
     AUTH_ELSE = 16,
     AUTH_MQTT = 32,
-    AUTH_MQTT_WEBSOCKET = 64
+    AUTH_MQTT_WEBSOCKET = 64,
+    AUTH_S3 = 128
 } AuthConnection;
 
 typedef struct Trust Trust;
@@ -59,7 +60,16 @@ typedef struct DoorLogin {
     Slice user, password, token, no_auth_user;
     double timeout_s; /* 0 = as at the top level */
 } DoorLogin;
-typedef enum AuthDoor { AUTH_DOOR_WEBSOCKET, AUTH_DOOR_MQTT, AUTH_DOORS } AuthDoor;
+typedef enum AuthDoor { AUTH_DOOR_WEBSOCKET, AUTH_DOOR_MQTT, AUTH_DOOR_S3, AUTH_DOORS } AuthDoor;
+
+/* An entry of the S3 port's keys (access_key.h). It stands for a user of the table, or with
+ * operators for a JWT. With neither it stands for the clients that need no user name: those of the
+ * token, or of a server without logins. */
+typedef struct AccessKey {
+    Slice id, secret;
+    Slice user; /* a name or a public key */
+    Slice jwt;
+} AccessKey;
 
 typedef struct AuthOptions {
     const UserOptions *users;
@@ -70,11 +80,16 @@ typedef struct AuthOptions {
     const CalloutOptions *callout;          /* NULL = the table decides who comes in */
     Trust *trust; /* NULL = no operators; referenced. With it, only JWTs count */
     DoorLogin doors[AUTH_DOORS];
+    const AccessKey *access_keys;
+    size_t access_key_count;
     const Slice *proxies; /* public keys of trusted proxies */
     size_t proxy_count;
     bool needs_proxy;    /* proxy_required of the token and of the doors' own logins */
     size_t open_account; /* of those who come in where no login is required */
 } AuthOptions;
+
+/* The no_auth_user that the server adds when only the system account has users. */
+#define AUTH_IMPLICIT_USER "$G.anonymous"
 
 typedef struct Credentials Credentials;
 
@@ -90,12 +105,14 @@ typedef struct AuthUser {
     JwtUser *token;           /* NULL = of the table; else the connection owns it: auth_release */
 } AuthUser;
 
-/* Later users of the same name or key replace earlier ones. ERR_NOT_FOUND: no_auth_user is no user.
- * ERR_SYNTAX: a subject of a permission is invalid. out_error gets "no_auth_user: \"x\" not present
- * as user ..." and the like. */
+/* Later users of the same name or key replace earlier ones. ERR_NOT_FOUND: no_auth_user is no user,
+ * or an access key has none. ERR_SYNTAX: a subject of a permission or the JWT of an access key is
+ * invalid. out_error gets "no_auth_user: \"x\" not present as user ..." and the like. */
 MUST_CHECK Status credentials_new(const AuthOptions *options, Buf *out_error,
                                   Credentials **out_credentials);
 void credentials_free(Credentials *credentials);
+/* Not 0, and never that of other Credentials: for those who remember what these have decided. */
+uint64_t credentials_id(const Credentials *credentials);
 
 /* INFO auth_required; with it a client must authenticate before it does anything else. */
 bool auth_is_required(const Credentials *credentials, AuthConnection way);

@@ -2,8 +2,12 @@
 #include <string.h>
 
 #include "auth/credentials_private.h"
+#include "auth/secret.h"
 #include "auth/trust.h"
 #include "base/mem.h"
+#include "io/atomic_count.h"
+
+static AtomicCount last_id;
 
 static Slice copy(Slice slice) {
     return slice_from(mem_copy(slice.ptr, slice.len), slice.len);
@@ -93,6 +97,52 @@ static Status fill_login(Credentials *credentials, const AuthOptions *options,
                             &login->own.permissions);
 }
 
+static Status check_key_jwt(Slice jwt, Buf *why) {
+    Arena *arena = arena_new_small();
+    UserClaims claims;
+    buf_append_lit(why, "its jwt is not a user's: ");
+    const Status status = claims_read_user(jwt, arena, why, &claims);
+    arena_free(arena);
+    return status == OK ? OK : ERR_SYNTAX;
+}
+
+static Status check_key(const Credentials *credentials, const AccessKey *key, Buf *why) {
+    if (secret_is_hash(key->secret)) {
+        buf_append_lit(why, "signatures need the secret itself, not a bcrypt hash");
+        return ERR_SYNTAX;
+    }
+    if (credentials->trust && key->jwt.len)
+        return check_key_jwt(key->jwt, why);
+    if (credentials->trust)
+        buf_append_lit(why, "with an operator it needs a jwt");
+    else if (key->jwt.len)
+        buf_append_lit(why, "a jwt needs an operator");
+    else if (access_key_user(credentials, key))
+        return OK;
+    else if (key->user.len)
+        buf_printf(why, "there is no user \"%.*s\"", SLICE_ARG(key->user));
+    else
+        buf_append_lit(why, "it needs a user");
+    return ERR_NOT_FOUND;
+}
+
+static Status add_key(Credentials *credentials, const AccessKey *from, Buf *out_error) {
+    Arena *arena = credentials->arena;
+    AccessKey *key = arena_alloc(arena, sizeof *key);
+    *key = (AccessKey){.id = arena_copy(arena, from->id),
+                       .secret = arena_copy(arena, from->secret),
+                       .user = arena_copy(arena, from->user),
+                       .jwt = arena_copy(arena, slice_trim(from->jwt))};
+    Buf why = {0};
+    const Status status = check_key(credentials, key, &why);
+    if (status == OK)
+        (void)map_put(&credentials->access_keys, key->id, key);
+    else if (out_error)
+        buf_printf(out_error, "s3 key \"%.*s\": %s", SLICE_ARG(key->id), buf_text(&why));
+    buf_done(&why);
+    return status;
+}
+
 static Status fill(Credentials *credentials, const AuthOptions *options, Buf *out_error) {
     const DoorLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
     credentials->arena = arena_new_small();
@@ -113,6 +163,8 @@ static Status fill(Credentials *credentials, const AuthOptions *options, Buf *ou
     for (size_t i = 0; i < AUTH_DOORS && status == OK; i++)
         status =
             fill_login(credentials, options, &options->doors[i], out_error, &credentials->doors[i]);
+    for (size_t i = 0; i < options->access_key_count && status == OK; i++)
+        status = add_key(credentials, &options->access_keys[i], out_error);
     return status;
 }
 
@@ -123,8 +175,13 @@ Status credentials_new(const AuthOptions *options, Buf *out_error, Credentials *
         credentials_free(credentials);
         return status;
     }
+    credentials->id = atomic_count_add(&last_id, 1);
     *out_credentials = credentials;
     return OK;
+}
+
+uint64_t credentials_id(const Credentials *credentials) {
+    return credentials->id;
 }
 
 static void free_users(Map *users) {
@@ -140,6 +197,7 @@ void credentials_free(Credentials *credentials) {
         return;
     free_users(&credentials->users);
     free_users(&credentials->keys);
+    map_done(&credentials->access_keys);
     trust_unref(credentials->trust);
     arena_free(credentials->arena);
     done_user(&credentials->top.own);

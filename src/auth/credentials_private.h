@@ -13,13 +13,20 @@ typedef struct Login {
 } Login;
 
 struct Credentials {
-    Map users; /* name -> AuthUser, each owned with its texts */
-    Map keys;  /* public key -> AuthUser, the same */
+    Map users;       /* name -> AuthUser, each owned with its texts */
+    Map keys;        /* public key -> AuthUser, the same */
+    Map access_keys; /* id -> AccessKey, in arena */
     AuthUser anonymous;
     Login top, doors[AUTH_DOORS];
     ClaimList proxies;      /* in arena */
     Trust *trust;           /* NULL = no operators */
     CalloutOptions callout; /* with an issuer, if there is one; texts in arena */
     Arena *arena;
+    uint64_t id;
     bool is_required;
 };
+
+/* The callout of the configuration decides about clients that claim to be this user. */
+bool auth_needs_callout(const Credentials *credentials, const AuthUser *user, AuthConnection way);
+/* Of a key without a JWT; NULL: there is none. */
+const AuthUser *access_key_user(const Credentials *credentials, const AccessKey *key);

@@ -103,7 +103,8 @@ static Status check_coming(const TokenClaim *claim, const UserClaims *user, int6
     }
     if (grant->connections && !(grant->connections & claim->way))
         return deny(why, "Connection type not allowed");
-    if (!grant->is_bearer && !claim->is_vouched && check_signature(claim, user, why) != OK)
+    if (!grant->is_bearer && !claim->is_vouched && !claim->is_configured &&
+        check_signature(claim, user, why) != OK)
         return ERR_DENIED;
     if (check_source(&grant->sources, claim->address, why) != OK)
         return ERR_DENIED;
@@ -166,7 +167,7 @@ static Status read_claims(const TokenClaim *claim, JwtUser *user, Buf *why) {
     return claims_read_user(user->text, user->arena, why, &user->claims);
 }
 
-static Slice account_key(const UserClaims *claims) {
+Slice jwt_user_account_key(const UserClaims *claims) {
     return claims->issuer_account.len ? claims->issuer_account : claims->jwt.issuer;
 }
 
@@ -179,7 +180,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     if (status != OK)
         return status;
     const UserClaims *claims = &user->claims;
-    Slice key = account_key(claims);
+    Slice key = jwt_user_account_key(claims);
     if (!nkey_is_public(key, NKEY_ACCOUNT))
         return deny(why, "User JWT was issued by no account");
     const AccountJwt *account = trust_find_account(trust, key, &index);
@@ -274,10 +275,10 @@ Status jwt_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena, B
     JwtUser *user = user_of(claim);
     const Status status = make(trust, claim, arena, out_why, out_account, user);
     const UserClaims *claims = &user->claims;
-    if (status != OK && out_why->len && nkey_is_public(account_key(claims), NKEY_ACCOUNT))
+    if (status != OK && out_why->len && nkey_is_public(jwt_user_account_key(claims), NKEY_ACCOUNT))
         buf_printf(out_why, " (user \"%.*s\" %.*s, account %.*s)",
                    SLICE_ARG(slice_first(claims->jwt.name, 64)), SLICE_ARG(claims->jwt.subject),
-                   SLICE_ARG(account_key(claims)));
+                   SLICE_ARG(jwt_user_account_key(claims)));
     return give(status, user, out_user);
 }
 

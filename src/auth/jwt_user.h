@@ -28,6 +28,7 @@ typedef struct TokenClaim {
     int64_t now_s;         /* Unix time */
     bool is_proxied;       /* it came through a trusted proxy */
     bool is_vouched;       /* a callout has answered with it: nothing is to be signed */
+    bool is_configured;    /* an access key has it, whose secret was proven: likewise */
     const JwtUser *before; /* NULL, or who it is since it was let in: then only what accounts and
                                 operators may have changed is checked */
 } TokenClaim;
@@ -47,6 +48,8 @@ MUST_CHECK Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_
 /* A callout has answered with this JWT. The user goes by the JWT's name, else by the one that
  * it claimed. In the callout's own account it can neither ask nor listen. */
 void jwt_user_vouch(JwtUser *user, Slice claimed, bool is_beside_callout);
+/* The public key of the account that the claims name. */
+Slice jwt_user_account_key(const UserClaims *claims);
 /* When to compare until_s with the clock again, which may be set meanwhile. Its hours end on time.
  * For an expiry it counts whole seconds, as nats-server does, so that clients with the same one do
  * not all come back at one instant. */

@@ -1,4 +1,5 @@
 auth_sources = files(
+  'access_key.c',
   'auth.c',
   'callout.c',
   'callout_call.c',

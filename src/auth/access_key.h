@@ -1,0 +1,37 @@
+/* Access keys: logins that prove a secret by a signature, as S3's do, so the server needs the
+ * secret itself. An access key is an entry of AuthOptions.access_keys, or the name of a user with a
+ * plain password. With a plain token, every other name is a key whose secret is the token. */
+#pragma once
+
+#include "auth/auth.h"
+
+typedef enum KeyKind {
+    KEY_UNKNOWN,
+    KEY_SIGNS, /* the request must be signed with the secret */
+    KEY_OPEN,  /* the server has no logins, so there is no secret to check */
+} KeyKind;
+
+/* What a key stands for. All is borrowed from the credentials. */
+typedef struct KeyHolder {
+    KeyKind kind;
+    Slice secret;
+    const AuthUser *user; /* NULL: it has a JWT */
+    Slice jwt;
+    const char *why_unknown; /* for the log; static */
+} KeyHolder;
+
+KeyHolder access_key_find(const Credentials *credentials, Slice id);
+/* Who sends requests without a signature: the no_auth_user (KEY_SIGNS, without a secret), anybody
+ * (KEY_OPEN) or nobody. */
+KeyHolder access_key_find_anonymous(const Credentials *credentials);
+
+/* Decides about a holder who has proven the secret, as auth_check does about a client. claim has
+ * the address and the arena. The result is AUTH_GRANTED (release out_user with auth_release),
+ * AUTH_ASK_ACCOUNT (with out_account) or AUTH_DENIED; out_why explains the last two for the log.
+ * A JWT takes about 0.3 ms. */
+AuthVerdict access_key_admit(const Credentials *credentials, const KeyHolder *holder,
+                             const AuthClaim *claim, const AuthUser **out_user, Slice *out_account,
+                             Buf *out_why);
+/* The index of the holder's account, without any check. False: it is not known here. */
+bool access_key_account(const Credentials *credentials, const KeyHolder *holder, Arena *arena,
+                        size_t *out_index);
