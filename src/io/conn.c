@@ -145,6 +145,10 @@ void conn_reset_after_flush(Conn *conn) {
 }
 
 void conn_end_by_peer(Conn *conn) {
+    if (conn->ops->on_input_end) {
+        conn->ops->on_input_end(conn);
+        return;
+    }
     if (!conn_has_output(conn) || conn->blocked_since_ns != 0) {
         conn_close(conn, CONN_END_PEER);
         return;

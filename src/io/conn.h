@@ -55,6 +55,11 @@ typedef struct ConnOps {
     /* Output was dropped, as the peer has closed. The connection stays open until what the peer
      * sent before has been read, which a pause may put off for long. NULL = no matter. */
     void (*on_output_dropped)(Conn *conn);
+
+    /* The peer sends no more, and all that it sent was offered. It may still read, so closing is
+     * left to the owner. Not called during a pause, and may be repeated. NULL = the connection
+     * closes, and output that the socket does not take at once is dropped. */
+    void (*on_input_end)(Conn *conn);
 } ConnOps;
 
 typedef struct ConnCodec ConnCodec;

@@ -266,9 +266,16 @@ static bool tell_of_handshake(Conn *conn, const char *why) {
 }
 
 void conn_end_with_codec(Conn *conn) {
-    if (conn->state == CONN_OPEN && conn->codec && conn->codec->has_seen_end &&
-        !(conn_is_paused(conn) && conn->kept.len))
+    if (conn->state != CONN_OPEN || conn->codec == NULL || !conn->codec->has_seen_end)
+        return;
+    if (conn->ops->on_input_end && conn->end == CONN_END_PEER) {
+        if (conn_is_paused(conn))
+            conn->is_kept_due = true; /* so that the end of the pause leads here again */
+        else
+            conn->ops->on_input_end(conn);
+    } else if (!(conn_is_paused(conn) && conn->kept.len)) {
         conn_end_after_flush(conn, conn->end);
+    }
 }
 
 Status conn_act_on_coded(Conn *conn, Slice coded) {
