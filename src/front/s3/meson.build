@@ -1,6 +1,10 @@
 # The S3 port: HTTP, XML and signatures. src/jetstream/object stores and reads.
-s3_sources = []
-s3_tests = []
+s3_sources = files(
+  's3_xml.c',
+)
+s3_tests = files(
+  's3_xml_test.c',
+)
 subdir('auth')
 subdir('read')
 subdir('write')

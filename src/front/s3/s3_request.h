@@ -45,18 +45,24 @@ typedef struct S3RequestOps {
 struct S3Request {
     Worker *home;
     Arena *arena; /* lives as long as the request, as do all slices here */
+    struct S3Connection *connection;
     const struct S3Options *options;
     S3Method method;
     Slice raw_path, raw_query; /* as sent */
-    ObjectPairs headers;       /* names in lower case */
-    ObjectPairs parameters;    /* decoded */
-    Slice bucket, key;         /* as the client spells them, decoded */
-    bool has_length;           /* of the payload */
+    Slice host;                /* the Host header */
+    bool is_virtual_hosted;    /* host names the bucket */
+    /* Names are in lower case and values trimmed. A repeated header is one pair, with commas
+     * between its values. */
+    ObjectPairs sent_headers;
+    ObjectPairs headers;    /* those, and the "x-amz-" parameters that stand for headers */
+    ObjectPairs parameters; /* decoded, in the order of the URL */
+    Slice bucket, key;      /* as the client spells them, decoded */
+    bool has_length;        /* of the payload */
     uint64_t length;
     ObjectAccess access;
-    Slice owner;           /* the user's account, for <Owner> */
-    struct S3Login *login; /* auth/s3_login.h */
-    struct S3Body *body;   /* auth/s3_body.h */
+    Slice owner;         /* the user's account, for <Owner> */
+    struct S3Cors *cors; /* bucket/s3_cors.h */
+    struct S3Body *body; /* auth/s3_body.h */
     const S3Operation *operation;
     /* The operation sets these two. */
     const S3RequestOps *ops;
@@ -68,9 +74,13 @@ const Slice *s3_header(const S3Request *request, Slice name);
 const Slice *s3_parameter(const S3Request *request, Slice name);
 /* The NATS name for either spelling of a bucket, in arena. False: it is valid in neither. */
 bool s3_bucket_name(Slice spelled, Arena *arena, Slice *out_bucket);
+/* How listings show a NATS name: with dots for underscores if that is a valid S3 name. */
+Slice s3_bucket_spelling(Arena *arena, Slice bucket);
+/* Whether it follows S3's rules for the names of new buckets. */
+bool s3_bucket_name_is_standard(Slice spelled);
 
 /* Sends "100 Continue" if the client waits for it, and begins to call on_body. Until then no byte
- * of the body is read. */
+ * of the body is read. No callback comes inside these two calls, and none after a response. */
 void s3_read_body(S3Request *request);
 void s3_resume_body(S3Request *request);
 /* Reads a body of at most S3_XML_BYTES_MAX, verifies its digests and parses it. If all is well it
@@ -78,8 +88,15 @@ void s3_resume_body(S3Request *request);
 struct XmlElement;
 void s3_read_xml(S3Request *request, void (*then)(S3Request *, const struct XmlElement *root));
 
-/* Adds a header to the response. Control characters and bytes outside ASCII are encoded. */
+/* Adds a header to the response. A value with control characters is encoded as RFC 2047 says, as
+ * is one of "x-amz-meta-" with bytes outside ASCII. */
 void s3_add_header(S3Request *request, Slice name, Slice value);
+void s3_add_time_header(S3Request *request, Slice name, int64_t time_ns);
+/* The same for a header that an error response keeps. */
+void s3_add_lasting_header(S3Request *request, Slice name, Slice value);
+/* "Sun, 06 Nov 1994 08:49:37 GMT" */
+void s3_write_http_date(Buf *out, int64_t time_ns);
+/* Without a body. */
 void s3_respond(S3Request *request, unsigned status);
 /* xml: the document without its declaration. */
 void s3_respond_xml(S3Request *request, Slice xml);
@@ -91,8 +108,10 @@ bool s3_send(S3Request *request, ObjectChunk bytes);
  * s3_respond_xml and the errors then make its body. */
 void s3_keep_waiting(S3Request *request);
 
+/* Adds an element to the XML of an s3_fail that follows. */
+void s3_add_error_detail(S3Request *request, const char *name, Slice text);
 /* At any time, and harmless after a response. After s3_respond_stream the connection closes short
- * of the length. message NULL: the error's usual one. Headers that were added are dropped. */
+ * of the length. format NULL: the error's usual one. Headers that were added are dropped. */
 void s3_fail(S3Request *request, S3Error error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void s3_fail_with(S3Request *request, ObjectResult result);
