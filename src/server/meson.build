@@ -7,7 +7,7 @@ subdir('config')
 # http_client.c loads libcurl when it is needed, so only its header is used here.
 curl_header = dependency('libcurl', version: '>=7.87').partial_dependency(compile_args: true)
 
-server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, websocket_dep, options_dep]
+server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
 foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command', 'store_dir']
@@ -40,6 +40,7 @@ server_sources = files(
   'server_rearrange.c',
   'server_rejoin.c',
   'server_reload.c',
+  'server_s3.c',
   'server_shutdown.c',
   'server_store.c',
   'server_takeover.c',

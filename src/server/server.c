@@ -188,6 +188,8 @@ void server_on_store(Server *server) {
     if (server->main->leafnodes != NULL)
         leafnodes_start(server->main->leafnodes);
     account_directory_start(server->directory);
+    if (server->s3 != NULL)
+        s3_port_start(server->s3);
     LOG_INFO("Listening for client connections on", "%.*s:%u", SLICE_ARG(server->options->host),
              server->facts.port);
     server_log_tls(server);
@@ -205,6 +207,7 @@ static void stop(Server *server) {
     server_end_store(server);
     if (server->workers_run)
         workers_join(server->all);
+    s3_port_close(server->s3);
     dial_give_up_lookups();
     offload_stop(server->lookups);
     offload_stop(server->reloader);
@@ -236,6 +239,7 @@ static void stop(Server *server) {
         if (server->all[i]->bus != NULL)
             bus_free(server->all[i]->bus);
     hash_checks_free(server->hash_checks);
+    s3_port_free(server->s3);
     staples_free(server->staples);
     ocsp_peers_free(server->ocsp_peers);
     if (server->all != NULL)

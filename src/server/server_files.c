@@ -71,6 +71,12 @@ static void append_ports(Buf *out, const Server *server) {
                    websocket_door_host(server->websocket), websocket_door_port(server->websocket));
         buf_append_lit(out, "\"]");
     }
+    if (server->s3 != NULL) {
+        buf_append_lit(out, ",\"s3\":[\"");
+        append_url(out, options->s3.tls.is_set ? "https" : "http",
+                   listener_host(s3_port_listener(server->s3)), server->varz.s3_port);
+        buf_append_lit(out, "\"]");
+    }
     if (server->leaf_listener != NULL) {
         buf_append_lit(out, ",\"leafnodes\":[\"");
         append_url(out, options->leafnodes.tls.is_set ? "tls" : "nats",

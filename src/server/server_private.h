@@ -7,6 +7,7 @@
 #include "front/client/clients.h"
 #include "front/http/http_server.h"
 #include "front/mqtt/mqtt_door.h"
+#include "front/s3/s3_port.h"
 #include "front/websocket/websocket_door.h"
 #include "io/listener.h"
 #include "io/offload.h"
@@ -55,6 +56,7 @@ struct Server {
     WebSocketDoor *websocket; /* NULL: none */
     MqttDoor *mqtt;           /* NULL: none */
     Listener *mqtt_listener;  /* NULL: none */
+    S3Port *s3;               /* NULL: none */
     Listener *leaf_listener;  /* NULL: none */
     LeafFacts leaf_facts;
     Listener *cluster_listener, *gateway_listener; /* NULL: none */
@@ -222,6 +224,11 @@ void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 /* By a reload, once the options are the server's. */
 void server_configure_mqtt(Server *server, const Reloaded *reloaded);
 void server_close_mqtt_door(Server *server);
+
+/* The same three for S3. */
+MUST_CHECK Status server_open_s3(Server *server);
+void server_configure_s3(Server *server, const Reloaded *reloaded);
+void server_close_s3_listener(Server *server);
 
 /* Listens for leafnodes and makes them known to every worker, where the options say so; after the
  * clients were made. */

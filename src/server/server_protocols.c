@@ -57,6 +57,7 @@ static const Protocol PROTOCOLS[] = {
     {.listen = open_nats, .close = close_nats},
     {.listen = server_open_websocket, .close = close_websocket},
     {.listen = server_open_mqtt, .reload = server_configure_mqtt, .close = server_close_mqtt_door},
+    {.listen = server_open_s3, .reload = server_configure_s3, .close = server_close_s3_listener},
     {.open_links = server_open_cluster,
      .compare = server_compare_cluster,
      .reload = server_configure_cluster,

@@ -130,6 +130,11 @@ void wiring_auth_options(const Options *options, AuthOptions *out) {
         out->doors[AUTH_DOOR_WEBSOCKET] = options->websocket.login;
     if (options->mqtt.port != 0)
         out->doors[AUTH_DOOR_MQTT] = options->mqtt.login;
+    if (options->s3.port != 0) {
+        out->doors[AUTH_DOOR_S3].no_auth_user = options->s3.no_auth_user;
+        out->access_keys = options->s3.keys;
+        out->access_key_count = options->s3.key_count;
+    }
 }
 
 /* Whole pages, within what the log can do. */

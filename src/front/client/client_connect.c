@@ -329,7 +329,7 @@ void client_bind(Client *client, const AuthUser *user) {
     client->account = bus_account(clients->home->bus, user->account);
     clients->by_account[user->account].open++;
     list_push_back(clients->members[user->account], &client->account_link);
-    clients_post_account(clients, client, ACCOUNT_JOIN);
+    clients_post_account(clients, client->cid, user->account, ACCOUNT_JOIN);
     if (user->permissions && permissions_responses(user->permissions, &max, &expire_ns))
         client->responses = responses_new(max, expire_ns);
     client_apply_limits(client);
@@ -343,7 +343,7 @@ void client_unbind(Client *client) {
     client->responses = NULL;
     clients->by_account[account_index(client->account)].open--;
     list_remove(&client->account_link);
-    clients_post_account(clients, client, ACCOUNT_LEAVE);
+    clients_post_account(clients, client->cid, account_index(client->account), ACCOUNT_LEAVE);
     auth_release(client->user);
     client->user = NULL;
     client_update_expiry(client);
@@ -371,7 +371,6 @@ void client_rebind(Client *client, const AuthUser *user) {
 
 void client_connect_as(Client *client, const AuthUser *user) {
     Clients *clients = client->clients;
-    const ClientOptions *options = clients->options;
 
     if (!client_may_be(client, user)) {
         CLIENT_LOG(client, LOG_ERROR,
@@ -382,10 +381,8 @@ void client_connect_as(Client *client, const AuthUser *user) {
         return;
     }
     client_bind(client, user);
-    bool is_limited = user->account < options->account_limit_count &&
-                      options->account_limits[user->account].has_max_connections;
-    if (is_limited) {
-        clients_post_account(clients, client, ACCOUNT_ASK);
+    if (clients_account_is_limited(clients, user->account)) {
+        clients_post_account(clients, client->cid, user->account, ACCOUNT_ASK);
         conn_pause_reading(&client->conn, PAUSE_LOGIN);
         return;
     }

@@ -29,6 +29,11 @@ bool client_hold_for_account(Client *client, Slice json, Slice account) {
 }
 
 void clients_retry(Clients *clients, uint64_t cid) {
+    RequestClient *request_client = request_client_find(clients, cid);
+    if (request_client) {
+        request_client->ops->resume(request_client);
+        return;
+    }
     Client *client = map64_get(&clients->by_cid, cid);
     if (!client || !client_is_open(client))
         return;

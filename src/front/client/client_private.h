@@ -8,6 +8,7 @@
 #include "bus/trace_report.h"
 #include "front/client/client.h"
 #include "front/client/clients.h"
+#include "front/client/request_client.h"
 #include "front/client/sub_table.h"
 #include "io/broadcast.h"
 #include "io/clock.h"
@@ -136,7 +137,8 @@ struct Clients {
     Credentials *credentials;
     NonceSecret nonce_secret;
     Map64 by_cid;
-    Map64 presences; /* by cid, of client_presence.c */
+    Map64 request_clients; /* by cid; not in stats.open */
+    Map64 presences;       /* by cid, of client_presence.c */
     ClientsStats stats;
     ClientsStats *by_account; /* of closed clients, and total */
     List **members;           /* by account: its clients here */
@@ -324,11 +326,21 @@ void client_trace_in(const Client *client, const NatsOp *op);
 void client_trace_out(const Client *client, Slice line);
 void client_trace_delsub(const Client *client, const Sub *sub);
 
+/* clients.c, on the main worker: counts a new connection for the worker that has the fewest. */
+Worker *clients_count_new(Clients *main);
+
+/* request_client.c. request_clients_next: *at begins at 0; NULL at the end. */
+RequestClient *request_clients_next(const Clients *clients, size_t *at);
+void request_client_on_verdict(RequestClient *client, size_t account, bool is_admitted);
+void request_client_close(RequestClient *client, CloseReason reason);
+void request_client_close_when_idle(RequestClient *client, CloseReason reason);
+
 /* clients_quota.c */
 typedef enum AccountEvent { ACCOUNT_JOIN, ACCOUNT_LEAVE, ACCOUNT_ASK } AccountEvent;
 /* Tells the main worker, which counts the connections of accounts. ACCOUNT_ASK, after ACCOUNT_JOIN:
- * client_on_account_verdict comes. */
-void clients_post_account(Clients *clients, const Client *client, AccountEvent event);
+ * client_on_account_verdict comes, or request_client_on_verdict. */
+void clients_post_account(Clients *clients, uint64_t cid, size_t account, AccountEvent event);
+bool clients_account_is_limited(const Clients *clients, size_t account);
 
 /* On the main worker, which has new options. */
 void clients_on_new_quotas(Clients *main);
@@ -338,6 +350,8 @@ void clients_on_new_quotas(Clients *main);
 ClosedClient *closed_client_new(const Client *client, CloseReason reason);
 /* Takes closed and posts it to the main worker, once the connection is gone. */
 void closed_client_send(Clients *clients, ClosedClient *closed);
+/* The same for a RequestClient. Copies info, whose reason is static. */
+void closed_client_send_info(Clients *clients, const ClientInfo *info);
 /* A connection that never became a client: only the count matters. */
 void closed_client_send_gone(Clients *clients);
 void closed_client_free(ClosedClient *closed);

@@ -85,6 +85,7 @@ void clients_free(Clients *clients) {
         client_discard(client);
     }
     map64_done(&clients->by_cid);
+    map64_done(&clients->request_clients);
     client_forget_presences(clients);
     if (clients->main)
         main_free(clients);
@@ -122,6 +123,14 @@ static unsigned quietest_worker(const Clients *clients) {
     return best;
 }
 
+Worker *clients_count_new(Clients *main) {
+    const unsigned to = quietest_worker(main);
+    main->main->open++;
+    main->main->open_by_worker[to]++;
+    main->stats.total++;
+    return main->home->all[to];
+}
+
 /* Handshakes cost the server more than those who ask for them. */
 static bool is_too_quick(Clients *main) {
     ClientsMain *own = main->main;
@@ -151,7 +160,6 @@ static void accept_any(Clients *main, const ClientProtocol *protocol, int fd, Co
     ASSERT_HOME(main);
     ClientsMain *own = main->main;
     AcceptMail *accepted = mem_zalloc(sizeof *accepted);
-    unsigned to = quietest_worker(main);
 
     accepted->mail.arrive = accept_arrives;
     accepted->protocol = protocol;
@@ -161,10 +169,7 @@ static void accept_any(Clients *main, const ClientProtocol *protocol, int fd, Co
     accepted->dialect = dialect;
     accepted->cid = ++own->last_cid;
     accepted->refusal = refusal_of(main, protocol->listener == LISTENER_NATS);
-    own->open++;
-    own->open_by_worker[to]++;
-    main->stats.total++;
-    worker_post(main->home, main->home->all[to], &accepted->mail);
+    worker_post(main->home, clients_count_new(main), &accepted->mail);
 }
 
 uint64_t clients_next_id(Clients *main) {

@@ -98,7 +98,7 @@ typedef struct ClientInfo {
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes, stalls;
     uint64_t subscriptions;
     Slice name, lang, version;
-    const char *type; /* static: "nats", "websocket" or "mqtt" */
+    const char *type; /* static: "nats", "websocket", "mqtt" or "s3" */
     Slice mqtt_id;
     TlsSession tls; /* version NULL: without */
     bool is_tls_first;
@@ -117,7 +117,8 @@ typedef struct ClientSubInfo {
     uint64_t msgs, max;
 } ClientSubInfo;
 
-/* On clients' worker. The cids for clients_find, in no order; how many. The caller frees them. */
+/* On clients' worker. The cids for clients_find and request_client_find, in no order; how many.
+ * The caller frees them. */
 size_t clients_list(const Clients *clients, uint64_t **out_cids);
 /* Visits some hundred of its subscriptions. True: those were the last. */
 bool client_each_sub_part(const Client *client, SubCursor *cursor,

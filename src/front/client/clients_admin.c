@@ -143,7 +143,11 @@ static void obey_tell(Clients *clients, Order *order) {
 static void obey_close_excess(Clients *clients, Order *order) {
     uint64_t cid, left = order->excess;
     void *client;
+    RequestClient *each;
 
+    /* These go first: they have no state to lose. */
+    for (size_t i = 0; left > 0 && (each = request_clients_next(clients, &i)); left--)
+        request_client_close_when_idle(each, CLOSE_MAX_CONNECTIONS);
     for (size_t i = 0; left > 0 && map64_next(&clients->by_cid, &i, &cid, &client);) {
         if (!client_is_open(client))
             continue;
@@ -221,8 +225,11 @@ void clients_tell(Clients *main, const ClientOptions *options) {
 static void obey_lame_duck(Clients *clients, Order *order) {
     uint64_t cid, now_ns = clients->home->now_ns;
     void *client;
+    RequestClient *each;
 
     clients->is_lame_duck = true;
+    for (size_t i = 0; (each = request_clients_next(clients, &i));)
+        request_client_close_when_idle(each, CLOSE_SHUTDOWN);
     for (size_t i = 0; map64_next(&clients->by_cid, &i, &cid, &client);)
         send_info_update(client);
     clients->closing_at = 0;
@@ -238,6 +245,12 @@ static Client *next_to_close(Clients *clients) {
             return client;
     }
     return NULL;
+}
+
+static void close_request_clients(Clients *clients) {
+    RequestClient *each;
+    for (size_t i = 0; (each = request_clients_next(clients, &i));)
+        request_client_close(each, CLOSE_SHUTDOWN);
 }
 
 /* Closes the share of this step; at the end of the time all the rest. */
@@ -257,7 +270,9 @@ void clients_on_closing_timer(Timer *timer) {
         client_close(client, CLOSE_SHUTDOWN, NULL);
         share--;
     }
-    if (clients->stats.open > 0)
+    if (left_ns == 0)
+        close_request_clients(clients);
+    else if (clients->stats.open + clients->request_clients.len > 0)
         timer_set(clients->home, timer, now_ns + step_ns);
 }
 
@@ -305,6 +320,7 @@ static void obey_shutdown(Clients *clients, Order *order) {
     void *client;
 
     timer_cancel(clients->home, &clients->closing_timer);
+    close_request_clients(clients);
     for (size_t i = 0; map64_next(&clients->by_cid, &i, &cid, &client);) {
         Client *each = client;
         each->conn.write_deadline_ns = order->grace_ns;
@@ -327,13 +343,19 @@ void clients_shutdown(Clients *main, uint64_t flush_ns, void (*done)(void *cooki
 
 static void obey_kick(Clients *clients, Order *order) {
     Client *client = map64_get(&clients->by_cid, order->cid);
+    RequestClient *request_client = request_client_find(clients, order->cid);
     if (client)
         client_close(client, CLOSE_KICKED, NULL);
+    else if (request_client)
+        request_client_close(request_client, CLOSE_KICKED);
 }
 
 static void obey_send_lame_duck(Clients *clients, Order *order) {
     Client *client = map64_get(&clients->by_cid, order->cid);
+    RequestClient *request_client = request_client_find(clients, order->cid);
     bool was_lame_duck = clients->is_lame_duck;
+    if (request_client)
+        request_client_close_when_idle(request_client, CLOSE_SHUTDOWN);
     if (!client)
         return;
     clients->is_lame_duck = true;

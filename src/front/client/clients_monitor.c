@@ -57,11 +57,14 @@ void client_info(const Client *client, ClientInfo *out) {
 
 size_t clients_list(const Clients *clients, uint64_t **out_cids) {
     ASSERT_HOME(clients);
-    uint64_t *cids = mem_alloc((clients->by_cid.len + 1) * sizeof *cids);
+    uint64_t *cids =
+        mem_alloc((clients->by_cid.len + clients->request_clients.len + 1) * sizeof *cids);
     size_t count = 0;
     void *client;
 
     for (size_t i = 0; map64_next(&clients->by_cid, &i, &cids[count], &client);)
+        count++;
+    for (size_t i = 0; map64_next(&clients->request_clients, &i, &cids[count], &client);)
         count++;
     *out_cids = cids;
     return count;
@@ -95,6 +98,7 @@ const Client *clients_find(const Clients *clients, uint64_t cid) {
 
 void clients_stats(const Clients *clients, ClientsStats *out) {
     *out = clients->stats;
+    out->open += clients->request_clients.len;
 }
 
 void clients_stats_add(ClientsStats *sum, const ClientsStats *more) {

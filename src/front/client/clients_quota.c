@@ -14,8 +14,8 @@ static uint64_t *open_of(Clients *main, size_t account) {
     return &own->open_by_account.at[account];
 }
 
-static bool has_limit(const Clients *main, size_t account) {
-    const ClientOptions *options = main->options;
+bool clients_account_is_limited(const Clients *clients, size_t account) {
+    const ClientOptions *options = clients->options;
     return account < options->account_limit_count &&
            options->account_limits[account].has_max_connections;
 }
@@ -26,7 +26,7 @@ static Slice name_of(const Clients *main, size_t account) {
 }
 
 static ConnectionRoom room_of(const Clients *main, size_t account) {
-    if (!has_limit(main, account))
+    if (!clients_account_is_limited(main, account))
         return (ConnectionRoom){UINT64_MAX, UINT64_MAX};
     return connection_counts_room(main->home->cluster, name_of(main, account), CONNECTION_CLIENT,
                                   main->options->account_limits[account].max_connections);
@@ -46,7 +46,11 @@ typedef struct AccountMail {
 
 static void verdict_arrives(Worker *here, Mail *mail) {
     AccountMail *asked = CONTAINER_OF(mail, AccountMail, mail);
-    client_on_account_verdict(here->clients, asked->cid, asked->is_admitted);
+    RequestClient *request_client = request_client_find(here->clients, asked->cid);
+    if (request_client)
+        request_client_on_verdict(request_client, asked->account, asked->is_admitted);
+    else
+        client_on_account_verdict(here->clients, asked->cid, asked->is_admitted);
     mem_free(asked);
 }
 
@@ -72,14 +76,11 @@ static void event_arrives(Worker *here, Mail *mail) {
     mem_free(news);
 }
 
-void clients_post_account(Clients *clients, const Client *client, AccountEvent event) {
+void clients_post_account(Clients *clients, uint64_t cid, size_t account, AccountEvent event) {
     Worker *home = clients->home;
     AccountMail *news = mem_alloc(sizeof *news);
-    *news = (AccountMail){.mail.arrive = event_arrives,
-                          .event = event,
-                          .cid = client->cid,
-                          .account = account_index(client->account),
-                          .from = home};
+    *news = (AccountMail){
+        .mail.arrive = event_arrives, .event = event, .cid = cid, .account = account, .from = home};
     worker_post(home, home->all[home->count], &news->mail);
 }
 
@@ -102,6 +103,11 @@ static void list_clients(Gather *gather, Worker *here) {
             account_index(client->account) == trim->account)
             vec_push(&trim->cids, cid);
     }
+    const RequestClient *each;
+    for (size_t i = 0; (each = request_clients_next(here->clients, &i));)
+        if (each->reason == CLOSE_NONE && each->account &&
+            account_index(each->account) == trim->account)
+            vec_push(&trim->cids, each->cid);
 }
 
 static void close_newest(Gather *gather, Worker *here) {
@@ -111,6 +117,9 @@ static void close_newest(Gather *gather, Worker *here) {
         if (client)
             client_close(client, CLOSE_MAX_ACCOUNT_CONNECTIONS,
                          "maximum account active connections exceeded");
+        RequestClient *request_client = request_client_find(here->clients, trim->cids.at[i]);
+        if (request_client)
+            request_client_close_when_idle(request_client, CLOSE_MAX_ACCOUNT_CONNECTIONS);
     }
 }
 
@@ -141,7 +150,7 @@ void clients_trim_account(Clients *main, size_t account) {
 void clients_on_new_quotas(Clients *main) {
     for (size_t i = 0; i < main->main->open_by_account.len; i++) {
         connection_counts_set(main->home->cluster, name_of(main, i), CONNECTION_CLIENT,
-                              has_limit(main, i) ? *open_of(main, i) : 0);
+                              clients_account_is_limited(main, i) ? *open_of(main, i) : 0);
         clients_trim_account(main, i);
     }
 }

@@ -105,6 +105,12 @@ void closed_client_send(Clients *clients, ClosedClient *closed) {
     post(clients, closed);
 }
 
+void closed_client_send_info(Clients *clients, const ClientInfo *info) {
+    ClosedClient *closed = copy_info(info, 0);
+    closed->worker = clients->home->index;
+    post(clients, closed);
+}
+
 void closed_client_send_gone(Clients *clients) {
     ClosedClient *closed = mem_zalloc(sizeof *closed);
     closed->worker = clients->home->index;

@@ -2,7 +2,7 @@
 
 #include "base/sort.h"
 #include "base/vec.h"
-#include "front/client/clients.h"
+#include "front/client/request_client.h"
 #include "io/clock.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
@@ -128,7 +128,7 @@ static void write_certs(Buf *out, const Client *client) {
         buf_append_char(out, ']');
 }
 
-/* client: NULL once it is closed, and for a leafnode, whose info has no type. */
+/* client: NULL once it is closed, for a RequestClient, and for a leafnode, which has no type. */
 static void write_conn(const Connz *all, Buf *out, const ClientInfo *info, const Client *client) {
     int64_t until = info->stop_ns ? info->stop_ns : all->now;
     buf_append_char(out, '{');
@@ -258,6 +258,19 @@ static bool add_open(Connz *all, const Client *client) {
     return true;
 }
 
+/* As add_open, for any cid of clients_list. */
+static bool add_listed(Connz *all, const Clients *clients, uint64_t cid) {
+    const RequestClient *request_client = request_client_find(clients, cid);
+    ClientInfo info;
+    if (!request_client)
+        return add_open(all, clients_find(clients, cid));
+    all->work += WORK_OF_ROW;
+    request_client_info(request_client, &info);
+    if (begin_row(all, &info, NULL))
+        end_row(all, &info);
+    return true;
+}
+
 static void add_closed(Connz *all, const ClosedClient *closed) {
     const ClientInfo *info = closed_client_info(closed);
     all->work += WORK_OF_ROW;
@@ -358,8 +371,7 @@ static void visit(Gather *gather, Worker *here) {
     if (!all->cids)
         list_cids(all, here->clients);
     for (all->work = 0; all->cid_at < all->cid_count; all->cid_at++) {
-        if (all->work >= WORK_PER_STEP ||
-            !add_open(all, clients_find(here->clients, all->cids[all->cid_at]))) {
+        if (all->work >= WORK_PER_STEP || !add_listed(all, here->clients, all->cids[all->cid_at])) {
             gather_visit_again(gather);
             return;
         }

@@ -1,7 +1,7 @@
 #include "front/client/kick.h"
 
 #include "base/mem.h"
-#include "front/client/clients.h"
+#include "front/client/request_client.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
 
@@ -23,7 +23,8 @@ static void look_at_leaf(void *cookie, const LeafInfo *info, const LeafConn *lea
 
 static void visit(Gather *gather, Worker *here) {
     Kick *kick = CONTAINER_OF(gather, Kick, gather);
-    kick->is_client |= clients_find(here->clients, kick->cid) != NULL;
+    kick->is_client |= clients_find(here->clients, kick->cid) != NULL ||
+                       request_client_find(here->clients, kick->cid) != NULL;
     if (!kick->is_lame_duck && here->leafnodes)
         leafnodes_each(here->leafnodes, look_at_leaf, kick);
 }

@@ -34,6 +34,7 @@ client_sources = files(
   'closed_client.c',
   'connz.c',
   'kick.c',
+  'request_client.c',
   'sub_table.c',
 )
 client_lib = static_library('client', client_sources, include_directories: inc, dependencies: [monitor_dep])

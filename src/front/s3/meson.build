@@ -1,5 +1,10 @@
 # The S3 port: HTTP, XML and signatures. src/jetstream/object stores and reads.
 s3_sources = files(
+  's3_connection.c',
+  's3_options.c',
+  's3_port.c',
+  's3_service.c',
+  's3_stats.c',
   's3_xml.c',
 )
 s3_tests = files(
@@ -10,7 +15,7 @@ subdir('read')
 subdir('write')
 subdir('upload')
 subdir('bucket')
-s3_deps = [http_dep, jetstream_dep, auth_dep, openssl, dependency('expat')]
+s3_deps = [client_dep, http_dep, jetstream_dep, auth_dep, openssl, dependency('expat')]
 s3_lib = static_library('s3', s3_sources, include_directories: inc, dependencies: s3_deps)
 s3_dep = declare_dependency(link_with: s3_lib, include_directories: inc, dependencies: s3_deps)
 

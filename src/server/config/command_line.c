@@ -68,6 +68,7 @@ static const Flag flags[] = {
     LEVELS("DVV", LEVEL_DEBUG | LEVEL_TRACE | LEVEL_VERBOSE),
     IN_OPTIONS("js|jetstream", BOOL, jetstream.is_enabled),
     IN_OPTIONS("sd|store_dir", TEXT, jetstream.store_dir),
+    IN_OPTIONS("s3_port", INT, s3.port),
     IN_OPTIONS("user", USER, authorization.user),
     IN_OPTIONS("pass", PASSWORD, authorization.password),
     IN_OPTIONS("auth", PASSWORD, authorization.token),
@@ -380,6 +381,7 @@ static const char USAGE[] =
     "\nJetStream Options:\n"
     "    -js, --jetstream                 Enable JetStream functionality\n"
     "    -sd, --store_dir <dir>           Set the storage directory\n"
+    "        --s3_port <port>             Serve object buckets by the S3 API (-1 for a free port)\n"
     "\nAuthorization Options:\n"
     "        --user <user>                User required for connections\n"
     "        --pass <password>            Password required for connections\n"

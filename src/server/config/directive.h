@@ -18,7 +18,7 @@ typedef struct OptionsReader {
     Map accounts;              /* name -> index + 1 */
     Map users;                 /* name -> ConfValue where it was first */
     Map keys;                  /* the same of users with a key */
-    Map64 origins;             /* address of an export or import -> its ConfValue */
+    Map64 origins;             /* address of an export, import or S3 login -> its ConfValue */
     size_t account;            /* whose block is being read */
     LeafRemoteOptions *remote; /* that is being read, or NULL */
     const ConfValue *authorization_at;
@@ -117,6 +117,7 @@ DirectiveTable options_top_table(void);
 DirectiveTable options_jetstream_table(void);
 DirectiveTable options_websocket_table(void);
 DirectiveTable options_mqtt_table(void);
+DirectiveTable options_s3_table(void);
 DirectiveTable options_leafnodes_table(void);
 DirectiveTable options_cluster_table(void);
 DirectiveTable options_gateway_table(void);
@@ -132,6 +133,12 @@ MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
 /* Of options_gateway.c. options_resolve_gateway: when the cluster's name is known. */
 DirectiveHandler read_gateway;
 void options_resolve_gateway(Options *options);
+
+/* Of options_s3.c. check_s3_logins: after the command line, which may name a user; ERR_SYNTAX: text
+ * in errors. options_resolve_s3: fills in the defaults, after those of the top level. */
+DirectiveHandler read_s3;
+MUST_CHECK Status check_s3_logins(OptionsReader *reader);
+void options_resolve_s3(Options *options);
 
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;

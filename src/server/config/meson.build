@@ -29,6 +29,7 @@ options_sources = files(
   'options_ocsp.c',
   'options_operator.c',
   'options_permissions.c',
+  'options_s3.c',
   'options_tables.c',
   'options_tls.c',
   'options_url.c',

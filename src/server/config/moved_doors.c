@@ -9,7 +9,7 @@ typedef struct Door {
     unsigned guards;
 } Door;
 
-enum { DOORS = 6 };
+enum { DOORS = 7 };
 
 static unsigned guards_of(const TlsOptions *tls, bool has_login) {
     return (tls->is_set ? GUARD_TLS : 0u) | (tls->verify ? GUARD_CERTIFICATE : 0u) |
@@ -25,6 +25,7 @@ static void list_doors(const Options *options, Door out[DOORS]) {
     const AuthorizationOptions *auth = &options->authorization;
     const WebSocketServerOptions *web = &options->websocket;
     const MqttOptions *mqtt = &options->mqtt;
+    const S3Options *s3 = &options->s3;
     const LeafOptions *leaf = &options->leafnodes;
     const ClusterOptions *cluster = &options->cluster;
     const ClusterOptions *gateway = &options->gateway.link;
@@ -45,6 +46,8 @@ static void list_doors(const Options *options, Door out[DOORS]) {
     out[5] = (Door){"gateway", gateway->host, gateway->port,
                     guards_of(&gateway->tls, gateway->user.len + gateway->password.len > 0) |
                         (options->gateway.rejects_unknown ? GUARD_KNOWN_CLUSTERS : 0u)};
+    out[6] = (Door){"s3", s3->host, s3->port,
+                    guards_of(&s3->tls, of_clients && s3->no_auth_user.len == 0)};
 }
 
 Status moved_doors_check(const Options *old, const Options *now, Buf *out_error) {

@@ -24,9 +24,6 @@
 
 enum { CONFIG_FILE_BYTES_MAX = 64 * 1024 * 1024 };
 
-/* The user of those who give no credentials when only the system account has users. */
-static const char anonymous_user[] = "$G.anonymous";
-
 static int64_t default_response_bytes(void) {
     const int64_t least = RESPONSES_BYTES_DEFAULT, most = 8 * least,
                   share = (int64_t)(process_heap_bytes_max() / 16);
@@ -255,10 +252,12 @@ static unsigned mapped_ways(const Options *options) {
     unsigned ways = (options->tls.map ? AUTH_STANDARD : 0) | (web->map ? AUTH_WEBSOCKET : 0);
     if (options->mqtt.port != 0 && options->mqtt.tls.map)
         ways |= AUTH_MQTT | AUTH_MQTT_WEBSOCKET;
+    if (options->s3.port != 0 && options->s3.tls.map)
+        ways |= AUTH_S3;
     if (leafnodes->port != 0 && leafnodes->tls.map && !has_own_users)
         ways |= AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET;
     if (options->websocket.port == 0 || !(web->verify || web->map))
-        ways &= AUTH_STANDARD | AUTH_MQTT | AUTH_LEAFNODE;
+        ways &= AUTH_STANDARD | AUTH_MQTT | AUTH_S3 | AUTH_LEAFNODE;
     return ways;
 }
 
@@ -301,7 +300,7 @@ static void resolve(Options *options) {
     }
     if (configured == 0 && system_users > 0 && system_users == auth->users.len &&
         !auth->is_configured && auth->token.len == 0 && options->no_auth_user.len == 0) {
-        UserOptions user = {.name = slice_of_text(anonymous_user), .account = ACCOUNT_GLOBAL};
+        UserOptions user = {.name = LIT(AUTH_IMPLICIT_USER), .account = ACCOUNT_GLOBAL};
         vec_push(&auth->users, user);
         options->no_auth_user = user.name;
     }
@@ -354,6 +353,8 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
         if (status == OK)
             status = options_apply_tls_flags(options, errors);
     }
+    if (status == OK)
+        status = check_s3_logins(&reader);
     map_done(&reader.accounts);
     map_done(&reader.users);
     map_done(&reader.keys);
@@ -364,6 +365,7 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
     }
     fill_defaults(options);
     options_resolve_gateway(options);
+    options_resolve_s3(options);
     options_note_odd_logins(options);
     resolve(options);
     options_map_domains(options);
@@ -498,6 +500,7 @@ Status options_check_start(const Options *options, Buf *out_error) {
                options_check_callout(options, out_error) == OK &&
                options_check_websocket(options, out_error) == OK &&
                options_check_mqtt(options, out_error) == OK &&
+               options_check_s3(options, out_error) == OK &&
                options_check_leafnodes(options, out_error) == OK &&
                options_check_cluster(options, out_error) == OK &&
                options_check_gateway(options, out_error) == OK &&

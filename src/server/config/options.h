@@ -19,6 +19,7 @@
 #include "bus/bus.h"
 #include "cluster/gateway_options.h"
 #include "front/client/client_cookies.h"
+#include "front/s3/s3_options.h"
 #include "leafnode/leaf_options.h"
 #include "proto/conf.h"
 #include "proto/renaming.h"
@@ -286,6 +287,7 @@ typedef struct Options {
     JetStreamServerOptions jetstream;
     WebSocketServerOptions websocket;
     MqttOptions mqtt;
+    S3Options s3;
     LeafOptions leafnodes;
     ClusterOptions cluster;
     GatewayOptions gateway;
@@ -329,6 +331,7 @@ MUST_CHECK Status options_check_operator(const Options *options, Buf *out_error)
 MUST_CHECK Status options_check_callout(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_websocket(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_mqtt(const Options *options, Buf *out_error);
+MUST_CHECK Status options_check_s3(const Options *options, Buf *out_error);
 /* door: "websocket". */
 MUST_CHECK Status options_check_door_login(const Options *options, const DoorLogin *login,
                                            const char *door, Buf *out_error);

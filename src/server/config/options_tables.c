@@ -115,6 +115,7 @@ static const Directive top_rows[] = {
     READ("leafnodes|leaf", read_leafnodes, leafnodes),
     READ("websocket|ws", read_websocket, websocket),
     READ("mqtt", read_mqtt, mqtt),
+    READ("s3", read_s3, s3),
 };
 
 #undef ROW

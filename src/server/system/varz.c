@@ -19,6 +19,7 @@ typedef struct Varz {
     Page *page;
     const VarzFacts *facts;
     ServerStats sum;
+    S3Stats s3;
     MetaView meta;
     bool *is_active; /* [account_count]; statsz only */
     size_t account_count;
@@ -30,6 +31,8 @@ typedef struct Varz {
 static void visit(Gather *gather, Worker *here) {
     Varz *varz = CONTAINER_OF(gather, Varz, gather);
     server_stats_add(&varz->sum, here);
+    if (varz->facts->s3)
+        s3_port_add_stats(varz->facts->s3, here, &varz->s3);
     if (here->jetstream && here->jetstream->catalog)
         meta_view_take(here->jetstream->catalog, &varz->meta);
 }
@@ -63,6 +66,28 @@ static void write_jetstream(Buf *out, const Varz *varz, bool has_dir) {
     meta_view_write(out, "meta", &varz->meta);
     monitor_write_js_limits(out, facts);
     buf_append_char(out, '}');
+}
+
+/* Frees the counters. */
+static void write_s3(Buf *out, Varz *varz) {
+    const VarzFacts *facts = varz->facts;
+    const S3Options *options = &facts->options->s3;
+    if (facts->s3 == NULL)
+        return;
+    s3_port_add_stats(facts->s3, varz->gather.main, &varz->s3);
+    buf_append_lit(out, ",\"s3\":{");
+    json_add_text(out, "host", options->host);
+    json_add_u64(out, "port", facts->s3_port);
+    json_add_text_unless_empty(out, "domain", options->domain);
+    json_add_text_unless_empty(out, "no_auth_user", options->no_auth_user);
+    if (options->replicas > 0)
+        json_add_u64(out, "replicas", (uint64_t)options->replicas);
+    json_add_true_if(out, "tls_required", options->tls.is_set);
+    json_add_true_if(out, "tls_verify", options->tls.verify);
+    varz_write_certificate(out, &options->tls);
+    s3_stats_write_json(&varz->s3, out);
+    buf_append_char(out, '}');
+    s3_stats_done(&varz->s3);
 }
 
 static size_t remote_count(const Worker *main) {
@@ -136,6 +161,7 @@ static void finish(Gather *gather) {
     Buf *out = &varz->page->body;
     server_stats_add(&varz->sum, gather->main);
     varz_write_settings(out, facts, gather->main->cluster);
+    write_s3(out, varz);
     write_jetstream(out, varz, true);
     write_process(out, facts, clock_wall_ns());
     write_traffic(out, varz, gather->main);
@@ -252,6 +278,7 @@ static void finish_statsz(Gather *gather) {
     json_add_u64(out, "active_servers", 1 + (cluster ? cluster_peer_count(cluster) : 0));
     if (facts->monitor->jetstream)
         write_jetstream(out, varz, false);
+    write_s3(out, varz);
     json_add_u64(out, "gomaxprocs", (uint64_t)facts->options->workers);
     buf_append_char(out, '}');
     page_finish(varz->page);

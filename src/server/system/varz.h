@@ -7,6 +7,7 @@
 #include "cluster/cluster.h"
 #include "front/client/client_options.h"
 #include "front/client/clients.h"
+#include "front/s3/s3_port.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
 #include "server/config/options.h"
@@ -21,8 +22,9 @@ typedef struct VarzFacts { /* owned by the server; immutable but for what a relo
     const Pages *pages;
     const OcspPeers *ocsp_peers;
     const AccountDirectory *directory;
-    int64_t start_ns;                                                /* wall */
-    uint16_t port, http_port, leaf_port, cluster_port, gateway_port; /* as bound */
+    const S3Port *s3;                                                         /* NULL: none */
+    int64_t start_ns;                                                         /* wall */
+    uint16_t port, http_port, leaf_port, cluster_port, gateway_port, s3_port; /* as bound */
 } VarzFacts;
 
 /* facts must live on. */

@@ -21,6 +21,7 @@ typedef struct AccountStats {
 typedef struct VarzMetrics {
     const VarzFacts *facts;
     ServerStats sum;
+    S3Stats s3;
     VEC(AccountStats) accounts;
 } VarzMetrics;
 
@@ -38,6 +39,8 @@ static void *begin(void *cookie) {
 static void visit(void *state, Worker *here) {
     VarzMetrics *all = state;
     server_stats_add(&all->sum, here);
+    if (all->facts->s3)
+        s3_port_add_stats(all->facts->s3, here, &all->s3);
     size_t count = bus_account_count(here->bus);
     while (here->index == 0 && all->accounts.len < count && all->accounts.len < ACCOUNTS_MAX)
         vec_push(&all->accounts, (AccountStats){0});
@@ -194,11 +197,16 @@ static void write(void *state, Worker *main, Slice labels, Buf *out) {
     certificates_each(all->facts->options, write_term, &series);
     if (all->facts->monitor->jetstream)
         write_jetstream(all, labels, out);
+    if (all->facts->s3) {
+        s3_port_add_stats(all->facts->s3, main, &all->s3);
+        s3_stats_write_metrics(&all->s3, labels, out);
+    }
     write_accounts(all, main->all[0]->bus, labels, out);
 }
 
 static void done(void *state) {
     VarzMetrics *all = state;
+    s3_stats_done(&all->s3);
     vec_done(&all->accounts);
     mem_free(all);
 }
