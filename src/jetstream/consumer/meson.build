@@ -23,6 +23,7 @@ jetstream_sources += files(
   'consumer_set_messages.c',
   'consumer_sourcing.c',
   'consumer_state.c',
+  'consumer_subject.c',
   'consumer_timer.c',
   'hosting.c',
   'hosting_call.c',

@@ -5,22 +5,15 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/extension/hw_api.h"
-#include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/expired.h"
+#include "jetstream/stream/object/chunk_walk.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
 
-/* HW.OBJECT.GET: a range of an object's bytes. The stream's index says how long each chunk is, so
- * nothing is read but what is sent. */
-
 enum {
-    /* Chunks that are passed over, and sent, in one turn. */
-    SKIP_PER_TURN = 20000,
-    SEND_PER_TURN = 64,
-
     FETCH_TRIES_MAX = 8,
     OBJECT_NAME_MAX = 16 * 1024,
 };
@@ -43,13 +36,10 @@ typedef struct ObjectRead {
     ApiCall *call;
     Stream *stream;
     uint64_t meta_seq;
-    Buf chunk_subject;
     Buf digest;
-    uint64_t seq;        /* of the next chunk; 0 = none */
-    uint64_t at;         /* offset of its first byte */
-    uint64_t offset;     /* next byte to send */
-    uint64_t left;       /* bytes to send */
-    uint64_t size, sent; /* of the object; in this answer */
+    uint64_t offset, length; /* as asked */
+    ChunkWalk walk;          /* without a stream until the description is read */
+    uint64_t size, sent;     /* of the object; in this answer */
     unsigned tries;
 } ObjectRead;
 
@@ -79,7 +69,7 @@ static void end(ObjectRead *read, Slice status) {
         header_end(headers);
         api_send(api, call->account, call->reply, buf_slice(headers), (Slice){0});
     }
-    buf_done(&read->chunk_subject);
+    chunk_walk_done(&read->walk);
     buf_done(&read->digest);
     mem_free(read);
     api_drop(call);
@@ -112,15 +102,10 @@ static Step take_meta(ObjectRead *read, Slice text) {
     buf_append(&read->digest, meta.digest);
     if (read->offset > meta.size)
         return over(read, bad_range);
-    if (read->left > meta.size - read->offset)
-        read->left = meta.size - read->offset;
-
-    object_subject_write(&read->chunk_subject, bucket_of_object_stream(stream_name(stream)),
-                         OBJECT_CHUNK, meta.nuid);
-    const SubjectEntry *entry =
-        subject_index_live(&stream->subjects, buf_slice(&read->chunk_subject));
-    read->seq = entry ? entry->first : 0;
-    if (meta.size && (!read->seq || entry->count != meta.chunks))
+    const uint64_t rest = meta.size - read->offset;
+    chunk_walk_init(&read->walk, stream, meta.nuid, read->offset,
+                    read->length && read->length < rest ? read->length : rest);
+    if (meta.size && (!read->walk.cursor.count || read->walk.cursor.count != meta.chunks))
         return over(read, changed);
     return STEP_NEXT;
 }
@@ -133,70 +118,23 @@ static Step read_meta(ObjectRead *read) {
         return wait_for(read, read->meta_seq);
     if (status)
         return over(read, status == ERR_NOT_FOUND ? not_found : damaged);
-    read->tries = 0;
     Step step = take_meta(read, msg.payload);
     stored_msg_done(&msg);
     return step;
 }
 
-static const MsgSlot *chunk_slot(const ObjectRead *read) {
-    const MsgSlot *slot = msg_index_get(read->stream->index, read->seq);
-    if (!slot || !slot->subject)
-        return NULL;
-    const SubjectEntry *entry = subject_index_entry(&read->stream->subjects, slot->subject);
-    return slice_equal(subject_entry_text(entry), buf_slice(&read->chunk_subject)) ? slot : NULL;
-}
-
-static void send_piece(ObjectRead *read, Slice piece, Shared *owner) {
+static bool send_piece(ChunkWalk *walk, Slice piece, Shared *owner) {
+    ObjectRead *read = CONTAINER_OF(walk, ObjectRead, walk);
     Api *api = read->call->js->api;
     Buf *headers = &api->headers;
 
     buf_clear(headers);
     header_begin(headers, (Slice){0});
-    header_append_u64(headers, LIT("HW-Offset"), read->offset);
+    header_append_u64(headers, LIT("HW-Offset"), walk->offset);
     header_end(headers);
     api_send_stored(api, read->call->account, read->call->reply, buf_slice(headers), piece, owner);
-    read->offset += piece.len;
-    read->left -= piece.len;
     read->sent += piece.len;
-}
-
-/* Sends the wanted part of the next chunk. A chunk with headers is read to know its length. */
-static Step send_chunk(ObjectRead *read, const MsgSlot *slot) {
-    uint64_t next = subject_chain_next(read->stream->index, read->seq, slot);
-    StoredMsg msg;
-    Status status = stream_read_unexpired(read->stream, read->seq, &msg);
-
-    if (status == ERR_AGAIN && read->tries < FETCH_TRIES_MAX)
-        return wait_for(read, read->seq);
-    if (status)
-        return over(read, status == ERR_NOT_FOUND ? changed : damaged);
-    read->tries = 0;
-    uint64_t len = msg.payload.len;
-    if (read->offset < read->at + len) {
-        Slice piece = slice_from_at(msg.payload, read->offset - read->at);
-        send_piece(read, slice_first(piece, read->left), msg.owner);
-    }
-    stored_msg_done(&msg);
-    read->at += len;
-    read->seq = next;
-    return STEP_NEXT;
-}
-
-static Step take_chunk(ObjectRead *read, unsigned *budget) {
-    const MsgSlot *slot = chunk_slot(read);
-
-    if (!slot)
-        return over(read, changed);
-    uint64_t len = slot->size & MSG_LEN_MASK;
-    if (!(slot->size & MSG_HAS_HEADERS) && read->at + len <= read->offset) {
-        read->at += len;
-        read->seq = subject_chain_next(read->stream->index, read->seq, slot);
-        (*budget)--;
-        return STEP_NEXT;
-    }
-    *budget -= *budget < SKIP_PER_TURN / SEND_PER_TURN ? *budget : SKIP_PER_TURN / SEND_PER_TURN;
-    return send_chunk(read, slot);
+    return true;
 }
 
 /* Until the next turn, or until the client has read what was sent. */
@@ -210,17 +148,13 @@ static void rest(ObjectRead *read) {
 }
 
 static void go_on(ObjectRead *read) {
-    unsigned budget = SKIP_PER_TURN;
-    Step step = read->chunk_subject.len ? STEP_NEXT : read_meta(read);
-
-    while (step == STEP_NEXT && read->left && budget)
-        step = take_chunk(read, &budget);
-    if (step != STEP_NEXT)
+    if (!read->walk.stream && read_meta(read) != STEP_NEXT)
         return;
-    if (read->left)
+    const WalkEnd how = chunk_walk_run(&read->walk, send_piece, &read->wait);
+    if (how == WALK_PAUSED)
         rest(read);
-    else
-        end(read, done);
+    else if (how != WALK_FETCHING)
+        end(read, how == WALK_DONE ? done : how == WALK_CHANGED ? changed : damaged);
 }
 
 static void on_ready(Wait *wait, WaitEnd how) {
@@ -244,7 +178,7 @@ static ObjectRead *new_read(ApiCall *call, Stream *stream, const ObjectBody *bod
     read->call = call;
     read->stream = stream;
     read->offset = body->offset;
-    read->left = body->length ? body->length : UINT64_MAX;
+    read->length = body->length;
     read->wait = (Wait){.done = on_ready};
     read->drain = (DrainWait){.drained = on_drained};
     link_init(&read->drain.link);

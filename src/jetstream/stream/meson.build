@@ -5,7 +5,7 @@
 # batch/: Atomic and fast batches, and transactions in a cluster.
 # counter/: Counters.
 # schedule/: Scheduled messages.
-# object/: Unfinished uploads of objects.
+# object/: The chunks of objects: reading them, and removing those that nobody needs.
 jetstream_sources += files(
   'clock_step.c',
   'config_retry.c',
@@ -64,6 +64,8 @@ jetstream_sources += files(
   'counter/counters.c',
   'counter/counters_batch.c',
   'counter/counters_publish.c',
+  'object/chunk_walk.c',
+  'object/object_pins.c',
   'object/piece_sweep.c',
   'object/upload.c',
   'replica/stream_fill_read.c',

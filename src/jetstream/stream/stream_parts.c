@@ -6,6 +6,7 @@
 #include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/purge_walk.h"
@@ -104,6 +105,7 @@ void stream_parts_abandon(Stream *stream) {
     stream_stop_schedules(stream);
     config_retry_done(stream);
     piece_sweep_done(stream);
+    object_pins_free(stream);
 }
 
 void stream_parts_leave(Stream *stream) {
@@ -111,6 +113,7 @@ void stream_parts_leave(Stream *stream) {
     stream_keys_done(stream);
     config_retry_done(stream);
     piece_sweep_done(stream);
+    object_pins_free(stream);
     stream_placing_free(stream);
     if (stream->parts->build)
         stream_build_leave(stream);
@@ -146,6 +149,7 @@ void stream_parts_free(Stream *stream) {
     purge_walk_free(parts->purge);
     update_race_free(parts->race);
     uploads_done(&parts->uploads);
+    mem_free(parts->chunk_marks);
     dup_window_done(&parts->duplicates);
     ttl_queue_done(&parts->expiry.ttls);
     ttl_queue_done(&parts->clock_step.dues);

@@ -4,15 +4,21 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/stream_parts.h"
-#include "jetstream/stream/stream_propose.h"
+#include "proto/json.h"
 
 enum {
     LOOKS_PER_TURN = 256, /* at messages */
     READS_PER_TURN = 32,
     RETRY_MS = 50, /* while something is on its way to the stream */
     TIME_SHARE = 100,
+    PURGES_IN_FLIGHT_MAX = 1024, /* beyond them the sweep waits */
+    MULTIPART_ID_LEN = 32,
 };
+
+/* Or upload_timeout, if that is shorter. Watchers see the delete meanwhile. */
+#define DELETE_MARKER_NS ((int64_t)3600 * NS_PER_S)
 
 struct Sweep {
     Stream *stream;
@@ -26,11 +32,13 @@ struct Sweep {
     uint64_t last_seq;             /* the walk for pieces ends there */
     uint64_t seqs[LOOKS_PER_TURN]; /* descriptions that are listed, and from at on not read */
     size_t len, at;
-    Map64 named; /* hashes of their nuids */
+    Map64 named;  /* hash of a nuid -> the sequence of its description */
+    Map64 shared; /* for PieceSweep */
+    bool has_markers;
     UnnamedPieces young, old;
 };
 
-static int64_t upload_timeout_ns(const Stream *stream) {
+int64_t piece_sweep_timeout_ns(const Stream *stream) {
     int64_t timeout_ns = stream->js->options->upload_timeout_ns;
     return timeout_ns > 0 ? timeout_ns : (int64_t)12 * 3600 * NS_PER_S;
 }
@@ -38,7 +46,7 @@ static int64_t upload_timeout_ns(const Stream *stream) {
 /* From one sweep to the next, if the stream changed; longer, where one takes more than a hundredth
  * of that. */
 static uint64_t interval_ns(const Stream *stream) {
-    return (uint64_t)upload_timeout_ns(stream) / 12;
+    return (uint64_t)piece_sweep_timeout_ns(stream) / 12;
 }
 
 /* Puts the last message of each matching subject among the next ones into out_seqs. */
@@ -59,8 +67,8 @@ static void sweep_free(Stream *stream) {
         wait_cancel(&sweep->wait);
     task_cancel(&sweep->task);
     timer_cancel(stream->group.home, &sweep->timer);
-    map64_done(&stream->parts->piece_sweep.removing);
     map64_done(&sweep->named);
+    map64_done(&sweep->shared);
     buf_done(&sweep->names);
     buf_done(&sweep->pieces);
     mem_free(sweep);
@@ -76,7 +84,42 @@ static void end(Stream *stream) {
                                                                    : interval_ns(stream)));
 }
 
+static bool is_older(Stream *stream, uint64_t seq, int64_t age_ns) {
+    int64_t now_ns = stream_clock(stream), time_ns = msg_index_get(stream->index, seq)->time_ns;
+    return clock_step_stored_ns(stream, seq, time_ns, now_ns) <= now_ns - age_ns;
+}
+
+/* ---- delete markers ---- */
+
+typedef struct Marker {
+    Slice s3;
+} Marker;
+
+static const JsonField marker_rows[] = {JSON_ROW(Marker, s3, "hw_s3", JSON_RAW)};
+static const JsonSchema marker_schema = JSON_SCHEMA("ObjectInfo", marker_rows);
+
+/* The purge ends at the marker, so a description that is in flight stays. */
+static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg) {
+    Stream *stream = sweep->stream;
+    const int64_t timeout_ns = piece_sweep_timeout_ns(stream);
+    Marker marker = {0};
+    if (json_read(msg->payload, &marker_schema, JSON_LOOSE, stream->group.home->turn, &marker,
+                  NULL) != OK ||
+        marker.s3.len == 0)
+        return;
+    sweep->has_markers = true;
+    if (is_older(stream, msg->seq, timeout_ns < DELETE_MARKER_NS ? timeout_ns : DELETE_MARKER_NS))
+        upload_purge(stream, msg->subject, msg->seq + 1);
+}
+
 /* ---- what is named ---- */
+
+static void note_name(struct Sweep *sweep, Slice nuid, uint64_t seq) {
+    const uint64_t hash = hash_slice(nuid);
+    const uintptr_t other = (uintptr_t)map64_put(&sweep->named, hash, (void *)(uintptr_t)seq);
+    if (other && msg_index_get(sweep->stream->index, other))
+        map64_put(&sweep->shared, hash, sweep->stream);
+}
 
 static Status read_one(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
@@ -88,8 +131,10 @@ static Status read_one(struct Sweep *sweep) {
     if (status != OK)
         return status;
     status = object_meta_parse(msg.payload, stream->group.home->turn, &object);
-    if (status == OK && object.nuid.len)
-        map64_put(&sweep->named, hash_slice(object.nuid), sweep);
+    if (status == OK && object.deleted)
+        sweep_marker(sweep, &msg);
+    else if (status == OK && object.nuid.len)
+        note_name(sweep, object.nuid, msg.seq);
     stored_msg_done(&msg);
     return status;
 }
@@ -122,9 +167,14 @@ static void on_fetched(Wait *wait, WaitEnd end) {
 
 /* ---- what is not ---- */
 
-static bool is_old(Stream *stream, uint64_t seq) {
-    int64_t now_ns = stream_clock(stream), time_ns = msg_index_get(stream->index, seq)->time_ns;
-    return clock_step_stored_ns(stream, seq, time_ns, now_ns) <= now_ns - upload_timeout_ns(stream);
+/* The nuids of a multipart upload begin with its id, and it has a record while it is open. */
+static bool is_of_multipart_upload(Stream *stream, Slice nuid) {
+    char subject[] = "$HW.U.12345678901234567890123456789012";
+    const size_t len = sizeof subject - 1;
+    if (nuid.len < MULTIPART_ID_LEN)
+        return false;
+    memcpy(subject + len - MULTIPART_ID_LEN, nuid.ptr, MULTIPART_ID_LEN);
+    return stream_last_of(stream, slice_from(subject, len)) != 0;
 }
 
 static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
@@ -148,13 +198,13 @@ static bool sweep_pieces(struct Sweep *sweep) {
             map64_get(&sweep->named, hash_slice(slice_from_at(subject, sweep->pieces.len - 1))))
             continue;
         subject = arena_copy(stream->group.home->turn, subject);
-        if (!is_old(stream, seqs[i])) {
+        if (!is_older(stream, seqs[i], piece_sweep_timeout_ns(stream)) ||
+            is_of_multipart_upload(stream, slice_from_at(subject, sweep->pieces.len - 1)) ||
+            object_chunks_are_used(stream, subject)) {
             count_upload(stream, subject, &sweep->young);
         } else if (is_quiet) {
             count_upload(stream, subject, &sweep->old);
-            map64_put(&stream->parts->piece_sweep.removing, hash_slice(subject),
-                      (void *)(uintptr_t)seqs[i]);
-            stream_propose_purge(stream, subject, 0, 0, NULL);
+            upload_purge(stream, subject, 0);
         } else {
             sweep->pieces_at = seqs[i];
             return false;
@@ -168,7 +218,10 @@ static void finish(struct Sweep *sweep) {
     const UnnamedPieces *old = &sweep->old;
     stream->parts->piece_sweep.unnamed = sweep->young;
     /* The log may have refused a purge, so the next sweep looks again. */
-    stream->parts->piece_sweep.swept_seq = old->uploads ? 0 : sweep->last_seq;
+    stream->parts->piece_sweep.swept_seq = old->uploads || sweep->has_markers ? 0 : sweep->last_seq;
+    map64_done(&stream->parts->piece_sweep.shared);
+    stream->parts->piece_sweep.shared = sweep->shared;
+    sweep->shared = (Map64){0};
     if (old->uploads)
         LOG_INFO("pieces of unfinished uploads removed",
                  "stream=%.*s uploads=%llu messages=%llu bytes=%llu",
@@ -185,12 +238,10 @@ static void retry_later(struct Sweep *sweep) {
 static void run_some(Task *task) {
     struct Sweep *sweep = CONTAINER_OF(task, struct Sweep, task);
     Stream *stream = sweep->stream;
-    Map64 *removing = &stream->parts->piece_sweep.removing;
-    if (removing->len && stream->group.in_flight) {
+    if (upload_purges_in_flight(stream) > PURGES_IN_FLIGHT_MAX) {
         retry_later(sweep);
         return;
     }
-    map64_done(removing);
     Status status = read_names(sweep);
     if (status == ERR_AGAIN) {
         sweep->is_waiting = true;
@@ -258,12 +309,15 @@ void piece_sweep_start(Stream *stream) {
 
 void piece_sweep_done(Stream *stream) {
     timer_cancel(stream->group.home, &stream->parts->piece_sweep.timer);
+    map64_done(&stream->parts->piece_sweep.shared);
     sweep_free(stream);
 }
 
-bool piece_sweep_is_removing(const Stream *stream, const SubjectState *pieces) {
-    const void *last = map64_get(&stream->parts->piece_sweep.removing, hash_slice(pieces->subject));
-    return last && pieces->first_seq <= (uintptr_t)last;
+bool piece_sweep_saw_shared(const Stream *stream, Slice subject) {
+    const size_t prefix_len =
+        sizeof OBJECT_SUBJECT_PREFIX ".C." - 1 + object_store_bucket(stream).len;
+    return map64_get(&stream->parts->piece_sweep.shared,
+                     hash_slice(slice_from_at(subject, prefix_len))) != NULL;
 }
 
 void piece_sweep_info_write(Buf *out, const Stream *stream) {

@@ -1,5 +1,7 @@
 /* PieceSweep: removes the pieces of object uploads that broke off (upload.h). Pieces that no
- * description names go when the newest of them is upload_timeout old.
+ * description names go when the newest of them is upload_timeout old, unless they are in use
+ * (object_pins.h) or belong to an open multipart upload. It also removes the descriptions that
+ * deletes through S3 have left, after an hour.
  *
  * A sweep walks the messages a slice a turn. It reads all descriptions, from the disk too, before
  * it looks at pieces. It removes nothing when a description cannot be read, or while anything is on
@@ -18,16 +20,19 @@ typedef struct UnnamedPieces {
 typedef struct PieceSweep {
     struct Sweep *sweep; /* NULL: none under way */
     Timer timer;
-    uint64_t swept_seq; /* the stream's last one then, with what was old enough removed */
+    uint64_t swept_seq; /* the stream's last one then; 0: the next sweep has work anyway */
     UnnamedPieces unnamed;
-    Map64 removing; /* hash of a subject whose purge may be in flight -> its last sequence */
+    Map64 shared; /* hashes of the nuids that several descriptions named at a sweep */
 } PieceSweep;
 
 void piece_sweep_init(Stream *stream);
 /* A started stream: of an object store it is looked at from then on. */
 void piece_sweep_start(Stream *stream);
 void piece_sweep_done(Stream *stream);
-/* Whether a purge of the sweep is on its way to these messages. */
-bool piece_sweep_is_removing(const Stream *stream, const SubjectState *pieces);
+/* upload_timeout. */
+int64_t piece_sweep_timeout_ns(const Stream *stream);
+/* A sweep has found several descriptions of the pieces on subject, as a rename that broke off
+ * leaves them. Then only a sweep can tell when the last one has gone. */
+bool piece_sweep_saw_shared(const Stream *stream, Slice subject);
 /* A member of stream info, a comma in front, when there are any. */
 void piece_sweep_info_write(Buf *out, const Stream *stream);

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
+#include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/stream_propose.h"
 #include "rig/world_stream.h"
 
@@ -176,6 +177,139 @@ static void many_uploads_are_swept_in_slices(void **state) {
     stream_free(stream);
 }
 
+static void release(Stream *stream, const char *nuid) {
+    object_chunks_release(stream, slice_of_text(nuid));
+    world_flush(stream);
+}
+
+static void remove_subject(Stream *stream, const char *subject) {
+    stream_propose_purge(stream, slice_of_text(subject), 0, 0, NULL);
+    world_flush(stream);
+}
+
+/* Two checks of the pins have passed then. */
+static void pass_seconds(Stream *stream, int64_t seconds) {
+    for (unsigned i = 0; i < 2; i++) {
+        world.wall_ns += seconds * NS_PER_S / 2;
+        world_fire(stream);
+    }
+}
+
+static void released_pieces_go_with_their_last_pin(void **state) {
+    (void)state;
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.C.free", "x");
+    put(stream, "$O.b.C.read", "x");
+    put(stream, "$O.b.C.stalled", "x");
+    object_pin(stream, 1, LIT("read"), OBJECT_PIN_MS_MAX);
+    object_pin(stream, 2, LIT("read"), OBJECT_PIN_MS_MAX);
+    object_pin(stream, 3, LIT("stalled"), OBJECT_PIN_MS_MAX);
+    static const char *const nuids[] = {"free", "read", "stalled", "", "*", ">"};
+    for (size_t i = 0; i < sizeof nuids / sizeof nuids[0]; i++)
+        release(stream, nuids[i]);
+    object_unpin(stream, 1);
+    pass_seconds(stream, 50);
+    assert_int_equal(count(stream, "$O.b.C.free"), 0);
+    assert_int_equal(count(stream, "$O.b.C.*"), 2);
+    object_pin(stream, 2, LIT("read"), OBJECT_PIN_MS_MAX);
+    pass_seconds(stream, 20);
+    assert_int_equal(count(stream, "$O.b.C.stalled"), 0);
+    assert_int_equal(count(stream, "$O.b.C.read"), 1);
+    object_unpin(stream, 2);
+    world_flush(stream);
+    assert_int_equal(count(stream, "$O.b.C.read"), 0);
+    stream_free(stream);
+}
+
+#define OF_ONE "{\"nuid\":\"n\",\"chunks\":1,\"size\":1}"
+
+static void pieces_stay_for_the_description_of_a_rename(void **state) {
+    (void)state;
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.C.n", "x");
+    world_publish(stream, "$O.b.M.new", NULL, LIT(OF_ONE), "");
+    release(stream, "n"); /* while it is in flight */
+    release(stream, "n");
+    assert_int_equal(count(stream, "$O.b.C.n"), 1);
+
+    remove_subject(stream, "$O.b.M.new");
+    object_pin(stream, 1, LIT("n"), OBJECT_PIN_MS_MAX);
+    release(stream, "n");
+    put(stream, "$O.b.M.new", OF_ONE); /* while the purge waits */
+    object_unpin(stream, 1);
+    world_flush(stream);
+    assert_int_equal(count(stream, "$O.b.C.n"), 1);
+
+    remove_subject(stream, "$O.b.M.new");
+    object_chunks_release(stream, LIT("n"));
+    assert_non_null(strstr(describe(stream, OF_ONE), "19130")); /* too late */
+    assert_int_equal(count(stream, "$O.b.C.n"), 0);
+    stream_free(stream);
+}
+
+static void a_sweep_finds_what_an_old_rename_has_left(void **state) {
+    (void)state;
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.C.n", "x");
+    put(stream, "$O.b.M.old", OF_ONE);
+    put(stream, "$O.b.M.new", OF_ONE);
+    sweep(stream);
+    for (unsigned i = 0; i < 300; i++)
+        put(stream, "$O.b.M.other", "{\"nuid\":\"other\"}");
+    remove_subject(stream, "$O.b.M.old");
+    release(stream, "n");
+    assert_int_equal(count(stream, "$O.b.C.n"), 1);
+    stream_free(stream);
+}
+
+static void pinned_pieces_and_open_uploads_outlast_the_sweep(void **state) {
+    (void)state;
+#define ID "0123456789abcdef0123456789abcdef"
+    Stream *stream = world_stream("{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.>\",\"$HW.U.>\"]}");
+    put(stream, "$HW.U." ID, "");
+    put(stream, "$O.b.C." ID, "x");
+    put(stream, "$O.b.C." ID "c", "x");
+    put(stream, "$O.b.C.read", "x");
+    put(stream, "$O.b.C.deleted", "x");
+    put(stream, "$O.b.M.deleted", "{\"nuid\":\"deleted\",\"deleted\":true}");
+    world.wall_ns += 100 * hour_ns;
+    object_pin(stream, 1, LIT("read"), OBJECT_PIN_MS_MAX);
+    world_fire(stream);
+    end_sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.deleted"), 0);
+    assert_int_equal(count(stream, "$O.b.C.*"), 3);
+    object_unpin(stream, 1);
+    pass_seconds(stream, 2);
+    remove_subject(stream, "$HW.U." ID);
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.*"), 0);
+    stream_free(stream);
+}
+
+static void delete_markers_of_s3_go_after_an_hour(void **state) {
+    (void)state;
+    static const char marker[] = "{\"deleted\":true,\"hw_s3\":{}}";
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.M.client", "{\"deleted\":true}");
+    put(stream, "$O.b.M.again", marker);
+    put(stream, "$O.b.M.old", marker);
+    world.wall_ns += hour_ns / 2;
+    put(stream, "$O.b.M.young", marker);
+    world.wall_ns += hour_ns / 2 + NS_PER_S;
+    world_fire(stream);
+    world_publish(stream, "$O.b.M.again", NULL, LIT("{\"nuid\":\"n\"}"), "");
+    while (world_run_ready() && stream->group.in_flight == 1)
+        continue;
+    end_sweep(stream);
+    assert_int_equal(count(stream, "$O.b.M.old"), 0);
+    assert_int_equal(count(stream, "$O.b.M.again"), 1);
+    assert_int_equal(count(stream, "$O.b.M.young"), 1);
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.M.young"), 0);
+    assert_int_equal(count(stream, "$O.b.M.*"), 2);
+    stream_free(stream);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
@@ -185,6 +319,11 @@ int main(void) {
         TEST(an_upload_that_goes_on_after_the_sweep_is_refused),
         TEST(descriptions_of_whole_objects_are_taken),
         TEST(many_uploads_are_swept_in_slices),
+        TEST(released_pieces_go_with_their_last_pin),
+        TEST(pieces_stay_for_the_description_of_a_rename),
+        TEST(a_sweep_finds_what_an_old_rename_has_left),
+        TEST(pinned_pieces_and_open_uploads_outlast_the_sweep),
+        TEST(delete_markers_of_s3_go_after_an_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,110 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/stream_propose.h"
+#include "proto/subject.h"
+
+enum { DESCRIPTIONS_REMEMBERED = 256 };
+
+/* Subjects are known by their hashes. */
+typedef struct Description {
+    uint64_t subject, pieces;
+    int64_t time_ns;
+} Description;
+
+typedef struct Purge {
+    uint64_t subject, index;
+} Purge;
+
+typedef struct RecentWrites {
+    VEC(Description) descriptions; /* a ring, once it is full */
+    size_t oldest;
+    VEC(Purge) purges; /* by ascending index */
+} RecentWrites;
+
+static RecentWrites *need_recent(Stream *stream) {
+    Uploads *uploads = &stream->parts->uploads;
+    if (!uploads->recent)
+        uploads->recent = mem_zalloc(sizeof *uploads->recent);
+    return uploads->recent;
+}
+
+/* ---- purges ---- */
+
+size_t upload_purges_in_flight(Stream *stream) {
+    RecentWrites *recent = stream->parts->uploads.recent;
+    if (!recent)
+        return 0;
+    /* A refused entry is never applied. */
+    size_t over = stream->group.in_flight ? 0 : recent->purges.len;
+    while (over < recent->purges.len &&
+           recent->purges.at[over].index <= stream->group.index_applied)
+        over++;
+    recent->purges.len -= over;
+    if (over)
+        memmove(recent->purges.at, recent->purges.at + over, recent->purges.len * sizeof(Purge));
+    return recent->purges.len;
+}
+
+bool upload_is_purging(Stream *stream, Slice subject) {
+    const size_t count = upload_purges_in_flight(stream);
+    const uint64_t hash = count ? hash_slice(subject) : 0;
+    for (size_t i = 0; i < count; i++)
+        if (stream->parts->uploads.recent->purges.at[i].subject == hash)
+            return true;
+    return false;
+}
+
+void upload_purge(Stream *stream, Slice subject, uint64_t below_seq) {
+    if (!stream->is_started || stream->config->sealed || stream->config->deny_purge ||
+        !subject_is_literal(subject))
+        return;
+    (void)upload_purges_in_flight(stream);
+    stream_propose_purge(stream, subject, below_seq, 0, NULL);
+    RecentWrites *recent = need_recent(stream);
+    vec_push(&recent->purges,
+             ((Purge){hash_slice(subject), stream->group.index_last + stream->group.held}));
+}
+
+/* ---- descriptions ---- */
+
+static void remember_description(Stream *stream, const Record *draft, Slice pieces) {
+    RecentWrites *recent = need_recent(stream);
+    const Description description = {hash_slice(draft->subject), hash_slice(pieces),
+                                     draft->time_ns};
+    if (recent->descriptions.len < DESCRIPTIONS_REMEMBERED)
+        vec_push(&recent->descriptions, description);
+    else
+        recent->descriptions.at[recent->oldest++ % DESCRIPTIONS_REMEMBERED] = description;
+    object_chunks_keep(stream, pieces);
+}
+
+/* It had no sequence when it was proposed, so its time finds it. */
+static bool is_present(Stream *stream, const Description *description) {
+    if (stream->group.in_flight && description->time_ns >= stream->applied_ns)
+        return true;
+    MsgScan scan;
+    uint64_t seq;
+    const MsgSlot *slot;
+    msg_scan_up(&scan, stream->index, stream_seq_at_time(stream, description->time_ns));
+    while ((slot = msg_scan_next_up(&scan, &seq)) && slot->time_ns == description->time_ns)
+        if (hash_slice(stream_slot_subject(stream, slot)) == description->subject)
+            return true;
+    return false;
+}
+
+bool upload_is_described(Stream *stream, Slice subject) {
+    const RecentWrites *recent = stream->parts->uploads.recent;
+    const uint64_t hash = hash_slice(subject);
+    for (size_t i = 0; recent && i < recent->descriptions.len; i++)
+        if (recent->descriptions.at[i].pieces == hash &&
+            is_present(stream, &recent->descriptions.at[i]))
+            return true;
+    return false;
+}
+
+/* ---- pieces ---- */
 
 Pieces upload_stored_pieces(Stream *stream, Slice subject) {
     SubjectState state;
@@ -46,7 +150,7 @@ static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *o
     Pieces all = flying ? *flying : (Pieces){0};
     SubjectState stored;
     stream_subject_state(stream, subject, &stored);
-    if (!piece_sweep_is_removing(stream, &stored)) {
+    if (!upload_is_purging(stream, subject)) {
         all.count += stored.count;
         if (all.count < object->chunks)
             all.bytes += upload_stored_pieces(stream, subject).bytes;
@@ -56,21 +160,23 @@ static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *o
 
 /* A bucket with sources may get the pieces from there. One that never lost a message has lost no
  * piece, and takes any description as nats-server does. */
-static bool may_have_lost_pieces(const Stream *stream) {
-    return !stream->sources && (stream->state.messages < stream->state.last_seq ||
-                                stream->parts->piece_sweep.removing.len);
+static bool may_have_lost_pieces(Stream *stream) {
+    return !stream->sources &&
+           (stream->state.messages < stream->state.last_seq || upload_purges_in_flight(stream));
 }
 
 ApiError upload_check(Stream *stream, const Record *draft) {
     ObjectMeta object;
     if (!object_subject_is(draft->subject, object_store_bucket(stream), OBJECT_META) ||
-        !may_have_lost_pieces(stream) ||
         object_meta_parse(draft->payload, stream->group.home->turn, &object) != OK ||
         object.deleted)
         return API_OK;
     Buf subject = {0};
     object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, object.nuid);
-    uint64_t missing = count_missing(stream, buf_slice(&subject), &object);
+    uint64_t missing =
+        may_have_lost_pieces(stream) ? count_missing(stream, buf_slice(&subject), &object) : 0;
+    if (!missing)
+        remember_description(stream, draft, buf_slice(&subject));
     buf_done(&subject);
     return missing ? api_error_with_u64(stream->group.home->turn, HWObjectIncompleteF, missing)
                    : API_OK;
@@ -78,4 +184,9 @@ ApiError upload_check(Stream *stream, const Record *draft) {
 
 void uploads_done(Uploads *uploads) {
     map64_done_with_values(&uploads->flying);
+    if (uploads->recent) {
+        vec_done(&uploads->recent->descriptions);
+        vec_done(&uploads->recent->purges);
+    }
+    mem_free(uploads->recent);
 }

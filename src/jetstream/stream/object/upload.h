@@ -11,6 +11,7 @@
 /* Embedded in StreamParts. */
 typedef struct Uploads {
     Map64 flying; /* hash of a subject -> its Pieces that are proposed and not applied yet */
+    struct RecentWrites *recent; /* NULL until the first description or purge */
 } Uploads;
 
 typedef struct Pieces {
@@ -32,4 +33,16 @@ void upload_note_entry(Stream *stream, const Record *record, int sign);
 /* Fails for a description that names more pieces, and more bytes, than the object store will have
  * when the description is applied. */
 ApiError upload_check(Stream *stream, const Record *draft);
+/* Whether a description that a client has published lately names the pieces on subject, and is
+ * still there or on its way. A client renames an object by publishing a second description of its
+ * pieces, and only then removes the first. */
+bool upload_is_described(Stream *stream, Slice subject);
+
+/* Proposes a purge of subject; with below_seq, of the messages below it. It does nothing where
+ * purges are forbidden, or if subject has a wildcard. */
+void upload_purge(Stream *stream, Slice subject, uint64_t below_seq);
+/* Whether such a purge is in flight. O(those that are). */
+bool upload_is_purging(Stream *stream, Slice subject);
+size_t upload_purges_in_flight(Stream *stream);
+
 void uploads_done(Uploads *uploads);
