@@ -1,11 +1,8 @@
 #include "front/http/console.h"
 
-#include <arpa/inet.h>
-#include <ctype.h>
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "front/http/console_files.h"
+#include "front/http/http_host.h"
 #include "proto/gzip.h"
 #include "proto/json_members.h"
 #include "proto/websocket.h"
@@ -19,51 +16,14 @@
 
 /* ---- who asks ---- */
 
-static Slice without_port(Slice host) {
-    return slice_first(host, slice_starts_with(host, LIT("[")) ? slice_find(host, ']') + 1
-                                                               : slice_find(host, ':'));
-}
-
-/* Only such a text goes into a response header. */
-static bool is_plain_host(Slice host) {
-    for (size_t i = 0; i < host.len; i++)
-        if (!isalnum((unsigned char)host.ptr[i]) && !memchr(".-_:[]", host.ptr[i], 6))
-            return false;
-    return host.len > 0;
-}
-
-static bool is_address(Slice name) {
-    char text[INET6_ADDRSTRLEN];
-    struct in6_addr address;
-    bool is_v6 = slice_starts_with(name, LIT("[")) && slice_ends_with(name, LIT("]"));
-    if (is_v6)
-        name = slice_from(name.ptr + 1, name.len - 2);
-    return snprintf(text, sizeof text, "%.*s", SLICE_ARG(name)) < (int)sizeof text &&
-           inet_pton(is_v6 ? AF_INET6 : AF_INET, text, &address) == 1;
-}
-
-/* A foreign site can point its own name at this server (DNS rebinding), but not an address or
- * localhost. Over TLS the browser has checked the name against the certificate. */
 static bool is_known_host(const ConsoleOptions *options, const HttpRequest *request) {
-    Slice host = request->headers[HTTP_HEADER_HOST];
-    if (!is_plain_host(host))
-        return false;
-    Slice name = without_port(host);
-    for (size_t i = 0; i < options->host_count; i++)
-        if (slice_equal_ignoring_case(name, options->hosts[i]))
-            return true;
-    return request->is_secure || is_address(name) ||
-           slice_equal_ignoring_case(name, LIT("localhost"));
+    return http_host_is_known(request->headers[HTTP_HEADER_HOST], options->hosts,
+                              options->host_count, request->is_secure);
 }
 
-/* A request without TLS may come from an https page, through a proxy. */
 static bool is_own_origin(const HttpRequest *request) {
-    Slice origin = request->headers[HTTP_HEADER_ORIGIN];
-    Slice scheme = request->is_secure || slice_starts_with(origin, LIT("https:")) ? LIT("https://")
-                                                                                  : LIT("http://");
-    return slice_starts_with(origin, scheme) &&
-           slice_equal_ignoring_case(slice_from_at(origin, scheme.len),
-                                     request->headers[HTTP_HEADER_HOST]);
+    return http_origin_is_own(request->headers[HTTP_HEADER_ORIGIN],
+                              request->headers[HTTP_HEADER_HOST], request->is_secure);
 }
 
 static bool header_has(const HttpRequest *request, HttpHeader which, Slice word) {
@@ -103,9 +63,9 @@ static void answer_links(const ConsoleOptions *options, const char *note, HttpRe
 static void write_other_port(const ConsoleOptions *options, const HttpRequest *request, Buf *out) {
     if (options->refusal == NULL || options->websocket_port == 0)
         return;
-    Slice host = is_plain_host(options->websocket_host)
+    Slice host = http_host_is_plain(options->websocket_host)
                      ? options->websocket_host
-                     : without_port(request->headers[HTTP_HEADER_HOST]);
+                     : http_host_name(request->headers[HTTP_HEADER_HOST]);
     buf_printf(out, "%s://%.*s:%u", options->is_websocket_secure ? "wss" : "ws", SLICE_ARG(host),
                options->websocket_port);
 }
