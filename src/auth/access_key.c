@@ -58,6 +58,10 @@ KeyHolder access_key_find(const Credentials *credentials, Slice id) {
     return unknown("no such key or user");
 }
 
+bool access_key_may_be_token(const Credentials *credentials) {
+    return token_user(credentials) != NULL;
+}
+
 KeyHolder access_key_find_anonymous(const Credentials *credentials) {
     if (is_open(credentials))
         return (KeyHolder){.kind = KEY_OPEN, .user = open_user(credentials)};

@@ -8,7 +8,8 @@
 typedef enum KeyKind {
     KEY_UNKNOWN,
     KEY_SIGNS, /* the request must be signed with the secret */
-    KEY_OPEN,  /* the server has no logins, so there is no secret to check */
+    KEY_OPEN,  /* there is no secret to check: the server has no logins, or a certificate is the
+                  login */
 } KeyKind;
 
 /* What a key stands for. All is borrowed from the credentials. */
@@ -21,6 +22,8 @@ typedef struct KeyHolder {
 } KeyHolder;
 
 KeyHolder access_key_find(const Credentials *credentials, Slice id);
+/* The server has a token, which a client may give as its key too: keys must not be logged. */
+bool access_key_may_be_token(const Credentials *credentials);
 /* Who sends requests without a signature: the no_auth_user (KEY_SIGNS, without a secret), anybody
  * (KEY_OPEN) or nobody. */
 KeyHolder access_key_find_anonymous(const Credentials *credentials);

@@ -1,4 +1,10 @@
 # Who sends a request, and whether its body is the one that was signed.
 s3_sources += files(
+  'aws_chunked.c',
+  's3_body.c',
   's3_form.c',
+  's3_login.c',
+  'signature.c',
+  'signature_check.c',
+  'signing.c',
 )

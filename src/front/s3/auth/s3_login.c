@@ -1,0 +1,410 @@
+#include "front/s3/auth/s3_login.h"
+
+#include "auth/access_key.h"
+#include "auth/grant.h"
+#include "auth/jwt_user.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "front/http/http_host.h"
+#include "front/s3/auth/auth_private.h"
+#include "front/s3/auth/signature.h"
+#include "front/s3/s3_connection.h"
+#include "front/s3/s3_service.h"
+#include "io/clock.h"
+#include "proto/json.h"
+#include "proto/nkey.h"
+#include "proto/url.h"
+#include "tls/tls_codec.h"
+
+/* Of the whole server. More are neither logged nor reported to the system account. */
+enum { REFUSALS_LOGGED_PER_S = 20 };
+enum { LOGGED_KEY_BYTES_MAX = 128 };
+
+/* The login of the current request. */
+typedef struct Attempt {
+    S3Request *request; /* NULL: there is none, or it is decided */
+    S3LoginDone *done;
+    Signature signature;
+    KeyKind kind;
+    bool has_asked_for_account;
+} Attempt;
+
+struct S3Login {
+    Port port; /* first */
+    Attempt attempt;
+    char ip[46];
+    uint16_t peer_port;
+    /* What follows was found in these credentials, and pointers into them are only compared. */
+    uint64_t credentials_id;
+    const AuthUser *user; /* NULL; one with a JWT; or copy */
+    const void *user_source;
+    AuthUser copy;
+    ChunkSigning signing; /* its key is derived from secret_source for scope */
+    const char *secret_source;
+    Buf scope;
+};
+
+typedef enum Step { STEP_DONE, STEP_WAITS, STEP_REFUSED } Step;
+
+/* ---- the user ---- */
+
+static Permissions *permissions_of(Port *port) {
+    return CONTAINER_OF(port, S3Login, port)->user->permissions;
+}
+
+static bool is_unrestricted(Port *port) {
+    return permissions_of(port) == NULL;
+}
+
+static Grant grant(Port *port, Slice pattern) {
+    return grant_of_rules(&permissions_options(permissions_of(port))->publish, pattern);
+}
+
+static bool may_subscribe(Port *port, Slice subject) {
+    return permissions_may_subscribe(permissions_of(port), subject, (Slice){0});
+}
+
+static const Rights LOGIN_RIGHTS = {
+    .is_unrestricted = is_unrestricted, .grant = grant, .may_subscribe = may_subscribe};
+static const PortOps LOGIN_PORT_OPS = {.kind = PORT_CLIENT, .rights = &LOGIN_RIGHTS};
+
+static void forget_user(S3Login *login) {
+    auth_release(login->user);
+    mem_free((void *)(uintptr_t)login->copy.name.ptr);
+    permissions_free(login->copy.permissions);
+    login->copy = (AuthUser){0};
+    login->user = NULL;
+    login->user_source = NULL;
+}
+
+static const AuthUser *copy_user(S3Login *login, const AuthUser *user) {
+    login->copy = (AuthUser){.name = slice_from(slice_to_text(user->name), user->name.len),
+                             .has_key = user->has_key,
+                             /* Monitoring knows a token by a password without a name. */
+                             .password = user->password.len ? LIT("-") : LIT(""),
+                             .account = user->account};
+    if (user->permissions) {
+        const Status status =
+            permissions_new(permissions_options(user->permissions), NULL, &login->copy.permissions);
+        ASSERT(status == OK); /* the same input as before */
+    }
+    return &login->copy;
+}
+
+static bool is_expired(const AuthUser *user) {
+    return user->token && user->token->until_s &&
+           clock_wall_ns() / NS_PER_S >= user->token->until_s;
+}
+
+/* ---- refusals ---- */
+
+static bool may_log_refusal(void) {
+    static AtomicCount second, count;
+    if (atomic_count_raise(&second, clock_mono_ns() / NS_PER_S))
+        atomic_count_set(&count, 0);
+    const uint64_t number = atomic_count_add(&count, 1);
+    if (number == REFUSALS_LOGGED_PER_S + 1)
+        LOG_WARNING("Not all failed S3 logins are logged:", "more than %d in a second",
+                    REFUSALS_LOGGED_PER_S);
+    return number <= REFUSALS_LOGGED_PER_S;
+}
+
+static const Credentials *credentials_of(const S3Request *request) {
+    return s3_service_credentials(request->connection->service);
+}
+
+/* Somebody may have given a token or a seed as the key. */
+static Slice shown_key(const S3Login *login) {
+    const Slice key = login->attempt.signature.key_id;
+    const bool is_secret =
+        nkey_looks_secret(key) || access_key_may_be_token(credentials_of(login->attempt.request));
+    return key.len && is_secret ? LIT("[REDACTED]") : slice_first(key, LOGGED_KEY_BYTES_MAX);
+}
+
+/* Unsigned requests are usual: clients and load balancers probe with them. */
+static void log_refusal(const S3Login *login, const char *why) {
+    S3Connection *connection = login->attempt.request->connection;
+    const Slice key = shown_key(login);
+    const LogLevel level = key.len ? LOG_ERROR : LOG_DEBUG_LEVEL;
+    if (key.len ? !may_log_refusal() : !log_wants(level))
+        return;
+    Buf line = {0};
+    url_write_address(&line, slice_of_text(login->ip), login->peer_port);
+    buf_printf(&line, " - s3:%llu - authentication error", (unsigned long long)connection->id);
+    if (key.len) {
+        buf_append_lit(&line, " - Key ");
+        json_go_quote(&line, key);
+        s3_service_report_refusal(connection, key);
+    }
+    buf_append_lit(&line, ": ");
+    json_go_escape(&line, slice_of_text(why));
+    LOG_AT(level, buf_text(&line), "%s", "");
+    buf_done(&line);
+}
+
+/* why: for the log. */
+static Step refuse(const S3Login *login, S3Fault fault, const char *why) {
+    log_refusal(login, why);
+    (void)s3_passes(login->attempt.request, fault);
+    return STEP_REFUSED;
+}
+
+/* ---- who it is ---- */
+
+static KeyHolder find_key(const Credentials *credentials, const Signature *signature) {
+    return signature->version == SIGNATURE_NONE ? access_key_find_anonymous(credentials)
+                                                : access_key_find(credentials, signature->key_id);
+}
+
+/* With verify_and_map the certificate names the user. One that has a password must sign too. */
+static Step find_certified(const S3Login *login, KeyHolder *holder) {
+    const S3Request *request = login->attempt.request;
+    const AuthUser *user = NULL;
+    TlsNames names = {0};
+    if (tls_peer_names(request->connection->conn.codec, request->arena, &names))
+        user = auth_find_certified(credentials_of(request), &names, AUTH_S3, request->arena);
+    if (!user)
+        return refuse(login, s3_fault(S3_AccessDenied, "The client certificate names no user."),
+                      "no user is called as its certificate");
+    if (user->password.len == 0)
+        *holder = (KeyHolder){.kind = KEY_OPEN, .user = user};
+    if (holder->kind != KEY_UNKNOWN && holder->user != user)
+        return refuse(login,
+                      s3_fault(S3_AccessDenied, "The client certificate names another user."),
+                      "its certificate names another user");
+    return STEP_DONE;
+}
+
+static Step find_holder(const S3Login *login, KeyHolder *out_holder) {
+    const S3Request *request = login->attempt.request;
+    const Signature *signature = &login->attempt.signature;
+    const Credentials *credentials = credentials_of(request);
+    *out_holder = find_key(credentials, signature);
+    if (request->options->tls.map && auth_goes_by_name(credentials, &(AuthClaim){0}) &&
+        find_certified(login, out_holder) == STEP_REFUSED)
+        return STEP_REFUSED;
+    if (out_holder->kind != KEY_UNKNOWN)
+        return STEP_DONE;
+    const S3Error error =
+        signature->version == SIGNATURE_NONE ? S3_AccessDenied : S3_InvalidAccessKeyId;
+    return refuse(login, s3_fault(error, NULL), out_holder->why_unknown);
+}
+
+/* ---- the proof ---- */
+
+static bool is_secure(const S3Request *request) {
+    TlsSession session;
+    return tls_session(request->connection->conn.codec, &session);
+}
+
+static bool is_in_domain(const S3Request *request) {
+    return request->is_virtual_hosted ||
+           (request->options->domain.len &&
+            slice_equal_ignoring_case(http_host_name(request->host), request->options->domain));
+}
+
+/* Without a secret, only the browser's own headers tell a web page from the developer's tools. */
+static Step check_host(const S3Login *login) {
+    const S3Request *request = login->attempt.request;
+    const S3Options *options = request->options;
+    if (is_in_domain(request) ||
+        http_host_is_known(request->host, options->hosts, options->host_count, is_secure(request)))
+        return STEP_DONE;
+    return refuse(login,
+                  s3_fault(S3_AccessDenied,
+                           "A server without logins does not answer to this host name. Use its IP "
+                           "address or localhost, or add the name to console_hosts."),
+                  "the host name is not in console_hosts");
+}
+
+static const SigningKey4 *signing_key(S3Login *login, Slice secret) {
+    const Slice scope = login->attempt.signature.scope;
+    if (login->secret_source != secret.ptr || !slice_equal(buf_slice(&login->scope), scope)) {
+        signing_derive_key(secret, scope, &login->signing.key);
+        login->secret_source = secret.ptr;
+        buf_clear(&login->scope);
+        buf_append(&login->scope, scope);
+    }
+    return &login->signing.key;
+}
+
+static Step check_signature(S3Login *login, Slice secret) {
+    S3Request *request = login->attempt.request;
+    const Signature *signature = &login->attempt.signature;
+    SignedTexts texts = {0};
+    if (signature->version == SIGNATURE_NONE)
+        return STEP_DONE; /* the no_auth_user */
+    const S3Fault fault =
+        signature->version == SIGNATURE_V4
+            ? signature_check_v4(request, signature, signing_key(login, secret), &texts)
+            : signature_check_v2(request, signature, secret, &texts);
+    if (fault.error && texts.string_to_sign.len)
+        s3_add_error_detail(request, "StringToSign", buf_slice(&texts.string_to_sign));
+    if (fault.error && texts.canonical_request.len)
+        s3_add_error_detail(request, "CanonicalRequest", buf_slice(&texts.canonical_request));
+    buf_done(&texts.string_to_sign);
+    buf_done(&texts.canonical_request);
+    if (fault.error)
+        return refuse(login, fault, fault.message ? fault.message : "the signature does not match");
+    return STEP_DONE;
+}
+
+/* ---- letting in ---- */
+
+static Step take_user(S3Login *login, const KeyHolder *holder) {
+    Attempt *attempt = &login->attempt;
+    const void *source = holder->user ? (const void *)holder->user : holder->jwt.ptr;
+    if (login->user_source == source && !is_expired(login->user))
+        return STEP_DONE;
+    const AuthClaim claim = {.address = slice_of_text(login->ip), .arena = attempt->request->arena};
+    const AuthUser *user;
+    Slice account;
+    Buf why = {0};
+    Step step = STEP_DONE;
+    forget_user(login);
+    const AuthVerdict verdict =
+        access_key_admit(credentials_of(attempt->request), holder, &claim, &user, &account, &why);
+    if (verdict == AUTH_GRANTED) {
+        login->user = user->token ? user : copy_user(login, user);
+        login->user_source = source;
+    } else if (verdict == AUTH_ASK_ACCOUNT && !attempt->has_asked_for_account &&
+               s3_service_find_account(attempt->request->connection, account)) {
+        attempt->has_asked_for_account = true;
+        step = STEP_WAITS;
+    } else {
+        const S3Fault fault =
+            s3_fault(S3_AccessDenied, "The user may not log in. The server's log says why.");
+        step = refuse(login, fault, buf_text(&why));
+    }
+    buf_done(&why);
+    return step;
+}
+
+static Step join_account(S3Login *login) {
+    S3Request *request = login->attempt.request;
+    const S3Admission admission = s3_service_admit(request->connection, login->user);
+    if (admission == S3_ADMISSION_PENDING)
+        return STEP_WAITS;
+    if (admission == S3_ADMITTED) {
+        request->access.account = bus_account(request->home->bus, login->user->account);
+        request->access.user = &login->port;
+        request->owner = account_name(request->access.account);
+        return STEP_DONE;
+    }
+    s3_connection_close_when_idle(request->connection);
+    if (admission == S3_ACCOUNT_IS_FULL)
+        s3_fail(request, S3_ServiceUnavailable, "The account has its maximum of connections.");
+    else
+        s3_fail(request, S3_AccessDenied, "The server no longer accepts this connection's TLS.");
+    return STEP_REFUSED;
+}
+
+/* After a wait it begins again, because the credentials may have changed. */
+static Step decide(S3Login *login) {
+    const uint64_t id = credentials_id(credentials_of(login->attempt.request));
+    KeyHolder holder;
+    if (login->credentials_id != id) {
+        forget_user(login);
+        login->secret_source = NULL;
+        login->credentials_id = id;
+    }
+    Step step = find_holder(login, &holder);
+    login->attempt.kind = holder.kind;
+    if (step == STEP_DONE)
+        step = holder.kind == KEY_OPEN ? check_host(login) : check_signature(login, holder.secret);
+    if (step == STEP_DONE)
+        step = take_user(login, &holder);
+    return step == STEP_DONE ? join_account(login) : step;
+}
+
+/* fault: of the signature's form or time. */
+static void pump(S3Login *login, S3Fault fault) {
+    S3Request *request = login->attempt.request;
+    const char *why = fault.error == S3_NotImplemented         ? "its kind is not implemented"
+                      : fault.error == S3_RequestTimeTooSkewed ? "the clocks differ too much"
+                                                               : fault.message;
+    if ((fault.error ? refuse(login, fault, why) : decide(login)) == STEP_WAITS)
+        return;
+    login->attempt.request = NULL;
+    login->attempt.done(request);
+}
+
+static S3Login *begin(S3Request *request, S3LoginDone *done) {
+    S3Connection *connection = request->connection;
+    S3Login *login = connection->login;
+    if (!login) {
+        login = connection->login = mem_zalloc(sizeof *login);
+        login->port = (Port){.ops = &LOGIN_PORT_OPS, .home = request->home};
+        /* Else the client has gone, and an empty address is in no network. */
+        (void)(conn_peer(&connection->conn, login->ip, &login->peer_port) == OK);
+    }
+    login->attempt = (Attempt){.request = request, .done = done};
+    return login;
+}
+
+void s3_login_check(S3Request *request, S3LoginDone *done) {
+    S3Login *login = begin(request, done);
+    pump(login, signature_parse(request, clock_wall_ns() / NS_PER_S, &login->attempt.signature));
+}
+
+void s3_login_check_form(S3Request *request, ObjectPairs fields, S3LoginDone *done) {
+    S3Login *login = begin(request, done);
+    pump(login, signature_parse_form(fields, &login->attempt.signature));
+}
+
+void s3_login_resume(S3Connection *connection) {
+    if (connection->login && connection->login->attempt.request)
+        pump(connection->login, S3_NO_FAULT);
+}
+
+void s3_login_end(S3Login *login) {
+    if (login)
+        login->attempt = (Attempt){0};
+}
+
+void s3_login_free(S3Login *login) {
+    if (!login)
+        return;
+    forget_user(login);
+    buf_done(&login->scope);
+    explicit_bzero(&login->signing, sizeof login->signing);
+    mem_free(login);
+}
+
+bool s3_login_chunk_signing(const S3Request *request, const ChunkSigning **out_signing) {
+    S3Login *login = request->connection->login;
+    if (!request->access.user || login->attempt.signature.version != SIGNATURE_V4)
+        return false;
+    login->signing.time = login->attempt.signature.time;
+    login->signing.scope = login->attempt.signature.scope;
+    login->signing.request_signature = login->attempt.signature.value;
+    *out_signing = login->attempt.kind == KEY_SIGNS ? &login->signing : NULL;
+    return true;
+}
+
+/* ---- web pages ---- */
+
+static Account *account_of(const S3Request *request, const Signature *signature) {
+    const Credentials *credentials = credentials_of(request);
+    const KeyHolder holder = find_key(credentials, signature);
+    size_t index;
+    return access_key_account(credentials, &holder, request->arena, &index)
+               ? bus_account(request->home->bus, index)
+               : NULL;
+}
+
+Account *s3_login_claimed_account(const S3Request *request) {
+    Signature signature;
+    (void)signature_parse(request, clock_wall_ns() / NS_PER_S, &signature);
+    return signature.key_id.len ? account_of(request, &signature) : NULL;
+}
+
+Account *s3_login_anonymous_account(const S3Request *request) {
+    return account_of(request, &(Signature){0});
+}
+
+bool s3_login_needs_cors_rule(const S3Request *request) {
+    const Slice *origin = signature_find(request->sent_headers, LIT("origin"));
+    return origin && request->access.user && request->connection->login->attempt.kind == KEY_OPEN &&
+           !http_origin_is_own(*origin, request->host, is_secure(request));
+}
