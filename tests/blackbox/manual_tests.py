@@ -28,6 +28,7 @@ SECTIONS = {
     "mqtt": ["MQTT"],
     "ocsp": ["OCSP"],
     "operator": ["Operators"],
+    "s3": ["S3"],
     "tls": ["TLS"],
     "websocket": ["WebSocket"],
 }

@@ -136,6 +136,53 @@ static void a_value_or_a_variable_may_be_given_again_without_a_warning(void **st
     options_free(must_start("T: [a]\nserver_tags: $T\nT: [b]\nconsole_hosts: $T"));
 }
 
+#define S3_SERVER     "jetstream {}\nauthorization { users: [{user: app, password: p}] }\n"
+#define S3_KEYS(keys) S3_SERVER "s3 { port: 9000, keys: [\n" keys "] }"
+
+static void a_wrong_s3_block_is_refused_with_its_line_and_without_its_secret(void **state) {
+    static const char *const cases[][2] = {
+        {S3_KEYS("{id: K, secret: hidden, user: ap}"),
+         "f.conf:4:1: s3: key \"K\" names the unknown"},
+        {S3_KEYS("{id: K, secret: hidden, user: app}\n{id: K, secret: hidden, user: app}"),
+         "f.conf:5:1: s3: duplicate key \"K\""},
+        {S3_KEYS("{id: app, secret: hidden, user: app}"), "also the name of a user"},
+        {S3_KEYS("{id: K, secret: hidden}"), "needs a user"},
+        {S3_KEYS("{id: K, secret: hidden, jwt: hidden}"), "needs an operator"},
+        {S3_KEYS("{id: K, user: app}"), "needs a secret"},
+        {S3_KEYS("{id: K, secret: $EMPTY, user: app}"), "\"secret\" is empty"},
+        {S3_KEYS("{id: K, secret: \"$2a$11$hidden\", user: app}"), "is a hash"},
+        {S3_KEYS("{secret: hidden, user: app}"), "needs an id"},
+        {S3_KEYS("{id: \"a/b\", secret: hidden, user: app}"), "without spaces, slashes or commas"},
+        {S3_KEYS("\"K:hidden\""), "expected keys such as"},
+        {S3_SERVER "s3 { port: 1, keys: \"K:hidden\" }", "expected keys such as"},
+        {S3_SERVER "s3 { port: 1, no_auth_user: ap }", "no_auth_user names the unknown user"},
+        {S3_SERVER "s3 { port: 1, domain: \"https://s3.example\" }", "not a host name"},
+        {S3_SERVER "s3 { port: 1, replicas: 6 }", "at most 5"},
+        {S3_SERVER "s3 { port: 1, replicas: 3 }",
+         "f.conf:3:1: s3: replicas above 1 need a cluster"},
+        {S3_SERVER "s3 { port: 1, idle_timeout: \"0s\" }", "must be longer than 0"},
+        {S3_SERVER "s3: 9000", "s3: { port: 9000 }"},
+        {"s3 { port: 1 }", "f.conf:1:1: the S3 port needs JetStream"},
+    };
+    const size_t count = sizeof cases / sizeof cases[0];
+
+    expect_said(cases, count, false);
+    for (size_t i = 0; i < count; i++) {
+        Buf said = {0};
+        assert_null(start_with(cases[i][0], &said));
+        assert_null(strstr(buf_text(&said), "hidden"));
+        buf_done(&said);
+    }
+}
+
+static void the_s3_port_is_no_more_open_than_that_of_clients(void **state) {
+    Options *options =
+        must_start(S3_SERVER "host: 127.0.0.1\ns3 { port: 9000, domain: \"S3.Example.\" }");
+    assert_true(slice_equal(options->s3.host, LIT("127.0.0.1")));
+    assert_true(slice_equal(options->s3.domain, LIT("s3.example")));
+    options_free(options);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_list_of_account_names_is_read_whole),
@@ -147,6 +194,8 @@ int main(void) {
         cmocka_unit_test(an_empty_variable_does_not_hand_trust_to_the_systems_authorities),
         cmocka_unit_test(the_log_warns_of_what_has_no_effect),
         cmocka_unit_test(a_value_or_a_variable_may_be_given_again_without_a_warning),
+        cmocka_unit_test(a_wrong_s3_block_is_refused_with_its_line_and_without_its_secret),
+        cmocka_unit_test(the_s3_port_is_no_more_open_than_that_of_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
