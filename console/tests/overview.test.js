@@ -1,4 +1,5 @@
-import { serveCluster, until } from "./server.js";
+import assert from "node:assert/strict";
+import { freePort, serveCluster, until } from "./server.js";
 
 export default {
   async "the overview charts traffic, syncs and the disk"({ start }) {
@@ -15,6 +16,30 @@ export default {
     await user.reads(user.the("region", "Connections"), /Connections2 open/);
     await user.reads(user.the("region", "Memory"), /MiB resident/);
     await user.reads(user.the("region", "Disk"), /iB usedLive data.*BFree[\d.,]+ [MGTP]iB/);
+  },
+
+  async "the traffic, connections and addresses of the S3 port are shown"({ start }) {
+    const port = await freePort();
+    const { server, user } = await start({ conf: `console: on, s3 { port: ${port} }` });
+    const address = `http://127.0.0.1:${port}/files`;
+    const status = async (path) => {
+      const response = await fetch(address + path);
+      await response.text();
+      return response.status;
+    };
+    const whileAsking = (locator, pattern) =>
+      until(async () => {
+        assert.deepEqual([await status("/a"), await status("/none")], [200, 404]);
+        return pattern.test((await locator.allInnerTexts()).join());
+      });
+    await (await server.objm.create("files")).putBlob({ name: "a" }, Buffer.alloc(1000));
+    await user.visit("overview");
+    for (const what of ["requests", "bytes", "errors"])
+      await whileAsking(user.the("region", `S3 ${what} a second`), /peak [1-9]/);
+    await user.follow("Clients");
+    await whileAsking(user.the("table", "Clients"), /S3 client \d+/);
+    await user.visit("objects", { name: "files" });
+    await user.sees(`S3: ${address}`);
   },
 
   async "a server without JetStream says so"({ start }) {

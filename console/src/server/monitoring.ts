@@ -23,6 +23,16 @@ export interface Pages {
     in_bytes: number;
     out_bytes: number;
     cluster: { name?: string };
+    s3?: {
+      host: string;
+      port: number;
+      tls_required?: boolean;
+      requests: number;
+      client_errors: number;
+      server_errors: number;
+      in_bytes: number;
+      out_bytes: number;
+    };
   };
   healthz: {
     status: string;
@@ -44,6 +54,7 @@ export interface Pages {
     total: number;
     connections?: {
       cid: number;
+      type?: string;
       name?: string;
       mqtt_client?: string;
       ip?: string;

@@ -14,7 +14,8 @@ const CLIENTS_AT_ONCE = 1000;
 const FRESHNESS = { everyMs: 3000 };
 
 const idOf = ({ server, cid }: Client) => `${server} ${cid}`;
-const nameOf = ({ name, mqtt_client, cid }: Client) => name || mqtt_client || `Client ${cid}`;
+const nameOf = ({ name, mqtt_client, type, cid }: Client) =>
+  name || mqtt_client || `${type === "s3" ? "S3 client" : "Client"} ${cid}`;
 const addressOf = ({ ip = "", port }: Client) =>
   ip && `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 
@@ -36,6 +37,7 @@ const CLOSED: Column<Client>[] = [
 
 function ClientDetail({ client, query }: { client: Client; query: ClientQuery }) {
   const loaded = useLoad(() => listClients({ ...query, cid: client.cid }), [query], FRESHNESS);
+  const isS3 = client.type === "s3";
   return (
     <Detail title={nameOf(client)}>
       <Facts
@@ -51,8 +53,14 @@ function ClientDetail({ client, query }: { client: Client; query: ClientQuery })
           ["Reason", client.reason],
           ["Idle", client.idle],
           ["Round trip", client.rtt],
-          ["Sent", `${plural(client.in_msgs, "message")}, ${size(client.in_bytes)}`],
-          ["Received", `${plural(client.out_msgs, "message")}, ${size(client.out_bytes)}`],
+          [
+            "Sent",
+            `${plural(client.in_msgs, isS3 ? "request" : "message")}, ${size(client.in_bytes)}`,
+          ],
+          [
+            "Received",
+            `${plural(client.out_msgs, isS3 ? "response" : "message")}, ${size(client.out_bytes)}`,
+          ],
           ["Pending", size(client.pending_bytes)],
         ]}
       />

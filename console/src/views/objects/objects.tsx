@@ -4,6 +4,7 @@ import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
 import { deleteObject, listObjects } from "../../server/objects";
+import { samples } from "../../server/samples";
 import { Icon } from "../../ui/icon";
 import { Input } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
@@ -109,6 +110,14 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
   );
 }
 
+function s3Address(store: string) {
+  const s3 = samples.value.at(-1)?.varz.s3;
+  if (!s3) return;
+  const named = s3.host.includes(":") ? `[${s3.host}]` : s3.host;
+  const host = ["0.0.0.0", "[::]"].includes(named) ? location.hostname : named;
+  return `S3: http${s3.tls_required ? "s" : ""}://${host}:${s3.port}/${store}`;
+}
+
 export const objects: Kind = {
   view: "objects",
   title: "Objects",
@@ -117,7 +126,9 @@ export const objects: Kind = {
   prefix: "OBJ_",
   columns: [["Description", ({ config }) => config.description, "grow wide muted"]],
   summary: ({ state, config }) =>
-    [size(state.bytes), config.description].filter(Boolean).join(" · "),
+    [size(state.bytes), config.description, s3Address(config.name.slice("OBJ_".length))]
+      .filter(Boolean)
+      .join(" · "),
   tabs: { Objects },
   Actions: ({ stream, name, at }) =>
     !stream.config.sealed && <UploadButton store={name} folder={at.folder ?? ""} />,

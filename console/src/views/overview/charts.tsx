@@ -1,4 +1,5 @@
 // Turns samples into the overview's charts.
+import type { ComponentChildren } from "preact";
 import { count, duration, size } from "../../lib/format";
 import type { Sample } from "../../server/samples";
 import { Chart, type Point } from "../../ui/chart";
@@ -6,7 +7,8 @@ import { Card } from "../../ui/parts";
 
 type Figure = (sample: Sample) => number;
 
-export function Charts({ samples }: { samples: Sample[] }) {
+/** Its children stand between the server's charts and those of the S3 port. */
+export function Charts({ samples, children }: { samples: Sample[]; children: ComponentChildren }) {
   const gauge = (name: "connections" | "mem") =>
     samples.map(({ ms, varz }): Point => [ms, varz[name]]);
 
@@ -18,11 +20,11 @@ export function Charts({ samples }: { samples: Sample[] }) {
       const units = base(now) - base(before);
       return [[now.ms, units > 0 ? Math.max(0, figure(now) - figure(before)) / units : 0]];
     });
+  const seconds: Figure = ({ ms }) => ms / 1000;
   const rate = (name: `${"in" | "out"}_${"msgs" | "bytes"}`) =>
-    growth(
-      ({ varz }) => varz[name],
-      ({ ms }) => ms / 1000,
-    );
+    growth(({ varz }) => varz[name], seconds);
+  const s3Rate = (name: "requests" | `${"client" | "server"}_errors` | `${"in" | "out"}_bytes`) =>
+    growth(({ varz }) => varz.s3?.[name] ?? 0, seconds);
   const syncNs = growth(
     ({ store }) => store?.sync_ns ?? 0,
     ({ store }) => store?.syncs ?? 0,
@@ -45,6 +47,18 @@ export function Charts({ samples }: { samples: Sample[] }) {
       {card("Memory", { resident: gauge("mem") }, size)}
       {samples.at(-1)?.store &&
         card("Mean sync latency", { "": syncNs }, (ns) => (ns ? duration(ns) : "no writes"))}
+      {children}
+      {samples.at(-1)?.varz.s3 && (
+        <>
+          {card("S3 requests a second", { "": s3Rate("requests") }, count)}
+          {card("S3 bytes a second", { in: s3Rate("in_bytes"), out: s3Rate("out_bytes") }, size)}
+          {card(
+            "S3 errors a second",
+            { "4xx": s3Rate("client_errors"), "5xx": s3Rate("server_errors") },
+            count,
+          )}
+        </>
+      )}
     </>
   );
 }

@@ -103,8 +103,7 @@ export function Overview() {
       </Heading>
       {isCurrent && <Health sample={sample} />}
       <div class="grid">
-        <Charts samples={all} />
-        {store && <Disk store={store} />}
+        <Charts samples={all}>{store && <Disk store={store} />}</Charts>
       </div>
       <Await of={loaded}>
         {([jsz, { routes }]) => (
