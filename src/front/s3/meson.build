@@ -1,11 +1,19 @@
 # The S3 port: HTTP, XML and signatures. src/jetstream/object stores and reads.
 s3_sources = files(
   's3_connection.c',
+  's3_dispatch.c',
+  's3_error.c',
   's3_options.c',
+  's3_parser.c',
   's3_port.c',
+  's3_request.c',
+  's3_response.c',
+  's3_route.c',
   's3_service.c',
   's3_stats.c',
+  's3_target.c',
   's3_xml.c',
+  's3_xml_body.c',
 )
 s3_tests = files(
   's3_xml_test.c',

@@ -1,6 +1,8 @@
 /* S3's errors. s3_error.def has the code, HTTP status and usual message of each. */
 #pragma once
 
+#include "base/slice.h"
+
 typedef enum S3Error {
     S3_OK = 0,
 #define S3_ERROR(code, status, message) S3_##code,
@@ -8,3 +10,15 @@ typedef enum S3Error {
 #undef S3_ERROR
     S3_ERRORS,
 } S3Error;
+
+/* Why a request is not served. Zeroed: it is. */
+typedef struct S3Refusal {
+    S3Error error;
+    Slice
+        text; /* the message, or empty for the usual one; for NotImplemented, the feature's name */
+} S3Refusal;
+
+/* "NoSuchKey" */
+const char *s3_error_code(S3Error error);
+unsigned s3_error_status(S3Error error);
+const char *s3_error_message(S3Error error);

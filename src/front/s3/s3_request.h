@@ -70,6 +70,7 @@ struct S3Request {
 };
 
 /* NULL: absent. */
+const Slice *s3_find_pair(ObjectPairs pairs, Slice name);
 const Slice *s3_header(const S3Request *request, Slice name);
 const Slice *s3_parameter(const S3Request *request, Slice name);
 /* The NATS name for either spelling of a bucket, in arena. False: it is valid in neither. */

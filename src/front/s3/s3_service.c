@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "front/client/request_client.h"
+#include "front/s3/auth/s3_login.h"
 #include "front/s3/s3_connection.h"
 #include "tls/tls_names.h"
 
@@ -53,6 +54,7 @@ static void close_when_idle(RequestClient *client) {
 }
 
 static void resume(RequestClient *client) {
+    s3_login_resume(connection_of(client));
 }
 
 static const RequestClientOps CLIENT_OPS = {

@@ -1,0 +1,41 @@
+/* Reads the body of a request as an XML document. */
+#include "front/s3/auth/s3_body.h"
+#include "front/s3/s3_connection_private.h"
+#include "front/s3/s3_xml.h"
+
+static void refuse_length(S3Request *request) {
+    s3_fail(request, S3_MaxMessageLengthExceeded, "The XML is longer than 4 MiB.");
+}
+
+static bool on_body(S3Request *request, ObjectChunk chunk) {
+    Buf *document = &exchange_of(request)->collected;
+    if (chunk.bytes.len > S3_XML_BYTES_MAX - document->len)
+        refuse_length(request);
+    else
+        buf_append(document, chunk.bytes);
+    return true;
+}
+
+static void on_body_end(S3Request *request) {
+    Exchange *exchange = exchange_of(request);
+    const Slice document = buf_slice(&exchange->collected);
+    const XmlElement *root = NULL;
+    Digests digests;
+    worker_spend(request->home, document.len);
+    digests_of(document.len ? document : LIT(""), s3_body_digests(request), &digests);
+    if (!s3_body_verify(request, &digests))
+        return;
+    if (document.len > 0 && xml_parse(document, request->arena, &root) != OK)
+        return s3_fail(request, S3_MalformedXML, NULL);
+    buf_done(&exchange->collected);
+    exchange->on_xml(request, root);
+}
+
+void s3_read_xml(S3Request *request, void (*then)(S3Request *, const XmlElement *root)) {
+    static const S3RequestOps COLLECTOR = {.on_body = on_body, .on_body_end = on_body_end};
+    if (request->has_length && request->length > S3_XML_BYTES_MAX)
+        return refuse_length(request);
+    exchange_of(request)->collector = &COLLECTOR;
+    exchange_of(request)->on_xml = then;
+    s3_read_body(request);
+}
