@@ -160,6 +160,16 @@ static bool may_ask_or_is_named(Use *use, Slice verb) {
            (own == GRANT_IMPORTED && standard != GRANT_DENIED);
 }
 
+bool extensions_may_publish(Port *from, Slice pattern) {
+    Use use = {.from = from, .rights = port_rights(from), .api = plain_api};
+
+    if (!use.rights)
+        return true;
+    if (slice_starts_with(pattern, plain_api))
+        return grant_of(&use, slice_from_at(pattern, plain_api.len)) >= GRANT_ALLOWED;
+    return may_publish(&use, pattern);
+}
+
 /* ---- the decision ---- */
 
 static const Slice msg_get = LIT("STREAM.MSG.GET."), direct_get = LIT("DIRECT.GET."),

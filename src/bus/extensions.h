@@ -21,6 +21,10 @@ void extensions_set_domain(Bus *bus, Slice prefix);
  * EXTENSION_IF_STANDARD or the sender's presence. NULL: it is refused, and has been answered. */
 const Message *extensions_check_request(Account *account, Slice to, const Message *message);
 
+/* Whether the sender may publish to all subjects of pattern. For the API either of its names
+ * counts. Nothing is reported. */
+bool extensions_may_publish(Port *from, Slice pattern);
+
 /* It comes from a member of the cluster whose release does not check. */
 bool extensions_missed_check(const Message *message);
 

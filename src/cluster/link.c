@@ -396,21 +396,37 @@ static void write_head(char *to, FrameType type, size_t size) {
     to[sizeof len] = (char)type;
 }
 
-void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner) {
+/* False: the frame is not sent. */
+static inline bool begin_frame(PeerLink *link, FrameType type, const Slice *parts, size_t count) {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += parts[i].len;
     if (!may_send(link, size))
-        return;
+        return false;
     allow_for(link, size);
     write_head(conn_reserve(&link->conn, FRAME_HEAD_BYTES), type, size);
     conn_commit(&link->conn, FRAME_HEAD_BYTES);
-    for (size_t i = 0; i < count; i++) {
-        if (shared_holds(owner, parts[i]))
-            conn_append_shared(&link->conn, owner, parts[i]);
-        else
-            conn_append(&link->conn, parts[i]);
-    }
+    return true;
+}
+
+static inline void append_part(PeerLink *link, Slice part, Shared *owner) {
+    if (shared_holds(owner, part))
+        conn_append_shared(&link->conn, owner, part);
+    else
+        conn_append(&link->conn, part);
+}
+
+void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner) {
+    if (begin_frame(link, type, parts, count))
+        for (size_t i = 0; i < count; i++)
+            append_part(link, parts[i], owner);
+}
+
+void link_send_each(PeerLink *link, FrameType type, const Slice *parts, Shared *const *owners,
+                    size_t count) {
+    if (begin_frame(link, type, parts, count))
+        for (size_t i = 0; i < count; i++)
+            append_part(link, parts[i], owners[i]);
 }
 
 char *link_reserve(PeerLink *link, FrameType type, size_t size_max) {

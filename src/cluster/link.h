@@ -86,7 +86,11 @@ void cluster_handle(Cluster *cluster, FrameType first, FrameType last, const Lin
  * a link that is down it does nothing. */
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner);
 
-/* The same for a frame that is not urgent: under steady load it waits up to 5 ms for others. It
+/* The same for parts that lie in different memory. Each of the owners may be NULL. */
+void link_send_each(PeerLink *link, FrameType type, const Slice *parts, Shared *const *owners,
+                    size_t count);
+
+/* link_send for a frame that is not urgent: under steady load it waits up to 5 ms for others. It
  * keeps its position in the link, so any later frame takes it along. */
 void link_send_paced(PeerLink *link, FrameType type, const Slice *parts, size_t count,
                      Shared *owner);

@@ -7,6 +7,7 @@
 #include "base/slice_list.h"
 #include "jetstream/api/api.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/object/object_service.h"
 
 enum {
     FRAME_CALL = FRAME_CALL_FIRST,
@@ -39,29 +40,66 @@ struct RemoteCalls {
     size_t other_cluster_count;
 };
 
-static bool send(void *cookie, Account *account, const RemoteServer *server,
-                 const RemoteRequest *request) {
-    const RemoteCalls *calls = cookie;
-    const Peer *peer = cluster_find_peer(calls->cluster, remote_server_name(server));
-    PeerLink *link = peer ? peer_lane(peer, account_lane(account_name(account))) : NULL;
-    if (!link)
-        return false;
-    CallHead head = {
-        .catalog_index = request->catalog_index, .stage = request->stage, .hops = request->hops};
-    const Slice origin = slice_from(&request->origin, request->origin ? sizeof request->origin : 0);
-    const Slice parts[2 + CALL_PARTS] = {slice_from(&head, sizeof head),
+/* NULL: it is down. */
+static PeerLink *lane_to(const RemoteCalls *calls, Slice server, const Account *account) {
+    const Peer *peer = cluster_find_peer(calls->cluster, server);
+    return peer ? peer_lane(peer, account_lane(account_name(account))) : NULL;
+}
+
+/* Sets the first 1 + CALL_PARTS parts, of which the first is *head. */
+static void set_parts(const Account *account, const RemoteRequest *request, CallHead *head,
+                      Slice *out_parts) {
+    const Slice parts[1 + CALL_PARTS] = {slice_from(head, sizeof *head),
                                          account_name(account),
                                          request->subject,
                                          request->reply,
                                          request->client,
                                          request->presence,
                                          request->headers,
-                                         request->payload,
-                                         origin};
+                                         request->payload};
+
+    *head = (CallHead){
+        .catalog_index = request->catalog_index, .stage = request->stage, .hops = request->hops};
     for (size_t i = 0; i < CALL_PARTS; i++)
-        head.len[i] = (uint32_t)parts[i + 1].len;
-    link_send(link, FRAME_CALL, parts, 1 + CALL_PARTS + (origin.len > 0), NULL);
+        head->len[i] = (uint32_t)parts[i + 1].len;
+    memcpy(out_parts, parts, sizeof parts);
+}
+
+static bool send(void *cookie, Account *account, const RemoteServer *server,
+                 const RemoteRequest *request) {
+    PeerLink *link = lane_to(cookie, remote_server_name(server), account);
+    Slice parts[2 + CALL_PARTS];
+    CallHead head;
+
+    if (!link)
+        return false;
+    set_parts(account, request, &head, parts);
+    parts[1 + CALL_PARTS] = slice_from(&request->origin, sizeof request->origin);
+    link_send(link, FRAME_CALL, parts, 1 + CALL_PARTS + (request->origin != 0), NULL);
     return true;
+}
+
+static RemoteOffer offer(void *cookie, Account *account, Slice server, const RemoteRequest *request,
+                         const RemotePiece *pieces, size_t piece_count, bool insists) {
+    const RemoteCalls *calls = cookie;
+    PeerLink *link = lane_to(calls, server, account);
+    const size_t count = 1 + CALL_PARTS + piece_count;
+    CallHead head;
+
+    if (!link)
+        return OFFER_NO_LINK;
+    if (link_is_congested(link) && !insists)
+        return OFFER_CONGESTED;
+    Slice *parts = arena_alloc(calls->home->turn, count * sizeof *parts);
+    Shared **owners = arena_zalloc(calls->home->turn, count * sizeof(Shared *));
+    set_parts(account, request, &head, parts);
+    for (size_t i = 0; i < piece_count; i++) {
+        parts[1 + CALL_PARTS + i] = pieces[i].bytes;
+        owners[1 + CALL_PARTS + i] = pieces[i].owner;
+        head.len[CALL_PARTS - 1] += (uint32_t)pieces[i].bytes.len;
+    }
+    link_send_each(link, FRAME_CALL, parts, owners, count);
+    return OFFER_SENT;
 }
 
 /* Catalogs talk by way of the main workers, which have the control links. */
@@ -189,10 +227,9 @@ static void on_tell(const RemoteCalls *calls, PeerLink *link, uint8_t kind, Slic
 
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
     RemoteCalls *calls = cookie;
-    RemoteRequest request = {.sender = peer_name(link_peer(link))};
+    RemoteRequest request = {.sender = peer_name(link_peer(link)), .owner = owner};
     Slice name;
 
-    (void)owner;
     if (type == FRAME_TELL && link_is_control(link) && body.len > 0) {
         on_tell(calls, link, (uint8_t)body.ptr[0], slice_from_at(body, 1));
         return;
@@ -235,9 +272,18 @@ static void unlinked(Worker *here, Mail *mail) {
     mem_free(tell);
 }
 
+static void on_drained(void *cookie, PeerLink *link) {
+    JetStream *js = ((const RemoteCalls *)cookie)->home->jetstream;
+    if (js && !link_is_control(link))
+        object_service_on_drained(js, peer_name(link_peer(link)), link_lane(link));
+}
+
 static void on_down(void *cookie, PeerLink *link) {
     const RemoteCalls *calls = cookie;
+    JetStream *js = calls->home->jetstream;
     pulses_on_link(calls->pulses, link, false);
+    if (js && !link_is_control(link))
+        object_service_on_unlinked(js, peer_name(link_peer(link)), link_lane(link));
     if (!link_is_control(link))
         return;
     TellMail *tell = new_tell(peer_name(link_peer(link)), 0, (Slice){0}, unlinked);
@@ -259,9 +305,10 @@ void remote_calls_note_failed_dial(Worker *main, Slice server, bool is_refused) 
 RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
                               ClusterClock *clock) {
     RemoteCalls *calls = mem_zalloc(sizeof *calls);
-    LinkHandler handler = {.cookie = calls, .up = on_up, .frame = on_frame, .down = on_down};
+    LinkHandler handler = {
+        .cookie = calls, .up = on_up, .frame = on_frame, .drained = on_drained, .down = on_down};
 
-    *calls = (RemoteCalls){cluster, home,   {calls, send, tell, named, announce, NULL},
+    *calls = (RemoteCalls){cluster, home,   {calls, send, tell, named, announce, NULL, offer},
                            shared,  pulses, clock};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;

@@ -50,10 +50,15 @@ bool object_subject_is_chunk(Slice subject) {
            slice_equal(subject_token(subject, 2), LIT("C"));
 }
 
-static const JsonField link_rows[] = {JSON_ROW(ObjectMeta, link_bucket, "bucket", JSON_STRING)};
+static const JsonField link_rows[] = {
+    JSON_ROW(ObjectMeta, link_bucket, "bucket", JSON_STRING),
+    JSON_ROW(ObjectMeta, link_name, "name", JSON_RAW),
+};
 static const JsonSchema link_schema = JSON_SCHEMA("ObjectLink", link_rows);
 static const JsonField option_rows[] = {
-    JSON_OBJECT_ROW("link", &link_schema, offsetof(ObjectMeta, is_link))};
+    JSON_OBJECT_ROW("link", &link_schema, offsetof(ObjectMeta, is_link)),
+    JSON_ROW(ObjectMeta, max_chunk_size, "max_chunk_size", JSON_RAW),
+};
 static const JsonSchema options_schema = JSON_SCHEMA("ObjectMetaOptions", option_rows);
 static const JsonField meta_rows[] = {
     JSON_ROW(ObjectMeta, nuid, "nuid", JSON_STRING),
@@ -62,6 +67,11 @@ static const JsonField meta_rows[] = {
     JSON_ROW(ObjectMeta, chunks, "chunks", JSON_UINT),
     JSON_ROW(ObjectMeta, deleted, "deleted", JSON_BOOL),
     JSON_OBJECT_ROW("options", &options_schema, offsetof(ObjectMeta, has_options)),
+    JSON_ROW(ObjectMeta, name, "name", JSON_RAW),
+    JSON_ROW(ObjectMeta, description, "description", JSON_RAW),
+    JSON_ROW(ObjectMeta, headers, "headers", JSON_RAW),
+    JSON_ROW(ObjectMeta, metadata, "metadata", JSON_RAW),
+    JSON_ROW(ObjectMeta, hw_s3, "hw_s3", JSON_RAW),
 };
 static const JsonSchema meta_schema = JSON_SCHEMA("ObjectInfo", meta_rows);
 

@@ -51,6 +51,8 @@ typedef struct ObjectMeta {
     uint64_t size, chunks;
     bool deleted, has_options, is_link;
     Slice link_bucket;
+    /* JSON values of any kind, or empty: jetstream/object/object_info.c reads them. */
+    Slice name, description, headers, metadata, link_name, max_chunk_size, hw_s3;
 } ObjectMeta;
 
 /* Its texts lie in json or in arena. ERR_CORRUPT: no client writes such metadata. */

@@ -10,6 +10,7 @@ from rig import ACCOUNTS, Cluster, ask, healthy_cluster
 from run import test
 from server import until
 
+OWN_LEVEL = 9
 TRANSACTION = {"ops": [{"stream": "S", "subject": "S", "text": "together"}]}
 
 
@@ -33,7 +34,7 @@ def until_level(members, level):
 
 
 def until_refused(members, name, level):
-    line = f'"{name}" has level {level}, and the cluster has level 8'
+    line = f'"{name}" has level {level}, and the cluster has level {OWN_LEVEL}'
     for member in members:
         member.until_logged(line)
 
@@ -66,7 +67,7 @@ def one_server_pins_the_level_until_a_reload_lifts_it(context):
             assert (level_of(member), blobs_of(member)) == (7, (0, 0))
         pinned.start()
         lift_pin(pinned)
-        until_level(cluster, 8)
+        until_level(cluster, OWN_LEVEL)
         ask(wire, "HW.TXN", TRANSACTION)
         until_blobs(cluster, 2, 1)
 
@@ -74,7 +75,7 @@ def one_server_pins_the_level_until_a_reload_lifts_it(context):
 @test(only_ours=True)
 def a_committed_level_survives_restarts_and_a_late_pin(context):
     with healthy_cluster(context.binary) as cluster:
-        until_level(cluster, 8)
+        until_level(cluster, OWN_LEVEL)
         first = cluster["n1"]
         for member in cluster:
             member.kill()
@@ -82,7 +83,7 @@ def a_committed_level_survives_restarts_and_a_late_pin(context):
         for _ in ("from the log", "from a checkpoint"):
             first.stop()
             first.start()
-            assert level_of(first) == 8
+            assert level_of(first) == OWN_LEVEL
         first.until_logged("max_cluster_level has no effect")
         cluster["n2"].start()
         cluster["n3"].start()
@@ -93,14 +94,14 @@ def a_committed_level_survives_restarts_and_a_late_pin(context):
 def a_server_below_the_level_does_not_join(context):
     with healthy_cluster(context.binary) as cluster:
         members = list(cluster)
-        until_level(members, 8)
+        until_level(members, OWN_LEVEL)
         late = cluster.add("n4")
         pin(late, 7)
         late.start()
         until_refused(members, "n4", 7)
         assert all(member.get("/jsz")["meta_cluster"]["cluster_size"] == 3 for member in members)
         lift_pin(late)
-        until_level([late], 8)
+        until_level([late], OWN_LEVEL)
 
 
 @test(only_ours=True)
@@ -114,7 +115,7 @@ def a_member_that_returns_below_the_level_is_not_heard(context):
         shutil.copytree(f"{late.dir}/store", f"{late.dir}/earlier")
         pin(late, None)
         late.start()
-        until_level(cluster, 8)
+        until_level(cluster, OWN_LEVEL)
         late.stop()
         shutil.rmtree(f"{late.dir}/store")
         os.rename(f"{late.dir}/earlier", f"{late.dir}/store")

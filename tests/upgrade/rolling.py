@@ -14,7 +14,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from rig import ask, healthy_cluster, store  # isort: skip
 from dedup_tests import blobs_of
-from level_tests import lift_pin, pin, until_level, until_refused
+from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from load import Load
 from replicas import configure, create_filled, lead_from, messages_of, until_on, writing
 from server import HANG_S
@@ -74,7 +74,7 @@ def restart(cluster, member, binary, level, messages):
 def use_new_level(cluster, load, messages):
     for member in cluster:
         lift_pin(member)
-    until_level(cluster, 8)
+    until_level(cluster, OWN_LEVEL)
     for member in cluster:
         restart(cluster, member, member.binary, None, messages)
         load.until(lambda before=load.transfers: load.transfers > before + 1, "transactions")

@@ -18,6 +18,7 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/extension/txn_cluster.h"
+#include "jetstream/object/object_service.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
@@ -503,6 +504,8 @@ void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest 
         barrier_on_request(js, account, request);
     else if (slice_equal(request->subject, TXN_STEP_SUBJECT))
         txn_cluster_on_step(js, account, request);
+    else if (slice_equal(request->subject, OBJECT_CALL_SUBJECT))
+        object_service_on_request(js, account, request);
     else if (slice_equal(request->subject, HOSTING_SUBJECT))
         hosting_on_report(js, account, request->payload);
 }

@@ -14,6 +14,8 @@ enum { SHARED_ANSWER_BYTES_MIN = 64 * 1024 };
 
 static void free_call(ApiCall *call) {
     ASSERT_HOME(call);
+    if (call->endpoint && call->endpoint->on_end)
+        call->endpoint->on_end(call);
     if (call->js->api) /* not while closing */
         call->js->api->calls--;
     mem_free(call);

@@ -60,6 +60,7 @@ struct ApiCall {
     JetStream *js;               /* of that worker */
     Account *account;            /* of that worker */
     const ApiEndpoint *endpoint;
+    void *cookie;  /* of an endpoint with on_end */
     Slice subject; /* as requested, after domain mapping */
     Slice reply, headers, body;
     Slice client;   /* who asks, a JSON object; empty: not known, or nobody listens to advisories */

@@ -8,6 +8,8 @@
 #include "jetstream/call/api_error.h"
 
 typedef struct ApiCall ApiCall;
+struct Record;
+struct Stream;
 
 typedef enum ApiHome {
     API_ANYWHERE, /* where the request came in */
@@ -47,4 +49,12 @@ typedef struct ApiEndpoint {
     Slice error_fields; /* what errors carry too, beginning with a comma */
     void (*run)(ApiCall *call);
     void (*on_error)(ApiCall *call, ApiError error); /* NULL, or takes call instead of a reply */
+    /* The rest is for calls that no client has made, and that answer in a way of their own. */
+    void (*on_end)(ApiCall *call); /* NULL, or the call is about to be freed, for whatever reason */
+    void (*send)(ApiCall *call);   /* NULL, or takes call to call->remote, on the account's home */
+    /* Both NULL, or they take call when its transaction or purge is applied, or refused. */
+    void (*on_applied)(ApiCall *call, struct Stream *stream, const struct Record *record,
+                       ApiError error);
+    void (*on_refused)(ApiCall *call, struct Stream *stream, const struct Record *record,
+                       Status why);
 } ApiEndpoint;

@@ -67,6 +67,7 @@ struct JetStream {
         awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */
     List catalog_waits;               /* they end with is_starting */
     struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
+    struct ObjectCalls *objects;      /* object/; NULL: the server starts or stops */
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;

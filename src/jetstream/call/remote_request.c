@@ -36,12 +36,13 @@ static void send_call(ApiCall *call) {
 
 void api_pass_on(ApiCall *call, const RemoteServer *to) {
     Worker *home = account_home(call->account);
+    void (*send)(ApiCall *) = call->endpoint->send ? call->endpoint->send : send_call;
 
     call->remote = to;
     if (home == call->home)
-        send_call(call);
+        send(call);
     else
-        api_continue(call, home, send_call);
+        api_continue(call, home, send);
 }
 
 void api_on_lead_lost(ApiCall *call, const Record *record) {

@@ -18,7 +18,8 @@ enum {
     RESET_CONSUMES_LEVEL = 6,  /* and the count of DELTA_RESET */
     OPERATIONS_LEVEL = 7,      /* tombstones, republish positions and positions of sources */
     REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
-    OWN_LEVEL = REGIONS_LEVEL,
+    OBJECTS_LEVEL = 9,         /* the calls of jetstream/object, and RECORD_TXN_PRIVATE */
+    OWN_LEVEL = OBJECTS_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
 };
@@ -83,7 +84,16 @@ typedef struct RemoteRequest {
     uint8_t hops;           /* servers that have passed it on */
     Slice sender;    /* the name of the last of these; the link that receives the request sets it */
     uint32_t origin; /* the number of the first; 0: the sender. Only sent in a super-cluster */
+    Shared *owner;   /* NULL, or a request that was received lies in it */
 } RemoteRequest;
+
+/* More of a request's payload. With an owner it is sent without a copy. */
+typedef struct RemotePiece {
+    Slice bytes;
+    Shared *owner;
+} RemotePiece;
+
+typedef enum RemoteOffer { OFFER_SENT, OFFER_CONGESTED, OFFER_NO_LINK } RemoteOffer;
 
 /* An update takes four hops: to the meta leader, to the stream's leader for a check, back, and
  * there again for the answer. The rest allows for leaders that change meanwhile. */
@@ -118,6 +128,10 @@ struct RemoteOps {
     /* NULL: this server has no gateway. The names of the other clusters that may have JetStream,
      * borrowed for the turn. */
     const Slice *(*other_clusters)(void *cookie, size_t *out_count);
+    /* May be NULL. As send, for a sender that waits while the link is congested, unless it insists.
+     * object/object_service.h hears when the link has room again, or has closed. */
+    RemoteOffer (*offer)(void *cookie, Account *account, Slice server, const RemoteRequest *request,
+                         const RemotePiece *pieces, size_t piece_count, bool insists);
 };
 
 /* Forwards a request unchanged. On the account's home. False: there is no link to that server. */

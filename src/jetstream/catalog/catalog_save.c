@@ -2,8 +2,8 @@
  *   u32 version | u32 group_last | u32 count | count x (u32 key_len | u32 facts_len | key | facts)
  * Version 1 has no hidden streams. Version 3 is of a cluster: members_save follows. In version 4
  * replicas or members have changed. Version 5 is of a super-cluster: members_save_clusters follows
- * the members. Version 6 has that form in any cluster, and says that REGIONS_LEVEL is committed.
- * Then come the tombstones, up to the end:
+ * the members. Version 6 has that form in any cluster, and says that REGIONS_LEVEL is committed;
+ * version 7 says that of OBJECTS_LEVEL. Then come the tombstones, up to the end:
  *   u64 index | u32 key_len | u32 facts_len | key | facts
  * A release without them stops reading before, so they need no version. */
 #include <string.h>
@@ -17,7 +17,8 @@
 enum {
     CLUSTERS_VERSION = 5,
     REGIONS_VERSION = 6,
-    SAVED_VERSION = REGIONS_VERSION,
+    OBJECTS_VERSION = 7,
+    SAVED_VERSION = OBJECTS_VERSION,
     STREAMS_MANY = 512, /* more are saved in steps */
     SAVE_BYTES_PER_STEP = 128 * 1024,
 };
@@ -53,8 +54,10 @@ static void save_tombstones(const Catalog *catalog, Buf *facts, Buf *out) {
 }
 
 static uint32_t lowest_version(const Catalog *catalog) {
-    if (catalog->members && members_committed_level(catalog->members) >= REGIONS_LEVEL)
-        return REGIONS_VERSION;
+    const uint8_t level = catalog->members ? members_committed_level(catalog->members) : 0;
+
+    if (level >= REGIONS_LEVEL)
+        return level >= OBJECTS_LEVEL ? OBJECTS_VERSION : REGIONS_VERSION;
     if (members_have_clusters(catalog->members))
         return CLUSTERS_VERSION;
     if (catalog->members)
@@ -240,7 +243,7 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     Status status =
         version >= 3 ? catalog_load_promise(catalog, &members, version >= CLUSTERS_VERSION) : OK;
     if (status == OK && version >= REGIONS_VERSION)
-        cluster_level_raise(catalog, REGIONS_LEVEL);
+        cluster_level_raise(catalog, version >= OBJECTS_VERSION ? OBJECTS_LEVEL : REGIONS_LEVEL);
     Arena *arena = arena_new();
     for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
         status = load_asset(catalog, key, json, arena, kept);

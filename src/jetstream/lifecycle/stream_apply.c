@@ -209,6 +209,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     case RECORD_TXN:
     case RECORD_TXN_PART:
     case RECORD_TXN_OUTCOME:
+    case RECORD_TXN_PRIVATE:
         return apply_batch(stream, entry);
     case RECORD_MOVED:
     case RECORD_FRAME:
@@ -370,7 +371,9 @@ static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Sta
     /* The catalog has decided an update, so the next leader may store its config and answer. */
     bool is_repeatable = record->type == RECORD_STREAM_CONFIG && stream->js->api;
 
-    if (why == ERR_LEAD_LOST)
+    if (call->endpoint->on_refused)
+        call->endpoint->on_refused(call, stream, record, why);
+    else if (why == ERR_LEAD_LOST)
         api_on_lead_lost(call, is_repeatable ? &(Record){0} : record);
     else if (why == ERR_CLOSED)
         api_on_stream_gone(call);

@@ -1,4 +1,13 @@
 # Object buckets for front ends: typed operations, and the internal calls that serve them.
+jetstream_sources += files(
+  'object.c',
+  'object_call.c',
+  'object_dispatch.c',
+  'object_info.c',
+  'object_remote.c',
+  'object_store.c',
+  'object_wire.c',
+)
 subdir('read')
 subdir('write')
 subdir('upload')

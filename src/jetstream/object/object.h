@@ -61,6 +61,18 @@ typedef enum ObjectRight {
 /* name: of the object, for MAY_WRITE. */
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
 
+/* OBJECT_UNSUPPORTED, with its reason in the turn's arena: the account has no JetStream, or a
+ * server holds the cluster's level back. Each call checks this by itself. */
+ObjectResult object_check_service(const ObjectAccess *access);
+
+/* The results of these four lie in arena. */
+Slice object_new_nuid(Worker *worker, Arena *arena);
+Slice object_chunk_subject(Arena *arena, Slice bucket, Slice nuid);
+Slice object_description_subject(Arena *arena, Slice bucket, Slice name);
+/* Where the JavaScript client puts the description of that name. Empty: in the usual place, or in
+ * one that belongs to another name, as the name's Latin-1 bytes are valid UTF-8. */
+Slice object_latin1_subject(Arena *arena, Slice bucket, Slice name);
+
 typedef struct ObjectPair {
     Slice name, value;
 } ObjectPair;
@@ -82,6 +94,8 @@ typedef struct ObjectChecksum {
     Slice text;        /* base64; a composite one ends in "-<parts>" */
 } ObjectChecksum;
 
+enum { OBJECT_PART_NUMBER_MAX = 10000 };
+
 typedef struct ObjectPartInfo {
     uint32_t number;
     uint64_t size;
@@ -100,12 +114,24 @@ typedef struct ObjectInfo {
     size_t part_count;
     bool is_deleted;
     Slice link_bucket, link_name; /* empty: it is no link */
-    uint64_t seq;                 /* of the message, as is time_ns */
-    int64_t time_ns;
+    Slice comment;                /* the field "description" of NATS clients */
+    uint64_t max_chunk_size;      /* 0: the usual 128 KiB */
+    int64_t modified_ns;          /* 0, or the time_ns of an earlier description of these bytes */
+    uint64_t seq;                 /* of the message */
+    int64_t time_ns;              /* modified_ns, or else that of the message */
 } ObjectInfo;
 
-/* Its texts lie in json or in arena. Leaves seq and time_ns 0. */
+static inline void object_info_set_message(ObjectInfo *info, uint64_t seq, int64_t time_ns) {
+    info->seq = seq;
+    info->time_ns = info->modified_ns ? info->modified_ns : time_ns;
+}
+
+/* Its texts lie in json or in arena. object_info_set_message completes it. A header with several
+ * values gives several pairs. ERR_CORRUPT: no client writes such a description. */
 MUST_CHECK Status object_info_parse(Slice json, Arena *arena, ObjectInfo *out_info);
+/* The same without attributes and parts, which may take 300 KB: for listings and conditions. */
+MUST_CHECK Status object_info_parse_brief(Slice json, Arena *arena, ObjectInfo *out_info);
+/* "mtime" is info->time_ns, or now if that is 0. Parts ascend by number. */
 void object_info_write(Buf *out, Slice bucket, const ObjectInfo *info);
 
 /* What a write demands of the current object. Zeroed: nothing. */

@@ -2,8 +2,13 @@
  * routed as an ApiCall, but no client can send one or read its answer. Permissions are the sender's
  * job.
  *
- * Calls that one worker sends to one leader arrive in order. A change of leader may drop or
- * overtake some, so writes say where they belong. */
+ * Calls that one worker sends to one leader run in order, except that reads and other calls may
+ * pass each other. A change of leader may drop or overtake some, so writes say where they belong.
+ * Writes wait while their stream or the link to its leader is congested, so each sender must limit
+ * the bytes that it has in flight.
+ *
+ * A call waits 4 s for a leader, and then ends with OBJECT_NOT_DONE. A leader that lives may take
+ * its time. */
 #pragma once
 
 #include "jetstream/call/call.h"
@@ -23,18 +28,22 @@ typedef struct ObjectMessage {
 } ObjectMessage;
 
 typedef enum VerbKind {
-    VERB_WRITES,        /* never sent twice: a lost answer is OBJECT_OUTCOME_UNKNOWN */
-    VERB_REPEATABLE,    /* goes to the next leader by itself */
+    VERB_WRITES,        /* goes to the next leader only if it is known to have proposed nothing
+                           (object_store.h); else it ends with OBJECT_OUTCOME_UNKNOWN. Mirrors and
+                           sealed buckets refuse it */
+    VERB_REPEATABLE,    /* goes to the next leader in any case */
     VERB_READS,         /* likewise, and sees every write that was acknowledged before it */
     VERB_READS_REPLICA, /* runs on a replica of this server if there is one; after OBJECT_NOT_DONE
                            from that, on the leader */
+    VERB_CATALOG,       /* repeatable. Runs on worker 0 of the meta leader, with stream NULL;
+                           call->stream is empty if the bucket is */
 } VerbKind;
 
 typedef struct ObjectVerb {
     Slice name; /* on the wire */
     VerbKind kind;
     /* On the stream's home. Takes call, and ends it with one object_answer, now or later. request
-     * lives as long as call. */
+     * lives as long as call, and all its chunks have owners. */
     void (*run)(ApiCall *call, Stream *stream, const ObjectMessage *request);
 } ObjectVerb;
 
@@ -42,8 +51,12 @@ typedef struct ObjectVerb {
 extern const ObjectVerb *const OBJECT_READ_VERBS[],
     *const OBJECT_WRITE_VERBS[], *const OBJECT_UPLOAD_VERBS[], *const OBJECT_BUCKET_VERBS[];
 
-/* answer may be NULL, and is borrowed. Frees call. */
+/* answer may be NULL, and is borrowed. Takes call. If a verb that may write has stored nothing, a
+ * majority confirms the lead first, so no answer comes from an outdated state. */
 void object_answer(ApiCall *call, ObjectResult result, const ObjectMessage *answer);
+/* In place of an answer, when the stream has gone or lost its lead: a wait has not ended with
+ * WAIT_READY, or in ObjectStateOps.stop. Takes call, which goes on as its VerbKind says. */
+void object_abandon(ApiCall *call);
 /* The result for a write that the stream has refused. */
 ObjectResult object_result_of(ApiError error);
 
@@ -55,7 +68,8 @@ struct ObjectCall {
     struct OpenCall *open; /* private; NULL: idle */
 };
 
-/* Copies what it needs. With call NULL nobody waits for the answer. */
+/* Copies what it needs, also of access. With call NULL nobody waits for the answer. When JetStream
+ * shuts down, calls become idle without done. */
 void object_call_send(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
                       const ObjectMessage *request);
 /* done is not called. The leader may still act. Harmless when idle. */

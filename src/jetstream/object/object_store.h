@@ -1,10 +1,24 @@
 /* What the verbs of object_call.h do to their stream, on its home. Each step takes a call that has
  * not been answered, and hands it to `then`, in the same turn or a later one. If the stream goes or
- * loses its lead meanwhile, the step answers the call itself, and calls `then` with call NULL. */
+ * loses its lead meanwhile, the step answers the call itself, and calls `then` with call NULL.
+ * `then` may run before the function that begins the step returns. */
 #pragma once
 
+#include "jetstream/message/stream_read.h"
 #include "jetstream/object/object_call.h"
 #include "jetstream/stream/batch/txn_entry.h"
+
+#define OBJECT_PRIVATE_PREFIX "$HW."
+
+/* The bucket as the stream's subjects name it: a mirror may have those of its origin. Borrowed for
+ * the turn. */
+Slice object_store_token(Stream *stream);
+/* The subject of the newest description of name, in UTF-8 or Latin-1; the first if it has none. In
+ * the turn's arena. */
+Slice object_store_find(Stream *stream, Slice name);
+
+/* OBJECT_READ_ONLY and why, unless writes and purges are allowed. */
+ObjectResult object_store_check_writable(const Stream *stream);
 
 typedef struct ObjectStep ObjectStep;
 struct ObjectStep { /* embedded in the verb's own state, if it has any */
@@ -18,9 +32,18 @@ struct ObjectStep { /* embedded in the verb's own state, if it has any */
 /* The last message of subject, from the disk if need be. OBJECT_NOT_FOUND: there is none. */
 void object_store_load(ObjectStep *step, ApiCall *call, Stream *stream, Slice subject);
 /* One transaction, also on private subjects ("$HW."). ops are borrowed for the call.
- * OBJECT_CONFLICT: an expected sequence was not met, and nothing is stored. */
+ * OBJECT_CONFLICT: an expected sequence was not met. OBJECT_FULL: a limit is reached, which a
+ * purge or a transaction of checks passes. After any error but OBJECT_OUTCOME_UNKNOWN nothing is
+ * stored. */
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                         size_t count);
 /* Removes the messages that match filter; with before_seq, only those below it. */
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq);
+
+/* For the deletion of a bucket that was empty when its last sequence was last_seq: for the next
+ * 10 s, or until the lead ends, object_store_write says OBJECT_NO_BUCKET. False: a message has been
+ * stored since, or is on its way, and the bucket stays open. */
+bool object_store_close(Stream *stream, uint64_t last_seq);
+/* The deletion has failed. */
+void object_store_reopen(Stream *stream);

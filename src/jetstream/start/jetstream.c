@@ -20,6 +20,7 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/lifecycle/stream_discard.h"
 #include "jetstream/message/frame_read.h"
+#include "jetstream/object/object_service.h"
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/roster.h"
@@ -190,8 +191,10 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
         jetstream_close(all, store);
         return status;
     }
-    for (unsigned i = 0; i < all[0]->count; i++)
+    for (unsigned i = 0; i < all[0]->count; i++) {
         all[i]->jetstream->api = api_new(all[i]->jetstream);
+        object_service_init(all[i]->jetstream);
+    }
     *out_store = store;
     return OK;
 }
@@ -273,6 +276,7 @@ static void free_on_worker(Worker *worker) {
 
     if (!js)
         return;
+    object_service_done(js);
     listings_done(js);
     api_free(js->api);
     js->api = NULL;

@@ -7,6 +7,7 @@
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/purge_walk.h"
@@ -89,6 +90,7 @@ void stream_parts_stop(Stream *stream) {
     republish_stop(stream);
     update_race_stop(stream);
     publish_queue_close(stream);
+    object_states_stop(stream);
     timer_cancel(stream->group.home, &stream->parts->expiry.timer);
 }
 
@@ -138,6 +140,7 @@ static void free_heap_messages(Stream *stream) {
 
 void stream_parts_free(Stream *stream) {
     StreamParts *parts = stream->parts;
+    object_states_free(stream);
     stream_batches_free(stream);
     counters_free(stream, parts->counters);
     stream_fast_free(stream);

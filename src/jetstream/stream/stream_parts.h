@@ -134,13 +134,14 @@ struct StreamParts {
     KeyOrder keys;
     PieceSweep piece_sweep;
     Uploads uploads;
-    struct ObjectPins *pins;         /* object_pins.c; NULL: nothing is held */
-    struct ChunkMarks *chunk_marks;  /* chunk_walk.c; NULL until the first */
-    struct UpdateRace *race;         /* NULL: nobody expects a last sequence */
-    List remains;                    /* remains.h */
-    struct StreamRepair *repair;     /* NULL until the first */
-    struct ExpectedSearch *expected; /* of the entry that is being applied; NULL: none */
-    struct PurgeWalk *purge;         /* that is being applied; NULL: none */
+    struct ObjectState *object_states; /* object/object_state.h */
+    struct ObjectPins *pins;           /* object_pins.c; NULL: nothing is held */
+    struct ChunkMarks *chunk_marks;    /* chunk_walk.c; NULL until the first */
+    struct UpdateRace *race;           /* NULL: nobody expects a last sequence */
+    List remains;                      /* remains.h */
+    struct StreamRepair *repair;       /* NULL until the first */
+    struct ExpectedSearch *expected;   /* of the entry that is being applied; NULL: none */
+    struct PurgeWalk *purge;           /* that is being applied; NULL: none */
 
     /* Checkpoints. */
     uint64_t heap_count;       /* live messages that are kept in memory */
@@ -173,9 +174,6 @@ void stream_queue_due(Stream *stream, uint64_t seq, int64_t due_ns);
 int64_t stream_given_due(const Stream *stream, uint64_t seq, int64_t due_ns, uint32_t *size);
 /* Whether seq is due then, or was given another time since. */
 bool stream_due_is_current(const Stream *stream, uint64_t seq, int64_t due_ns);
-
-/* More is on its way to the log than shall be. */
-bool stream_is_congested(Stream *stream);
 
 /* Inits and ends of what stands in StreamParts. */
 void stream_expiry_init(Stream *stream);

@@ -236,6 +236,7 @@ void stream_place(JournalGroup *group, const Record *record, LogPosition place) 
     case RECORD_TXN:
     case RECORD_TXN_PART:
     case RECORD_TXN_OUTCOME:
+    case RECORD_TXN_PRIVATE:
         for (size_t at = 0; batch_next_member(record, place, &at, &member, &member_place);)
             place_message(stream, &member, member_place);
         break;

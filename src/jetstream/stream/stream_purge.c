@@ -115,8 +115,17 @@ static ApiError begin_purge(Stream *stream, const Record *record) {
     return error;
 }
 
-static void answer_purge(ApiCall *call, uint64_t purged) {
+static void answer_purge(Stream *stream, const Record *record, ApiCall *call, ApiError error,
+                         uint64_t purged) {
     Buf out = {0};
+    if (call->endpoint->on_applied) {
+        call->endpoint->on_applied(call, stream, record, error);
+        return;
+    }
+    if (api_failed(error)) {
+        api_reply_error(call, error);
+        return;
+    }
     api_begin(call, &out);
     buf_append_lit(&out, ",\"success\":true,\"purged\":");
     buf_append_u64(&out, purged);
@@ -128,7 +137,7 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
     ApiError error = parts->purge ? API_OK : begin_purge(stream, record);
     if (api_failed(error)) {
         if (call)
-            api_reply_error(call, error);
+            answer_purge(stream, record, call, error, 0);
         return true;
     }
     while (!purge_walk_go_on(parts->purge, stream, STREAM_DROPS_PER_TURN))
@@ -144,6 +153,6 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
             consumer_set_on_purged(stream->serving, record->subject);
     }
     if (call)
-        answer_purge(call, purged);
+        answer_purge(stream, record, call, API_OK, purged);
     return true;
 }

@@ -65,6 +65,7 @@ typedef enum RecordType {
     RECORD_TXN = 23,         /* a transaction within the stream */
     RECORD_TXN_PART = 24,    /* the stream's part of a transaction over several streams */
     RECORD_TXN_OUTCOME = 25, /* the end of such a part, or another stream's question about it */
+    RECORD_TXN_PRIVATE = 26, /* as RECORD_TXN, also on subjects that the stream does not take */
     /* Of replicated groups (store/format/replica_record.h). */
     RECORD_REPLICA = 40,    /* a note: what this store knows of its replica */
     RECORD_FIRST = 41,      /* the entry that a leader begins with; it does nothing */
@@ -78,7 +79,8 @@ typedef enum RecordType {
     RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta/meta_members.h) */
     RECORD_SERVER_CLUSTER = 52, /* group 0: a member is in that cluster
                                    (jetstream/catalog/meta/super_cluster.c) */
-    RECORD_LEVEL = 53, /* group 0: the cluster has a level (catalog/meta/cluster_level.c) */
+    RECORD_LEVEL = 53, /* group 0: the cluster has level 8 (catalog/meta/cluster_level.c) */
+    RECORD_LEVEL_9 = 54,
 } RecordType;
 
 /* A type that this version knows. */
@@ -86,7 +88,8 @@ bool record_type_is_known(uint8_t type);
 
 /* Its payload is a batch of new messages. */
 static inline bool record_type_is_batch(RecordType type) {
-    return type == RECORD_BATCH || type == RECORD_TXN || type == RECORD_TXN_PART;
+    return type == RECORD_BATCH || type == RECORD_TXN || type == RECORD_TXN_PART ||
+           type == RECORD_TXN_PRIVATE;
 }
 
 /* Other streams act on such an entry, so it is synced even with sync_interval. */

@@ -1,6 +1,8 @@
-/* The payload of RECORD_LEVEL is the level, one byte. It has a type of its own, so that an earlier
- * release does not open a store that has it. */
+/* The payload of a level's entry is the level, one byte. Each level has a record type of its own,
+ * so that an earlier release does not open a store that has it. */
 #include "jetstream/catalog/meta/cluster_level.h"
+
+#include <assert.h>
 
 #include "base/log.h"
 #include "journal/maintenance/share.h"
@@ -47,7 +49,9 @@ void cluster_level_consider(Catalog *catalog) {
     const uint8_t level = lowest_offer(catalog);
     if (level < COMMITTED_LEVEL_MIN || level <= committed_level(catalog))
         return;
-    catalog_append(catalog, catalog_new_proposal(catalog, NULL), RECORD_LEVEL, (Slice){0},
+    static_assert(OWN_LEVEL == 9, "a new level needs a record type, and a version of the state");
+    catalog_append(catalog, catalog_new_proposal(catalog, NULL),
+                   level == REGIONS_LEVEL ? RECORD_LEVEL : RECORD_LEVEL_9, (Slice){0},
                    slice_from(&level, sizeof level));
     catalog->cluster->level_index = catalog->group.index_last;
 }

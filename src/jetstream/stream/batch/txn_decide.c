@@ -9,7 +9,7 @@ static ApiError invalid(Arena *texts, Slice why) {
 }
 
 static ApiError check_op(Stream *stream, const TxnOp *op, Arena *texts) {
-    if (!stream_takes_subject(stream, op->subject))
+    if (!op->has_any_subject && !stream_takes_subject(stream, op->subject))
         return invalid(texts, LIT("no subject of the stream"));
     if (op->is_write && stream->config->allow_msg_counter)
         return invalid(texts, LIT("the stream has counters"));

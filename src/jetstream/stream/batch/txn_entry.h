@@ -3,6 +3,7 @@
  *
  *   type                 headers             flags
  *   RECORD_TXN           operations
+ *   RECORD_TXN_PRIVATE   operations
  *   RECORD_TXN_PART      chain | operations
  *   RECORD_TXN_OUTCOME   chain               a TxnOutcome; TXN_OPEN: chain.asker wants to know it
  *
@@ -23,6 +24,7 @@ typedef struct TxnOp {
     size_t number; /* in the request */
     Slice subject, headers, payload;
     bool is_write, has_expected;
+    bool has_any_subject; /* of RECORD_TXN_PRIVATE; set when that is applied */
     uint64_t expected;
     uint64_t seq; /* result: where it was stored, or what a check found */
 } TxnOp;

@@ -173,26 +173,34 @@ static void lock(Stream *stream, uint64_t id) {
     journal_lock(stream->js->journal, &stream->group, id);
 }
 
+static void append_operations(Stream *stream, const Record *draft, ApiCall *call, uint64_t id) {
+    const ProposalContext context = {.kind = PROPOSED_TXN, .pointer = call};
+
+    call->wait.mark = id;
+    stream_note_flight(stream, draft);
+    journal_append(stream->js->journal, &stream->group, draft, &context, draft->payload.len == 0);
+}
+
+void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call) {
+    append_operations(stream, draft, call, 0);
+}
+
 /* Outcomes and questions pass the lock, and a full disk: they are what ends a hold. */
 void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chain, ApiCall *call) {
-    const ProposalContext context = {.kind = PROPOSED_TXN, .pointer = call};
-    Journal *journal = stream->js->journal;
-
     if (draft->type == RECORD_TXN_OUTCOME) {
-        journal_append_past_pause(journal, &stream->group, draft, &context, true);
+        journal_append_past_pause(stream->js->journal, &stream->group, draft,
+                                  &(ProposalContext){.kind = PROPOSED_TXN, .pointer = call}, true);
         return;
     }
-    call->wait.mark = chain->id;
     map64_put(&state_of(stream)->coming, chain->id, call);
-    stream_note_flight(stream, draft);
-    journal_append(journal, &stream->group, draft, &context, draft->payload.len == 0);
+    append_operations(stream, draft, call, chain->id);
     if (prepares(draft, chain))
         lock(stream, chain->id);
 }
 
-/* The operations of call are applied or refused. Its wait.mark is the transaction's id. */
+/* The operations of call are applied or refused. Its wait.mark is the transaction's id, or 0. */
 static void complete(Stream *stream, const Record *record, const ApiCall *call) {
-    if (stream->txns)
+    if (stream->txns && call->wait.mark)
         map64_remove(&stream->txns->coming, call->wait.mark);
     stream_note_completed(stream, record);
 }
@@ -202,7 +210,10 @@ void txn_state_refused(Stream *stream, const Record *record, ApiCall *call, Stat
         complete(stream, record, call);
     if (record->type == RECORD_TXN_PART && why != ERR_CLOSED)
         journal_unlock(stream->js->journal, &stream->group, call->wait.mark);
-    txn_on_refused(stream, call, record, why);
+    if (call->endpoint->on_refused)
+        call->endpoint->on_refused(call, stream, record, why);
+    else
+        txn_on_refused(stream, call, record, why);
 }
 
 bool txn_state_is_crowded(const Stream *stream) {
@@ -263,6 +274,7 @@ static ApiError decide(Stream *stream, const Record *record, Slice ops, TxnOp *o
         }
         if (!out_op->subject.len)
             out_op->subject = member.subject;
+        out_op->has_any_subject = record->type == RECORD_TXN_PRIVATE;
         error = txn_decide_op(stream, out_op, &member, &view, texts);
         if (!out_seqs)
             continue;
@@ -320,7 +332,10 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
         if (is_part && result.outcome == TXN_ABORTED)
             journal_unlock(stream->js->journal, &stream->group, call->wait.mark);
         result.seqs = buf_slice(&seqs);
-        txn_on_applied(stream, call, record, &result);
+        if (call->endpoint->on_applied)
+            call->endpoint->on_applied(call, stream, record, result.error);
+        else
+            txn_on_applied(stream, call, record, &result);
     }
     buf_done(&seqs);
 }
@@ -394,7 +409,7 @@ bool txn_state_lost(Stream *stream, const Record *record) {
         return is_outcome;
     }
     if (record->type != RECORD_TXN_PART)
-        return record->type == RECORD_TXN;
+        return record->type == RECORD_TXN || record->type == RECORD_TXN_PRIVATE;
     if (!txn_chain_read(&headers, &chain) || !txn_chain_is_at_end(&chain))
         return false;
     note_commit(stream, &chain);

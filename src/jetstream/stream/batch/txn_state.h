@@ -25,6 +25,9 @@ enum {
 
 /* Proposes an entry of txn_entry.h. Takes call, for txn_on_applied or txn_on_refused. */
 void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chain, ApiCall *call);
+/* The same for a transaction without a chain, on a single server too. The call's endpoint has
+ * on_applied and on_refused. */
+void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call);
 bool txn_state_is_crowded(const Stream *stream);
 /* The transaction holds the stream. */
 bool txn_state_is_held_by(const Stream *stream, uint64_t id);
