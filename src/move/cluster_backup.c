@@ -170,7 +170,7 @@ static bool parse(int argc, char **argv, Side *side, bool *out_is_json) {
 
 int cluster_backup_run(int argc, char **argv) {
     Buf error = {0};
-    Side side = {.error = &error};
+    Side side = {.program = "holdwater backup", .error = &error};
     bool is_json = false;
 
     if (!parse(argc, argv, &side, &is_json)) {

@@ -5,14 +5,18 @@
 
 #include "move/cluster_backup.h"
 #include "move/move_command.h"
+#include "move/redis/copy_command.h"
 
 int main(int argc, char **argv) {
     if (argc > 1 && strcmp(argv[1], "move") == 0)
         return move_command_run(argc, argv);
     if (argc > 1 && strcmp(argv[1], "backup") == 0)
         return cluster_backup_run(argc, argv);
-    (void)fputs("This program is a part of holdwater: run \"holdwater move\" or "
-                "\"holdwater backup --cluster\".\n",
-                stderr);
+    if (argc > 1 && strcmp(argv[1], "copy-redis") == 0)
+        return copy_command_run(argc, argv);
+    (void)fputs(
+        "This program is a part of holdwater: run \"holdwater move\", \"holdwater copy-redis\" or "
+        "\"holdwater backup --cluster\".\n",
+        stderr);
     return 2;
 }

@@ -1,14 +1,26 @@
 # `holdwater move`: a client of two running systems, which brings streams from one to the other.
-# `holdwater backup --cluster` is a client too. src/server links both into holdwater-client.
-move_sources = files(
+# `holdwater backup --cluster` and `copy-redis` are clients too. src/server links them into holdwater-client.
+redis_codec_sources = files('redis/redis_key.c', 'redis/redis_url.c', 'redis/redis_value.c')
+move_sources = redis_codec_sources + files(
   'cluster_backup.c',
   'copy_mirror.c',
   'copy_snapshot.c',
+  'flags.c',
   'main.c',
   'move_command.c',
   'move_consumers.c',
   'move_stream.c',
+  'redis/copy_command.c',
+  'redis/copy_keys.c',
+  'redis/copy_run.c',
+  'redis/key_set.c',
+  'redis/kv_target.c',
+  'redis/redis_link.c',
+  'redis/redis_source.c',
+  'redis/redis_tracker.c',
   'side.c',
   'side_open.c',
 )
-move_deps = [base_dep, proto_dep, io_dep, jansson, openssl, libnats]
+move_deps = [base_dep, proto_dep, io_dep, jansson, openssl, libnats, hiredis]
+
+test('redis_codec_test', executable('redis_codec_test', 'redis/redis_codec_test.c', redis_codec_sources, dependencies: [base_dep, proto_dep, cmocka]), suite: 'unit')

@@ -1,12 +1,12 @@
 #include "move/move_command.h"
 
-#include <getopt.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "move/flags.h"
 #include "move/move.h"
 
-enum { MIRROR_BYTES_DEFAULT = 32 * 1024 * 1024, REPLICAS_MAX = 5, CLOSE_WAIT_MS = 2000 };
+enum { MIRROR_BYTES_DEFAULT = 32 * 1024 * 1024 };
 
 static const char usage[] =
     "usage: holdwater move --from URLS --to URLS [OPTION ...] (--all | STREAM ...)\n"
@@ -34,10 +34,7 @@ typedef struct Command {
 
 static bool read_flags(Command *command, int argc, char **argv) {
     Side *from = &command->from, *to = &command->to;
-    const struct {
-        const char *name, **value;
-        bool is_switch;
-    } flags[] = {
+    const Flag flags[] = {
         {"from", &from->urls},
         {"to", &to->urls},
         {"from-creds", &from->creds},
@@ -56,31 +53,12 @@ static bool read_flags(Command *command, int argc, char **argv) {
         {"dry-run", &command->dry_run, true},
         {"help", &command->help, true},
     };
-    enum { COUNT = sizeof flags / sizeof flags[0] };
-    struct option table[COUNT + 1] = {{0}};
+    const int end = flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
 
-    for (int i = 0; i < COUNT; i++)
-        table[i] = (struct option){flags[i].name,
-                                   flags[i].is_switch ? no_argument : required_argument, NULL, i};
-    for (int i; (i = getopt_long_only(argc, argv, "", table, NULL)) != -1;) {
-        if (i >= COUNT)
-            return false;
-        *flags[i].value = flags[i].is_switch ? "" : optarg;
-    }
-    command->streams = argv + optind;
-    command->stream_count = argc - optind;
-    return true;
-}
-
-/* text NULL: *out stays. */
-static bool read_number(const char *text, uint64_t least, uint64_t most, json_int_t *out) {
-    uint64_t value;
-
-    if (!text)
-        return true;
-    if (slice_parse_u64(slice_of_text(text), &value) != OK || value < least || value > most)
+    if (end < 0)
         return false;
-    *out = (json_int_t)value;
+    command->streams = argv + end;
+    command->stream_count = argc - end;
     return true;
 }
 
@@ -92,9 +70,9 @@ static const char *check_flags(Command *command) {
         return "either --all or names of streams are needed";
     if ((command->from.nkey && command->from.creds) || (command->to.nkey && command->to.creds))
         return "a side takes either creds or an nkey";
-    if (!read_number(command->replicas, 1, REPLICAS_MAX, &command->options.replicas))
+    if (!flag_number(command->replicas, 1, REPLICAS_MAX, &command->options.replicas))
         return "--replicas takes a number from 1 to 5";
-    if (!read_number(command->mirror_above, 0, INT64_MAX, &command->options.mirror_bytes))
+    if (!flag_number(command->mirror_above, 0, INT64_MAX, &command->options.mirror_bytes))
         return "--mirror-above takes a number of bytes, without a unit";
     for (int i = 0; i < command->stream_count; i++) {
         const char *name = command->streams[i];
@@ -173,8 +151,8 @@ static int move_all(Command *command) {
 
 int move_command_run(int argc, char **argv) {
     Command command = {
-        .from = {.name = "old", .error = &command.error},
-        .to = {.name = "new", .error = &command.error},
+        .from = {.name = "old", .program = "holdwater move", .error = &command.error},
+        .to = {.name = "new", .program = "holdwater move", .error = &command.error},
         .options = {&command.from, &command.to, .mirror_bytes = MIRROR_BYTES_DEFAULT},
     };
     bool is_read = read_flags(&command, argc - 1, argv + 1);
@@ -194,7 +172,7 @@ int move_command_run(int argc, char **argv) {
     int code = move_all(&command);
     side_close(&command.from);
     side_close(&command.to);
-    (void)nats_CloseAndWait(CLOSE_WAIT_MS);
+    (void)nats_CloseAndWait(SIDE_CLOSE_MS);
     buf_done(&command.error);
     return code;
 }

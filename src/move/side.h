@@ -12,6 +12,7 @@ enum {
     SIDE_ANSWER_MS = 10000, /* then a request is repeated, */
     SIDE_ATTEMPTS = 6,      /* up to so many times in all: leaders may be changing */
     SIDE_POLL_MS = 50,      /* between two looks at something that is under way */
+    SIDE_CLOSE_MS = 2000,   /* for the threads of libnats to end */
 };
 
 /* Error codes of the API. */
@@ -23,7 +24,8 @@ enum {
 };
 
 typedef struct Side {
-    const char *name;                                       /* "old", "new"; NULL for a backup */
+    const char *name;                                       /* "old", "new"; NULL: the only one */
+    const char *program;                                    /* the name of its connection */
     const char *urls;                                       /* separated by commas */
     const char *creds, *nkey, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
     uint8_t seed[NKEY_BYTES];                               /* from the nkey file */

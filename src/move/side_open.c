@@ -114,7 +114,7 @@ static natsStatus configure(Side *side, natsOptions *options, Spelling spelling)
     natsStatus status = set_servers(options, side->urls, spelling);
 
     if (status == NATS_OK)
-        status = natsOptions_SetName(options, side->name ? "holdwater move" : "holdwater backup");
+        status = natsOptions_SetName(options, side->program);
     if (status == NATS_OK)
         status = natsOptions_SetTimeout(options, SIDE_ANSWER_MS);
     if (status == NATS_OK && side->nkey)
@@ -145,10 +145,10 @@ static natsStatus connect_with(Side *side, Spelling spelling) {
 
 static const char *hint_for(const Side *side, natsStatus status) {
     if (status == NATS_SECURE_CONNECTION_WANTED)
-        return ". The move can use TLS only where the server requires it: if the server has "
-               "allow_non_tls, remove that for the move, or use nats:// without TLS options";
+        return ". This command can use TLS only where the server requires it: if the server has "
+               "allow_non_tls, remove that meanwhile, or use nats:// without TLS options";
     if (status == NATS_CONNECTION_CLOSED || status == NATS_TIMEOUT)
-        return ". The move cannot begin with the TLS handshake: if the server has "
+        return ". This command cannot begin with the TLS handshake: if the server has "
                "handshake_first: true, set it to \"auto\" and reload";
     if (status != NATS_SSL_ERROR && strchr(side->urls, '@') && strpbrk(side->urls, ", "))
         return ". In a password, write a comma as %2C and a space as %20";

@@ -14,7 +14,7 @@ bool client_command_is(int argc, char **argv) {
     for (int i = 2; i < argc; i++)
         if (strcmp(argv[1], "backup") == 0 && strcmp(argv[i], "--cluster") == 0)
             return true;
-    return argc > 1 && strcmp(argv[1], "move") == 0;
+    return argc > 1 && (strcmp(argv[1], "move") == 0 || strcmp(argv[1], "copy-redis") == 0);
 }
 
 int client_command_run(char **argv) {
@@ -27,10 +27,11 @@ int client_command_run(char **argv) {
     }
     buf_printf(&path, "%.*s/holdwater-client", (int)(strrchr(own, '/') - own), own);
     (void)execv(buf_text(&path), argv);
-    (void)fprintf(stderr,
-                  "%s: cannot run %s: %s\n"
-                  "Install it beside holdwater. A build makes it if libnats is installed.\n",
-                  argv[1], buf_text(&path), strerror(errno));
+    (void)fprintf(
+        stderr,
+        "%s: cannot run %s: %s\n"
+        "Install it beside holdwater. A build makes it if libnats and hiredis are installed.\n",
+        argv[1], buf_text(&path), strerror(errno));
     buf_done(&path);
     return 2;
 }

@@ -1,5 +1,5 @@
-/* "holdwater move" and "holdwater backup --cluster" are run by holdwater-client (src/move), which
- * is installed in the same directory as the server. */
+/* "holdwater move", "copy-redis" and "backup --cluster" are run by holdwater-client (src/move),
+ * which is installed in the same directory as the server. */
 #pragma once
 
 #include <stdbool.h>

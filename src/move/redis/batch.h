@@ -1,0 +1,38 @@
+/* Batch: keys that are read from both sides and compared together. */
+#pragma once
+
+#include "base/arena.h"
+
+enum { BATCH_KEYS_MAX = 500 };
+
+typedef enum Presence {
+    KEY_ABSENT,
+    KEY_PRESENT,
+    KEY_SKIPPED,  /* Redis has it, but it cannot be copied */
+    KEY_CHANGING, /* it changed while it was read or written, and needs another turn */
+} Presence;
+
+/* A key on one side. */
+typedef struct Held {
+    Presence presence;
+    Slice value;
+    int64_t expires_ms; /* Unix time by the clock of Redis; 0: never */
+} Held;
+
+typedef enum Action { ACTION_NONE, ACTION_PUT, ACTION_DELETE } Action;
+
+typedef struct Item {
+    Slice key, kv_key;
+    Held source, target;
+    Slice skip_reason;
+    uint64_t revision; /* of the value or marker in the bucket; 0: none */
+    bool is_copied;    /* a copy from this Redis has written that value */
+    Action action;
+} Item;
+
+typedef struct Batch {
+    Arena *arena;
+    Item items[BATCH_KEYS_MAX];
+    size_t len;
+    int64_t read_ms; /* when Redis was read, by its clock */
+} Batch;

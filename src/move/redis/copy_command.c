@@ -1,0 +1,175 @@
+#include "move/redis/copy_command.h"
+
+#include <ctype.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "move/flags.h"
+#include "move/redis/copy_run.h"
+#include "proto/url.h"
+
+enum { BUCKET_NAME_MAX = 252 };
+
+static const char usage[] =
+    "usage: holdwater copy-redis --from URL --to URLS --bucket NAME [OPTION ...]\n"
+    "\n"
+    "Copies a running Redis or Valkey into a key-value bucket, with expiries. It only reads "
+    "Redis.\n"
+    "A second run writes only what differs, so after an interruption run the same command again.\n"
+    "\n"
+    "    --from URL      redis://user:password@host:6379/0, or rediss:// for TLS\n"
+    "                    The password may also be in REDISCLI_AUTH\n"
+    "    --to URLS       nats://user:password@host:4222, separated by commas\n"
+    "    --bucket NAME   It is created if it is missing\n"
+    "    --replicas N    Of a new bucket (default: 3 in a cluster)\n"
+    "    --match GLOB    Only these keys, as for SCAN\n"
+    "    --follow        Then copy changes until SIGTERM or Ctrl-C (Redis 6 or later)\n"
+    "    --verify        Only compare, and name each key that differs\n"
+    "    --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
+    "    --to-tlsca FILE, --to-tlscert FILE, --to-tlskey FILE, --to-creds FILE, --to-nkey FILE\n"
+    "\n"
+    "Exit codes: 0 all copied or equal, 1 some keys differ or were skipped, 2 not done.\n";
+
+typedef struct Command {
+    Copy copy;
+    RedisOptions redis;
+    const char *from, *match, *replicas, *follow, *verify, *help; /* NULL: not given */
+    Arena *arena;
+    Buf origin;
+} Command;
+
+static AtomicCount stops;
+
+/* Each write is complete by itself, so the copy may end anywhere. */
+static void on_interrupt(int number) {
+    static const char text[] = "copy-redis: interrupted. Run the same command again to go on.\n";
+    (void)!write(STDERR_FILENO, text, sizeof text - 1);
+    _exit(EXIT_NOT_DONE);
+}
+
+static void on_stop(int number) {
+    if (atomic_count_get(&stops))
+        on_interrupt(number);
+    atomic_count_set(&stops, 1);
+}
+
+static void handle_signals(CopyMode mode) {
+    const struct sigaction action = {.sa_handler = mode == MODE_FOLLOW ? on_stop : on_interrupt,
+                                     .sa_flags = SA_RESTART};
+    (void)sigaction(SIGTERM, &action, NULL);
+    (void)sigaction(SIGINT, &action, NULL);
+    (void)signal(SIGPIPE, SIG_IGN);
+}
+
+/* As flags_read. */
+static int read_flags(Command *command, int argc, char **argv) {
+    Side *to = &command->copy.target.side;
+    const Flag flags[] = {
+        {"from", &command->from},
+        {"to", &to->urls},
+        {"bucket", &command->copy.target.bucket},
+        {"replicas", &command->replicas},
+        {"match", &command->match},
+        {"follow", &command->follow, true},
+        {"verify", &command->verify, true},
+        {"from-tlsca", &command->redis.tls_ca},
+        {"from-tlscert", &command->redis.tls_cert},
+        {"from-tlskey", &command->redis.tls_key},
+        {"to-tlsca", &to->tls_ca},
+        {"to-tlscert", &to->tls_cert},
+        {"to-tlskey", &to->tls_key},
+        {"to-creds", &to->creds},
+        {"to-nkey", &to->nkey},
+        {"help", &command->help, true},
+    };
+    return flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
+}
+
+static bool is_bucket_name(const char *name) {
+    size_t len = 0;
+    while (isalnum((unsigned char)name[len]) || name[len] == '-' || name[len] == '_')
+        len++;
+    return len > 0 && len <= BUCKET_NAME_MAX && name[len] == '\0';
+}
+
+/* NULL: nothing is wrong. */
+static const char *check_flags(Command *command) {
+    Target *target = &command->copy.target;
+    RedisOptions *redis = &command->redis;
+
+    if (!command->from || !target->side.urls || !target->bucket)
+        return "--from, --to and --bucket are needed";
+    if (!is_bucket_name(target->bucket))
+        return "the name of a bucket consists of letters, digits, - and _";
+    if (command->follow && command->verify)
+        return "--verify only compares, and cannot follow";
+    if (command->match && !command->match[0])
+        return "--match needs a pattern";
+    if (target->side.nkey && target->side.creds)
+        return "--to-creds and --to-nkey exclude each other";
+    if (!flag_number(command->replicas, 1, REPLICAS_MAX, &target->replicas))
+        return "--replicas takes a number from 1 to 5";
+    const char *mistake =
+        redis_url_parse(slice_of_text(command->from), command->arena, &redis->url);
+    if (mistake) {
+        buf_printf(&command->copy.error, "--from is no URL of Redis: %s", mistake);
+        return buf_text(&command->copy.error);
+    }
+    redis->url.is_tls |= redis->tls_ca || redis->tls_cert;
+    return NULL;
+}
+
+static int run(Command *command) {
+    RedisUrl *url = &command->redis.url;
+    const char *password = getenv("REDISCLI_AUTH");
+    Copy *copy = &command->copy;
+
+    if (password && url->password.len == 0)
+        url->password = slice_of_text(password);
+    url_write_address(&command->origin, url->host, url->port);
+    buf_printf(&command->origin, "/%llu", (unsigned long long)url->database);
+    copy->mode = command->follow ? MODE_FOLLOW : command->verify ? MODE_VERIFY : MODE_COPY;
+    copy->pattern = slice_of_text(command->match ? command->match : "*");
+    copy->link = (RedisLink){.options = &command->redis, .error = &copy->error};
+    copy->target.origin = buf_text(&command->origin);
+    copy->target.side.program = "holdwater copy-redis";
+    copy->target.side.error = &copy->error;
+    copy->batch.arena = arena_new();
+
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    handle_signals(copy->mode);
+    sides_send_server_names();
+    const int code = copy_run(copy, &stops);
+    redis_close(&copy->link);
+    target_close(&copy->target);
+    (void)nats_CloseAndWait(SIDE_CLOSE_MS);
+    key_set_clear(&copy->pending);
+    key_set_clear(&copy->suspects);
+    map_done_with_values(&copy->skipped);
+    arena_free(copy->batch.arena);
+    return code;
+}
+
+int copy_command_run(int argc, char **argv) {
+    Command *command = mem_zalloc(sizeof *command);
+    const int end = read_flags(command, argc - 1, argv + 1);
+    int code = EXIT_NOT_DONE;
+
+    command->arena = arena_new_small();
+    const char *mistake = end == argc - 1 ? check_flags(command) : "it takes only these options";
+    if (end >= 0 && command->help)
+        code = fputs(usage, stdout) < 0;
+    else if (mistake)
+        (void)fprintf(stderr, "copy-redis: %s\n%s", mistake, usage);
+    else
+        code = run(command);
+    buf_done(&command->copy.error);
+    buf_done(&command->origin);
+    arena_free(command->arena);
+    mem_free(command);
+    return code;
+}

@@ -1,0 +1,357 @@
+#include "move/redis/kv_target.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "io/clock.h"
+#include "proto/bucket.h"
+
+#define COPIED_FROM   "HW-Copied-From"
+#define COPIED_EXPIRY "HW-Copied-Expiry"
+
+enum {
+    IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024,
+    /* Of the server's max_control_line and max_payload, what a request needs besides key and value.
+     */
+    LINE_BYTES = 4096,
+    LINE_RESERVE_BYTES = 128,
+    HEADER_RESERVE_BYTES = 200,
+    MARKER_TTL_S = 60,
+    USUAL_REPLICAS = 3,
+
+    CODE_NO_PEERS = 10005,
+    CODE_WRONG_SEQUENCE = 10071,
+    CODE_NO_CLUSTER = 10074,
+    CODE_WRONG_SEQUENCE_IN_FLIGHT = 10164,
+    CODE_TTL_DISABLED = 10166,
+    CODE_TOO_MANY_REQUESTS = 10167,
+};
+
+/* A longer TTL would overflow the server's nanoseconds. */
+#define TTL_S_MAX ((int64_t)100 * 365 * 24 * 3600)
+
+/* ---- the bucket ---- */
+
+static json_t *create_with(Target *target, json_int_t replicas) {
+    buf_clear(&target->subject);
+    buf_printf(&target->subject, KV_SUBJECT_PREFIX "%s.>", target->bucket);
+    json_t *config = json_pack(
+        "{s:s+, s:[s], s:i, s:s, s:s, s:I, s:b, s:b, s:b, s:b, s:I}", "name", KV_STREAM_PREFIX,
+        target->bucket, "subjects", buf_text(&target->subject), "max_msgs_per_subject", 1,
+        "discard", "new", "storage", "file", "num_replicas", replicas, "allow_rollup_hdrs", true,
+        "deny_delete", true, "allow_direct", true, "allow_msg_ttl", true,
+        "subject_delete_marker_ttl", (json_int_t)MARKER_TTL_S * NS_PER_S);
+    return side_call(&target->side, config, "STREAM.CREATE." KV_STREAM_PREFIX "%s", target->bucket);
+}
+
+static json_t *create(Target *target) {
+    json_t *info = create_with(target, target->replicas ? target->replicas : USUAL_REPLICAS);
+
+    if (!info && !target->replicas && target->side.code == CODE_NO_CLUSTER)
+        info = create_with(target, 1);
+    if (!info && target->side.code == CODE_NO_PEERS)
+        buf_append_lit(target->side.error, ". Start all servers, or lower --replicas");
+    target->is_new = true;
+    return info;
+}
+
+static bool adopt_config(Target *target, const json_t *config) {
+    const size_t reserve = HEADER_RESERVE_BYTES + strlen(target->origin);
+    const json_int_t own_max = number_of(config, "max_msg_size");
+    size_t max = (size_t)natsConnection_GetMaxPayload(target->side.connection);
+
+    if (own_max > 0 && (size_t)own_max < max)
+        max = (size_t)own_max;
+    target->value_bytes_max = max > reserve ? max - reserve : 0;
+    target->key_bytes_max = LINE_BYTES - LINE_RESERVE_BYTES - 2 * strlen(target->bucket);
+    target->history = number_of(config, "max_msgs_per_subject");
+    target->marker_ttl_ns = number_of(config, "subject_delete_marker_ttl");
+    target->max_age_ns = number_of(config, "max_age");
+    target->replicas = number_of(config, "num_replicas");
+    if (json_object_get(config, "mirror"))
+        return side_fail(&target->side, "the bucket %s is a mirror", target->bucket);
+    return json_is_true(json_object_get(config, "allow_direct")) ||
+           side_fail(&target->side,
+                     "the bucket must allow direct gets: nats stream edit KV_%s --allow-direct",
+                     target->bucket);
+}
+
+static bool subscribe(Target *target) {
+    natsStatus status = natsInbox_Create(&target->inbox);
+
+    buf_clear(&target->reply);
+    if (status == NATS_OK) {
+        buf_printf(&target->reply, "%s.*", target->inbox);
+        status = natsConnection_SubscribeSync(&target->replies, target->side.connection,
+                                              buf_text(&target->reply));
+    }
+    if (status == NATS_OK)
+        status = natsSubscription_SetPendingLimits(target->replies, -1, -1);
+    return status == NATS_OK || side_fail(&target->side, "%s", natsStatus_GetText(status));
+}
+
+bool target_open(Target *target, bool may_create) {
+    Side *side = &target->side;
+
+    if (!side_open(side))
+        return false;
+    json_auto_t *info = side_call(side, NULL, "STREAM.INFO." KV_STREAM_PREFIX "%s", target->bucket);
+    if (!info && side->code == CODE_NO_STREAM) {
+        if (!may_create)
+            return side_fail(side, "there is no bucket %s", target->bucket);
+        info = create(target);
+    }
+    return info && adopt_config(target, json_object_get(info, "config")) && subscribe(target);
+}
+
+void target_close(Target *target) {
+    natsSubscription_Destroy(target->replies);
+    natsInbox_Destroy(target->inbox);
+    side_close(&target->side);
+    buf_done(&target->subject);
+    buf_done(&target->reply);
+}
+
+/* ---- many requests at a time ---- */
+
+typedef struct Exchange {
+    bool (*is_wanted)(const Item *item);
+    natsStatus (*send)(Target *target, const Batch *batch, const Item *item);
+    Outcome (*take)(Target *target, Batch *batch, Item *item, natsMsg *reply);
+} Exchange;
+
+static Outcome outcome_of(Target *target, natsStatus status) {
+    const char *last = NULL;
+
+    /* The server does not answer what it does not permit. */
+    if (natsConnection_GetLastError(target->side.connection, &last) == NATS_NOT_PERMITTED) {
+        side_fail(&target->side, "%s", last);
+        return OUTCOME_FAILED;
+    }
+    side_fail(&target->side, "the bucket does not answer: %s", natsStatus_GetText(status));
+    return natsConnection_IsClosed(target->side.connection) ? OUTCOME_FAILED : OUTCOME_AGAIN;
+}
+
+/* Takes one reply to the requests from first on. *out_item: NULL for one of an earlier batch. */
+static Outcome receive(Target *target, Batch *batch, const Exchange *exchange, uint64_t first,
+                       Item **out_item) {
+    natsMsg *reply = NULL;
+    uint64_t number = 0;
+    const natsStatus status = natsSubscription_NextMsg(&reply, target->replies, SIDE_ANSWER_MS);
+
+    if (status != NATS_OK)
+        return outcome_of(target, status);
+    const Slice subject = slice_of_text(natsMsg_GetSubject(reply));
+    Outcome outcome = OUTCOME_DONE;
+    if (slice_parse_u64(slice_from_at(subject, strlen(target->inbox) + 1), &number) == OK &&
+        number >= first && number - first < batch->len) {
+        *out_item = &batch->items[number - first];
+        outcome = exchange->take(target, batch, *out_item, reply);
+    }
+    natsMsg_Destroy(reply);
+    return outcome;
+}
+
+static Outcome run_exchange(Target *target, Batch *batch, const Exchange *exchange) {
+    const uint64_t first = target->last_request + 1;
+    bool is_open[BATCH_KEYS_MAX] = {0};
+    size_t open = 0, bytes = 0;
+
+    target->last_request += batch->len;
+    for (size_t next = 0; next < batch->len || open > 0;) {
+        Item *item = NULL;
+        if (next < batch->len && bytes < IN_FLIGHT_BYTES_MAX) {
+            item = &batch->items[next++];
+            if (!exchange->is_wanted(item))
+                continue;
+            buf_clear(&target->reply);
+            buf_printf(&target->reply, "%s.%llu", target->inbox,
+                       (unsigned long long)(first + next - 1));
+            const natsStatus status = exchange->send(target, batch, item);
+            if (status != NATS_OK)
+                return outcome_of(target, status);
+            is_open[next - 1] = true;
+            open++;
+            bytes += item->source.value.len;
+            continue;
+        }
+        const Outcome outcome = receive(target, batch, exchange, first, &item);
+        if (outcome != OUTCOME_DONE)
+            return outcome;
+        if (item && is_open[item - batch->items]) {
+            is_open[item - batch->items] = false;
+            open--;
+            bytes -= item->source.value.len;
+        }
+    }
+    return OUTCOME_DONE;
+}
+
+/* "": absent. */
+static Slice header_of(natsMsg *message, const char *name) {
+    const char *value = NULL;
+    return natsMsgHeader_Get(message, name, &value) == NATS_OK ? slice_of_text(value) : LIT("");
+}
+
+static natsStatus set_number(natsMsg *message, const char *name, uint64_t number) {
+    char text[24];
+    text[u64_to_decimal(number, text)] = '\0';
+    return natsMsgHeader_Set(message, name, text);
+}
+
+/* ---- reading ---- */
+
+static bool has_kv_key(const Item *item) {
+    return item->kv_key.len > 0;
+}
+
+static natsStatus send_get(Target *target, const Batch *batch, const Item *item) {
+    natsMsg *message = NULL;
+
+    buf_clear(&target->subject);
+    buf_printf(&target->subject,
+               "$JS.API.DIRECT.GET." KV_STREAM_PREFIX "%s." KV_SUBJECT_PREFIX "%s.%.*s",
+               target->bucket, target->bucket, SLICE_ARG(item->kv_key));
+    natsStatus status =
+        natsMsg_Create(&message, buf_text(&target->subject), buf_text(&target->reply), NULL, 0);
+    if (status == NATS_OK)
+        status = natsMsgHeader_Set(message, "HW-Linearizable", "1");
+    if (status == NATS_OK)
+        status = natsConnection_PublishMsg(target->side.connection, message);
+    natsMsg_Destroy(message);
+    return status;
+}
+
+static Outcome take_value(Target *target, Batch *batch, Item *item, natsMsg *reply) {
+    const Slice status = header_of(reply, "Status");
+    const Slice value = slice_from(natsMsg_GetData(reply), (size_t)natsMsg_GetDataLength(reply));
+
+    if (slice_equal(status, LIT("404")))
+        return OUTCOME_DONE;
+    if (status.len || slice_parse_u64(header_of(reply, "Nats-Sequence"), &item->revision) != OK) {
+        side_fail(&target->side, "the bucket cannot be read: %.*s %.*s", SLICE_ARG(status),
+                  SLICE_ARG(header_of(reply, "Description")));
+        return OUTCOME_AGAIN;
+    }
+    if (header_of(reply, KV_OPERATION).len || header_of(reply, "Nats-Marker-Reason").len)
+        return OUTCOME_DONE;
+    item->target = (Held){.presence = KEY_PRESENT, .value = arena_copy(batch->arena, value)};
+    item->is_copied = slice_equal(header_of(reply, COPIED_FROM), slice_of_text(target->origin));
+    if (header_of(reply, "Nats-TTL").len &&
+        slice_parse_i64(header_of(reply, COPIED_EXPIRY), &item->target.expires_ms) != OK)
+        item->target.expires_ms = 1; /* at a time that the clock of Redis has no part in */
+    return OUTCOME_DONE;
+}
+
+Outcome target_read(Target *target, Batch *batch) {
+    static const Exchange gets = {has_kv_key, send_get, take_value};
+    return run_exchange(target, batch, &gets);
+}
+
+/* ---- writing ---- */
+
+static bool has_action(const Item *item) {
+    return item->action != ACTION_NONE;
+}
+
+static natsStatus mark_put(const Target *target, const Batch *batch, const Item *item,
+                           natsMsg *message) {
+    const int64_t expires_ms = item->source.expires_ms;
+    natsStatus status = natsMsgHeader_Set(message, COPIED_FROM, target->origin);
+
+    if (status != NATS_OK || expires_ms == 0)
+        return status;
+    const int64_t ttl_s =
+        expires_ms > batch->read_ms ? (expires_ms - batch->read_ms - 1) / 1000 + 1 : 1;
+    status = set_number(message, "Nats-TTL", (uint64_t)(ttl_s < TTL_S_MAX ? ttl_s : TTL_S_MAX));
+    if (status == NATS_OK)
+        status = set_number(message, COPIED_EXPIRY, (uint64_t)expires_ms);
+    if (status == NATS_OK && target->history != 1) /* else an older value would outlive it */
+        status = natsMsgHeader_Set(message, "Nats-Rollup", "sub");
+    return status;
+}
+
+/* The marker expires too, unless that would bring an older value back. */
+static natsStatus mark_delete(const Target *target, natsMsg *message) {
+    const natsStatus status = natsMsgHeader_Set(message, KV_OPERATION, KV_DELETE);
+    if (status != NATS_OK || target->history != 1 || target->marker_ttl_ns < NS_PER_S)
+        return status;
+    return set_number(message, "Nats-TTL", (uint64_t)(target->marker_ttl_ns / NS_PER_S));
+}
+
+static natsStatus send_write(Target *target, const Batch *batch, const Item *item) {
+    const Slice value = item->action == ACTION_PUT ? item->source.value : (Slice){0};
+    natsMsg *message = NULL;
+
+    buf_clear(&target->subject);
+    buf_printf(&target->subject, KV_SUBJECT_PREFIX "%s.%.*s", target->bucket,
+               SLICE_ARG(item->kv_key));
+    natsStatus status = natsMsg_Create(&message, buf_text(&target->subject),
+                                       buf_text(&target->reply), value.ptr, (int)value.len);
+    if (status == NATS_OK)
+        status = set_number(message, "Nats-Expected-Last-Subject-Sequence", item->revision);
+    if (status == NATS_OK)
+        status = item->action == ACTION_PUT ? mark_put(target, batch, item, message)
+                                            : mark_delete(target, message);
+    if (status == NATS_OK)
+        status = natsConnection_PublishMsg(target->side.connection, message);
+    natsMsg_Destroy(message);
+    return status;
+}
+
+static Outcome take_ack(Target *target, Batch *batch, Item *item, natsMsg *reply) {
+    Side *side = &target->side;
+
+    if (succeeded(side_read(side, "a write to the bucket", reply)))
+        return OUTCOME_DONE;
+    switch (side->code) {
+    case CODE_WRONG_SEQUENCE:
+    case CODE_WRONG_SEQUENCE_IN_FLIGHT:
+        item->source.presence = KEY_CHANGING;
+        return OUTCOME_DONE;
+    case 0:
+    case CODE_UNAVAILABLE:
+    case CODE_TOO_MANY_REQUESTS:
+        return OUTCOME_AGAIN;
+    case CODE_TTL_DISABLED:
+        side_fail(side,
+                  "keys expire in Redis, but the bucket allows no TTLs for keys: "
+                  "nats kv edit %s --marker-ttl 1m",
+                  target->bucket);
+        return OUTCOME_FAILED;
+    default:
+        return OUTCOME_FAILED;
+    }
+}
+
+Outcome target_write(Target *target, Batch *batch) {
+    static const Exchange writes = {has_action, send_write, take_ack};
+    return run_exchange(target, batch, &writes);
+}
+
+/* ---- listing ---- */
+
+Outcome target_list(Target *target, Buf *after, Batch *out_batch) {
+    const size_t prefix_len = strlen(KV_SUBJECT_PREFIX ".") + strlen(target->bucket);
+    json_t *body = json_pack("{s:i}", "limit", BATCH_KEYS_MAX);
+
+    if (after->len)
+        json_object_set_new(body, "after", json_string(buf_text(after)));
+    json_auto_t *page =
+        side_call(&target->side, body, "HW.KEYS." KV_STREAM_PREFIX "%s", target->bucket);
+    if (!page && target->side.code == 0)
+        return outcome_of(target, NATS_TIMEOUT);
+    if (!page)
+        return target->side.code == CODE_UNAVAILABLE ? OUTCOME_AGAIN : OUTCOME_FAILED;
+    const json_t *keys = json_object_get(page, "keys");
+    for (size_t i = 0; i < json_array_size(keys) && out_batch->len < BATCH_KEYS_MAX; i++) {
+        const json_t *key = json_array_get(keys, i);
+        const Slice subject = slice_from(json_string_value(key), json_string_length(key));
+        out_batch->items[out_batch->len++] =
+            (Item){.kv_key = arena_copy(out_batch->arena, slice_from_at(subject, prefix_len))};
+    }
+    buf_clear(after);
+    if (json_is_true(json_object_get(page, "more")))
+        buf_append(after, slice_of_text(text_of(page, "last")));
+    return OUTCOME_DONE;
+}

@@ -1,0 +1,15 @@
+/* redis://[[user]:password@]host[:port][/database]; with rediss:// over TLS. */
+#pragma once
+
+#include "base/arena.h"
+
+typedef struct RedisUrl {
+    Slice user, password; /* decoded; empty: none */
+    Slice host;           /* with a zero behind it, and without brackets */
+    unsigned port;
+    uint64_t database;
+    bool is_tls;
+} RedisUrl;
+
+/* NULL, or what is wrong, in words that do not quote the URL. The results lie in arena or text. */
+const char *redis_url_parse(Slice text, Arena *arena, RedisUrl *out_url);
