@@ -1,5 +1,6 @@
 /* holdwater-client: the commands that are clients of running servers. holdwater starts this program
  * for them, so that the server does not link libnats. */
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +9,9 @@
 #include "move/redis/copy_command.h"
 
 int main(int argc, char **argv) {
+    /* Threads of libnats may still be ending at the exit, and OpenSSL's clean-up would race them.
+     */
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     if (argc > 1 && strcmp(argv[1], "move") == 0)
         return move_command_run(argc, argv);
     if (argc > 1 && strcmp(argv[1], "backup") == 0)
