@@ -29,6 +29,7 @@ foreach name : [
   'ocsp_fuzz',
   'proxy_header_fuzz',
   'record_fuzz',
+  'redis_fuzz',
   'renaming_fuzz',
   's2_fuzz',
   'sealed_box_fuzz',
@@ -52,7 +53,7 @@ foreach name : fuzz_names
   fuzzers += executable(
     name,
     name + '.c',
-    dependencies: [jetstream_dep, client_dep],
+    dependencies: [jetstream_dep, client_dep, s3_dep, redis_codec_dep],
     c_args: ['-fsanitize=fuzzer-no-link', '-Wno-missing-prototypes'],
     link_args: ['-fsanitize=fuzzer'],
     build_by_default: false,

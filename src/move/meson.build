@@ -1,7 +1,9 @@
 # `holdwater move`: a client of two running systems, which brings streams from one to the other.
 # `holdwater backup --cluster` and `copy-redis` are clients too. src/server links them into holdwater-client.
 redis_codec_sources = files('redis/redis_key.c', 'redis/redis_url.c', 'redis/redis_value.c')
-move_sources = redis_codec_sources + files(
+redis_codec_lib = static_library('redis_codec', redis_codec_sources, dependencies: proto_dep)
+redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: proto_dep)
+move_sources = files(
   'cluster_backup.c',
   'copy_mirror.c',
   'copy_snapshot.c',
@@ -21,6 +23,6 @@ move_sources = redis_codec_sources + files(
   'side.c',
   'side_open.c',
 )
-move_deps = [base_dep, proto_dep, io_dep, jansson, openssl, libnats, hiredis]
+move_deps = [base_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]
 
-test('redis_codec_test', executable('redis_codec_test', 'redis/redis_codec_test.c', redis_codec_sources, dependencies: [base_dep, proto_dep, cmocka]), suite: 'unit')
+test('redis_codec_test', executable('redis_codec_test', 'redis/redis_codec_test.c', dependencies: [redis_codec_dep, cmocka]), suite: 'unit')

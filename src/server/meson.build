@@ -84,7 +84,7 @@ server_sources = files(
 )
 # The server looks for this program in its own directory, so building the server builds it too.
 helpers = []
-if libnats.found()
+if libnats.found() and hiredis.found()
   helpers += executable('holdwater-client', move_sources, dependencies: move_deps, install: true)
 endif
 holdwater = executable(

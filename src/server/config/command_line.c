@@ -225,7 +225,9 @@ static const char COMMANDS[] =
     "    decrypt-archive ARCHIVE TARGET   Copy a stream out of bad/ of an encrypted store\n"
     "    check-store DIR                  Verify every checksum of a store\n"
     "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
-    "    move --from URL --to URL --all   Move streams between running servers (move --help)\n\n";
+    "    move --from URL --to URL --all   Move streams between running servers (move --help)\n"
+    "    copy-redis --from URL --to URL   Copy Redis into a key-value bucket (copy-redis "
+    "--help)\n\n";
 
 static Status fail_unknown_word(const CommandLine *line, Slice word, Buf *error) {
     NearName near = near_name_of(word);
