@@ -1,0 +1,74 @@
+"""The S3 guide and the steps of the move from Redis and S3 run as printed."""
+
+import re
+import sys
+
+from deployments import MIB, PASSWORD, USER, Context
+from programs import ROOT, Programs
+from redis_server import Redis
+from run import test
+
+
+def script_of(text):
+    """One bash program of the blocks, in their order. It has no other language."""
+    blocks = re.findall(r"^```(\w*)\n(.*?)^```", text, re.S | re.M)
+    assert blocks and {language for language, _ in blocks} <= {"sh", "python"}
+    return [code if language == "sh" else f"{sys.executable} - <<'END'\n{code}END\n" for language, code in blocks]
+
+
+def section(title):
+    text = (ROOT / "docs/operations/from-redis-and-s3.md").read_text()
+    return script_of(text.partition(f"\n## {title}\n")[2].partition("\n## ")[0])
+
+
+def run_script(context, programs, blocks, **env):
+    (programs.folder / "bin/holdwater").symlink_to(context.binary)
+    (programs.folder / "steps.sh").write_text("trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\n" + "".join(blocks))
+    return programs.run("bash", "-euo", "pipefail", "steps.sh", **env)
+
+
+@test()
+def the_S3_guide_runs_as_printed(context):
+    text = (ROOT / "docs/guide/s3.md").read_text()
+    with context.start(conf="") as servers, Programs(servers) as programs:
+        blocks = [block.replace("http://127.0.0.1:9000", servers[0].s3_url) for block in script_of(text)]
+        rest = output = run_script(context, programs, blocks, NATS_URL=servers[1].url)
+        for promised in re.findall(r"# prints: (.*)", text):
+            _, found, rest = rest.partition(promised)
+            assert found, f"{promised!r} is not in:\n{output}"
+
+
+@test(servers=(3,))
+def the_move_from_Redis_and_back_runs_as_printed(context):
+    copy, follow, verify, switch, write, back = section("From Redis")
+    meanwhile = 'redis-cli -u "$REDIS_URL" set changed:later yes\n'
+    odd = {"=.a=2Eb=3D2E=41=3A==": b":a.b=2E=41=3A==", "==.=FF=3D3D20": b"=:\xff=3D20"}
+    more = "".join(f"nats kv put cache '{key}' odd\n" for key in odd)
+    with context.start() as servers, Redis() as old, Programs(servers) as programs:
+        old.client.mset({"user:1": "Ada", "kept": "as it is"})
+        old.client.hset("cart:1", "tea", 3)
+        steps = [copy, follow, meanwhile, verify, switch, "nats kv get cache changed.later --raw\n", write, more, back]
+        output = run_script(context, programs, steps, REDIS_URL=old.url)
+        assert "Ada" in output and "4 equal, 0 differ, 0 skipped\nyes" in output, output
+        assert old.client.mget("user:1", "user:2", "kept", *odd.values()) == [None, b"Grace", b"as it is", b"odd", b"odd"]
+        assert old.client.hgetall("cart:1") == {b"tea": b"3"} and old.client.dbsize() == 6
+
+
+@test(servers=(3,))
+def the_move_from_S3_and_back_runs_as_printed(context):
+    configure, copy, follow, *rest = section("From S3")
+    meanwhile = "echo later | rclone rcat old:photos/later.txt\nrclone deletefile old:photos/gone\n"
+    with Context(context.binary, 1).start() as old, context.start() as servers, Programs(servers) as programs:
+        source, target = old.client(), servers.client(2)
+        source.create_bucket(Bucket="photos")
+        source.put_object(Bucket="photos", Key="2026/é 1.jpg", Body=bytes(MIB), ContentType="image/jpeg", Metadata={"by": "ada"})
+        source.put_object(Bucket="photos", Key="gone", Body=b"x")
+        remote = f"rclone config create old s3 provider=Other endpoint={old[0].s3_url} access_key_id={USER} secret_access_key={PASSWORD}\n"
+        steps = [remote, configure, copy, meanwhile, follow, *rest]
+        output = run_script(context, programs, steps, S3_URL=servers[1].s3_url, S3_KEY=USER, S3_SECRET=PASSWORD)
+        assert "later.txt" in output, output
+        for client in (source, target):
+            keys = [entry["Key"] for entry in client.list_objects_v2(Bucket="photos")["Contents"]]
+            assert keys == ["2026/é 1.jpg", "later.txt", "note.txt"], keys
+        head = target.head_object(Bucket="photos", Key="2026/é 1.jpg")
+        assert head["ContentType"] == "image/jpeg" and head["Metadata"]["by"] == "ada", head
