@@ -324,6 +324,14 @@ def cluster(context: Context) -> None:
         _server_step(context, "cluster", *words, "--ours")
 
 
+def s3(context: Context) -> None:
+    """The S3 port with real tools, and copy-redis."""
+    build = context.builds.plain
+    if build.make("tests/faults/libfaults.so"):
+        layer = str(build.folder / "tests/faults/libfaults.so")
+        _server_step(context, "s3", "tests/s3/run.py", "--layer", layer, "--binary")
+
+
 def operations(context: Context) -> None:
     _server_step(context, "operations", "tests/cluster/operations.py", "--binary")
 
@@ -470,6 +478,7 @@ WAITING: dict[str, Step] = {
     "interop": interop,
     "logins": logins,
     "cluster": cluster,
+    "s3": s3,
     "operations": operations,
     "chaos": chaos,
     "examples": examples,
