@@ -118,7 +118,7 @@ static S3Fault expect_checksum(Expected *expected, ObjectPairs headers, Arena *a
 }
 
 static S3Fault expect_md5(Expected *expected, ObjectPairs headers, Arena *arena) {
-    const Slice *md5 = signature_find(headers, LIT("content-md5"));
+    const Slice *md5 = s3_find_pair(headers, LIT("content-md5"));
     if (md5)
         expected->md5 = parse_base64_digest(*md5, DIGEST_MD5, arena);
     return md5 && expected->md5.len == 0 ? s3_fault(S3_InvalidDigest, NULL) : S3_NO_FAULT;
@@ -131,7 +131,7 @@ static bool is_operation(const S3Request *request, const char *name) {
 /* header: announces the checksum's algorithm. Only when an object is put must the two agree. */
 static S3Fault check_announced(const Expected *expected, ObjectPairs headers, Slice header,
                                bool must_agree) {
-    const Slice *name = signature_find(headers, header);
+    const Slice *name = s3_find_pair(headers, header);
     DigestKind kind = DIGEST_NONE;
     const S3Fault fault = name ? parse_algorithm(*name, header, &kind) : S3_NO_FAULT;
     if (!name || fault.error)
@@ -204,7 +204,7 @@ static DigestSet digests_for(const Expected *expected) {
 }
 
 bool s3_body_begin(S3Request *request) {
-    const Slice *mode = s3_header(request, LIT("x-amz-content-sha256"));
+    const Slice *mode = signature_payload_hash(request);
     S3Body *body = request->body = arena_zalloc(request->arena, sizeof *body);
     if ((mode && !s3_passes(request, begin_framing(request, *mode))) ||
         !s3_passes(request, expect_md5(&body->of_payload, request->headers, request->arena)) ||

@@ -404,7 +404,7 @@ Account *s3_login_anonymous_account(const S3Request *request) {
 }
 
 bool s3_login_needs_cors_rule(const S3Request *request) {
-    const Slice *origin = signature_find(request->sent_headers, LIT("origin"));
+    const Slice *origin = s3_find_pair(request->sent_headers, LIT("origin"));
     return origin && request->access.user && request->connection->login->attempt.kind == KEY_OPEN &&
            !http_origin_is_own(*origin, request->host, is_secure(request));
 }

@@ -11,16 +11,14 @@
 
 enum { DATE_LEN = sizeof "20130524" - 1, TIME_LEN = sizeof "20130524T000000Z" - 1 };
 
-const Slice *signature_find(ObjectPairs pairs, Slice name) {
-    for (size_t i = 0; i < pairs.len; i++)
-        if (slice_equal(pairs.at[i].name, name))
-            return &pairs.at[i].value;
-    return NULL;
+Slice signature_value(ObjectPairs pairs, Slice name) {
+    const Slice *value = s3_find_pair(pairs, name);
+    return value ? *value : LIT("");
 }
 
-Slice signature_value(ObjectPairs pairs, Slice name) {
-    const Slice *value = signature_find(pairs, name);
-    return value ? *value : LIT("");
+const Slice *signature_payload_hash(const S3Request *request) {
+    const Slice *in_url = s3_parameter(request, LIT("X-Amz-Content-Sha256"));
+    return in_url ? in_url : s3_header(request, LIT("x-amz-content-sha256"));
 }
 
 /* ---- times ---- */
@@ -60,7 +58,7 @@ static Slice write_amz_time(int64_t time_s, Arena *arena) {
 }
 
 static S3Fault check_header_time(const S3Request *request, int64_t now_s, int64_t *out_s) {
-    const Slice *time = signature_find(request->sent_headers, LIT("x-amz-date"));
+    const Slice *time = s3_find_pair(request->sent_headers, LIT("x-amz-date"));
     if (!parse_any_time(time ? *time : signature_value(request->sent_headers, LIT("date")), out_s))
         return s3_fault(S3_AccessDenied, "A signature needs a valid Date or x-amz-date header.");
     if (*out_s < now_s - SIGNATURE_SKEW_S_MAX || *out_s > now_s + SIGNATURE_SKEW_S_MAX)
@@ -93,10 +91,6 @@ static S3Fault parse_credential(Slice credential, S3Error malformed, Signature *
         return s3_fault(malformed, "The credential must be KEY/YYYYMMDD/REGION/s3/aws4_request.");
     out->key_id = key;
     out->scope = slice_from_at(credential, key.len + 1);
-    if (slice_equal(service, LIT("sts")))
-        return s3_fault(S3_NotImplemented, "STS");
-    if (slice_equal(service, LIT("iam")))
-        return s3_fault(S3_NotImplemented, "IAM");
     if (!slice_equal(service, LIT("s3")))
         return s3_fault(malformed, "The service in the credential must be s3.");
     return S3_NO_FAULT;
@@ -143,7 +137,7 @@ static S3Fault parse_v4_header(const S3Request *request, Slice components, int64
     S3Fault fault = parse_credential(credential, S3_AuthorizationHeaderMalformed, out);
     if (fault.error)
         return fault;
-    if (!signature_find(request->sent_headers, LIT("x-amz-content-sha256")))
+    if (!s3_find_pair(request->sent_headers, LIT("x-amz-content-sha256")))
         return s3_fault(S3_InvalidRequest,
                         "Missing required header for this request: x-amz-content-sha256");
     fault = check_header_time(request, now_s, &time_s);
@@ -207,7 +201,7 @@ static S3Fault parse_v2_header(const S3Request *request, Slice text, int64_t now
     if (!cut_last(&text, ':', &out->value))
         return s3_fault(S3_InvalidArgument, "The Authorization header must be AWS KEY:SIGNATURE.");
     out->key_id = text;
-    if (!signature_find(request->sent_headers, LIT("x-amz-date")))
+    if (!s3_find_pair(request->sent_headers, LIT("x-amz-date")))
         out->time = signature_value(request->sent_headers, LIT("date"));
     return check_header_time(request, now_s, &time_s);
 }
@@ -262,11 +256,11 @@ static bool has_token(ObjectPairs pairs) {
 S3Fault signature_parse(const S3Request *request, int64_t now_s, Signature *out) {
     const ObjectPairs parameters = request->parameters;
     const Slice header = signature_value(request->sent_headers, LIT("authorization"));
-    const bool has_v4_url = signature_find(parameters, LIT("X-Amz-Algorithm")) ||
-                            signature_find(parameters, LIT("X-Amz-Credential")) ||
-                            signature_find(parameters, LIT("X-Amz-Signature"));
-    const bool has_v2_url = signature_find(parameters, LIT("AWSAccessKeyId")) ||
-                            signature_find(parameters, LIT("Signature"));
+    const bool has_v4_url = s3_find_pair(parameters, LIT("X-Amz-Algorithm")) ||
+                            s3_find_pair(parameters, LIT("X-Amz-Credential")) ||
+                            s3_find_pair(parameters, LIT("X-Amz-Signature"));
+    const bool has_v2_url = s3_find_pair(parameters, LIT("AWSAccessKeyId")) ||
+                            s3_find_pair(parameters, LIT("Signature"));
     *out = (Signature){0};
     if ((header.len > 0) + has_v4_url + has_v2_url > 1)
         return s3_fault(S3_InvalidArgument, "A request may have only one signature: in the "
@@ -281,11 +275,11 @@ S3Fault signature_parse(const S3Request *request, int64_t now_s, Signature *out)
 }
 
 S3Fault signature_parse_form(ObjectPairs fields, Signature *out) {
-    const bool has_v4 = signature_find(fields, LIT("x-amz-algorithm")) ||
-                        signature_find(fields, LIT("x-amz-credential")) ||
-                        signature_find(fields, LIT("x-amz-signature"));
+    const bool has_v4 = s3_find_pair(fields, LIT("x-amz-algorithm")) ||
+                        s3_find_pair(fields, LIT("x-amz-credential")) ||
+                        s3_find_pair(fields, LIT("x-amz-signature"));
     const bool has_v2 =
-        signature_find(fields, LIT("awsaccesskeyid")) || signature_find(fields, LIT("signature"));
+        s3_find_pair(fields, LIT("awsaccesskeyid")) || s3_find_pair(fields, LIT("signature"));
     *out = (Signature){.place = SIGNED_IN_FORM, .policy = signature_value(fields, LIT("policy"))};
     if (has_v4 && has_v2)
         return s3_fault(S3_InvalidArgument, "A form may have only one signature.");

@@ -41,7 +41,7 @@ S3Fault signature_check_v4(const S3Request *request, const Signature *signature,
 S3Fault signature_check_v2(const S3Request *request, const Signature *signature, Slice secret,
                            SignedTexts *out_texts);
 
-/* The value of the first pair of that name, or NULL. */
-const Slice *signature_find(ObjectPairs pairs, Slice name);
-/* The same; empty if there is none. */
+/* The value of x-amz-content-sha256, from the URL or else the header. NULL: there is none. */
+const Slice *signature_payload_hash(const S3Request *request);
+/* As s3_find_pair, but empty if there is none. */
 Slice signature_value(ObjectPairs pairs, Slice name);

@@ -154,7 +154,7 @@ S3Fault signature_check_v4(const S3Request *request, const Signature *signature,
         buf_append(&out_texts->string_to_sign, signature->policy);
         return verdict(signing_matches_v4(key, signature->policy, signature->value));
     }
-    const Slice *hash = signature_find(request->headers, LIT("x-amz-content-sha256"));
+    const Slice *hash = signature_payload_hash(request);
     Buf headers = {0};
     S3Fault fault = write_headers(&headers, request, signature);
     /* Some presigners sign the hash that the request declares, and others never sign one. */
