@@ -1,5 +1,6 @@
 # Object buckets for front ends: typed operations, and the internal calls that serve them.
 jetstream_sources += files(
+  'digests.c',
   'object.c',
   'object_call.c',
   'object_dispatch.c',
@@ -8,6 +9,7 @@ jetstream_sources += files(
   'object_store.c',
   'object_wire.c',
 )
+jetstream_tests += files('digests_test.c')
 subdir('read')
 subdir('write')
 subdir('upload')

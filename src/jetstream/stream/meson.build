@@ -64,6 +64,7 @@ jetstream_sources += files(
   'counter/counters.c',
   'counter/counters_batch.c',
   'counter/counters_publish.c',
+  'object/chunk_publish.c',
   'object/chunk_walk.c',
   'object/object_pins.c',
   'object/object_state.c',

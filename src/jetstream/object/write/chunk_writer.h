@@ -1,15 +1,16 @@
-/* ChunkWriter: cuts bytes into chunks, hashes them, and streams them to the bucket's leader, with a
- * bounded number of bytes in flight. It checks no permission. */
+/* ChunkWriter: cuts bytes into chunks, hashes them, and streams them to the bucket's leader, with
+ * about 4 MiB in flight. It checks no permission. Its owner may free it in its callbacks, which
+ * never come inside a call of this header. */
 #pragma once
 
 #include "jetstream/object/object_call.h"
 
-enum { OBJECT_CHUNK_BYTES = 128 * 1024 };
+enum { OBJECT_CHUNK_BYTES = 128 * 1024, CHUNKS_PER_WRITE = 4 };
 
 typedef struct ChunkWriter ChunkWriter;
 
 typedef struct ChunkWriterOps {
-    /* After chunk_writer_add has said false: it takes more. */
+    /* After chunk_writer_add has said false: it takes more. Not after chunk_writer_finish. */
     void (*on_drained)(void *cookie);
     /* Last. After chunk_writer_finish: all is hashed and stored. Or earlier, with an error. */
     void (*on_end)(void *cookie, ObjectResult result);
@@ -25,18 +26,23 @@ typedef struct ChunkTarget {
     Hasher *hashers[2];
 } ChunkTarget;
 
-/* Copies the slices of target. */
+/* Copies the slices of target. Keeps access and ops. */
 ChunkWriter *chunk_writer_new(const ObjectAccess *access, const ChunkTarget *target,
                               const ChunkWriterOps *ops, void *cookie);
 /* Always takes the bytes. False: the caller should wait for on_drained. */
 bool chunk_writer_add(ChunkWriter *writer, ObjectChunk bytes);
 void chunk_writer_finish(ChunkWriter *writer);
-/* After on_end. */
+/* After on_end with OBJECT_OK. The chunks do not include chunks_before. */
 const Hasher *chunk_writer_hasher(const ChunkWriter *writer, unsigned index);
 uint64_t chunk_writer_chunks(const ChunkWriter *writer);
 uint64_t chunk_writer_last_seq(const ChunkWriter *writer);
 /* NULL-safe. What it has stored stays. */
 void chunk_writer_free(ChunkWriter *writer);
 
-/* On the leader: stores the chunks of a write, and answers. body: without verb_prefix. */
+/* ---- chunk_write.c: the leader ---- */
+
+extern const ObjectVerb CHUNK_WRITE_VERB;
+
+/* Proposes the chunks of a write before it returns, or refuses them; answers when they are stored.
+ * body: without verb_prefix. */
 void chunk_write_run(ApiCall *call, Stream *stream, Slice body, const ObjectMessage *request);

@@ -1,7 +1,10 @@
 jetstream_sources += files(
-  '../digests.c',
+  'chunk_write.c',
+  'chunk_writer.c',
+  'commit_queue.c',
+  'object_change.c',
+  'object_commit.c',
+  'object_limits.c',
+  'object_writer.c',
   'write_verbs.c',
-)
-jetstream_tests += files(
-  '../digests_test.c',
 )

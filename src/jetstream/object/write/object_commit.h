@@ -1,10 +1,21 @@
-/* On the leader: makes stored chunks an object, in one transaction. */
+/* On the leader: changes what a name stands for, in one transaction. */
 #pragma once
 
 #include "jetstream/object/object_store.h"
 
+/* Sent between servers: the values stay. */
+typedef enum CommitKind {
+    COMMIT_OBJECT = 0, /* makes stored chunks the object */
+    COMMIT_CHECK,      /* stores nothing: whether an object of that size would be accepted now */
+    COMMIT_DELETE,
+    COMMIT_TAGS,
+    COMMIT_ATTRIBUTES, /* of the object with that nuid */
+    COMMIT_KINDS,
+} CommitKind;
+
 typedef struct ObjectCommit {
-    const ObjectInfo *info; /* is_deleted: the object is deleted */
+    CommitKind kind;
+    const ObjectInfo *info;
     ObjectCondition condition;
     const ObjectChunk *chunks; /* its last ones, which are not stored yet */
     size_t chunk_count;
@@ -13,6 +24,10 @@ typedef struct ObjectCommit {
 } ObjectCommit;
 
 /* A step as those of object_store.h. It judges the condition, checks that all chunks are there, and
- * releases those of the object that it replaces. What commit points to lives until `then`.
+ * releases those of the object that it replaces. If it fails, the new chunks stay. Commits of one
+ * name run in turn. What commit points to lives until `then`, where step has the sequence and time
+ * of the description.
+ *
+ * OBJECT_NOT_FOUND: the condition names an ETag, and there is no object.
  * OBJECT_CONFLICT: chunks are missing, or an expected sequence of `others` was not met. */
 void object_commit(ObjectStep *step, ApiCall *call, Stream *stream, const ObjectCommit *commit);

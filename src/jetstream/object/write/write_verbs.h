@@ -1,0 +1,12 @@
+/* The internal calls that commit objects and discard chunks. They check no permission. */
+#pragma once
+
+#include "jetstream/object/write/object_commit.h"
+
+/* Has the leader run object_commit. commit has no `others`. If a COMMIT_OBJECT is refused, the
+ * leader purges its chunks, as the caller may have gone by then. */
+void write_verb_commit(ObjectCall *call, const ObjectAccess *access, const ObjectCommit *commit);
+/* Sets seq and time_ns from the answer to a commit that has succeeded. */
+void write_verb_read_answer(const ObjectMessage *answer, ObjectInfo *info);
+/* Purges the chunks of a nuid that no description names. Nobody waits for it. */
+void write_verb_discard(const ObjectAccess *access, Slice nuid);

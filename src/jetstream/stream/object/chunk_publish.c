@@ -1,0 +1,22 @@
+#include "jetstream/stream/object/chunk_publish.h"
+
+#include "base/hash.h"
+#include "jetstream/stream/stream_parts.h"
+#include "jetstream/stream/stream_write.h"
+
+ApiError chunk_publish(Stream *stream, Slice subject, Slice payload) {
+    const Message message = {.subject = subject, .payload = payload};
+    PubVerdict verdict = {.error = stream_check_alone(stream, &message)};
+    if (api_failed(verdict.error))
+        return verdict.error;
+    const Record draft = stream_draft(stream, &message, NULL);
+    if (!stream_admit(stream, &draft, NULL, &verdict))
+        return verdict.error;
+    stream_submit(stream, &draft, &(ProposalContext){.kind = PROPOSED_PUBLISH});
+    return API_OK;
+}
+
+uint64_t chunk_publish_in_flight(const Stream *stream, Slice subject) {
+    const Pieces *pieces = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
+    return pieces ? pieces->count : 0;
+}
