@@ -9,7 +9,27 @@
     "x-amz-meta-* x-amz-tagging x-amz-acl x-amz-storage-class "                                    \
     "x-amz-bypass-governance-retention"
 
-/* headers: the request's, or the fields of a form. */
+enum {
+    /* Over either: MetadataTooLarge. */
+    S3_METADATA_BYTES_MAX = 2048,       /* names without "x-amz-meta-", and values */
+    S3_STORED_HEADERS_BYTES_MAX = 8192, /* the values of Content-Type and its kin */
+};
+
+/* headers: the request's, or the fields of a form; their names are in lower case. */
 bool s3_read_attributes(S3Request *request, ObjectPairs headers, ObjectAttributes *out);
 /* If-Match and If-None-Match. */
 bool s3_read_condition(S3Request *request, ObjectCondition *out);
+/* Whether request->key can be the name of an object. */
+bool s3_check_key(S3Request *request);
+/* The algorithm in x-amz-checksum-algorithm; DIGEST_NONE without that header. */
+bool s3_read_checksum_algorithm(S3Request *request, DigestKind *out);
+
+/* x-amz-acl, if it is among headers, must give access to the owner alone. */
+bool s3_check_acl(S3Request *request, ObjectPairs headers);
+/* The same for an <AccessControlPolicy>. */
+struct XmlElement;
+bool s3_check_acl_document(S3Request *request, const struct XmlElement *root);
+void s3_respond_private_acl(S3Request *request);
+
+/* Without its quotes, if it has any. */
+Slice s3_unquote_etag(Slice etag);
