@@ -28,7 +28,8 @@ typedef struct Pair {
 typedef struct Leg {
     BankAccount *account;
     uint64_t expected; /* sequence */
-    uint64_t count;    /* that it writes; of a read: the least that it may see, then what it saw */
+    uint64_t count;    /* that it writes; of a read: the least that it may see */
+    uint64_t seen;     /* by a read, which a silent leader and the next one may both answer */
 } Leg;
 
 typedef enum TransferState { SENT, STORED, REFUSED } TransferState;
@@ -192,7 +193,7 @@ uint64_t transfer_wait(const Transfer *transfer) {
 }
 
 uint64_t transfer_count_read(const Transfer *read) {
-    return read->legs[0].count;
+    return read->legs[0].seen;
 }
 
 /* ---- answers ---- */
@@ -245,7 +246,7 @@ static void on_read(Transfer *read, const char *headers) {
     if (count < leg->count && counts(leg->account->pair))
         seed_fail("%s has had %" PRIu64 " transfers after %" PRIu64 " were seen: the sum is wrong",
                   leg->account->subject, count, leg->count);
-    leg->count = count;
+    leg->seen = count;
     if (!read->error) {
         note_state(&transfers[number_after(headers, "By: ")], STORED);
         note_seen(leg->account, number_after(headers, "Nats-Sequence: "), count);
