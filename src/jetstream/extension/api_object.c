@@ -103,8 +103,8 @@ static Step take_meta(ObjectRead *read, Slice text) {
     if (read->offset > meta.size)
         return over(read, bad_range);
     const uint64_t rest = meta.size - read->offset;
-    chunk_walk_init(&read->walk, stream, meta.nuid, read->offset,
-                    read->length && read->length < rest ? read->length : rest);
+    chunk_walk_init(&read->walk, stream, bucket_of_object_stream(stream_name(stream)), meta.nuid,
+                    read->offset, read->length && read->length < rest ? read->length : rest);
     if (meta.size && (!read->walk.cursor.count || read->walk.cursor.count != meta.chunks))
         return over(read, changed);
     return STEP_NEXT;

@@ -6,7 +6,6 @@
 #include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
-#include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
@@ -107,7 +106,6 @@ void stream_parts_abandon(Stream *stream) {
     stream_stop_schedules(stream);
     config_retry_done(stream);
     piece_sweep_done(stream);
-    object_pins_free(stream);
 }
 
 void stream_parts_leave(Stream *stream) {
@@ -115,7 +113,6 @@ void stream_parts_leave(Stream *stream) {
     stream_keys_done(stream);
     config_retry_done(stream);
     piece_sweep_done(stream);
-    object_pins_free(stream);
     stream_placing_free(stream);
     if (stream->parts->build)
         stream_build_leave(stream);
@@ -152,7 +149,6 @@ void stream_parts_free(Stream *stream) {
     purge_walk_free(parts->purge);
     update_race_free(parts->race);
     uploads_done(&parts->uploads);
-    mem_free(parts->chunk_marks);
     dup_window_done(&parts->duplicates);
     ttl_queue_done(&parts->expiry.ttls);
     ttl_queue_done(&parts->clock_step.dues);

@@ -135,8 +135,6 @@ struct StreamParts {
     PieceSweep piece_sweep;
     Uploads uploads;
     struct ObjectState *object_states; /* object/object_state.h */
-    struct ObjectPins *pins;           /* object_pins.c; NULL: nothing is held */
-    struct ChunkMarks *chunk_marks;    /* chunk_walk.c; NULL until the first */
     struct UpdateRace *race;           /* NULL: nobody expects a last sequence */
     List remains;                      /* remains.h */
     struct StreamRepair *repair;       /* NULL until the first */

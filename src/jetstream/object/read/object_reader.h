@@ -1,4 +1,9 @@
-/* ObjectReader: an object's description and a range of its bytes. It follows links. */
+/* ObjectReader: an object's description and a range of its bytes. It follows links.
+ *
+ * One call to the leader brings the description and the first MiB. The rest comes from a replica
+ * on this server if there is one, at most 2 MiB ahead of the owner. An overwrite or delete through
+ * S3 and a change of leader do not end a read, unless it has made no progress for a minute
+ * (object_pins.h). If the chunks go anyway it ends with OBJECT_CHANGED, after a correct prefix. */
 #pragma once
 
 #include "jetstream/object/object_call.h"
@@ -7,7 +12,7 @@ typedef enum RangeKind {
     RANGE_NONE,   /* only the description */
     RANGE_BYTES,  /* length bytes from offset, or fewer at the end */
     RANGE_SUFFIX, /* the last length bytes */
-    RANGE_PART,   /* of a multipart upload; offset is its number */
+    RANGE_PART, /* of a multipart upload; offset counts the parts from 1. Other objects have one */
 } RangeKind;
 
 typedef struct ObjectRange {
@@ -17,11 +22,19 @@ typedef struct ObjectRange {
 
 #define OBJECT_WHOLE ((ObjectRange){RANGE_BYTES, 0, UINT64_MAX})
 
+/* As RANGE_BYTES within the object. False: it begins behind the last byte or part; offset 0 never
+ * does. RANGE_NONE stays, with length 0. */
+bool object_range_resolve(const ObjectInfo *info, ObjectRange range, ObjectRange *out_range);
+
+static inline bool object_is_link(const ObjectInfo *info) {
+    return info->link_bucket.len || info->link_name.len;
+}
+
 typedef struct ObjectReader ObjectReader;
 
 typedef struct ObjectReaderOps {
-    /* First. info lives as long as the reader, and is also set with OBJECT_BAD_RANGE. range: the
-     * bytes that will follow. NULL if only chunks are read. */
+    /* First. info is that of a link's target, and lives as long as the reader. After an error it is
+     * NULL, except with OBJECT_BAD_RANGE. range: the bytes that will follow. */
     void (*on_open)(void *cookie, ObjectResult result, const ObjectInfo *info, ObjectRange range);
     /* In order. False: no more until object_reader_resume. */
     bool (*on_data)(void *cookie, ObjectChunk chunk);
@@ -29,12 +42,9 @@ typedef struct ObjectReaderOps {
     void (*on_end)(void *cookie, ObjectResult result);
 } ObjectReaderOps;
 
+/* It checks MAY_READ, also for each bucket that a link leads to. */
 ObjectReader *object_reader_open(const ObjectAccess *access, Slice name, ObjectRange range,
                                  const ObjectReaderOps *ops, void *cookie);
-/* The size bytes of a nuid that no description names yet, whose last chunk was stored at or before
- * seq. It checks no permission. */
-ObjectReader *object_reader_open_chunks(const ObjectAccess *access, Slice nuid, uint64_t size,
-                                        uint64_t seq, const ObjectReaderOps *ops, void *cookie);
 void object_reader_resume(ObjectReader *reader);
 /* NULL-safe. */
 void object_reader_free(ObjectReader *reader);

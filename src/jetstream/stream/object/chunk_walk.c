@@ -1,8 +1,10 @@
 #include "jetstream/stream/object/chunk_walk.h"
 
-#include "base/mem.h"
+#include "jetstream/index/subject_chain.h"
+#include "jetstream/message/messages.h"
 #include "jetstream/stream/expired.h"
-#include "jetstream/stream/stream_parts.h"
+#include "jetstream/stream/object/object_state.h"
+#include "proto/bucket.h"
 
 enum {
     /* A run may pass over so many chunks, or read so many. */
@@ -19,9 +21,12 @@ enum {
 };
 
 typedef struct ChunkMarks {
+    ObjectState state;
     ChunkCursor at[MARKS];
     unsigned next;
 } ChunkMarks;
+
+static const ObjectStateOps MARKS_OPS = {.size = sizeof(ChunkMarks)};
 
 /* An end of the walk, or none yet. */
 typedef struct Step {
@@ -36,14 +41,12 @@ static Step last_step(WalkEnd end) {
 /* ---- marks ---- */
 
 static void add_mark(const ChunkWalk *walk) {
-    StreamParts *parts = walk->stream->parts;
-    if (!parts->chunk_marks)
-        parts->chunk_marks = mem_zalloc(sizeof *parts->chunk_marks);
-    parts->chunk_marks->at[parts->chunk_marks->next++ % MARKS] = walk->cursor;
+    ChunkMarks *marks = object_state_get(walk->stream, &MARKS_OPS);
+    marks->at[marks->next++ % MARKS] = walk->cursor;
 }
 
 static void jump_to_mark(ChunkWalk *walk) {
-    const ChunkMarks *marks = walk->stream->parts->chunk_marks;
+    const ChunkMarks *marks = object_state_find(walk->stream, &MARKS_OPS);
     ChunkCursor *cursor = &walk->cursor;
     for (unsigned i = 0; marks && cursor->count > SKIPS_PER_MARK && i < MARKS; i++) {
         const ChunkCursor *mark = &marks->at[i];
@@ -181,11 +184,11 @@ WalkEnd chunk_walk_run(ChunkWalk *walk, ChunkTake *take, Wait *wait) {
     return WALK_DONE;
 }
 
-void chunk_walk_init(ChunkWalk *walk, Stream *stream, Slice nuid, uint64_t offset,
+void chunk_walk_init(ChunkWalk *walk, Stream *stream, Slice bucket, Slice nuid, uint64_t offset,
                      uint64_t length) {
     SubjectState chunks;
     *walk = (ChunkWalk){.stream = stream, .offset = offset, .left = length};
-    object_subject_write(&walk->subject, object_store_bucket(stream), OBJECT_CHUNK, nuid);
+    object_subject_write(&walk->subject, bucket, OBJECT_CHUNK, nuid);
     stream_subject_state(stream, buf_slice(&walk->subject), &chunks);
     walk->cursor = (ChunkCursor){chunks.last_seq, chunks.count, chunks.first_seq, 0};
     jump_to_mark(walk);

@@ -42,8 +42,9 @@ struct ChunkWalk {
 /* Gets the bytes at walk->offset, which lie in owner. False: pause. */
 typedef bool ChunkTake(ChunkWalk *walk, Slice bytes, Shared *owner);
 
-/* The cursor is at the first of the chunks that nuid has now. */
-void chunk_walk_init(ChunkWalk *walk, Stream *stream, Slice nuid, uint64_t offset, uint64_t length);
+/* The cursor is at the first of the chunks that nuid has now. bucket: as the subjects name it. */
+void chunk_walk_init(ChunkWalk *walk, Stream *stream, Slice bucket, Slice nuid, uint64_t offset,
+                     uint64_t length);
 void chunk_walk_done(ChunkWalk *walk);
 /* wait: for stream_fetch. */
 WalkEnd chunk_walk_run(ChunkWalk *walk, ChunkTake *take, Wait *wait);

@@ -3,7 +3,10 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer_subject.h"
-#include "jetstream/stream/stream_parts.h"
+#include "jetstream/message/messages.h"
+#include "jetstream/stream/object/object_state.h"
+#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/upload.h"
 
 enum {
     PINS_MAX = 100000, /* of a stream; further readers go without one */
@@ -26,22 +29,25 @@ typedef struct Pin {
     Held *held;
 } Pin;
 
-/* Exists while anything is held, and until the next check. */
 typedef struct ObjectPins {
-    Stream *stream;
-    Timer timer;
+    ObjectState state;
+    Timer timer;     /* set while anything is held */
     Map held;        /* subject -> Held */
     Map64 by_reader; /* reader_id -> Pin */
     List pins, released;
     size_t unchecked; /* of released, from its front: left for the next turn */
 } ObjectPins;
 
+static void init(ObjectState *state);
+static void stop(ObjectState *state);
+static const ObjectStateOps PINS_OPS = {.size = sizeof(ObjectPins), .init = init, .stop = stop};
+
 static Slice subject_of(const Held *held) {
     return slice_from(held->subject, held->subject_len);
 }
 
 static Held *find_held(const Stream *stream, Slice subject) {
-    const ObjectPins *pins = stream->parts->pins;
+    const ObjectPins *pins = object_state_find(stream, &PINS_OPS);
     return pins ? map_get(&pins->held, subject) : NULL;
 }
 
@@ -52,9 +58,10 @@ static void free_if_unneeded(ObjectPins *pins, Held *held) {
 
 /* A released one may be purged and freed. */
 static void check(ObjectPins *pins, Held *held) {
-    if (link_is_listed(&held->link) && !object_chunks_are_used(pins->stream, subject_of(held))) {
+    if (link_is_listed(&held->link) &&
+        !object_chunks_are_used(pins->state.stream, subject_of(held))) {
         list_remove(&held->link);
-        upload_purge(pins->stream, subject_of(held), 0);
+        upload_purge(pins->state.stream, subject_of(held), 0);
     }
     free_if_unneeded(pins, held);
 }
@@ -68,7 +75,7 @@ static void remove_pin(ObjectPins *pins, Pin *pin) {
 }
 
 static void check_later(ObjectPins *pins) {
-    Worker *home = pins->stream->group.home;
+    Worker *home = pins->state.stream->group.home;
     uint64_t wait_ns = pins->unchecked ? 0 : (uint64_t)CHECK_INTERVAL_MS * NS_PER_MS;
     timer_set(home, &pins->timer, clock_mono_ns() + wait_ns);
 }
@@ -95,30 +102,36 @@ static void on_timer(Timer *timer) {
     if (pins->held.len)
         check_later(pins);
     else
-        object_pins_free(pins->stream);
+        stop(&pins->state);
 }
 
-static ObjectPins *need_pins(Stream *stream) {
-    if (stream->parts->pins)
-        return stream->parts->pins;
-    ObjectPins *pins = stream->parts->pins = mem_zalloc(sizeof *pins);
-    pins->stream = stream;
+static void init(ObjectState *state) {
+    ObjectPins *pins = CONTAINER_OF(state, ObjectPins, state);
     list_init(&pins->pins);
     list_init(&pins->released);
     timer_init(&pins->timer, on_timer);
-    check_later(pins);
-    return pins;
 }
 
-static Held *need_held(Stream *stream, Slice subject) {
-    Held *held = find_held(stream, subject);
+static void stop(ObjectState *state) {
+    ObjectPins *pins = CONTAINER_OF(state, ObjectPins, state);
+    timer_cancel(state->stream->group.home, &pins->timer);
+    map64_done_with_values(&pins->by_reader);
+    map_done_with_values(&pins->held);
+    *pins = (ObjectPins){.state = *state};
+    init(state);
+}
+
+static Held *need_held(ObjectPins *pins, Slice subject) {
+    Held *held = map_get(&pins->held, subject);
     if (held)
         return held;
     held = mem_zalloc(sizeof *held + subject.len);
     link_init(&held->link);
     held->subject_len = subject.len;
     memcpy(held->subject, subject.ptr, subject.len);
-    map_put(&need_pins(stream)->held, subject_of(held), held);
+    map_put(&pins->held, subject_of(held), held);
+    if (!timer_is_set(&pins->timer))
+        check_later(pins);
     return held;
 }
 
@@ -145,9 +158,10 @@ static void release(Stream *stream, Slice subject) {
         upload_purge(stream, subject, 0);
         return;
     }
-    Held *held = need_held(stream, subject);
+    ObjectPins *pins = object_state_get(stream, &PINS_OPS);
+    Held *held = need_held(pins, subject);
     if (!link_is_listed(&held->link))
-        list_push_back(&stream->parts->pins->released, &held->link);
+        list_push_back(&pins->released, &held->link);
 }
 
 void object_chunks_release(Stream *stream, Slice nuid) {
@@ -165,46 +179,36 @@ void object_chunks_keep(Stream *stream, Slice subject) {
     if (!held)
         return;
     list_remove(&held->link);
-    free_if_unneeded(stream->parts->pins, held);
+    free_if_unneeded(object_state_find(stream, &PINS_OPS), held);
 }
 
 void object_pin(Stream *stream, uint64_t reader_id, Slice nuid, uint64_t duration_ms) {
     ASSERT_HOME(&stream->group);
     if (!stream->is_started)
         return;
-    ObjectPins *pins = need_pins(stream);
-    Pin *pin = map64_get(&pins->by_reader, reader_id);
-    if (!pin) {
-        if (pins->by_reader.len == PINS_MAX)
-            return;
-        Buf subject = {0};
-        object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, nuid);
-        pin = mem_alloc(sizeof *pin);
-        *pin = (Pin){.reader_id = reader_id, .held = need_held(stream, buf_slice(&subject))};
-        pin->held->pin_count++;
-        list_push_back(&pins->pins, &pin->link);
-        map64_put(&pins->by_reader, reader_id, pin);
-        buf_done(&subject);
-    }
+    ObjectPins *pins = object_state_get(stream, &PINS_OPS);
+    Pin *old = map64_get(&pins->by_reader, reader_id);
+    if (!old && pins->by_reader.len == PINS_MAX)
+        return;
+    Buf subject = {0};
+    object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, nuid);
     if (duration_ms > OBJECT_PIN_MS_MAX)
         duration_ms = OBJECT_PIN_MS_MAX;
-    pin->until_ns = clock_mono_ns() + duration_ms * NS_PER_MS;
+    Pin *pin = mem_alloc(sizeof *pin);
+    *pin = (Pin){.reader_id = reader_id,
+                 .until_ns = clock_mono_ns() + duration_ms * NS_PER_MS,
+                 .held = need_held(pins, buf_slice(&subject))};
+    pin->held->pin_count++; /* first, as the old pin may be the last one of the same chunks */
+    if (old)
+        remove_pin(pins, old);
+    list_push_back(&pins->pins, &pin->link);
+    map64_put(&pins->by_reader, reader_id, pin);
+    buf_done(&subject);
 }
 
 void object_unpin(Stream *stream, uint64_t reader_id) {
-    ObjectPins *pins = stream->parts->pins;
+    ObjectPins *pins = object_state_find(stream, &PINS_OPS);
     Pin *pin = pins ? map64_get(&pins->by_reader, reader_id) : NULL;
     if (pin)
         remove_pin(pins, pin);
-}
-
-void object_pins_free(Stream *stream) {
-    ObjectPins *pins = stream->parts->pins;
-    if (!pins)
-        return;
-    timer_cancel(stream->group.home, &pins->timer);
-    map64_done_with_values(&pins->by_reader);
-    map_done_with_values(&pins->held);
-    mem_free(pins);
-    stream->parts->pins = NULL;
 }

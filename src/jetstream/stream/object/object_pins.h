@@ -23,6 +23,3 @@ void object_chunks_keep(Stream *stream, Slice subject);
 /* Sets or renews the pin of a reader, which has one at most. Only a leader keeps pins. */
 void object_pin(Stream *stream, uint64_t reader_id, Slice nuid, uint64_t duration_ms);
 void object_unpin(Stream *stream, uint64_t reader_id);
-
-/* The stream has lost its lead, or goes. */
-void object_pins_free(Stream *stream);

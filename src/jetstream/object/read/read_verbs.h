@@ -1,0 +1,22 @@
+/* The calls between an ObjectReader and the replicas of its bucket. Their bodies are packed:
+ *
+ *   verb   request                                     answer
+ *   open   reader | name | kind | offset | length      seq | time_ns | description | cursor
+ *   read   nuid | cursor | offset | length             cursor
+ *   pin    reader | nuid | duration_ms (0: unpin)
+ *
+ *   cursor: last_seq | count | seq | offset
+ *
+ * The chunks of an answer are the next bytes of the range, and its cursor stands behind them. An
+ * open of a link, or of a range that the object lacks, has only the description. */
+#pragma once
+
+#include "jetstream/object/object_call.h"
+#include "jetstream/stream/object/chunk_walk.h"
+
+enum { READ_ANSWER_BYTES_MAX = 1024 * 1024 };
+
+extern const ObjectVerb OBJECT_OPEN_VERB, OBJECT_READ_VERB, OBJECT_PIN_VERB;
+
+void chunk_cursor_write(Buf *out, const ChunkCursor *cursor);
+bool chunk_cursor_read(Slice *from, ChunkCursor *out_cursor);
