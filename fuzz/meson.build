@@ -32,6 +32,7 @@ foreach name : [
   'redis_fuzz',
   'renaming_fuzz',
   's2_fuzz',
+  's3_conditions_fuzz',
   'sealed_box_fuzz',
   'sparkplug_fuzz',
   'subject_fuzz',
