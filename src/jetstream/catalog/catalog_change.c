@@ -10,6 +10,7 @@
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
+#include "jetstream/config/s3_metadata.h"
 #include "jetstream/stream/roster.h"
 #include "proto/timefmt.h"
 
@@ -237,6 +238,7 @@ void catalog_on_stream_create(ApiCall *call) {
         return;
     }
     Asset *existing = find_asset(call);
+    s3_metadata_inherit(config, existing ? existing->config : NULL);
     error = check_create(call, config, is_pedantic, existing);
     if (api_failed(error)) {
         catalog_refuse(call, error);
@@ -287,6 +289,7 @@ void catalog_on_stream_update(ApiCall *call) {
     }
     Asset *asset = find_asset(call);
     Assignment next = {0};
+    s3_metadata_inherit(config, asset ? asset->config : NULL);
     error = check_update(call, config, is_pedantic, asset);
     if (!api_failed(error))
         error = replicas_for_update(call->js->catalog, asset, config, &next);
