@@ -61,6 +61,7 @@ own_wraps = {
   'list_costs_test': [comparisons, '-Wl,--wrap=map_get,--wrap=map_put'],
   'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up,--wrap=slice_compare'],
   'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put'],
+  'object_list_test': ['-Wl,--wrap=object_info_parse_brief,--wrap=base64_read_url'],
   'search_turns_test': [comparisons, '-Wl,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_chain_count'],

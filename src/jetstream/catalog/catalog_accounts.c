@@ -6,6 +6,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
+#include "jetstream/catalog/stream_list.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/index/prefix_filter.h"
 #include "journal/progress.h"
@@ -111,6 +112,18 @@ void catalog_page(const Catalog *catalog, Slice account, Slice filter, size_t ma
         page->count =
             name_order_page(&account_assets->order, page->offset, max, (void **)page->assets);
     vec_done(&found);
+}
+
+size_t catalog_streams_after(const Catalog *catalog, Slice account, Slice after, size_t max,
+                             Arena *arena, ListedStream **out_streams) {
+    const AccountAssets *assets = map_get(&catalog->accounts, account);
+    AssetPage page = {.offset = assets ? name_order_index_after(&assets->order, after) : 0};
+
+    catalog_page(catalog, account, (Slice){0}, max, arena, &page);
+    *out_streams = arena_alloc(arena, (page.count + 1) * sizeof **out_streams);
+    for (size_t i = 0; i < page.count; i++)
+        (*out_streams)[i] = (ListedStream){page.assets[i]->config, page.assets[i]->created_ns};
+    return page.count;
 }
 
 static Slice asset_name(const void *asset) {

@@ -1,0 +1,30 @@
+/* BucketInfo: a bucket as its stream's config describes it. */
+#pragma once
+
+#include "jetstream/config/stream_config.h"
+
+/* What S3 keeps in the metadata of a bucket's stream. */
+typedef enum BucketSetting {
+    BUCKET_REGION,
+    BUCKET_TAGS,
+    BUCKET_CORS,
+    BUCKET_SETTINGS,
+} BucketSetting;
+
+enum { BUCKET_REGION_LEN_MAX = 64 };
+
+typedef struct BucketInfo {
+    Slice name; /* as NATS spells it */
+    int64_t created_ns;
+    Slice settings[BUCKET_SETTINGS]; /* empty: not set */
+} BucketInfo;
+
+/* Its texts lie in config. */
+BucketInfo bucket_info_of(const StreamConfig *config, int64_t created_ns);
+
+/* Appends the JSON of the config that NATS clients give an object store. */
+void bucket_config_write(Buf *out, Slice bucket, int64_t replicas,
+                         const Slice settings[BUCKET_SETTINGS]);
+/* Appends the JSON of an update that changes one setting. It names no other, so two requests that
+ * change different ones cannot undo each other. */
+void bucket_update_write(Buf *out, const StreamConfig *config, BucketSetting setting, Slice value);

@@ -1,0 +1,15 @@
+/* The internal calls that concern a whole bucket, besides those of list_walk.h. Their messages are
+ * packed.
+ *
+ *   verb           request   answer
+ *   BUCKET_VERB              created | the stream's config, as JSON
+ *   BUCKETS_VERB   after     has more | of each: name | created | region */
+#pragma once
+
+#include "jetstream/object/object_call.h"
+
+extern const ObjectVerb BUCKET_VERB;
+/* The account's buckets behind that one, by name. */
+extern const ObjectVerb BUCKETS_VERB;
+/* Undoes CLOSE_VERB. */
+extern const ObjectVerb REOPEN_VERB;

@@ -1,0 +1,359 @@
+#include "jetstream/object/bucket/list_walk.h"
+
+#include "jetstream/index/packed.h"
+#include "jetstream/message/messages.h"
+#include "jetstream/message/stream_wait.h"
+#include "jetstream/object/bucket/name_view.h"
+#include "jetstream/object/object_store.h"
+#include "jetstream/stream/expired.h"
+
+enum {
+    /* Of the worker's budget. A walk takes a small part of it in each turn, even if it is spent. */
+    UNITS_PER_READ = 96,
+    BYTES_PER_UNIT = 16,
+    VISITS_PER_TURN_MIN = 32,
+
+    /* Descriptions that are fetched from the disk together. The log's reader keeps 64 ranges. */
+    FETCHES_MAX = 32,
+    FETCH_TRIES_MAX = 8,
+    /* A page ends early when it is larger. Only NATS clients can make names that long. */
+    PAGE_BYTES_MAX = 2 * 1024 * 1024,
+};
+
+/* Behind a folder's name it makes a text that follows all names in it: UTF-8 has no such byte. */
+#define PAST_FOLDER '\xff'
+
+typedef struct Walk {
+    Wait wait;
+    ApiCall *call;
+    Stream *stream;
+    ListQuery query;
+    bool is_closing;    /* CLOSE_VERB: the first object ends it */
+    uint64_t begun_seq; /* the stream's last one when it began */
+    Buf from;           /* with from_seq: where it goes on in another turn */
+    uint64_t from_seq;
+    Buf name; /* of the description that it visits */
+    Buf entries;
+    uint64_t count;
+    unsigned tries;      /* to fetch that description */
+    unsigned reads_left; /* until it is past those that it has fetched ahead */
+    bool was_deleted;    /* the last one that it has read */
+    Wait ahead[FETCHES_MAX];
+} Walk;
+
+typedef enum Step { STEP_NEXT, STEP_WAITS, STEP_NO_MORE, STEP_MORE, STEP_FAILS } Step;
+
+void list_query_write(Buf *out, const ListQuery *query) {
+    packed_write_slice(out, query->prefix);
+    packed_write_slice(out, query->delimiter);
+    packed_write_slice(out, query->after);
+    packed_write_u64(out, query->max);
+}
+
+static bool read_query(Slice from, ListQuery *out) {
+    return packed_read_slice(&from, &out->prefix) && packed_read_slice(&from, &out->delimiter) &&
+           packed_read_slice(&from, &out->after) && packed_read_u64(&from, &out->max) &&
+           out->max <= LIST_ENTRIES_MAX;
+}
+
+static void write_entry(Buf *out, ListKind kind, Slice name, const ObjectInfo *info) {
+    packed_write_u64(out, kind);
+    packed_write_slice(out, name);
+    if (kind == LIST_FOLDER)
+        return;
+    packed_write_slice(out, info->etag);
+    packed_write_u64(out, info->size);
+    packed_write_i64(out, info->time_ns);
+    packed_write_u64(out, info->checksum.kind);
+    packed_write_u64(out, info->checksum.is_composite);
+}
+
+static bool read_entry(Slice *from, ListEntry *out) {
+    uint64_t kind, checksum, is_composite;
+
+    if (!packed_read_u64(from, &kind) || kind >= LIST_KINDS || !packed_read_slice(from, &out->name))
+        return false;
+    out->kind = (ListKind)kind;
+    if (kind == LIST_FOLDER)
+        return true;
+    if (!packed_read_slice(from, &out->etag) || !packed_read_u64(from, &out->size) ||
+        !packed_read_i64(from, &out->time_ns) || !packed_read_u64(from, &checksum) ||
+        !packed_read_u64(from, &is_composite))
+        return false;
+    out->checksum = checksum < DIGEST_KINDS ? (DigestKind)checksum : DIGEST_NONE;
+    out->is_checksum_composite = is_composite != 0;
+    return true;
+}
+
+bool list_page_read(Slice answer, Arena *arena, ListPage *out_page) {
+    uint64_t has_more, count;
+
+    if (!packed_read_u64(&answer, &has_more) || !packed_read_u64(&answer, &count) ||
+        count > LIST_ENTRIES_MAX)
+        return false;
+    ListEntry *entries = arena_zalloc(arena, (count + 1) * sizeof *entries);
+    for (size_t i = 0; i < count; i++)
+        if (!read_entry(&answer, &entries[i]))
+            return false;
+    *out_page = (ListPage){entries, count, has_more && count > 0};
+    return true;
+}
+
+static void walk_free(Walk *walk) {
+    for (size_t i = 0; i < FETCHES_MAX; i++)
+        wait_cancel(&walk->ahead[i]);
+    buf_done(&walk->from);
+    buf_done(&walk->name);
+    buf_done(&walk->entries);
+    mem_free(walk);
+}
+
+/* Empty: it is in none. name begins with the prefix. */
+static Slice folder_of(const ListQuery *query, Slice name) {
+    const Slice rest = slice_from_at(name, query->prefix.len);
+    const size_t at = query->delimiter.len ? slice_find_slice(rest, query->delimiter) : rest.len;
+    return slice_first(name, at < rest.len ? query->prefix.len + at + query->delimiter.len : 0);
+}
+
+static void set_from(Walk *walk, Slice name, uint64_t seq) {
+    buf_clear(&walk->from);
+    buf_append(&walk->from, name);
+    walk->from_seq = seq;
+}
+
+/* Also past a description of that name that is written later. */
+static void set_from_behind(Walk *walk, Slice name, Slice folder) {
+    set_from(walk, folder.len ? folder : name, UINT64_MAX);
+    if (folder.len)
+        buf_append_char(&walk->from, PAST_FOLDER);
+}
+
+/* A read of that name would find it, and no other. */
+static bool is_found_by_name(Stream *stream, Slice name, uint64_t seq) {
+    return name.len && stream_last_of(stream, object_store_find(stream, name)) == seq;
+}
+
+/* An object that NATS clients list keeps its bucket, also if no name leads to it. */
+static bool is_current(const Walk *walk, uint64_t seq) {
+    if (walk->is_closing)
+        return msg_index_get(walk->stream->index, seq)->next == 0;
+    return is_found_by_name(walk->stream, buf_slice(&walk->name), seq);
+}
+
+static void ignore_end(Wait *wait, WaitEnd end) {
+    (void)wait;
+    (void)end;
+}
+
+/* Begins to fetch what the walk will probably read behind the cursor. It uses a copy of the cursor,
+ * and leaves the walk's own invalid. */
+static void fetch_ahead(Walk *walk, DescriptionOrder *order, DescriptionCursor cursor) {
+    Buf *name = &walk->name;
+    StoredMsg msg;
+
+    for (size_t i = 0; i < FETCHES_MAX && walk->count + i < walk->query.max; i++) {
+        const Slice folder = folder_of(&walk->query, buf_slice(name));
+        if (folder.len && !walk->was_deleted) {
+            name->len = folder.len;
+            buf_append_char(name, PAST_FOLDER);
+            cursor = description_order_seek(order, buf_slice(name), 0);
+        } else {
+            description_cursor_advance(&cursor);
+        }
+        const uint64_t seq = description_order_at(order, &cursor);
+        buf_clear(name);
+        if (seq && !order->name_of(order, seq, name))
+            continue;
+        if (!seq || !slice_starts_with(buf_slice(name), walk->query.prefix))
+            return;
+        const Status status = stream_read(walk->stream, seq, &msg);
+        walk->reads_left++;
+        if (status == OK) {
+            stored_msg_done(&msg);
+        } else if (status == ERR_AGAIN) {
+            wait_cancel(&walk->ahead[i]);
+            stream_fetch(walk->stream, seq, &walk->ahead[i]);
+        }
+    }
+}
+
+static Step list_object(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor,
+                        const ObjectInfo *info) {
+    const Slice name = buf_slice(&walk->name), folder = folder_of(&walk->query, name);
+
+    if (walk->is_closing || walk->count == walk->query.max || walk->entries.len > PAGE_BYTES_MAX)
+        return STEP_MORE;
+    walk->count++;
+    set_from_behind(walk, name, folder);
+    if (folder.len) {
+        write_entry(&walk->entries, LIST_FOLDER, folder, NULL);
+        *cursor = description_order_seek(order, buf_slice(&walk->from), 0);
+    } else {
+        write_entry(&walk->entries, info->link_name.len ? LIST_LINK : LIST_OBJECT, name, info);
+        description_cursor_advance(cursor);
+    }
+    return STEP_NEXT;
+}
+
+/* A description that the disk has lost is listed, as an empty object: a tool that synchronises
+ * would take a missing name for a deletion, and remove its own copy. */
+static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor,
+                             uint64_t seq) {
+    Stream *stream = walk->stream;
+    Worker *home = stream->group.home;
+    ObjectInfo info = {0};
+    StoredMsg msg = {0};
+    const Status status = stream_read_unexpired(stream, seq, &msg);
+    Step step = STEP_NEXT;
+
+    if (status == ERR_AGAIN && walk->tries++ < FETCH_TRIES_MAX) {
+        stream_fetch(stream, seq, &walk->wait);
+        if (walk->reads_left == 0 && walk->tries == 1)
+            fetch_ahead(walk, order, *cursor);
+        return STEP_WAITS;
+    }
+    walk->tries = 0;
+    walk->reads_left -= walk->reads_left > 0;
+    worker_spend(home, UNITS_PER_READ + msg.payload.len / BYTES_PER_UNIT);
+    walk->was_deleted =
+        status == OK &&
+        (object_info_parse_brief(msg.payload, home->turn, &info) != OK || info.is_deleted);
+    if (walk->was_deleted) {
+        description_order_remove(order, cursor);
+    } else if (status == ERR_NOT_FOUND) {
+        description_cursor_advance(cursor);
+    } else if (status == OK || status == ERR_CORRUPT || stream_is_damaged(stream, seq)) {
+        object_info_set_message(&info, seq, msg_index_get(stream->index, seq)->time_ns);
+        step = list_object(walk, order, cursor, &info);
+    } else {
+        step = STEP_FAILS; /* the disk may give it later */
+    }
+    stored_msg_done(&msg);
+    return step;
+}
+
+static Step visit(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor) {
+    const uint64_t seq = description_order_at(order, cursor);
+
+    if (seq == 0)
+        return STEP_NO_MORE;
+    buf_clear(&walk->name);
+    if (!order->name_of(order, seq, &walk->name)) {
+        description_order_remove(order, cursor);
+        return STEP_NEXT;
+    }
+    const Slice name = buf_slice(&walk->name);
+    if (!slice_starts_with(name, walk->query.prefix))
+        return STEP_NO_MORE;
+    if (seq > walk->from_seq || !slice_equal(name, buf_slice(&walk->from)))
+        set_from(walk, name, seq);
+    if (is_current(walk, seq))
+        return read_description(walk, order, cursor, seq);
+    description_cursor_advance(cursor);
+    return STEP_NEXT;
+}
+
+static ObjectResult close_unless_used(const Walk *walk, Step step) {
+    if (step == STEP_NO_MORE)
+        return (ObjectResult){object_store_close(walk->stream, walk->begun_seq) ? OBJECT_OK
+                                                                                : OBJECT_CONFLICT};
+    if (is_found_by_name(walk->stream, buf_slice(&walk->name), walk->from_seq))
+        return (ObjectResult){OBJECT_BUCKET_NOT_EMPTY};
+    return (ObjectResult){OBJECT_BUCKET_NOT_EMPTY,
+                          LIT("The bucket has an object that only NATS clients can list.")};
+}
+
+static void finish(Walk *walk, Step step) {
+    ObjectResult result = {OBJECT_OK};
+    Buf answer = {0};
+
+    if (step == STEP_FAILS) {
+        result = (ObjectResult){OBJECT_NOT_DONE, LIT("The disk did not return a description.")};
+    } else if (walk->is_closing) {
+        result = close_unless_used(walk, step);
+    } else {
+        packed_write_u64(&answer, step == STEP_MORE);
+        packed_write_u64(&answer, walk->count);
+        buf_append(&answer, buf_slice(&walk->entries));
+    }
+    ApiCall *call = walk->call;
+    walk_free(walk);
+    object_answer(call, result, &(ObjectMessage){.body = buf_slice(&answer)});
+    buf_done(&answer);
+}
+
+static void walk_on(Walk *walk) {
+    DescriptionOrder *order = name_view_get(walk->stream);
+    const Worker *home = walk->stream->group.home;
+    Step step = STEP_NEXT;
+
+    if (order) {
+        DescriptionCursor cursor =
+            description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
+        for (size_t i = 0; step == STEP_NEXT && (i < VISITS_PER_TURN_MIN || !worker_is_spent(home));
+             i++)
+            step = visit(walk, order, &cursor);
+    }
+    if (step == STEP_NEXT)
+        stream_wait_for_turn(walk->stream, &walk->wait);
+    else if (step != STEP_WAITS)
+        finish(walk, step);
+}
+
+static void on_waited(Wait *wait, WaitEnd end) {
+    Walk *walk = CONTAINER_OF(wait, Walk, wait);
+    ApiCall *call = walk->call;
+
+    if (end == WAIT_READY && walk->stream->is_started) {
+        walk_on(walk);
+        return;
+    }
+    walk_free(walk);
+    object_abandon(call);
+}
+
+static Walk *walk_new(ApiCall *call, Stream *stream, ListQuery query) {
+    Walk *walk = mem_alloc(sizeof *walk);
+
+    *walk = (Walk){.wait.done = on_waited,
+                   .call = call,
+                   .stream = stream,
+                   .query = query,
+                   .begun_seq = stream->state.last_seq};
+    for (size_t i = 0; i < FETCHES_MAX; i++) {
+        walk->ahead[i].done = ignore_end;
+        link_init(&walk->ahead[i].link);
+    }
+    return walk;
+}
+
+/* A folder that is not behind `after` is left out whole, as in S3. */
+static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    ListQuery query;
+
+    if (!read_query(request->body, &query)) {
+        object_answer(call, (ObjectResult){OBJECT_INVALID}, NULL);
+        return;
+    }
+    Walk *walk = walk_new(call, stream, query);
+    if (slice_starts_with(query.after, query.prefix))
+        set_from_behind(walk, query.after, folder_of(&query, query.after));
+    else
+        set_from(walk, slice_compare(query.after, query.prefix) > 0 ? query.after : query.prefix,
+                 0);
+    if (query.max == 0)
+        finish(walk, STEP_NO_MORE);
+    else
+        walk_on(walk);
+}
+
+static void run_close(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    Walk *walk = walk_new(call, stream, (ListQuery){.max = LIST_ENTRIES_MAX});
+
+    (void)request;
+    walk->is_closing = true;
+    walk_on(walk);
+}
+
+const ObjectVerb LIST_VERB = {LIT("list"), VERB_READS, run_list};
+const ObjectVerb CLOSE_VERB = {LIT("bucket.close"), VERB_READS, run_close};

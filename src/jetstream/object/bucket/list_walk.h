@@ -1,0 +1,18 @@
+/* The leader's walks over a bucket's names, and their messages, which are packed.
+ *
+ *   list request   prefix | delimiter | after | max
+ *   list answer    has more | count | of each: kind | name, and unless it is a folder:
+ *                  etag | size | time | checksum kind | is composite */
+#pragma once
+
+#include "jetstream/object/bucket/object_list.h"
+#include "jetstream/object/object_call.h"
+
+extern const ObjectVerb LIST_VERB;
+/* If the bucket has no object, it is closed for its deletion (object_store_close). OBJECT_CONFLICT:
+ * something was written meanwhile. */
+extern const ObjectVerb CLOSE_VERB;
+
+void list_query_write(Buf *out, const ListQuery *query);
+/* Its entries lie in arena, their texts in answer. False: it is not understood. */
+bool list_page_read(Slice answer, Arena *arena, ListPage *out_page);
