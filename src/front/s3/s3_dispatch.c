@@ -1,6 +1,7 @@
 /* Leads a request to its operation: the login, CORS, the refusals of its route, then start. */
 #include "front/s3/auth/s3_body.h"
 #include "front/s3/auth/s3_login.h"
+#include "front/s3/bucket/s3_cors.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_route.h"
 
@@ -54,7 +55,7 @@ static bool expects_other_owner(const S3Request *request, Slice header) {
 }
 
 static void check_access(S3Request *request) {
-    if (s3_login_needs_cors_rule(request))
+    if (s3_login_needs_cors_rule(request) && !s3_cors_is_allowed(request))
         s3_fail(request, S3_AccessDenied,
                 "This server has no logins, so it refuses web pages of other origins unless a CORS "
                 "rule of the bucket allows them.");
@@ -75,8 +76,13 @@ static void start_operation(S3Request *request) {
         request->operation->start(request);
 }
 
+/* A preflight is an operation of its own. */
 static void apply_cors(S3Request *request) {
-    start_operation(request);
+    if (request->method != S3_OPTIONS && request->access.bucket.len &&
+        s3_header(request, LIT("origin")))
+        s3_cors_begin(request, start_operation);
+    else
+        start_operation(request);
 }
 
 void exchange_dispatch(Exchange *exchange) {
@@ -98,6 +104,7 @@ void exchange_end_dispatch(Exchange *exchange) {
     S3Request *request = &exchange->request;
     if (request->ops && request->ops->on_end)
         request->ops->on_end(request);
+    s3_cors_end(request);
     s3_body_free(request->body);
     s3_login_end(request->connection->login);
 }
