@@ -33,6 +33,7 @@ static void list_doors(const Options *options, Door out[DOORS]) {
                             auth->token.len > 0 || auth->callout.issuer.len > 0 ||
                             operator_is_set(&options->operators);
     const bool of_leaf = leaf->user.len > 0 || leaf->key.len > 0 || leaf->user_count > 0;
+    const bool of_s3 = s3->key_count > 0 || s3->no_auth_user.len > 0;
 
     out[0] = (Door){"clients", options->host, options->port, guards_of(&options->tls, of_clients)};
     out[1] = (Door){"websocket", web->host, web->port,
@@ -46,8 +47,7 @@ static void list_doors(const Options *options, Door out[DOORS]) {
     out[5] = (Door){"gateway", gateway->host, gateway->port,
                     guards_of(&gateway->tls, gateway->user.len + gateway->password.len > 0) |
                         (options->gateway.rejects_unknown ? GUARD_KNOWN_CLUSTERS : 0u)};
-    out[6] = (Door){"s3", s3->host, s3->port,
-                    guards_of(&s3->tls, of_clients && s3->no_auth_user.len == 0)};
+    out[6] = (Door){"s3", s3->host, s3->port, guards_of(&s3->tls, of_clients || of_s3)};
 }
 
 Status moved_doors_check(const Options *old, const Options *now, Buf *out_error) {
