@@ -403,6 +403,11 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
         stir_at(frame.due_ms, self, other, link->lane);
 }
 
+void link_send_each(PeerLink *link, FrameType type, const Slice *parts, Shared *const *owners,
+                    size_t count) {
+    link_send(link, type, parts, count, NULL);
+}
+
 /* Any frame may be late here. */
 void link_send_paced(PeerLink *link, FrameType type, const Slice *parts, size_t count,
                      Shared *owner) {
