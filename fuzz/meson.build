@@ -26,6 +26,8 @@ foreach name : [
   'mqtt_fuzz',
   'nats_parser_fuzz',
   'nkey_fuzz',
+  'object_info_fuzz',
+  'object_wire_fuzz',
   'ocsp_fuzz',
   'proxy_header_fuzz',
   'record_fuzz',

@@ -9,7 +9,8 @@ jetstream_sources += files(
   'object_store.c',
   'object_wire.c',
 )
-jetstream_tests += files('digests_test.c')
+jetstream_tests += files('digests_test.c', 'object_info_test.c')
+world_tests += files('object_call_test.c')
 subdir('read')
 subdir('write')
 subdir('upload')
