@@ -381,7 +381,10 @@ def the_limits_of_a_bucket_never_leave_a_broken_object(context):
         assert read(s3, "ring", "first") == old
         s3.put_object(Bucket="ring", Key="second", Body=old)
         assert read(s3, "ring", "second") == old
-        assert servers.request("GET", "/ring/first", at=at).status != 200
+        assert error_of(s3.get_object, Bucket="ring", Key="first") == "NoSuchKey"
+        assert error_of(s3.delete_object_tagging, Bucket="ring", Key="first") == "NoSuchKey"
+        s3.put_object(Bucket="ring", Key="first", IfNoneMatch="*")
+        until_chunks(servers, "ring", 5)
 
         make_bucket(servers, "brief", max_age=300_000_000, duplicate_window=100_000_000)
         with begun_put(servers, at, "brief/k", 2 * MIB) as slow:

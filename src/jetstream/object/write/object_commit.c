@@ -17,14 +17,19 @@ enum {
 #define ROLLUP_HEADERS LIT("NATS/1.0\r\nNats-Rollup: sub\r\n\r\n")
 #define RESULT(status) ((ObjectResult){(status), {0}})
 
-typedef enum FormState { FORM_ABSENT, FORM_LIVE, FORM_UNREADABLE } FormState;
+typedef enum FormState {
+    FORM_ABSENT,
+    FORM_LIVE,
+    FORM_ENDED,      /* the bucket's limits have removed chunks, so readers find no object */
+    FORM_UNREADABLE, /* it can still be replaced or deleted */
+} FormState;
 
 /* The description on one subject of the name: the usual one, or that in Latin-1. */
 typedef struct Form {
     Slice subject;
     uint64_t seq; /* of its message, which may be a delete marker; 0: there is none */
     FormState state;
-    ObjectInfo info; /* with FORM_LIVE; else zeroed */
+    ObjectInfo info; /* with FORM_LIVE and FORM_ENDED; else zeroed */
 } Form;
 
 typedef struct Commit {
@@ -154,7 +159,7 @@ static ObjectResult add_change(const Commit *commit, TxnOps *ops) {
     ObjectInfo info = form->info;
 
     if (form->state != FORM_LIVE)
-        return RESULT(form->state == FORM_ABSENT ? OBJECT_NOT_FOUND : OBJECT_CORRUPT);
+        return RESULT(form->state == FORM_UNREADABLE ? OBJECT_CORRUPT : OBJECT_NOT_FOUND);
     if (commit->wanted.kind == COMMIT_ATTRIBUTES) {
         if (!slice_equal(info.nuid, wanted->nuid) || info.link_bucket.len ||
             object_limits_remove_chunks(commit->stream))
@@ -177,7 +182,7 @@ static ObjectResult add_change(const Commit *commit, TxnOps *ops) {
 }
 
 static ObjectStatus judge(const Form *form, ObjectCondition condition) {
-    if (form->state == FORM_ABSENT)
+    if (form->state == FORM_ABSENT || form->state == FORM_ENDED)
         return condition.etag.len ? OBJECT_NOT_FOUND : OBJECT_OK;
     const bool matches = condition.etag.len == 0 || slice_equal(condition.etag, LIT("*")) ||
                          slice_equal(condition.etag, form->info.etag);
@@ -343,6 +348,8 @@ static void read_form(Commit *commit, Form *form, const ObjectStep *loaded) {
         return;
     object_info_set_message(&info, loaded->seq, loaded->time_ns);
     form->info = info;
+    if (object_limits_have_ended(commit->stream, &info))
+        form->state = FORM_ENDED;
 }
 
 static void on_loaded(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
@@ -388,9 +395,10 @@ static void on_turn(Wait *wait, WaitEnd end) {
         start(commit);
         return;
     }
-    object_abandon(commit->call);
+    ApiCall *call = commit->call;
     commit->call = NULL;
     finish(commit, RESULT(OBJECT_NOT_DONE));
+    object_abandon(call);
 }
 
 void object_commit(ObjectStep *step, ApiCall *call, Stream *stream, const ObjectCommit *wanted) {

@@ -2,6 +2,7 @@
 
 #include "base/nuid.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/object/object_store.h"
 
 static bool exceeds(uint64_t amount, int64_t limit) {
     return limit > 0 && amount > (uint64_t)limit;
@@ -48,6 +49,17 @@ ObjectResult object_limits_explain_loss(const Stream *stream) {
 bool object_limits_remove_chunks(const Stream *stream) {
     const StreamConfig *config = stream->config;
     return config->max_age_ns > 0 || (config->discard == DISCARD_OLD && has_limit(config));
+}
+
+bool object_limits_have_ended(Stream *stream, const ObjectInfo *info) {
+    if (!object_limits_remove_chunks(stream) || info->size == 0 || info->link_bucket.len)
+        return false;
+    SubjectState stored;
+    stream_subject_state(
+        stream,
+        object_chunk_subject(stream->group.home->turn, object_store_token(stream), info->nuid),
+        &stored);
+    return stored.count < info->chunks;
 }
 
 bool object_limits_has_quota(const Stream *stream) {
