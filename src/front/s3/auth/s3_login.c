@@ -46,6 +46,22 @@ struct S3Login {
 
 typedef enum Step { STEP_DONE, STEP_WAITS, STEP_REFUSED } Step;
 
+static bool may_log_refusal(void) {
+    static AtomicCount second, count;
+    if (atomic_count_raise(&second, clock_mono_ns() / NS_PER_S))
+        atomic_count_set(&count, 0);
+    const uint64_t number = atomic_count_add(&count, 1);
+    if (number == REFUSALS_LOGGED_PER_S + 1)
+        LOG_WARNING("Not all refused S3 requests are logged:", "more than %d in a second",
+                    REFUSALS_LOGGED_PER_S);
+    return number <= REFUSALS_LOGGED_PER_S;
+}
+
+static void write_peer(Buf *out, const S3Login *login) {
+    url_write_address(out, slice_of_text(login->ip), login->peer_port);
+    buf_printf(out, " - s3:%llu - ", (unsigned long long)login->port.id);
+}
+
 /* ---- the user ---- */
 
 static Permissions *permissions_of(Port *port) {
@@ -64,8 +80,25 @@ static bool may_subscribe(Port *port, Slice subject) {
     return permissions_may_subscribe(permissions_of(port), subject, (Slice){0});
 }
 
-static const Rights LOGIN_RIGHTS = {
-    .is_unrestricted = is_unrestricted, .grant = grant, .may_subscribe = may_subscribe};
+/* Names the subject that the user's permissions lack. */
+static void on_refused(Port *port, Slice subject) {
+    const S3Login *login = CONTAINER_OF(port, S3Login, port);
+    if (!may_log_refusal())
+        return;
+    Buf line = {0};
+    write_peer(&line, login);
+    buf_append_lit(&line, "Publish Violation - User ");
+    json_go_quote(&line, login->user->name);
+    buf_append_lit(&line, ", Subject ");
+    json_go_quote(&line, subject);
+    LOG_ERR(buf_text(&line), "%s", "");
+    buf_done(&line);
+}
+
+static const Rights LOGIN_RIGHTS = {.is_unrestricted = is_unrestricted,
+                                    .grant = grant,
+                                    .may_subscribe = may_subscribe,
+                                    .on_refused = on_refused};
 static const PortOps LOGIN_PORT_OPS = {.kind = PORT_CLIENT, .rights = &LOGIN_RIGHTS};
 
 static void forget_user(S3Login *login) {
@@ -98,17 +131,6 @@ static bool is_expired(const AuthUser *user) {
 
 /* ---- refusals ---- */
 
-static bool may_log_refusal(void) {
-    static AtomicCount second, count;
-    if (atomic_count_raise(&second, clock_mono_ns() / NS_PER_S))
-        atomic_count_set(&count, 0);
-    const uint64_t number = atomic_count_add(&count, 1);
-    if (number == REFUSALS_LOGGED_PER_S + 1)
-        LOG_WARNING("Not all failed S3 logins are logged:", "more than %d in a second",
-                    REFUSALS_LOGGED_PER_S);
-    return number <= REFUSALS_LOGGED_PER_S;
-}
-
 static const Credentials *credentials_of(const S3Request *request) {
     return s3_service_credentials(request->connection->service);
 }
@@ -129,8 +151,8 @@ static void log_refusal(const S3Login *login, const char *why) {
     if (key.len ? !may_log_refusal() : !log_wants(level))
         return;
     Buf line = {0};
-    url_write_address(&line, slice_of_text(login->ip), login->peer_port);
-    buf_printf(&line, " - s3:%llu - authentication error", (unsigned long long)connection->id);
+    write_peer(&line, login);
+    buf_append_lit(&line, "authentication error");
     if (key.len) {
         buf_append_lit(&line, " - Key ");
         json_go_quote(&line, key);
@@ -317,13 +339,21 @@ static Step decide(S3Login *login) {
     return step == STEP_DONE ? join_account(login) : step;
 }
 
-/* fault: of the signature's form or time. */
+/* fault: of the signature's syntax or time. A link that has expired is no news for the operator. */
+static Step refuse_unchecked(const S3Login *login, S3Fault fault) {
+    if (fault.error == S3_AccessDenied && login->attempt.signature.place == SIGNED_IN_URL) {
+        (void)s3_passes(login->attempt.request, fault);
+        return STEP_REFUSED;
+    }
+    return refuse(login, fault,
+                  fault.error == S3_NotImplemented ? "the kind of signature is not implemented"
+                  : fault.error == S3_RequestTimeTooSkewed ? "the clocks differ by over 15 minutes"
+                                                           : fault.message);
+}
+
 static void pump(S3Login *login, S3Fault fault) {
     S3Request *request = login->attempt.request;
-    const char *why = fault.error == S3_NotImplemented         ? "its kind is not implemented"
-                      : fault.error == S3_RequestTimeTooSkewed ? "the clocks differ too much"
-                                                               : fault.message;
-    if ((fault.error ? refuse(login, fault, why) : decide(login)) == STEP_WAITS)
+    if ((fault.error ? refuse_unchecked(login, fault) : decide(login)) == STEP_WAITS)
         return;
     login->attempt.request = NULL;
     login->attempt.done(request);
@@ -334,7 +364,7 @@ static S3Login *begin(S3Request *request, S3LoginDone *done) {
     S3Login *login = connection->login;
     if (!login) {
         login = connection->login = mem_zalloc(sizeof *login);
-        login->port = (Port){.ops = &LOGIN_PORT_OPS, .home = request->home};
+        login->port = (Port){.ops = &LOGIN_PORT_OPS, .home = request->home, .id = connection->id};
         /* Else the client has gone, and an empty address is in no network. */
         (void)(conn_peer(&connection->conn, login->ip, &login->peer_port) == OK);
     }
