@@ -56,9 +56,7 @@ static bool expects_other_owner(const S3Request *request, Slice header) {
 
 static void check_access(S3Request *request) {
     if (s3_login_needs_cors_rule(request) && !s3_cors_is_allowed(request))
-        s3_fail(request, S3_AccessDenied,
-                "This server has no logins, so it refuses web pages of other origins unless a CORS "
-                "rule of the bucket allows them.");
+        s3_fail(request, S3_AccessDenied, S3_FOREIGN_ORIGIN);
     else if (expects_other_owner(request, LIT("x-amz-expected-bucket-owner")) ||
              expects_other_owner(request, LIT("x-amz-source-expected-bucket-owner")))
         s3_fail(request, S3_AccessDenied, "The bucket's owner is not the expected one.");
