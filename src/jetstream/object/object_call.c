@@ -269,12 +269,16 @@ void object_call_send(ObjectCall *call, const ObjectAccess *access, const Object
     try_soon(js->objects, open);
 }
 
-void object_call_cancel(ObjectCall *call) {
-    if (!call->open)
-        return;
-    call->open->waiter = NULL;
-    call->open->is_cancelled = true;
+void object_call_detach(ObjectCall *call) {
+    if (call->open)
+        call->open->waiter = NULL;
     call->open = NULL;
+}
+
+void object_call_cancel(ObjectCall *call) {
+    if (call->open)
+        call->open->is_cancelled = true;
+    object_call_detach(call);
 }
 
 /* ---- set-up ---- */

@@ -74,3 +74,5 @@ void object_call_send(ObjectCall *call, const ObjectAccess *access, const Object
                       const ObjectMessage *request);
 /* done is not called. The leader may still act. Harmless when idle. */
 void object_call_cancel(ObjectCall *call);
+/* The same, but the call goes on as one that nobody waits for. */
+void object_call_detach(ObjectCall *call);

@@ -41,6 +41,8 @@ typedef struct OpenCall {
     size_t account;
     const ObjectVerb *verb;
     KeptMessage request;
+    struct Lane *asker; /* NULL, or it came from another server, which calls it asker_id */
+    uint64_t asker_id;
     Attempt attempt;
 
     /* Only the origin touches the rest. */
@@ -49,8 +51,6 @@ typedef struct OpenCall {
     bool was_tried, was_interrupted;
     bool may_have_stored; /* in any attempt */
     uint64_t deadline_ns; /* of the wait for a leader */
-    struct Lane *asker;   /* NULL, or it came from another server, which calls it asker_id */
-    uint64_t asker_id;
 } OpenCall;
 
 /* JetStream.objects. */
@@ -65,6 +65,10 @@ typedef struct ObjectCalls {
     uint64_t last_id;
     Timer watch_timer;
 } ObjectCalls;
+
+static inline bool verb_may_write(const ObjectVerb *verb) {
+    return verb->kind == VERB_WRITES || verb->kind == VERB_REPEATABLE;
+}
 
 /* ---- object_call.c ---- */
 

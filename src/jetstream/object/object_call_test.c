@@ -7,9 +7,8 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "jetstream/object/object_call_private.h"
 #include "jetstream/object/object_service.h"
-#include "jetstream/object/object_store.h"
-#include "jetstream/object/object_wire.h"
 #include "jetstream/stream/object/object_state.h"
 #include "rig/world.h"
 
@@ -411,6 +410,7 @@ static RemoteServer *other;
 static RemoteOffer link_state;
 static uint64_t sent_ids[8];
 static size_t sent_count;
+static bool is_last_answer;
 
 static RemoteOffer offer(void *cookie, Account *account, Slice server, const RemoteRequest *request,
                          const RemotePiece *pieces, size_t piece_count, bool insists) {
@@ -419,6 +419,7 @@ static RemoteOffer offer(void *cookie, Account *account, Slice server, const Rem
     if (link_state == OFFER_NO_LINK || (link_state == OFFER_CONGESTED && !insists))
         return link_state;
     assert_true(object_frame_parse(request->payload, NULL, world.arena, &frame));
+    is_last_answer = frame.is_answer;
     assert_in_range(sent_count, 0, 7);
     sent_ids[sent_count++] = frame.id;
     return OFFER_SENT;
@@ -536,6 +537,36 @@ static void calls_wait_in_order_for_a_congested_link(void **state) {
     }
 }
 
+static void another_server_has_its_reads_passed_on_and_no_writes(void **state) {
+    static const Slice verbs[] = {LIT("COMMIT"), LIT("open")};
+    Buf bytes = {0};
+
+    for (size_t i = 0; i < 2; i++) {
+        buf_clear(&bytes);
+        object_frame_write_head(&bytes, &(ObjectFrame){.verb = verbs[i], .stream = LIT("OBJ_far")});
+        assert_non_null(object_verb_by_name(verbs[i]));
+        object_service_on_request(
+            js_at_home(), account_at_home(),
+            &(RemoteRequest){.payload = buf_slice(&bytes), .sender = LIT("third"), .hops = 1});
+        pass_ms(100, true);
+        assert_int_equal(sent_count, i + 1);
+        assert_int_equal(is_last_answer, i == 0);
+    }
+    buf_done(&bytes);
+}
+
+static void a_detached_call_is_delivered(void **state) {
+    send_from(0, &last, "far", &writes, (ObjectMessage){0});
+    object_call_cancel(&last.call);
+    send_from(0, &last, "far", &writes, (ObjectMessage){0});
+    object_call_detach(&last.call);
+    pass_ms(100, true);
+    assert_int_equal(sent_count, 1);
+    answer_from("o", sent_ids[0], ATTEMPT_ANSWERED, true);
+    pass_ms(100, true);
+    assert_int_equal(last.answers, 0);
+}
+
 #define HERE(name) cmocka_unit_test_setup_teardown(name, with_bucket, world_teardown)
 #define FAR(name)  cmocka_unit_test_setup_teardown(name, with_other_server, world_teardown)
 
@@ -556,6 +587,8 @@ int main(void) {
         FAR(a_write_is_repeated_until_it_may_be_stored),
         FAR(a_silent_leader_ends_its_calls),
         FAR(calls_wait_in_order_for_a_congested_link),
+        FAR(another_server_has_its_reads_passed_on_and_no_writes),
+        FAR(a_detached_call_is_delivered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,17 +65,13 @@ bool attempt_still_leads(const Attempt *attempt, const Stream *stream) {
     return stream && stream->is_started && stream->led_ns == attempt->led_ns;
 }
 
-static bool may_write(const ObjectVerb *verb) {
-    return verb->kind == VERB_WRITES || verb->kind == VERB_REPEATABLE;
-}
-
 void object_answer(ApiCall *call, ObjectResult result, const ObjectMessage *answer) {
     OpenCall *open = call->cookie;
     Attempt *attempt = &open->attempt;
     Stream *stream = attempt->group ? map64_get(&call->js->streams, attempt->group) : NULL;
     const bool is_unsure =
         result.status == OBJECT_NOT_DONE || result.status == OBJECT_OUTCOME_UNKNOWN;
-    const bool needs_majority = may_write(open->verb) && !attempt->has_proposed && !is_unsure;
+    const bool needs_majority = verb_may_write(open->verb) && !attempt->has_proposed && !is_unsure;
 
     attempt->has_proposed |= result.status == OBJECT_OUTCOME_UNKNOWN;
     if (!call->js->objects || (attempt->group && (is_unsure || needs_majority) &&
@@ -198,7 +194,7 @@ static void run_at_leader(ApiCall *call) {
         on_error(call, api_error(JSStreamNotFoundErr));
     } else if (!stream_is_served(stream) || !jetstream_has_level(call->js, OBJECTS_LEVEL)) {
         on_error(call, api_error(JSClusterNotAvailErr));
-    } else if (may_write(open->verb)) {
+    } else if (verb_may_write(open->verb)) {
         run_write(call, stream);
     } else if (open->verb->kind != VERB_READS || !stream_confirm_lead(stream, call)) {
         run_verb(call, stream);

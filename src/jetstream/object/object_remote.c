@@ -1,6 +1,10 @@
 /* Calls between servers, on the account's home. A server keeps each call that it passes on until
  * the answer comes back the same way. The other server always answers, so only a lost link or a
- * silent server ends a call early. */
+ * silent server ends a call early.
+ *
+ * Another server's write runs at once or goes back: it neither waits here for an election nor goes
+ * to a third server. Else a server that wakes from a pause would deliver writes that their senders
+ * have given up, and overwrite what they have written since. */
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/sort.h"
@@ -64,10 +68,9 @@ static void end_passed(ObjectCalls *calls, OpenCall *open) {
 }
 
 static void lose_passed(ObjectCalls *calls, OpenCall *open) {
-    const VerbKind kind = open->verb->kind;
     const bool is_sent = open->attempt.is_sent;
 
-    open->attempt.has_proposed |= is_sent && (kind == VERB_WRITES || kind == VERB_REPEATABLE);
+    open->attempt.has_proposed |= is_sent && verb_may_write(open->verb);
     open_call_note(open, is_sent ? ATTEMPT_INTERRUPTED : ATTEMPT_UNLED, (ObjectResult){0}, NULL);
     end_passed(calls, open);
 }
@@ -217,6 +220,7 @@ void object_remote_send(ApiCall *call) {
     if (!calls || open->attempt.group) { /* its verb has run: only the origin may repeat that */
         object_abandon(call);
     } else if (is_gone(call->remote, home->now_ns) || call->hops + 1 >= REMOTE_HOPS_MAX ||
+               (open->asker && verb_may_write(open->verb)) ||
                !jetstream_has_level(call->js, OBJECTS_LEVEL)) {
         api_reply_error(call, api_error(JSClusterNotAvailErr));
     } else if (!fits_frame(&open->request.message)) {
@@ -271,6 +275,8 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
     call->catalog_index = request->catalog_index;
     call->stage = (ApiStage)request->stage;
     call->hops = request->hops;
+    if (verb_may_write(verb))
+        call->held_until_ns = js->home->now_ns;
     if (verb->kind == VERB_CATALOG)
         api_move(call, js->home->all[0]);
     else
