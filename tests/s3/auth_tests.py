@@ -117,10 +117,7 @@ def signatures_of_real_clients_match(context):
             assert expired.code == "AccessDenied" and b"expired" in expired.body
             assert content(client, "b12", "link") == b"by link"
 
-        for version in ("s3v4", "s3"):
-            client = servers.client(
-                at, signature_version=version, s3={"addressing_style": "virtual"}
-            )
+        for client in clients:  # boto3 makes no virtual hosts of an IP address
             client.meta.events.register(
                 "before-sign",
                 lambda request, **_: setattr(request, "url", "http://b12.s3.test/link"),
