@@ -275,7 +275,8 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
     call->catalog_index = request->catalog_index;
     call->stage = (ApiStage)request->stage;
     call->hops = request->hops;
-    if (verb_may_write(verb))
+    /* For an unknown stream the meta leader has to ask a majority, which is a wait too. */
+    if (verb_may_write(verb) && jetstream_find(js, account, frame->stream))
         call->held_until_ns = js->home->now_ns;
     if (verb->kind == VERB_CATALOG)
         api_move(call, js->home->all[0]);
