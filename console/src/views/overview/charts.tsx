@@ -54,7 +54,7 @@ export function Charts({ samples, children }: { samples: Sample[]; children: Com
           {card("S3 bytes a second", { in: s3Rate("in_bytes"), out: s3Rate("out_bytes") }, size)}
           {card(
             "S3 errors a second",
-            { "4xx": s3Rate("client_errors"), "5xx": s3Rate("server_errors") },
+            { client: s3Rate("client_errors"), server: s3Rate("server_errors") },
             count,
           )}
         </>
