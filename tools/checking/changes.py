@@ -38,6 +38,8 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/proto/filestore.*", {"blackbox": "takeover"}),
     (r"src/move/.*", {"cluster": "move backup", "s3": "redis guide"}),
     (r"(src/front/s3|src/jetstream/(stream/)?object|tests/s3)/.*|docs/.*s3\.md", {"s3": ""}),
+    (r"run|tools/(local-cluster|s3-hint)", {"s3": "port_tests"}),
+    (r"src/server/.*s3\.c|src/front/client/request_client.*", {"s3": "port_tests"}),
     (r"src/jetstream/stream/.*", {"oracle": "batch counter schedule", "blackbox": "schedule"}),
     (r"src/jetstream/(stream|message|index)/.*", {"oracle": "republish random"}),
     (r"src/(bus|auth|proto|front/client)/.*", {"oracle": "event trace", "blackbox": "delivery"}),
