@@ -1,0 +1,33 @@
+/* PartCopy: the leader copies parts of an upload within their stream, and hashes them. A copy holds
+ * the claim of the upload's line, and ends with it. If it fails, it releases the claim and leaves
+ * the reason in the line. */
+#pragma once
+
+#include "jetstream/object/upload/upload_session.h"
+
+typedef struct PartCopy PartCopy;
+
+/* The first two need a free line. */
+
+/* Brings the staged part placed + 1 into place, records it and releases the claim. */
+void part_copy_place(UploadSession *session);
+/* Puts the chunks of the listed parts on one subject, without records, and wakes the session when
+ * it is done. target SUBJECT_IN_PLACE: the list begins with the parts that are there. */
+void part_copy_assemble(UploadSession *session, const Completion *list, UploadSubject target);
+/* NULL-safe. */
+void part_copy_free(PartCopy *copy);
+
+bool part_copy_is_done(const PartCopy *copy);
+/* A new record for that part would make the copy useless. */
+bool part_copy_depends_on(const PartCopy *copy, uint32_t number);
+bool part_copy_assembles(const PartCopy *copy, const Completion *list);
+
+/* The chunks of a whole object. */
+typedef struct Assembly {
+    UploadSubject subject;
+    uint64_t chunks;
+    Digests digests; /* SHA-256 */
+} Assembly;
+
+/* Of one that is done. */
+void part_copy_result(const PartCopy *copy, Assembly *out);

@@ -1,0 +1,152 @@
+#include "jetstream/object/upload/upload_line.h"
+
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/object/upload/part_copy.h"
+#include "jetstream/object/upload/upload_session.h"
+#include "jetstream/stream/object/chunk_publish.h"
+#include "jetstream/stream/stream_propose.h"
+
+enum {
+    CLAIM_SILENCE_MS = 10 * 1000,
+    DELETES_PER_STEP = 256, /* a purge cannot remove the last messages of a subject */
+};
+
+void upload_line_put(UploadSession *session, const UploadPart *part) {
+    UploadLine *line = &session->line;
+    UploadPart *copy = mem_alloc(sizeof *copy);
+    *copy = *part;
+    UploadPart *old = map64_put(&session->parts, part->number, copy);
+    line->in_place += upload_part_is_in_place(part);
+    line->in_place -= old && upload_part_is_in_place(old);
+    mem_free(old);
+    if (part->number <= line->placed) {
+        line->placed = 0;
+        line->chunks = line->last_seq = 0;
+        line->is_tidying = true;
+    }
+    for (const UploadPart *next; (next = upload_session_part(session, line->placed + 1)) &&
+                                 upload_part_is_in_place(next);) {
+        line->placed++;
+        line->chunks += next->chunks;
+        line->last_seq = next->chunks ? next->last_seq : line->last_seq;
+    }
+}
+
+bool upload_line_can_grow(const UploadLine *line) {
+    return line->state == LINE_GOOD && line->in_place == line->placed;
+}
+
+bool upload_line_is_free(const UploadLine *line) {
+    return !line->claim.attempt && !line->is_tidying;
+}
+
+Slice upload_line_state(const UploadSession *session) {
+    const UploadPart *last = upload_session_part(session, session->line.placed);
+    return last ? upload_part_state(last) : (Slice){0};
+}
+
+/* ---- the claim ---- */
+
+void upload_line_claim(UploadSession *session, uint64_t attempt, uint32_t number) {
+    UploadLine *line = &session->line;
+    ASSERT(upload_line_is_free(line));
+    line->claim =
+        (Claim){attempt, number, line->chunks, line->last_seq, session->stream->group.home->now_ns};
+    line->still_ns = 0;
+}
+
+void upload_line_release(UploadSession *session) {
+    UploadLine *line = &session->line;
+    if (!line->claim.attempt)
+        return;
+    part_copy_free(line->copy);
+    line->copy = NULL;
+    line->claim = (Claim){0};
+    line->is_tidying = true;
+    session->used_ns = session->stream->group.home->now_ns;
+    upload_session_wake(session);
+}
+
+static bool is_silent(const UploadSession *session) {
+    const UploadLine *line = &session->line;
+    return (!line->copy || part_copy_is_done(line->copy)) &&
+           session->stream->group.home->now_ns - line->claim.heard_ns >
+               (uint64_t)CLAIM_SILENCE_MS * NS_PER_MS;
+}
+
+/* ---- what claims have left ---- */
+
+static bool has_chunks_in_flight(const UploadSession *session, UploadSubject which) {
+    return chunk_publish_in_flight(session->stream,
+                                   upload_subject(session->stream, session->id, which)) > 0;
+}
+
+/* Returns the last chunk whose removal it has proposed, or 0. */
+static uint64_t delete_tail(UploadSession *session) {
+    Stream *stream = session->stream;
+    UploadLine *line = &session->line;
+    const Slice subject = upload_subject(stream, session->id, SUBJECT_IN_PLACE);
+    const SubjectState stored = upload_subject_state(stream, session->id, SUBJECT_IN_PLACE);
+    const uint64_t first_seq = stored.count ? stored.first_seq : 0;
+    uint64_t seq = line->last_seq ? upload_next_chunk(stream, subject, line->last_seq) : first_seq;
+    uint64_t last_seq = 0;
+
+    if (seq ? stream->config->deny_delete
+            : stored.count != line->chunks || (stored.count && stored.last_seq != line->last_seq)) {
+        line->state = LINE_BROKEN;
+        return 0;
+    }
+    for (unsigned n = 0; seq && n < DELETES_PER_STEP; n++) {
+        last_seq = seq;
+        seq = upload_next_chunk(stream, subject, seq);
+        stream_propose_delete(stream, last_seq, false, NULL);
+    }
+    return last_seq;
+}
+
+/* True: nothing is left that can be removed. */
+static bool remove_leftovers(UploadSession *session) {
+    Stream *stream = session->stream;
+    UploadLine *line = &session->line;
+    if (upload_session_awaits_entries(session) || has_chunks_in_flight(session, SUBJECT_IN_PLACE) ||
+        has_chunks_in_flight(session, SUBJECT_REWRITTEN))
+        return false;
+    if (line->removed_seq && msg_index_get(stream->index, line->removed_seq))
+        line->state = LINE_FROZEN;
+    line->removed_seq = 0;
+    if (line->state == LINE_FROZEN || upload_is_read_only(stream))
+        return true;
+
+    const SubjectState rewritten = upload_subject_state(stream, session->id, SUBJECT_REWRITTEN);
+    if (rewritten.count) {
+        line->removed_seq = rewritten.last_seq;
+        upload_discard(stream, upload_subject(stream, session->id, SUBJECT_REWRITTEN));
+    } else if (upload_line_can_grow(line)) {
+        line->removed_seq = delete_tail(session);
+    }
+    if (line->removed_seq)
+        upload_session_await_entries(session);
+    return !line->removed_seq;
+}
+
+void upload_line_tidy(UploadSession *session) {
+    UploadLine *line = &session->line;
+    if (line->claim.attempt && is_silent(session))
+        upload_line_release(session);
+    if (!line->claim.attempt)
+        line->is_tidying = !remove_leftovers(session);
+}
+
+void upload_line_place_next(UploadSession *session) {
+    const UploadLine *line = &session->line;
+    if (upload_line_is_free(line) && upload_line_can_grow(line) && line->failure == OBJECT_OK &&
+        upload_session_part(session, line->placed + 1) && !upload_is_read_only(session->stream))
+        part_copy_place(session);
+}
+
+void upload_line_done(UploadSession *session) {
+    part_copy_free(session->line.copy);
+    buf_done(&session->line.failure_reason);
+    session->line.copy = NULL;
+}

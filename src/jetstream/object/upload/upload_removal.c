@@ -1,0 +1,86 @@
+#include "jetstream/object/upload/upload_removal.h"
+
+#include "base/log.h"
+
+static bool is_kept(const UploadSession *session, UploadSubject which) {
+    const UploadStage stage = session->head.stage;
+    /* Without a readable head, only the sweep of pieces can tell whether an object has them. */
+    if (which == SUBJECT_IN_PLACE)
+        return stage != UPLOAD_OPEN && stage != UPLOAD_COMPLETED_REWRITTEN;
+    return which == SUBJECT_REWRITTEN && stage != UPLOAD_OPEN && stage != UPLOAD_COMPLETED;
+}
+
+static void purge_next(UploadRequest *request, ObjectResult result) {
+    UploadSession *session = request->session;
+    UploadRemoval *removal = &session->removal;
+    while (removal->next < UPLOAD_SUBJECTS && is_kept(session, removal->next))
+        removal->next++;
+    if (result.status != OBJECT_OK || removal->next == UPLOAD_SUBJECTS) {
+        session->state = SESSION_STALE;
+        removal->then(request, result);
+        return;
+    }
+    const Slice filter = upload_subject(session->stream, session->id, removal->next++);
+    object_store_purge(upload_request_step(request, purge_next), request->call, session->stream,
+                       filter, 0);
+}
+
+void upload_remove(UploadRequest *request, RequestThen *then) {
+    UploadSession *session = request->session;
+    session->state = SESSION_REMOVING;
+    session->removal = (UploadRemoval){.then = then};
+    upload_line_release(session);
+    purge_next(request, (ObjectResult){OBJECT_OK});
+}
+
+/* ---- abort ---- */
+
+static void on_aborted(UploadRequest *request, ObjectResult result) {
+    if (result.status == OBJECT_OK && request->session->head.stage != UPLOAD_OPEN)
+        result.status = OBJECT_NO_UPLOAD;
+    if (result.status == OBJECT_OK)
+        upload_request_answer(request, UPLOAD_DONE, (Slice){0});
+    else
+        upload_request_fail(request, result);
+}
+
+static void attempt_abort(UploadRequest *request) {
+    if (request->session->state == SESSION_COMPLETED || upload_request_may_write(request))
+        upload_remove(request, on_aborted);
+}
+
+static void run_abort(ApiCall *call, Stream *stream, const ObjectMessage *message) {
+    (void)upload_request_queue(call, stream, message, attempt_abort);
+}
+
+/* ---- expire ---- */
+
+static void on_expired(UploadRequest *request, ObjectResult result) {
+    const UploadSession *session = request->session;
+    if (result.status != OBJECT_OK) {
+        upload_request_fail(request, result);
+        return;
+    }
+    if (session->head.stage == UPLOAD_OPEN)
+        LOG_INFO("idle multipart upload removed", "stream=%.*s upload=%.*s parts=%zu",
+                 SLICE_ARG(stream_name(session->stream)), SLICE_ARG(session->id),
+                 session->parts.len);
+    upload_request_answer(request, UPLOAD_DONE, (Slice){0});
+}
+
+static void attempt_expire(UploadRequest *request) {
+    UploadSession *session = request->session;
+    if (session->state == SESSION_COMPLETED ||
+        (session->state != SESSION_ABSENT && !session->line.claim.attempt &&
+         upload_is_abandoned(session->stream, session->id)))
+        upload_remove(request, on_expired);
+    else
+        upload_request_answer(request, UPLOAD_DONE, (Slice){0});
+}
+
+static void run_expire(ApiCall *call, Stream *stream, const ObjectMessage *message) {
+    (void)upload_request_queue(call, stream, message, attempt_expire);
+}
+
+const ObjectVerb UPLOAD_ABORT_VERB = {LIT("UPLOAD_ABORT"), VERB_REPEATABLE, run_abort};
+const ObjectVerb UPLOAD_EXPIRE_VERB = {LIT("UPLOAD_EXPIRE"), VERB_REPEATABLE, run_expire};

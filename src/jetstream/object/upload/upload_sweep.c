@@ -1,0 +1,81 @@
+#include "jetstream/object/upload/upload_sweep.h"
+
+#include "base/mem.h"
+#include "jetstream/object/upload/upload_call.h"
+#include "jetstream/object/upload/upload_subjects.h"
+#include "jetstream/stream/object/object_state.h"
+#include "jetstream/stream/object/upload.h"
+
+typedef struct UploadSweep {
+    ObjectState state;
+    uint64_t *heads; /* their sequences; NULL: no sweep is under way */
+    size_t len, at;
+    Buf bucket;
+    ObjectAccess access;
+    UploadCall call;
+    Task task;
+} UploadSweep;
+
+static void stop(ObjectState *state) {
+    UploadSweep *sweep = CONTAINER_OF(state, UploadSweep, state);
+    task_cancel(&sweep->task);
+    upload_call_done(&sweep->call);
+    buf_done(&sweep->bucket);
+    mem_free(sweep->heads);
+    sweep->heads = NULL;
+}
+
+/* A second message on the subject of a head says that the upload is completed. */
+static bool is_due(Stream *stream, Slice id) {
+    return upload_subject_state(stream, id, SUBJECT_HEAD).count > 1 ||
+           upload_is_abandoned(stream, id);
+}
+
+static void look_at_next(Task *task) {
+    UploadSweep *sweep = CONTAINER_OF(task, UploadSweep, task);
+    Stream *stream = sweep->state.stream;
+    Slice subject, id = {0};
+    if (sweep->at == sweep->len) {
+        stop(&sweep->state);
+        return;
+    }
+    if (stream_subject_of(stream, sweep->heads[sweep->at++], &subject) == OK)
+        id = arena_copy(stream->group.home->turn, upload_id_of(subject));
+    if (!upload_id_is_valid(id) || !is_due(stream, id)) {
+        worker_run_next_turn(stream->group.home, task);
+        return;
+    }
+    upload_call_begin(&sweep->call, (UploadName){.id = id});
+    upload_call_send(&sweep->call, &sweep->access, &UPLOAD_EXPIRE_VERB);
+}
+
+/* The next sweep repeats what has failed. */
+static void on_expired(UploadCall *call, ObjectResult result, UploadReply reply, Slice body) {
+    UploadSweep *sweep = CONTAINER_OF(call, UploadSweep, call);
+    worker_run_next_turn(sweep->state.stream->group.home, &sweep->task);
+}
+
+static void init(ObjectState *state) {
+    UploadSweep *sweep = CONTAINER_OF(state, UploadSweep, state);
+    task_init(&sweep->task, look_at_next);
+    sweep->call.done = on_expired;
+}
+
+void upload_sweep(Stream *stream) {
+    static const ObjectStateOps ops = {.size = sizeof(UploadSweep), .init = init, .stop = stop};
+    UploadSweep *sweep = object_state_get(stream, &ops);
+    if (sweep->heads || upload_is_read_only(stream))
+        return;
+    sweep->len =
+        stream_last_per_subject(stream, &(Filters){&UPLOAD_HEADS_FILTER, 1}, 0, &sweep->heads);
+    sweep->at = 0;
+    if (sweep->len == 0) {
+        stop(&sweep->state);
+        return;
+    }
+    buf_clear(&sweep->bucket);
+    buf_append(&sweep->bucket, object_store_bucket(stream));
+    sweep->access = (ObjectAccess){
+        .js = stream->js, .account = stream->account, .bucket = buf_slice(&sweep->bucket)};
+    worker_run_next_turn(stream->group.home, &sweep->task);
+}

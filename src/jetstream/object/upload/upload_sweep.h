@@ -1,0 +1,8 @@
+/* Ends the multipart uploads of a bucket to which nothing was added for upload_timeout, and removes
+ * what an interrupted completion has left. */
+#pragma once
+
+#include "jetstream/message/stream_read.h"
+
+/* On the leader. It goes through the uploads one by one, unless it is doing so already. */
+void upload_sweep(Stream *stream);
