@@ -105,6 +105,7 @@ def main():
     options = parser.parse_args()
     install_clients()
     programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
+    programs.remove("resume_upload")  # it needs an S3 port: tests/s3/multipart_tests.py runs it
     results = Results(options.results)
     with ThreadPoolExecutor(options.jobs) as pool:
         ends = {
