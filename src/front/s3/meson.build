@@ -16,6 +16,8 @@ s3_sources = files(
   's3_xml_body.c',
 )
 s3_tests = files(
+  's3_parser_test.c',
+  's3_route_test.c',
   's3_xml_test.c',
 )
 subdir('auth')
