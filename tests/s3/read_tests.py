@@ -31,7 +31,7 @@ def crc32(data):
 
 def make_bucket(servers, bucket, replicas=None, **config):
     """As NATS clients do. Returns the index of a server that does not lead it, if there is one."""
-    config |= {
+    usual = {
         "name": f"OBJ_{bucket}",
         "subjects": [f"$O.{bucket}.C.>", f"$O.{bucket}.M.>"],
         "num_replicas": replicas or len(servers),
@@ -39,7 +39,7 @@ def make_bucket(servers, bucket, replicas=None, **config):
         "discard": "new",
     }
     with servers.wire() as wire:
-        until(lambda: "config" in (wire.api(f"STREAM.CREATE.OBJ_{bucket}", config) or {}), bucket)
+        until(lambda: "config" in (wire.api(f"STREAM.CREATE.OBJ_{bucket}", usual | config) or {}), bucket)
     return servers.leader(bucket) + 1
 
 
@@ -434,7 +434,7 @@ async def what_nats_clients_have_written(context):
 @test(servers=(1,))
 def an_object_whose_chunks_have_expired_is_absent(context):
     with context.start() as servers, servers.wire() as wire:
-        make_bucket(servers, "files", allow_msg_ttl=True)
+        make_bucket(servers, "files", allow_msg_ttl=True, max_age=3600 * 10**9)
         publish_object(wire, "files", "aging", [b"a", b"b"], {"Nats-TTL": "1s"})
         until(lambda: servers.request("HEAD", "/files/aging").status == 404, "the expiry")
         assert (

@@ -7,6 +7,7 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/read/object_reader.h"
+#include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_pins.h"
 
@@ -142,15 +143,8 @@ static uint64_t current_description(const Reading *reading) {
     return stream_last_of(reading->stream, object_store_find(reading->stream, reading->name));
 }
 
-/* Chunks are older than their description, so they go first. The object is absent then. */
-static bool drops_old_messages(const Stream *stream) {
-    const StreamConfig *config = stream->config;
-    return stream_may_expire(stream) ||
-           (config->discard == DISCARD_OLD && (config->max_bytes > 0 || config->max_msgs > 0));
-}
-
 static ObjectResult incomplete(const Stream *stream) {
-    return drops_old_messages(stream)
+    return object_limits_remove_chunks(stream)
                ? (ObjectResult){.status = OBJECT_NOT_FOUND}
                : (ObjectResult){OBJECT_CORRUPT, LIT("Chunks of the object are missing.")};
 }
@@ -204,7 +198,7 @@ static void open_described(Reading *reading, const StoredMsg *description) {
     begin_walk(reading, info.nuid, range.offset, range.length);
     /* The description of a corrupt object can be read: tools ask for it before they delete. */
     if (reading->walk.cursor.count != info.chunks &&
-        (range.length || drops_old_messages(reading->stream))) {
+        (range.length || object_limits_remove_chunks(reading->stream))) {
         fail(reading, incomplete(reading->stream));
         return;
     }
