@@ -3,6 +3,7 @@
 #include "base/nuid.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/object/object_store.h"
+#include "jetstream/stream/expired.h"
 
 static bool exceeds(uint64_t amount, int64_t limit) {
     return limit > 0 && amount > (uint64_t)limit;
@@ -48,7 +49,7 @@ ObjectResult object_limits_explain_loss(const Stream *stream) {
 
 bool object_limits_remove_chunks(const Stream *stream) {
     const StreamConfig *config = stream->config;
-    return config->max_age_ns > 0 || (config->discard == DISCARD_OLD && has_limit(config));
+    return stream_may_expire(stream) || (config->discard == DISCARD_OLD && has_limit(config));
 }
 
 bool object_limits_have_ended(Stream *stream, const ObjectInfo *info) {
