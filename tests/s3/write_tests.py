@@ -326,22 +326,29 @@ def racing_writes_leak_nothing_and_conditions_have_one_winner(context):
                     s3.put_object(Bucket="one", Key="k", Body=bytes(n * 30000 + 1))
             return n
 
-        # A NATS client keeps rewriting the description meanwhile.
+        # A NATS client keeps rewriting the description meanwhile. It purges no chunks.
         racing = [pool.submit(put_or_delete, clients[n % 3], n) for n in range(8)]
         with servers.wire() as wire:
             empty = json.dumps({"name": "k", "bucket": "one", "nuid": "N", "size": 0, "chunks": 0})
             for _ in range(20):
                 wire.request("$O.one.M.aw==", empty.encode(), {"Nats-Rollup": "sub"})
         assert [future.result() for future in racing] == list(range(8))
+        with servers.wire() as wire:
+            assert wire.api("STREAM.PURGE.OBJ_one")["success"]
 
         # A client that leaves before the answer has an object that is whole or absent.
         for n in range(10):
             with begun_put(servers, n, f"one/left{n}", 2 * CHUNK) as leaving:
                 leaving.sendall(bytes(2 * CHUNK))
                 time.sleep(n / 1000)  # only spreads the moment at which it leaves
-        for n in range(10):
-            response = servers.request("GET", f"/one/left{n}", at=n)
-            assert response.code == "NoSuchKey" or response.body == bytes(2 * CHUNK)
+
+        def has_only_their_chunks():
+            responses = [servers.request("GET", f"/one/left{n}", at=n) for n in range(10)]
+            found = [response.body for response in responses if response.code != "NoSuchKey"]
+            assert found == [bytes(2 * CHUNK)] * len(found)
+            return list(chunk_subjects(servers, "one").values()) == [2] * len(found)
+
+        until(has_only_their_chunks, "the chunks of the other uploads to go")
 
 
 @test()

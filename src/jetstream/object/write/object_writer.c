@@ -200,8 +200,9 @@ void object_writer_check(ObjectWriter *writer, uint64_t size) {
 void object_writer_free(ObjectWriter *writer) {
     if (!writer)
         return;
-    object_call_cancel(&writer->call);
-    if (writer->state == WRITER_STREAMING)
+    if (writer->state == WRITER_COMMITTING)
+        object_call_detach(&writer->call); /* the leader commits the chunks, or purges them */
+    else if (writer->state != WRITER_ENDED)
         discard(writer);
     chunk_writer_free(writer->chunks);
     buf_done(&writer->small);
