@@ -44,6 +44,7 @@ foreach name : [
   'sealed_box_fuzz',
   'sparkplug_fuzz',
   'subject_fuzz',
+  'tag_rules_fuzz',
   'tar_fuzz',
   'time_zone_fuzz',
   'timefmt_fuzz',
