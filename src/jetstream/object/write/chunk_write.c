@@ -1,7 +1,6 @@
 /* The leader's side of chunk_writer.h.
  *
  *   request   nuid (len, bytes) | chunks before these | those of them that were answered
- *   answer    last sequence of the subject
  *
  * The chunks are published one by one, so that they can be deduplicated. A transaction without
  * writes follows them. When it is applied, their count tells whether the stream has stored all. */
@@ -26,24 +25,17 @@ static void chunk_write_free(ChunkWrite *write) {
     mem_free(write);
 }
 
-static void answer_stored(const ChunkWrite *write, ApiCall *call, Stream *stream) {
+static bool is_stored(const ChunkWrite *write, Stream *stream) {
     SubjectState stored;
     stream_subject_state(stream, buf_slice(&write->subject), &stored);
-    if (stored.count < write->chunks_after) {
-        object_answer(call, object_limits_explain_loss(stream), NULL);
-        return;
-    }
-    Buf body = {0};
-    packed_write_u64(&body, stored.last_seq);
-    object_answer(call, (ObjectResult){OBJECT_OK}, &(ObjectMessage){.body = buf_slice(&body)});
-    buf_done(&body);
+    return stored.count >= write->chunks_after;
 }
 
 static void on_applied(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
     ChunkWrite *write = CONTAINER_OF(step, ChunkWrite, step);
-    if (call && result.status == OBJECT_OK)
-        answer_stored(write, call, stream);
-    else if (call)
+    if (call && result.status == OBJECT_OK && !is_stored(write, stream))
+        result = object_limits_explain_loss(stream);
+    if (call)
         object_answer(call, result, NULL);
     chunk_write_free(write);
 }

@@ -39,7 +39,7 @@ struct ChunkWriter {
     WriterState state;
     const ObjectVerb *verb;
     Buf body; /* of a request, up to its position */
-    uint64_t chunks_before, chunks, chunks_answered, last_seq;
+    uint64_t chunks_before, chunks, chunks_answered;
     Shared *partial; /* NULL, or the chunk that is being filled */
     size_t partial_len;
     Write *filling; /* NULL, or the one that is not sent yet */
@@ -142,19 +142,12 @@ static void on_hashed(Worker *here, OffloadJob *job) {
 static void on_answer(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     Write *write = CONTAINER_OF(call, Write, call);
     ChunkWriter *writer = write->writer;
-    Slice body = answer->body;
-    uint64_t last_seq = 0;
-
-    if (result.status == OBJECT_OK && !packed_read_u64(&body, &last_seq))
-        result.status = OBJECT_OUTCOME_UNKNOWN;
     write->is_answered = true;
     write->status = result.status;
     if (result.status != OBJECT_OK)
         buf_append(&write->reason, result.reason);
     else
         writer->chunks_answered += write->count;
-    if (last_seq > writer->last_seq)
-        writer->last_seq = last_seq;
     pump(writer);
 }
 
@@ -264,10 +257,6 @@ const Hasher *chunk_writer_hasher(const ChunkWriter *writer, unsigned index) {
 
 uint64_t chunk_writer_chunks(const ChunkWriter *writer) {
     return writer->chunks;
-}
-
-uint64_t chunk_writer_last_seq(const ChunkWriter *writer) {
-    return writer->last_seq;
 }
 
 static bool has_left_pool(Chore *chore) {

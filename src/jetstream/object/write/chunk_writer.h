@@ -35,7 +35,6 @@ void chunk_writer_finish(ChunkWriter *writer);
 /* After on_end with OBJECT_OK. The chunks do not include chunks_before. */
 const Hasher *chunk_writer_hasher(const ChunkWriter *writer, unsigned index);
 uint64_t chunk_writer_chunks(const ChunkWriter *writer);
-uint64_t chunk_writer_last_seq(const ChunkWriter *writer);
 /* NULL-safe. What it has stored stays. */
 void chunk_writer_free(ChunkWriter *writer);
 
