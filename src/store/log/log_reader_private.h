@@ -95,6 +95,7 @@ struct LogReader {
     /* How far it pays to read ahead: less when ranges are dropped before they were used, since more
      * places are read at a time than there is room for. */
     size_t ahead_bytes_max;
+    bool is_scattered; /* scattered_reads.h */
 
     VEC(SegmentFile *) files; /* most recently used last */
     List jobs;

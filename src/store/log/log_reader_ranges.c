@@ -3,6 +3,7 @@
 
 #include "store/format/block.h"
 #include "store/log/log_reader_private.h"
+#include "store/log/scattered_reads.h"
 
 static size_t area_of(LogPosition place) {
     return (log_position_segment(place) * 64 + log_position_offset(place) / READER_AREA_BYTES) %
@@ -88,9 +89,13 @@ Status reader_range_parse(Range *range, LogPosition place, size_t bytes, Record 
     return OK;
 }
 
+void log_reader_set_scattered(LogReader *reader, bool is_scattered) {
+    reader->is_scattered = is_scattered;
+}
+
 /* Bytes to read ahead when reading goes on where an earlier range ended; 0 when it does not. */
 size_t reader_ahead_bytes(const LogReader *reader, LogPosition place) {
-    if (!is_anything_near(reader, place))
+    if (reader->is_scattered || !is_anything_near(reader, place))
         return 0;
     for (size_t i = 0; i < reader->range_len; i++) {
         const Range *range = &reader->ranges[i];
@@ -166,6 +171,8 @@ Range *reader_range_find_unsized(LogReader *reader, LogPosition place) {
 }
 
 void reader_note_single(LogReader *reader, Single single) {
+    if (reader->is_scattered)
+        return;
     Single *to = &reader->singles[reader->single_at++ % READER_SINGLES];
     if (to->end)
         count_areas(reader, to->start, to->end, -1);

@@ -5,7 +5,9 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/object_store.h"
+#include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/expired.h"
+#include "store/log/scattered_reads.h"
 
 enum {
     /* Of the worker's budget. A walk takes a small part of it in each turn, even if it is spent. */
@@ -216,8 +218,8 @@ static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCur
     walk->reads_left -= walk->reads_left > 0;
     worker_spend(home, UNITS_PER_READ + msg.payload.len / BYTES_PER_UNIT);
     walk->was_deleted =
-        status == OK &&
-        (object_info_parse_brief(msg.payload, home->turn, &info) != OK || info.is_deleted);
+        status == OK && (object_info_parse_brief(msg.payload, home->turn, &info) != OK ||
+                         info.is_deleted || object_limits_have_ended(stream, &info));
     if (walk->was_deleted) {
         description_order_remove(order, cursor);
     } else if (status == ERR_NOT_FOUND) {
@@ -288,11 +290,14 @@ static void walk_on(Walk *walk) {
     Step step = STEP_NEXT;
 
     if (order) {
+        LogReader *reader = journal_reader(walk->stream->js->journal);
+        log_reader_set_scattered(reader, true);
         DescriptionCursor cursor =
             description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
         for (size_t i = 0; step == STEP_NEXT && (i < VISITS_PER_TURN_MIN || !worker_is_spent(home));
              i++)
             step = visit(walk, order, &cursor);
+        log_reader_set_scattered(reader, false);
     }
     if (step == STEP_NEXT)
         stream_wait_for_turn(walk->stream, &walk->wait);

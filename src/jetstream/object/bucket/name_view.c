@@ -8,10 +8,10 @@
 #include "proto/bucket.h"
 
 enum {
-    /* Of the worker's budget. Once that is spent, a step gets a small part of it. */
-    UNITS_PER_DESCRIPTION = 64,
-    UNITS_PER_MESSAGE = 8,
-    SMALL_PARTS = 16,
+    /* Of the worker's budget. A step passes a few messages even if that is spent. */
+    UNITS_PER_NAME = 16,
+    UNITS_PER_MESSAGE = 4,
+    MESSAGES_PER_STEP_MIN = 32,
     /* A step also passes the messages that have come since the last one, up to so many. Else a
      * fast writer would keep the view from ever being complete. */
     ARRIVALS_PER_STEP_MAX = 16 * 1024,
@@ -39,6 +39,7 @@ static bool cut_description_tail(Slice subject, Slice *out_tail) {
 }
 
 static void append_name(NameView *view, Slice tail, Buf *out) {
+    worker_spend(view->state.stream->group.home, UNITS_PER_NAME);
     buf_clear(&view->decoded);
     if (base64_read_url(&view->decoded, tail) != OK)
         return;
@@ -57,7 +58,7 @@ static bool name_of(DescriptionOrder *order, uint64_t seq, Buf *out_name) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     Slice tail;
 
-    worker_spend(stream->group.home, out_name ? UNITS_PER_MESSAGE : 1);
+    worker_spend(stream->group.home, 1);
     if (slot && out_name && cut_description_tail(stream_slot_subject(stream, slot), &tail))
         append_name(view, tail, out_name);
     return slot != NULL;
@@ -86,31 +87,30 @@ static void init(ObjectState *state) {
 static bool take_step(NameView *view) {
     const Stream *stream = view->state.stream;
     const uint64_t arrived = view->wanted_seq ? stream->state.last_seq - view->wanted_seq : 0;
-    const uint64_t units_max =
-        (worker_is_spent(stream->group.home) ? WORKER_BUDGET / SMALL_PARTS : WORKER_BUDGET) +
-        (arrived < ARRIVALS_PER_STEP_MAX ? arrived : ARRIVALS_PER_STEP_MAX) * UNITS_PER_DESCRIPTION;
-    const MsgSlot *slot = NULL;
+    const uint64_t least =
+        MESSAGES_PER_STEP_MIN + (arrived < ARRIVALS_PER_STEP_MAX ? arrived : ARRIVALS_PER_STEP_MAX);
+    Worker *home = stream->group.home;
+    const MsgSlot *slot;
     SubjectId other = 0; /* the last subject that was no description's: chunks come in runs */
-    uint64_t seq, units = 0;
+    uint64_t seq, passed = 0;
     Buf name = {0};
     MsgScan scan;
     Slice tail;
 
     msg_scan_up(&scan, stream->index, view->next_seq);
-    for (; units < units_max && (slot = msg_scan_next_up(&scan, &seq)); view->next_seq = seq + 1) {
+    while ((slot = msg_scan_next_up(&scan, &seq)) && (passed++ < least || !worker_is_spent(home))) {
+        view->next_seq = seq + 1;
+        worker_spend(home, UNITS_PER_MESSAGE);
         if (slot->subject == other ||
             !cut_description_tail(stream_slot_subject(stream, slot), &tail)) {
             other = slot->subject;
-            units += UNITS_PER_MESSAGE;
             continue;
         }
         buf_clear(&name);
         append_name(view, tail, &name);
         description_order_add(&view->order, buf_slice(&name), seq);
-        units += UNITS_PER_DESCRIPTION;
     }
     buf_done(&name);
-    worker_spend(stream->group.home, units);
     view->wanted_seq = slot ? stream->state.last_seq : 0;
     return slot == NULL;
 }

@@ -110,7 +110,7 @@ static void a_page_costs_only_its_entries_and_turns_are_short(void **state) {
 
     begin((ListQuery){.after = name_of(5999), .max = 1000});
     expect_objects(6000, 1000, true);
-    assert_in_range(costs.names, 1000, 2500);
+    assert_in_range(costs.names, 1000, 4000);
 
     begin((ListQuery){.delimiter = LIT("/"), .max = 1000});
     finish(OBJECT_OK);
@@ -137,6 +137,19 @@ static void deleted_objects_are_read_once_and_come_back(void **state) {
     expect_objects(7, 1, true);
 }
 
+static void an_object_with_a_damaged_description_stays_listed(void **state) {
+    (void)state;
+    fill(0);
+    Stream *stream = world_find_stream("OBJ_b");
+    const Slice subject = object_description_subject(world.arena, LIT("b"), name_of(1));
+    assert_true(stream_mark_damaged(stream, stream_last_of(stream, subject)));
+    begin((ListQuery){.max = 3});
+    finish(OBJECT_OK);
+    assert_int_equal(page->count, 3);
+    assert_true(slice_equal(page->entries[1].name, name_of(1)));
+    assert_int_equal(page->entries[1].size, 0);
+}
+
 static size_t count_fetches(void) {
     size_t count = 0;
     LIST_FOR_EACH(link, &world_find_stream("OBJ_b")->messages->fetches) {
@@ -155,6 +168,8 @@ static void restart(void) {
 static void cold_descriptions_are_fetched_together(void **state) {
     (void)state;
     fill(0);
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(200);
     restart();
     assert_non_null(subject_index_file(&world_find_stream("OBJ_b")->subjects));
     world.holds_jobs = true;
@@ -201,6 +216,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_page_costs_only_its_entries_and_turns_are_short),
         TEST(deleted_objects_are_read_once_and_come_back),
+        TEST(an_object_with_a_damaged_description_stays_listed),
         TEST(cold_descriptions_are_fetched_together),
         TEST(objects_that_are_overwritten_during_a_page_are_listed_once),
         TEST(a_listing_ends_with_its_bucket_or_its_server),
