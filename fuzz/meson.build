@@ -36,6 +36,7 @@ foreach name : [
   's2_fuzz',
   's3_aws_chunked_fuzz',
   's3_conditions_fuzz',
+  's3_cors_fuzz',
   's3_form_data_fuzz',
   's3_form_policy_fuzz',
   's3_request_fuzz',

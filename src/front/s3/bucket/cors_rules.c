@@ -2,15 +2,15 @@
 
 #include "proto/json.h"
 
-#define TEXTS_ROW(member, name)                                                                    \
-    JSON_LIST_ROW(CorsRule, member.at, member.len, name, JSON_STRINGS, .flags = JSON_OMIT_EMPTY)
+#define TEXTS_ROW(at, len, name)                                                                   \
+    JSON_LIST_ROW(CorsRule, at, len, name, JSON_STRINGS, .flags = JSON_OMIT_EMPTY)
 
 static const JsonField rule_rows[] = {
     JSON_ROW(CorsRule, id, "id", JSON_STRING, .flags = JSON_OMIT_EMPTY),
-    TEXTS_ROW(origins, "origins"),
-    TEXTS_ROW(methods, "methods"),
-    TEXTS_ROW(headers, "headers"),
-    TEXTS_ROW(exposed, "expose_headers"),
+    TEXTS_ROW(origins.at, origins.len, "origins"),
+    TEXTS_ROW(methods.at, methods.len, "methods"),
+    TEXTS_ROW(headers.at, headers.len, "headers"),
+    TEXTS_ROW(exposed.at, exposed.len, "expose_headers"),
     JSON_ROW(CorsRule, max_age_s, "max_age_seconds", JSON_STRING, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema rule_schema = JSON_SCHEMA("CorsRule", rule_rows);
@@ -166,8 +166,10 @@ static const Slice *find_covering(CorsTexts patterns, Slice text) {
 }
 
 static bool allows_headers(const CorsRule *rule, Slice headers) {
+    size_t count = 0;
     for (Slice name; slice_cut(&headers, ',', &name);)
-        if (slice_trim(name).len && !find_covering(rule->headers, slice_trim(name)))
+        if (++count > CORS_ASKED_HEADERS_MAX ||
+            (slice_trim(name).len && !find_covering(rule->headers, slice_trim(name))))
             return false;
     return true;
 }

@@ -4,7 +4,14 @@
 #include "front/s3/s3_error.h"
 #include "front/s3/s3_xml.h"
 
-enum { CORS_RULES_MAX = 100, CORS_ID_LEN_MAX = 255, CORS_JSON_BYTES_MAX = 64 * 1024 };
+enum {
+    /* Over these, rules are refused. */
+    CORS_RULES_MAX = 100,
+    CORS_ID_LEN_MAX = 255,
+    CORS_JSON_BYTES_MAX = 64 * 1024,
+    /* No rule allows a request that names more. */
+    CORS_ASKED_HEADERS_MAX = 256,
+};
 
 typedef struct CorsTexts {
     Slice *at;

@@ -201,7 +201,9 @@ static void on_listed(S3Request *request, const BucketOp *op, ObjectResult resul
     BucketsQuery query;
     Buf out = {0};
 
-    if (result.status != OBJECT_OK || !read_buckets_query(request, &query)) {
+    if (!read_buckets_query(request, &query))
+        return;
+    if (result.status != OBJECT_OK) {
         s3_fail_with(request, result);
         return;
     }
