@@ -264,8 +264,8 @@ def make_filling(binary, folder, steps, look):
     return answers
 
 
-def check(binary, fixture, look, differences, cluster=None):
-    """Yields what is wrong."""
+def check(binary, fixture, look, differences, cluster=None, go_on=None):
+    """Yields what is wrong. go_on: runs last, while the servers are still up."""
     with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder:
         with tarfile.open(fixture) as tar:
             tar.extractall(folder, filter="data")
@@ -287,3 +287,5 @@ def check(binary, fixture, look, differences, cluster=None):
                         member.kill()
                     for member in cluster:
                         member.start()
+            if go_on:
+                go_on()

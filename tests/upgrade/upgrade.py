@@ -21,6 +21,7 @@ cluster-operations (as killed, at level 7: a republish position, a source whose 
 cluster-shared (as killed, at level 8: replicas have turned equal payloads into blobs, before the checkpoints and behind them),
 cluster-regions (as killed; a super-cluster, which a third cluster joined behind the checkpoints),
 cluster-transactions (as killed; a checkpoint has a held stream, and the log behind it the outcome and further transactions),
+cluster-s3 (as killed, at level 9: objects and unfinished uploads of the S3 port, before the checkpoints and behind them),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams.
 Of single servers, only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
@@ -33,6 +34,7 @@ from layer import FaultyServer  # noqa: E402
 import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import regions_store  # noqa: E402
+import s3_store  # noqa: E402
 from results import Results, add_options  # noqa: E402
 from server import Server, until  # noqa: E402
 from space import files_with, until_erased  # noqa: E402
@@ -417,7 +419,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "regions": regions_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "regions": regions_store.make, "s3": s3_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -527,7 +529,7 @@ def main():
         name = file.split(".")[0]
         if file.endswith(".tar.xz") and (not names or name in names):
             if "-cluster-" in name:
-                stores = regions_store if name.endswith("-regions") else cluster_store
+                stores = {"regions": regions_store, "s3": s3_store}.get(name.rsplit("-", 1)[1], cluster_store)
                 wrong = list(stores.check(options.binary, f"{FIXTURES}/{file}", look, differences))
             else:
                 wrong = list(check(options.binary, name))

@@ -1,0 +1,116 @@
+"""Stores of three servers at level 9, with objects and unfinished uploads that the S3 port wrote."""
+
+import base64
+import contextlib
+import hashlib
+import http.client
+import re
+import zlib
+
+import cluster_store
+from rig import Cluster, hold_port
+from server import HANG_S, until
+
+STEPS = ("saved", "logged")
+PART = b"the only part"
+
+
+class S3Cluster(Cluster):
+    """Without logins, so requests need no signature. Its uploads must not expire as the fixture ages."""
+
+    def __init__(self, binary):
+        super().__init__(binary, jetstream=True, room='max_file: 1GB, upload_timeout: "200000h"')
+        for member in self:
+            member.held.append(hold_port())
+            member.s3_port = member.held[-1].getsockname()[1]
+            member.more += f's3 {{ listen: "127.0.0.1:{member.s3_port}", replicas: 3 }}\n'
+
+    def request(self, method, target, body=b"", headers=None):
+        """Headers and body of its answer. It is repeated while the bucket has no leader."""
+
+        def attempt():
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self["n1"].s3_port, timeout=HANG_S)) as connection:
+                connection.request(method, "/files" + target, body, headers or {})
+                response = connection.getresponse()
+                data = response.read()
+            assert response.status in (200, 204, 503), (method, target, data)
+            return response.status != 503 and (response.headers, data)
+
+        return until(attempt, f"{method} {target}")
+
+    def begin_upload(self, key):
+        upload = texts(self.request("POST", f"/{key}?uploads")[1], "UploadId")[0]
+        self.request("PUT", f"/{key}?partNumber=2&uploadId={upload}", PART)
+        return upload
+
+    def complete(self, key, upload):
+        part = f"<Part><PartNumber>2</PartNumber><ETag>{hashlib.md5(PART).hexdigest()}</ETag></Part>"
+        self.request("POST", f"/{key}?uploadId={upload}", f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode())
+
+    def uploads(self):
+        listed = self.request("GET", "?uploads")[1]
+        return dict(zip(texts(listed, "Key"), texts(listed, "UploadId"), strict=True))
+
+
+def texts(xml, name):
+    return re.findall(f"<{name}>(.*?)</{name}>", xml.decode())
+
+
+def write(cluster, step):
+    data = step.encode() * 30_000
+    checksum = base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
+    headers = {"Content-Type": "text/plain", "x-amz-meta-step": step, "x-amz-checksum-crc32": checksum}
+    cluster.request("PUT", f"/{step}", data, headers)
+    cluster.request("PUT", f"/{step}?tagging", b"<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
+    cluster.request("PUT", f"/{step}-deleted", b"x")
+    cluster.request("DELETE", f"/{step}-deleted")
+    cluster.complete(f"{step}-parts", cluster.begin_upload(f"{step}-parts"))
+    cluster.begin_upload(f"{step}-open")
+
+
+def with_objects(cluster, look):
+    def describe(key):
+        headers, data = cluster.request("GET", f"/{key}", headers={"x-amz-checksum-mode": "ENABLED"})
+        names = ("ETag", "Last-Modified", "Content-Type", "x-amz-meta-step", "x-amz-checksum-crc32", "x-amz-tagging-count")
+        return {"sha256": hashlib.sha256(data).hexdigest(), **{name: headers[name] for name in names}}
+
+    def look_at_both(wire):
+        objects = {key: describe(key) for key in texts(cluster.request("GET", "?list-type=2")[1], "Key")}
+        rules = texts(cluster.request("GET", "?cors")[1], "AllowedOrigin")
+        streams = look(wire)
+        del streams["OBJ_files"]  # its leader removes old chunks and delete markers by itself
+        return {**streams, "S3": {"objects": objects, "uploads": cluster.uploads(), "origins": rules}}
+
+    return look_at_both
+
+
+def make(binary, folder, steps, look):
+    """As cluster_store.make. n3 writes no checkpoint, so its log has the entry of the level."""
+    cluster = S3Cluster(binary)
+
+    def first(wire):
+        steps[0](wire)
+        cluster.request("PUT", "")
+        rule = "<CORSRule><AllowedOrigin>https://example.com</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule>"
+        cluster.request("PUT", "?cors", f"<CORSConfiguration>{rule}</CORSConfiguration>".encode())
+        write(cluster, STEPS[0])
+        cluster["n3"].kill()
+
+    def second(wire):
+        steps[1](wire)
+        write(cluster, STEPS[1])
+
+    return cluster_store.make(binary, folder, [first, second], with_objects(cluster, look), cluster=cluster)
+
+
+def check(binary, fixture, look, differences):
+    cluster = S3Cluster(binary)
+
+    def go_on():
+        assert [member.get("/jsz")["meta_cluster"]["hw_level"] >= 9 for member in cluster] == [True] * 3
+        uploads = cluster.uploads()
+        for key in (f"{step}-open" for step in STEPS):
+            cluster.complete(key, uploads[key])
+            assert cluster.request("GET", f"/{key}")[1] == PART
+
+    return cluster_store.check(binary, fixture, with_objects(cluster, look), differences, cluster, go_on)
