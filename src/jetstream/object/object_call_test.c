@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "jetstream/object/object_call_private.h"
 #include "jetstream/object/object_service.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/object_state.h"
 #include "rig/world.h"
 
@@ -303,6 +304,8 @@ static void a_closed_bucket_takes_no_writes_for_a_while(void **state) {
     assert_false(object_store_close(stream, 0));
     assert_true(object_store_close(stream, 1));
     assert_int_equal(put("b", "$O.b.M.a", "b"), OBJECT_NO_BUCKET);
+    assert_non_null(
+        strstr(world_ask("$O.b.M.Yg==", "{\"name\":\"b\",\"nuid\":\"n\"}"), "stream not found"));
     object_store_reopen(stream);
     assert_int_equal(put("b", "$O.b.M.a", "c"), OBJECT_OK);
     assert_true(object_store_close(stream, 2));

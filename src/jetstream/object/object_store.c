@@ -7,11 +7,9 @@
 #include "jetstream/stream/batch/txn_decide.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expired.h"
-#include "jetstream/stream/object/object_state.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/stream_propose.h"
 #include "proto/subject.h"
-
-#define CLOSED_NS ((uint64_t)10 * NS_PER_S)
 
 /* A message may leave the cache, or be replaced, before it is read. Then OBJECT_NOT_DONE. */
 enum { FETCHES_MAX = 32 };
@@ -144,34 +142,6 @@ ObjectResult object_store_check_writable(const Stream *stream) {
     return (ObjectResult){0};
 }
 
-typedef struct Closing {
-    ObjectState state;
-    uint64_t until_ns;
-} Closing;
-
-static void end_closing(ObjectState *state) {
-    CONTAINER_OF(state, Closing, state)->until_ns = 0;
-}
-
-static const ObjectStateOps closing_ops = {.size = sizeof(Closing), .stop = end_closing};
-
-bool object_store_close(Stream *stream, uint64_t last_seq) {
-    if (stream->state.last_seq != last_seq || stream_in_flight_bytes(stream))
-        return false;
-    Closing *closing = object_state_get(stream, &closing_ops);
-    closing->until_ns = stream->group.home->now_ns + CLOSED_NS;
-    return true;
-}
-
-void object_store_reopen(Stream *stream) {
-    end_closing(object_state_get(stream, &closing_ops));
-}
-
-static bool is_closed(const Stream *stream) {
-    const Closing *closing = object_state_find(stream, &closing_ops);
-    return closing && stream->group.home->now_ns < closing->until_ns;
-}
-
 /* ---- entries ---- */
 
 /* False: the step has ended. */
@@ -248,8 +218,9 @@ void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const T
     Record draft = {.type = RECORD_TXN, .time_ns = stream_clock(stream)};
     Buf headers = {0}, messages = {0};
     const ObjectResult refusal =
-        is_closed(stream) ? (ObjectResult){OBJECT_NO_BUCKET, LIT("the bucket is being deleted")}
-                          : write_operations(stream, ops, count, &draft, &headers, &messages);
+        object_store_is_closed(stream)
+            ? (ObjectResult){OBJECT_NO_BUCKET, LIT("the bucket is being deleted")}
+            : write_operations(stream, ops, count, &draft, &headers, &messages);
 
     if (!refusal.status)
         txn_state_propose_alone(stream, &draft, call);

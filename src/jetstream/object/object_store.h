@@ -40,10 +40,3 @@ void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const T
 /* Removes the messages that match filter; with before_seq, only those below it. */
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq);
-
-/* For the deletion of a bucket that was empty when its last sequence was last_seq: for the next
- * 10 s, or until the lead ends, object_store_write says OBJECT_NO_BUCKET. False: a message has been
- * stored since, or is on its way, and the bucket stays open. */
-bool object_store_close(Stream *stream, uint64_t last_seq);
-/* The deletion has failed. */
-void object_store_reopen(Stream *stream);

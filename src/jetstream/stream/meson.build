@@ -66,6 +66,7 @@ jetstream_sources += files(
   'counter/counters_publish.c',
   'object/chunk_publish.c',
   'object/chunk_walk.c',
+  'object/object_closing.c',
   'object/object_pins.c',
   'object/object_state.c',
   'object/piece_sweep.c',

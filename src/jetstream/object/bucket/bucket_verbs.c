@@ -6,6 +6,7 @@
 #include "jetstream/object/bucket/bucket_info.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/object_store.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "proto/bucket.h"
 
 enum { BUCKETS_PER_ANSWER = 256 };

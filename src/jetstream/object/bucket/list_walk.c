@@ -7,6 +7,7 @@
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/expired.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "store/log/scattered_reads.h"
 
 enum {

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/stream_propose.h"
 #include "proto/subject.h"
@@ -171,6 +172,8 @@ ApiError upload_check(Stream *stream, const Record *draft) {
         object_meta_parse(draft->payload, stream->group.home->turn, &object) != OK ||
         object.deleted)
         return API_OK;
+    if (object_store_is_closed(stream))
+        return api_error(JSStreamNotFoundErr);
     Buf subject = {0};
     object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, object.nuid);
     uint64_t missing =

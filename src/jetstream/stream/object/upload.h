@@ -31,7 +31,7 @@ Pieces upload_stored_pieces(Stream *stream, Slice subject);
 /* An entry of an object store was proposed (sign 1), or was applied or refused (sign -1). */
 void upload_note_entry(Stream *stream, const Record *record, int sign);
 /* Fails for a description that names more pieces, and more bytes, than the object store will have
- * when the description is applied. */
+ * when the description is applied, and for any while the store is closed (object_closing.h). */
 ApiError upload_check(Stream *stream, const Record *draft);
 /* Whether a description that a client has published lately names the pieces on subject, and is
  * still there or on its way. A client renames an object by publishing a second description of its
