@@ -12,7 +12,7 @@ from rig import Cluster, hold_port
 from server import HANG_S, until
 
 STEPS = ("saved", "logged")
-PART = b"the only part"
+PARTS = {1: b"first" * 2**20 + b"+", 3: b"staged"}  # the first ends within a block of the SHA-256
 
 
 class S3Cluster(Cluster):
@@ -40,12 +40,13 @@ class S3Cluster(Cluster):
 
     def begin_upload(self, key):
         upload = texts(self.request("POST", f"/{key}?uploads")[1], "UploadId")[0]
-        self.request("PUT", f"/{key}?partNumber=2&uploadId={upload}", PART)
+        for number, data in PARTS.items():
+            self.request("PUT", f"/{key}?partNumber={number}&uploadId={upload}", data)
         return upload
 
     def complete(self, key, upload):
-        part = f"<Part><PartNumber>2</PartNumber><ETag>{hashlib.md5(PART).hexdigest()}</ETag></Part>"
-        self.request("POST", f"/{key}?uploadId={upload}", f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode())
+        parts = "".join(f"<Part><PartNumber>{n}</PartNumber><ETag>{hashlib.md5(data).hexdigest()}</ETag></Part>" for n, data in PARTS.items())
+        self.request("POST", f"/{key}?uploadId={upload}", f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>".encode())
 
     def uploads(self):
         listed = self.request("GET", "?uploads")[1]
@@ -111,6 +112,10 @@ def check(binary, fixture, look, differences):
         uploads = cluster.uploads()
         for key in (f"{step}-open" for step in STEPS):
             cluster.complete(key, uploads[key])
-            assert cluster.request("GET", f"/{key}")[1] == PART
+            whole = b"".join(PARTS.values())
+            assert cluster.request("GET", f"/{key}")[1] == whole
+            with cluster["n1"].wire() as wire:
+                found = wire.api("STREAM.MSG.GET.OBJ_files", {"last_by_subj": f"$O.files.M.{base64.urlsafe_b64encode(key.encode()).decode()}"})
+            assert base64.urlsafe_b64encode(hashlib.sha256(whole).digest()) in base64.b64decode(found["message"]["data"])
 
     return cluster_store.check(binary, fixture, with_objects(cluster, look), differences, cluster, go_on)
