@@ -11,6 +11,7 @@ foreach name : [
   'consumer_delta_fuzz',
   'creds_fuzz',
   'cron_fuzz',
+  'encoded_words_fuzz',
   'filestore_fuzz',
   'filestore_index_fuzz',
   'frame_entry_fuzz',

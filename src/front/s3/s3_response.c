@@ -41,6 +41,8 @@ static bool is_name_char(char c) {
 
 static bool needs_encoding(Slice name, Slice value) {
     const bool is_metadata = slice_starts_with(name, LIT("x-amz-meta-"));
+    if (is_metadata && slice_trim(value).len < value.len) /* HTTP drops spaces at the ends */
+        return true;
     for (size_t i = 0; i < value.len; i++) {
         const unsigned char c = (unsigned char)value.ptr[i];
         if ((c < ' ' && c != '\t') || c == 0x7f || (c > 0x7f && is_metadata))

@@ -1,5 +1,6 @@
 # Operations that write and delete objects.
 s3_sources += files(
+  'encoded_words.c',
   's3_acl.c',
   's3_attributes.c',
   's3_change.c',

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 #include "front/s3/s3_route.h"
 #include "front/s3/s3_target.h"
+#include "front/s3/write/encoded_words.h"
 #include "front/s3/write/tag_rules.h"
 
 #define METADATA_PREFIX LIT("x-amz-meta-")
@@ -110,6 +111,7 @@ static bool read_metadata(S3Request *request, ObjectPairs headers, ObjectPairs *
         }
         if (!read_value(request, sent->name, sent->value, &pair.value))
             return false;
+        pair.value = encoded_words_decode(pair.value, request->arena);
         bytes += pair.name.len + pair.value.len;
         if (bytes > S3_METADATA_BYTES_MAX) {
             s3_fail(request, S3_MetadataTooLarge, "The metadata has more than %d bytes.",
