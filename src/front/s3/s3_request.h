@@ -13,8 +13,9 @@ typedef enum S3Target { S3_SERVICE, S3_BUCKET, S3_OBJECT } S3Target;
 
 typedef struct S3Request S3Request;
 
-/* A row of an operations table. A query parameter or "x-amz-" header that has a meaning in S3 and
- * is not listed gets NotImplemented. Lists have spaces between names; "*" ends a prefix. */
+/* A row of an operations table. An "x-amz-" header that has a meaning in S3 and is not listed gets
+ * NotImplemented; s3_route.c says which parameters are refused. Lists have spaces between names;
+ * "*" ends a prefix. */
 typedef struct S3Operation {
     const char *name; /* "GetObject" */
     S3Method method;
@@ -90,7 +91,7 @@ struct XmlElement;
 void s3_read_xml(S3Request *request, void (*then)(S3Request *, const struct XmlElement *root));
 
 /* Adds a header to the response. A value with control characters is encoded as RFC 2047 says, as
- * is one of "x-amz-meta-" with bytes outside ASCII. */
+ * is one of "x-amz-meta-" with bytes outside ASCII or a space at an end. */
 void s3_add_header(S3Request *request, Slice name, Slice value);
 void s3_add_time_header(S3Request *request, Slice name, int64_t time_ns);
 /* The same for a header that an error response keeps. */

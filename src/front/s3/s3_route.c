@@ -22,8 +22,8 @@ static const Subresource SUBRESOURCES[] = {
 
 enum { SUBRESOURCE_COUNT = sizeof SUBRESOURCES / sizeof SUBRESOURCES[0] };
 
-/* The other parameters of S3. Each is refused unless the operation lists it. "id" is not among
- * them: it means something only beside a subresource, and links to objects often have one. */
+/* The other parameters of S3. "id" is not among them: it means something only beside a
+ * subresource, and links to objects often have one. */
 static const char PARAMETERS[] =
     "annotation-prefix annotationName bucket-region continuation-token delimiter encoding-type "
     "fetch-owner key-marker marker max-annotation-results max-buckets max-keys max-parts "
@@ -31,6 +31,22 @@ static const char PARAMETERS[] =
     "response-content-disposition response-content-encoding response-content-language "
     "response-content-type response-expires select-type start-after upload-id-marker "
     "version-id-marker versionId";
+
+/* An operation ignores the parameters of others, as in S3. But without these it would write a
+ * part as the whole object, take another version, or list the first page for ever. */
+static const char OBJECT_PARAMETERS[] = "partNumber versionId";
+static const char PAGE_PARAMETERS[] = "continuation-token key-marker marker start-after";
+
+/* Conditions that these writes do not judge. CreateMultipartUpload and UploadPart ignore them, as
+ * some clients send the conditions of the completion with every request. */
+#define UNCONDITIONAL "DeleteObjects DeleteObjectTagging PostObject PutObjectTagging"
+static const struct {
+    const char *headers, *operations;
+} REFUSED_CONDITIONS[] = {
+    {"if-match if-none-match", UNCONDITIONAL},
+    {"if-unmodified-since",
+     UNCONDITIONAL " CompleteMultipartUpload CopyObject DeleteObject PutObject"},
+};
 
 /* From here on, names of headers are without their "x-amz-". */
 
@@ -117,13 +133,11 @@ static const S3Operation *find_row(const S3Request *request, const S3Operation *
     return best;
 }
 
-/* "The header x-amz-mfa of DeleteObject" */
-static S3Refusal refuse_part(Arena *arena, Slice kind, Slice name, const S3Operation *operation) {
-    const Slice of = LIT(" of "), whole = slice_of_text(operation->name);
-    const size_t len = kind.len + name.len + of.len + whole.len;
+static Slice join(Arena *arena, Slice a, Slice b, Slice c, Slice d) {
+    const size_t len = a.len + b.len + c.len + d.len;
     char *text = arena_alloc(arena, len);
-    (void)bytes_put(bytes_put(bytes_put(bytes_put(text, kind), name), of), whole);
-    return (S3Refusal){S3_NotImplemented, slice_from(text, len)};
+    (void)bytes_put(bytes_put(bytes_put(bytes_put(text, a), b), c), d);
+    return slice_from(text, len);
 }
 
 static S3Refusal refuse_subresource(const S3Request *request, const S3Operation *operation,
@@ -147,26 +161,43 @@ static bool has_parameter(const S3Operation *operation, Slice name) {
                          s3_list_has(operation->parameters, name));
 }
 
+static bool is_misplaced(const S3Request *request, ObjectPair parameter) {
+    return s3_list_has(OBJECT_PARAMETERS, parameter.name) ||
+           (parameter.value.len > 0 && request->method == S3_GET &&
+            target_of(request) == S3_BUCKET && s3_list_has(PAGE_PARAMETERS, parameter.name));
+}
+
 /* A subresource comes first: with it, the request is not for the row that was found. */
 static S3Route check_parameters(const S3Request *request, const S3Operation *operation) {
-    const Slice *unlisted = NULL;
+    const Slice *misplaced = NULL;
     for (size_t i = 0; i < request->parameters.len; i++) {
         const Slice *name = &request->parameters.at[i].name;
         if (!s3_is_known_parameter(*name) || has_parameter(operation, *name))
             continue;
         if (is_subresource(*name))
             return (S3Route){NULL, refuse_subresource(request, operation, *name)};
-        unlisted = unlisted ? unlisted : name;
+        if (is_misplaced(request, request->parameters.at[i]))
+            misplaced = name;
     }
     if (operation == NULL)
         return (S3Route){.refusal.error = S3_MethodNotAllowed};
-    if (unlisted == NULL)
+    if (misplaced == NULL)
         return (S3Route){.operation = operation};
-    return (S3Route){operation,
-                     refuse_part(request->arena, LIT("The parameter "), *unlisted, operation)};
+    const Slice text = join(request->arena, slice_of_text(operation->name),
+                            LIT(" does not take the parameter "), *misplaced, LIT("."));
+    return (S3Route){operation, {S3_InvalidArgument, text}};
+}
+
+static bool is_refused_condition(const S3Operation *operation, Slice name) {
+    for (size_t i = 0; i < sizeof REFUSED_CONDITIONS / sizeof REFUSED_CONDITIONS[0]; i++)
+        if (s3_list_has(REFUSED_CONDITIONS[i].headers, name))
+            return s3_list_has(REFUSED_CONDITIONS[i].operations, slice_of_text(operation->name));
+    return false;
 }
 
 static bool is_refused_header(const S3Operation *operation, Slice name) {
+    if (slice_starts_with(name, LIT("if-")))
+        return is_refused_condition(operation, name);
     if (!slice_starts_with(name, LIT("x-amz-")))
         return false;
     const Slice tail = slice_from_at(name, 6);
@@ -190,7 +221,9 @@ S3Route s3_route(const S3Request *request, const S3Operation *const *tables) {
     for (size_t i = 0; i < request->headers.len && route.refusal.error == S3_OK; i++) {
         const Slice name = request->headers.at[i].name;
         if (is_refused_header(operation, name))
-            route.refusal = refuse_part(request->arena, LIT("The header "), name, operation);
+            route.refusal =
+                (S3Refusal){S3_NotImplemented, join(request->arena, LIT("The header "), name,
+                                                    LIT(" of "), slice_of_text(operation->name))};
     }
     return route;
 }
