@@ -4,6 +4,7 @@ import base64
 import glob
 import json
 import random
+import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 from deployments import error_of
@@ -51,7 +52,8 @@ def pages_of(s3, form, after, **query):
     pages = []
     for _ in range(1000):
         page = operation(**query)
-        assert (page["Prefix"], page.get("Delimiter", "")) == (query["Prefix"], query["Delimiter"])
+        prefix = urllib.parse.unquote_plus(page["Prefix"]) if form == "v1" else page["Prefix"]
+        assert (prefix, page.get("Delimiter", "")) == (query["Prefix"], query["Delimiter"])
         pages.append(entries_of(page))
         if not page["IsTruncated"]:
             return pages

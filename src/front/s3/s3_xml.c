@@ -140,9 +140,26 @@ static bool is_plain(char c) {
     return c >= ' ' && c <= '~' && c != '<' && c != '>' && c != '&' && c != '"';
 }
 
+static bool is_line_space(uint32_t rune) {
+    return rune == '\t' || rune == '\n' || rune == '\r';
+}
+
+static bool is_forbidden(uint32_t rune) {
+    return (rune < ' ' && !is_line_space(rune)) || rune == 0xFFFE || rune == 0xFFFF;
+}
+
+bool xml_can_hold(Slice text) {
+    while (text.len > 0) {
+        uint32_t rune = 0;
+        const size_t len = utf8_cut_rune(text, &rune);
+        if (len == 0 || is_forbidden(rune))
+            return false;
+        text = slice_from_at(text, len);
+    }
+    return true;
+}
+
 static void write_rune(Buf *out, uint32_t rune, bool is_exact) {
-    const bool is_line_space = rune == '\t' || rune == '\n' || rune == '\r';
-    const bool is_forbidden = (rune < ' ' && !is_line_space) || rune == 0xFFFE || rune == 0xFFFF;
     if (rune == '<')
         buf_append_lit(out, "&lt;");
     else if (rune == '>')
@@ -151,10 +168,10 @@ static void write_rune(Buf *out, uint32_t rune, bool is_exact) {
         buf_append_lit(out, "&amp;");
     else if (rune == '"')
         buf_append_lit(out, "&quot;");
-    else if (is_line_space || (is_forbidden && is_exact))
+    else if (is_line_space(rune) || (is_forbidden(rune) && is_exact))
         buf_printf(out, "&#x%X;", (unsigned)rune);
     else
-        utf8_append_rune(out, is_forbidden ? 0xFFFD : rune);
+        utf8_append_rune(out, is_forbidden(rune) ? 0xFFFD : rune);
 }
 
 static void write_escaped(Buf *out, Slice text, bool is_exact) {

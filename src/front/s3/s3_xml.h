@@ -27,6 +27,9 @@ MUST_CHECK Status xml_parse(Slice document, Arena *arena, const XmlElement **out
 /* The first child of that name, or NULL. parent may be NULL. */
 const XmlElement *xml_child(const XmlElement *parent, const char *name);
 
+/* Whether XML 1.0 has all its characters. */
+bool xml_can_hold(Slice text);
+
 /* Each appends <name>value</name>. Text is escaped. What XML 1.0 cannot hold, such as most control
  * characters, becomes U+FFFD. */
 void xml_add_text(Buf *out, const char *name, Slice text);

@@ -84,6 +84,16 @@ static void add_markers(Buf *out, const Listing *listing, const ListPage *page) 
     }
 }
 
+/* In the first form, some SDKs decode the Prefix and ask for the next page with it, and boto3 does
+ * not decode it. So it is encoded only if decoding would change it, or XML cannot hold it. */
+static bool encodes_prefix(const Listing *listing) {
+    const Slice prefix = listing->query.prefix;
+    if (!listing->is_url || listing->form != FORM_V1)
+        return listing->is_url;
+    return slice_find(prefix, '%') < prefix.len || slice_find(prefix, '+') < prefix.len ||
+           !xml_can_hold(prefix);
+}
+
 static void on_page(void *cookie, ObjectResult result, const ListPage *page) {
     const Listing *listing = cookie;
     const char *root = listing->form == FORM_VERSIONS ? "ListVersionsResult" : "ListBucketResult";
@@ -95,8 +105,7 @@ static void on_page(void *cookie, ObjectResult result, const ListPage *page) {
     }
     buf_printf(&out, "<%s" S3_XMLNS ">", root);
     xml_add_text(&out, "Name", listing->request->bucket);
-    /* The SDKs do not decode the Prefix of the first form. */
-    s3_add_name(&out, "Prefix", listing->query.prefix, listing->is_url && listing->form != FORM_V1);
+    s3_add_name(&out, "Prefix", listing->query.prefix, encodes_prefix(listing));
     add_markers(&out, listing, page);
     xml_add_u64(&out, "MaxKeys", listing->max_keys);
     if (listing->query.delimiter.len)
