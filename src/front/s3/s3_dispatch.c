@@ -1,6 +1,7 @@
 /* Leads a request to its operation: the login, CORS, the refusals of its route, then start. */
 #include "front/s3/auth/s3_body.h"
 #include "front/s3/auth/s3_login.h"
+#include "front/s3/bucket/s3_bucket_request.h"
 #include "front/s3/bucket/s3_cors.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_route.h"
@@ -68,6 +69,9 @@ static void start_operation(S3Request *request) {
     connection_wake(connection_of(request));
     if (request->access.user)
         check_access(request);
+    else if (request->method == S3_HEAD && request->key.len == 0)
+        /* SDKs learn a bucket's region from the refusal of an unsigned HeadBucket. */
+        s3_add_lasting_header(request, LIT("x-amz-bucket-region"), S3_USUAL_REGION);
     if (exchange->refusal.error != S3_OK)
         exchange_refuse(exchange, exchange->refusal);
     if (exchange_is_open(exchange) && s3_body_begin(request))

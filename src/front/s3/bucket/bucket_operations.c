@@ -40,6 +40,10 @@ const S3Operation S3_BUCKET_OPERATIONS[] = {
 
     {"GetBucketAcl", S3_GET, S3_BUCKET, "acl", .start = s3_get_bucket_acl},
     {"PutBucketAcl", S3_PUT, S3_BUCKET, "acl", .headers = "x-amz-acl", .start = s3_put_bucket_acl},
+    {"GetObjectRetention", S3_GET, S3_OBJECT, "retention", .parameters = "versionId",
+     .start = s3_get_absent_lock},
+    {"GetObjectLegalHold", S3_GET, S3_OBJECT, "legal-hold", .parameters = "versionId",
+     .start = s3_get_absent_lock},
 #define ABSENT_GET(operation, subresource, listed)                                                 \
     {operation, S3_GET, S3_BUCKET, subresource, NULL, listed, .start = s3_get_absent_feature},
 #define ABSENT_XML(operation, subresource, root, content) ABSENT_GET(#operation, subresource, NULL)

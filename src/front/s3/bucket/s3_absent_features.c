@@ -43,6 +43,16 @@ void s3_delete_absent_feature(S3Request *request) {
     s3_read_bucket(request, respond_unchanged);
 }
 
+static void respond_no_lock(S3Request *request, const BucketInfo *info) {
+    (void)info;
+    /* Clients look for this text. */
+    s3_fail(request, S3_InvalidRequest, "Bucket is missing Object Lock Configuration");
+}
+
+void s3_get_absent_lock(S3Request *request) {
+    s3_read_bucket(request, respond_no_lock);
+}
+
 static void respond_acl(S3Request *request, const BucketInfo *info) {
     (void)info;
     s3_respond_private_acl(request);

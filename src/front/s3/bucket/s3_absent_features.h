@@ -5,5 +5,7 @@
 
 void s3_get_absent_feature(S3Request *request);
 void s3_delete_absent_feature(S3Request *request);
+/* GetObjectRetention and GetObjectLegalHold. */
+void s3_get_absent_lock(S3Request *request);
 void s3_get_bucket_acl(S3Request *request);
 void s3_put_bucket_acl(S3Request *request);

@@ -23,7 +23,8 @@ bool s3_read_copy_source(S3Request *request, S3CopySource *out) {
         return false;
     }
     const size_t slash = slice_find(path, '/');
-    S3CopySource source = {request->access, slice_from_at(path, slash + 1)};
+    S3CopySource source = {request->access, slice_first(path, slash),
+                           slice_from_at(path, slash + 1)};
     if (slash == 0 || source.key.len == 0)
         return refuse(request, sent, "The copy source must name a bucket and a key: bucket/key.");
     if (!utf8_is_valid(source.key))
@@ -35,12 +36,20 @@ bool s3_read_copy_source(S3Request *request, S3CopySource *out) {
         s3_fail(request, S3_KeyTooLongError, NULL);
         return false;
     }
-    if (!s3_bucket_name(slice_first(path, slash), request->arena, &source.access.bucket)) {
+    if (!s3_bucket_name(source.bucket, request->arena, &source.access.bucket)) {
         s3_fail(request, S3_InvalidBucketName, "The bucket name of the copy source is invalid.");
         return false;
     }
     *out = source;
     return true;
+}
+
+void s3_fail_copy_source(S3Request *request, const S3CopySource *source, ObjectResult result) {
+    if (result.status == OBJECT_NOT_FOUND)
+        s3_add_error_detail(request, "Key", source->key);
+    else if (result.status == OBJECT_NO_BUCKET)
+        s3_add_error_detail(request, "BucketName", source->bucket);
+    s3_fail_with(request, result);
 }
 
 bool s3_check_copy_source(S3Request *request, const ObjectInfo *info) {

@@ -145,7 +145,7 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     Copy *copy = cookie;
     S3Request *request = copy->request;
     if (result.status != OBJECT_OK) {
-        s3_fail_with(request, result);
+        s3_fail_copy_source(request, &copy->source, result);
         return;
     }
     if (!s3_check_copy_source(request, info))
