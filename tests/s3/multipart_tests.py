@@ -5,6 +5,7 @@ import base64
 import contextlib
 import hashlib
 import http.client
+import json
 import os
 import random
 import re
@@ -246,6 +247,34 @@ def a_failed_attempt_loses_no_part_and_keeps_no_space(context):
         assert read_by_nats(servers, "k")[0].data == A
 
 
+@test(servers=(1,))
+def a_mirror_gets_no_chunks_of_failed_attempts_into_the_object(context):
+    with context.start() as servers:
+        bucket_and_follower(servers)
+        with servers.wire() as wire:
+            assert "error" not in wire.api("STREAM.CREATE.OBJ_mirror", {"name": "OBJ_mirror", "mirror": {"name": "OBJ_b12"}})
+
+        def until_mirrored():
+            until(lambda: state(servers, bucket="mirror")["last_seq"] == state(servers)["last_seq"], "the mirror")
+
+        upload = Upload(servers.client(), "k")
+        upload.send(1, A)
+        with upload.half_sent(servers, 2, B):
+            until_mirrored()
+        until_messages(servers, 2 + chunks_of(A))
+        upload.send(2, END)
+        servers[0].kill()
+        servers[0].start()
+        servers.client().put_object(Bucket="b12", Key="k", Body=b"old")
+        until_mirrored()
+        s3 = servers.client()
+        assert error_of(upload.complete, parts={1: A, 2: END}, s3=s3, IfNoneMatch="*") == "PreconditionFailed"
+        upload.complete({1: A, 2: END}, s3)
+        until_mirrored()
+        assert s3.get_object(Bucket="mirror", Key="k")["Body"].read() == A + END
+        assert "Uploads" not in s3.list_multipart_uploads(Bucket="mirror")
+
+
 @test(servers=(3,))
 def racing_requests_never_make_a_wrong_object(context):
     with context.start() as servers:
@@ -285,7 +314,7 @@ def racing_requests_never_make_a_wrong_object(context):
         until_messages(servers, messages)
 
 
-@test()
+@test(servers=(3,))
 def the_space_of_aborted_and_idle_uploads_comes_back(context):
     with context.start() as servers:
         follower = bucket_and_follower(servers)
@@ -293,6 +322,13 @@ def the_space_of_aborted_and_idle_uploads_comes_back(context):
         done = Upload(s3, "done")
         done.send(1, END)
         done.complete({1: END})
+        described = [Upload(s3, key) for key in ("described", "before a rename")]  # as a promoted mirror may have them
+        with servers.wire(follower) as wire:
+            digest = "SHA-256=" + base64.urlsafe_b64encode(hashlib.sha256(END).digest()).decode()
+            for upload, name in zip(described, ("described", "renamed"), strict=True):
+                upload.send(1, END)
+                info = {"name": name, "bucket": "b12", "nuid": upload.id, "size": len(END), "chunks": 1, "digest": digest}
+                wire.request("$O.b12.M." + base64.urlsafe_b64encode(name.encode()).decode(), json.dumps(info).encode())
         aborted, idle = Upload(s3, "aborted"), Upload(s3, "idle")
         for upload in (aborted, idle):
             upload.send(1, b"in place")
@@ -305,6 +341,7 @@ def the_space_of_aborted_and_idle_uploads_comes_back(context):
             member.start()
         servers.until_ready()
         aborted.abort(servers.client(follower))
+        assert error_of(described[0].abort, s3=servers.client(follower)) == "NoSuchUpload"
         left = " ".join(subjects(servers))
         assert idle.id in left and aborted.id not in left
 
@@ -313,9 +350,9 @@ def the_space_of_aborted_and_idle_uploads_comes_back(context):
             member.kill()
         for member in servers:
             member.start()
-        until_messages(servers, 2)
+        until_messages(servers, 6)
         assert error_of(idle.parts, s3=servers.client()) == "NoSuchUpload"
-        assert read_by_nats(servers, "done")[0].data == END
+        assert [found.data for found in read_by_nats(servers, "done", "described", "renamed")] == [END] * 3
 
 
 @test(servers=(1,))
@@ -378,6 +415,8 @@ def the_rules_for_parts_lists_and_checksums_are_those_of_s3(context):
             assert error_of(upload.send, number=number, data=END) == "InvalidArgument"
         huge = {"Content-Length": str(5 * 1024 * MIB + 1)}
         assert servers.request("PUT", upload.target(4), headers=huge).code == "EntityTooLarge"
+        unsized = servers.signed_headers("PUT", upload.target(3), END)
+        assert servers.request("PUT", upload.target(3), iter([END]), unsized, key=None).status == 200
         assert servers.request("POST", upload.target(), b"<CompleteMultipartUpload><Part>").code == "MalformedXML"
         s3.create_bucket(Bucket="other")
         for other in ({"Key": "other"}, {"Bucket": "other"}, {"UploadId": "*"}, {"UploadId": "a" * 32}):

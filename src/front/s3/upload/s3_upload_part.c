@@ -12,6 +12,7 @@ typedef struct PartRequest {
     S3Request *request;
     PartTarget target;
     PartWriter *writer;
+    uint64_t size;  /* of the body so far */
     bool has_begun; /* the writer has been ready */
     /* Of a copy. */
     S3CopySource source;
@@ -54,8 +55,17 @@ static void begin_writing(PartRequest *part, const PartWriterOps *ops) {
 
 /* ---- UploadPart ---- */
 
+static void fail_too_large(S3Request *request) {
+    s3_fail(request, S3_EntityTooLarge, "A part may have 5 GiB at most.");
+}
+
 static bool on_body(S3Request *request, ObjectChunk bytes) {
-    return part_writer_add(((PartRequest *)request->state)->writer, bytes);
+    PartRequest *part = request->state;
+    part->size += bytes.bytes.len;
+    if (part->size <= UPLOAD_PART_BYTES_MAX)
+        return part_writer_add(part->writer, bytes);
+    fail_too_large(request);
+    return false;
 }
 
 static void on_body_end(S3Request *request) {
@@ -105,10 +115,10 @@ void s3_upload_part(S3Request *request) {
         return;
     part->target.checksum_kind = s3_body_checksum(request);
     part->target.digests = s3_body_digests(request);
-    if (!request->has_length)
+    if (!request->has_length && !s3_header(request, LIT("transfer-encoding")))
         s3_fail(request, S3_MissingContentLength, NULL);
-    else if (request->length > UPLOAD_PART_BYTES_MAX)
-        s3_fail(request, S3_EntityTooLarge, "A part may have 5 GiB at most.");
+    else if (request->has_length && request->length > UPLOAD_PART_BYTES_MAX)
+        fail_too_large(request);
     else
         begin_writing(part, &writer_ops);
 }

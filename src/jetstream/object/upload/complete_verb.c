@@ -60,6 +60,7 @@ static void on_removed(UploadRequest *request, ObjectResult result) {
 static void on_committed(UploadRequest *request, ObjectResult result) {
     const Completing *completing = request->state;
     if (result.status == OBJECT_OK) {
+        request->session->state = SESSION_COMPLETED;
         request->session->head.stage = completing->stage;
         upload_remove(request, on_removed);
         return;
@@ -88,7 +89,7 @@ static const ObjectInfo *describe(UploadRequest *request, const Assembly *assemb
     ObjectInfo *info = arena_alloc(arena, sizeof *info);
     *info = (ObjectInfo){
         .name = head.key,
-        .nuid = arena_copy(arena, upload_nuid(session->stream, session->id, assembly->subject)),
+        .nuid = arena_copy(arena, assembly->nuid),
         .digest = upload_text_in(arena, &digest),
         .etag = completing->summary.etag,
         .size = completing->summary.size,
@@ -107,7 +108,7 @@ static void commit(UploadRequest *request, const Assembly *assembly) {
     Completing *completing = request->state;
     Arena *arena = request->arena;
     completing->stage =
-        assembly->subject == SUBJECT_IN_PLACE ? UPLOAD_COMPLETED : UPLOAD_COMPLETED_REWRITTEN;
+        slice_equal(assembly->nuid, session->id) ? UPLOAD_COMPLETED : UPLOAD_COMPLETED_REWRITTEN;
     TxnOp *closing = arena_alloc(arena, sizeof *closing);
     *closing =
         (TxnOp){.subject = arena_copy(arena, upload_subject(stream, session->id, SUBJECT_HEAD)),
@@ -125,7 +126,7 @@ static void commit(UploadRequest *request, const Assembly *assembly) {
 
 static void commit_line(UploadRequest *request) {
     const UploadSession *session = request->session;
-    Assembly assembly = {SUBJECT_IN_PLACE, session->line.chunks};
+    Assembly assembly = {session->id, session->line.chunks};
     Hasher *whole = upload_hasher_new(upload_line_state(session));
     ASSERT(whole); /* the parser of records has tried each state */
     hasher_result(whole, &assembly.digests);
@@ -154,7 +155,7 @@ static void assemble(UploadRequest *request) {
     UploadLine *line = &session->line;
     const Completion *list = &((const Completing *)request->state)->list;
     const uint32_t placed = line->placed;
-    const bool keeps_line = upload_line_can_grow(line) && list->part_count >= placed &&
+    const bool keeps_line = upload_line_is_usable(session) && list->part_count >= placed &&
                             (placed == 0 || list->parts[placed - 1].number == placed);
     const bool needs_next =
         keeps_line && list->part_count > placed && list->parts[placed].number == placed + 1;
@@ -169,7 +170,7 @@ static void assemble(UploadRequest *request) {
         if (needs_next)
             part_copy_place(session);
         else
-            part_copy_assemble(session, list, keeps_line ? SUBJECT_IN_PLACE : SUBJECT_REWRITTEN);
+            part_copy_assemble(session, list, keeps_line);
     }
     line->is_copy_awaited = line->copy != NULL;
 }

@@ -10,7 +10,8 @@ struct PartCopy {
     UploadSession *session;
     ObjectAccess access;
     Buf bucket;
-    UploadSubject target;
+    Buf nuid;
+    bool appends;
     uint64_t chunks_before;
     ChunkWriter *writer;
     ChunkWalk walk; /* of numbers[next - 1] */
@@ -125,12 +126,12 @@ static void on_written(void *cookie, ObjectResult result) {
 
 /* ---- the copy ---- */
 
-static PartCopy *copy_new(UploadSession *session, size_t count, UploadSubject target) {
+static PartCopy *copy_new(UploadSession *session, size_t count, bool appends) {
     Stream *stream = session->stream;
     PartCopy *copy = mem_zalloc(sizeof *copy + count * sizeof copy->numbers[0]);
     copy->session = session;
     copy->count = count;
-    copy->target = target;
+    copy->appends = appends;
     copy->wait.done = on_ready;
     link_init(&copy->wait.link);
     buf_append(&copy->bucket, object_store_bucket(stream));
@@ -144,7 +145,7 @@ static void begin(PartCopy *copy, uint32_t claimed_number) {
     UploadSession *session = copy->session;
     Stream *stream = session->stream;
     UploadLine *line = &session->line;
-    const bool appends = copy->target == SUBJECT_IN_PLACE;
+    const bool appends = copy->appends;
 
     upload_line_claim(session, rand_u64(&stream->group.home->rand) | 1, claimed_number);
     line->copy = copy;
@@ -154,9 +155,13 @@ static void begin(PartCopy *copy, uint32_t claimed_number) {
     ASSERT(whole); /* the parser of records has tried each state */
     copy->chunks_before = appends ? line->chunks : 0;
 
+    /* Never the nuid of an earlier rewrite: a mirror may still have its chunks. */
+    buf_append(&copy->nuid, session->id);
+    if (!appends)
+        buf_printf(&copy->nuid, "%016llx", (unsigned long long)line->claim.attempt);
     Buf prefix = {0};
     upload_write_prefix_write(&prefix, session->id, line->claim.attempt, true);
-    const ChunkTarget target = {.nuid = upload_nuid(stream, session->id, copy->target),
+    const ChunkTarget target = {.nuid = buf_slice(&copy->nuid),
                                 .chunks_before = copy->chunks_before,
                                 .verb = &UPLOAD_WRITE_VERB,
                                 .verb_prefix = buf_slice(&prefix),
@@ -167,17 +172,23 @@ static void begin(PartCopy *copy, uint32_t claimed_number) {
 }
 
 void part_copy_place(UploadSession *session) {
-    PartCopy *copy = copy_new(session, 1, SUBJECT_IN_PLACE);
+    PartCopy *copy = copy_new(session, 1, true);
     copy->numbers[0] = session->line.placed + 1;
     begin(copy, copy->numbers[0]);
 }
 
-void part_copy_assemble(UploadSession *session, const Completion *list, UploadSubject target) {
-    PartCopy *copy = copy_new(session, list->part_count, target);
+void part_copy_assemble(UploadSession *session, const Completion *list, bool appends) {
+    PartCopy *copy = copy_new(session, list->part_count, appends);
     for (size_t i = 0; i < list->part_count; i++)
         copy->numbers[i] = list->parts[i].number;
-    copy->next = target == SUBJECT_IN_PLACE ? session->line.placed : 0;
+    copy->next = appends ? session->line.placed : 0;
     begin(copy, 0);
+}
+
+void part_copy_discard(const PartCopy *copy) {
+    Stream *stream = copy->session->stream;
+    if (!copy->appends)
+        upload_discard(stream, upload_chunk_subject(stream, buf_slice(&copy->nuid)));
 }
 
 void part_copy_free(PartCopy *copy) {
@@ -188,6 +199,7 @@ void part_copy_free(PartCopy *copy) {
     chunk_writer_free(copy->writer);
     upload_call_done(&copy->record);
     buf_done(&copy->bucket);
+    buf_done(&copy->nuid);
     mem_free(copy);
 }
 
@@ -215,7 +227,7 @@ bool part_copy_assembles(const PartCopy *copy, const Completion *list) {
 
 void part_copy_result(const PartCopy *copy, Assembly *out) {
     ASSERT(copy->is_done);
-    out->subject = copy->target;
+    out->nuid = buf_slice(&copy->nuid);
     out->chunks = copy->chunks_before + chunk_writer_chunks(copy->writer);
     hasher_result(chunk_writer_hasher(copy->writer, 0), &out->digests);
 }

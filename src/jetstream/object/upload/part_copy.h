@@ -12,8 +12,11 @@ typedef struct PartCopy PartCopy;
 /* Brings the staged part placed + 1 into place, records it and releases the claim. */
 void part_copy_place(UploadSession *session);
 /* Puts the chunks of the listed parts on one subject, without records, and wakes the session when
- * it is done. target SUBJECT_IN_PLACE: the list begins with the parts that are there. */
-void part_copy_assemble(UploadSession *session, const Completion *list, UploadSubject target);
+ * it is done. appends: the list begins with the parts in place, and the others follow them. Else
+ * all are rewritten on a new subject. */
+void part_copy_assemble(UploadSession *session, const Completion *list, bool appends);
+/* Purges what it has written on a subject of its own. */
+void part_copy_discard(const PartCopy *copy);
 /* NULL-safe. */
 void part_copy_free(PartCopy *copy);
 
@@ -24,10 +27,10 @@ bool part_copy_assembles(const PartCopy *copy, const Completion *list);
 
 /* The chunks of a whole object. */
 typedef struct Assembly {
-    UploadSubject subject;
+    Slice nuid;
     uint64_t chunks;
     Digests digests; /* SHA-256 */
 } Assembly;
 
-/* Of one that is done. */
+/* Of one that is done. The nuid lives as long as the copy. */
 void part_copy_result(const PartCopy *copy, Assembly *out);

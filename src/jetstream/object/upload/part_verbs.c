@@ -155,6 +155,7 @@ static bool find_chunks(const UploadSession *session, UploadPart *part, TxnOp *o
     stream_subject_state(stream, subject, &stored);
     if (stored.count != before.chunks_before + part->chunks)
         return false;
+    part->follows_deletion = is_in_place && session->line.may_have_deleted;
     part->first_seq = part->last_seq = 0;
     if (part->chunks) {
         part->first_seq = before.seq_before ? upload_next_chunk(stream, subject, before.seq_before)

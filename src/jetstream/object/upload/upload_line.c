@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/consumer/consumer_set.h"
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/upload/upload_session.h"
 #include "jetstream/stream/object/chunk_publish.h"
@@ -19,6 +20,7 @@ void upload_line_put(UploadSession *session, const UploadPart *part) {
     UploadPart *old = map64_put(&session->parts, part->number, copy);
     line->in_place += upload_part_is_in_place(part);
     line->in_place -= old && upload_part_is_in_place(old);
+    line->may_have_deleted |= part->follows_deletion;
     mem_free(old);
     if (part->number <= line->placed) {
         line->placed = 0;
@@ -33,8 +35,23 @@ void upload_line_put(UploadSession *session, const UploadPart *part) {
     }
 }
 
+/* No record tells of a deletion behind the last part in place, so any gap there counts as one. */
+void upload_line_on_loaded(UploadSession *session) {
+    const Stream *stream = session->stream;
+    const uint64_t seq = session->line.last_seq ? session->line.last_seq : session->head_seq;
+    session->line.may_have_deleted |=
+        msg_index_count_from(stream->index, seq + 1) != stream->state.last_seq - seq;
+}
+
 bool upload_line_can_grow(const UploadLine *line) {
-    return line->state == LINE_GOOD && line->in_place == line->placed;
+    return !line->is_broken && line->in_place == line->placed;
+}
+
+bool upload_line_is_usable(const UploadSession *session) {
+    Stream *stream = session->stream;
+    return upload_line_can_grow(&session->line) &&
+           !(session->line.may_have_deleted &&
+             consumer_set_wants(stream->serving, upload_chunk_subject(stream, session->id)));
 }
 
 bool upload_line_is_free(const UploadLine *line) {
@@ -60,6 +77,8 @@ void upload_line_release(UploadSession *session) {
     UploadLine *line = &session->line;
     if (!line->claim.attempt)
         return;
+    if (line->copy && session->state == SESSION_OPEN) /* else an object may have its chunks */
+        part_copy_discard(line->copy);
     part_copy_free(line->copy);
     line->copy = NULL;
     line->claim = (Claim){0};
@@ -77,11 +96,6 @@ static bool is_silent(const UploadSession *session) {
 
 /* ---- what claims have left ---- */
 
-static bool has_chunks_in_flight(const UploadSession *session, UploadSubject which) {
-    return chunk_publish_in_flight(session->stream,
-                                   upload_subject(session->stream, session->id, which)) > 0;
-}
-
 /* Returns the last chunk whose removal it has proposed, or 0. */
 static uint64_t delete_tail(UploadSession *session) {
     Stream *stream = session->stream;
@@ -94,7 +108,7 @@ static uint64_t delete_tail(UploadSession *session) {
 
     if (seq ? stream->config->deny_delete
             : stored.count != line->chunks || (stored.count && stored.last_seq != line->last_seq)) {
-        line->state = LINE_BROKEN;
+        line->is_broken = true;
         return 0;
     }
     for (unsigned n = 0; seq && n < DELETES_PER_STEP; n++) {
@@ -109,24 +123,17 @@ static uint64_t delete_tail(UploadSession *session) {
 static bool remove_leftovers(UploadSession *session) {
     Stream *stream = session->stream;
     UploadLine *line = &session->line;
-    if (upload_session_awaits_entries(session) || has_chunks_in_flight(session, SUBJECT_IN_PLACE) ||
-        has_chunks_in_flight(session, SUBJECT_REWRITTEN))
+    if (upload_session_awaits_entries(session) ||
+        chunk_publish_in_flight(stream, upload_chunk_subject(stream, session->id)))
         return false;
     if (line->removed_seq && msg_index_get(stream->index, line->removed_seq))
-        line->state = LINE_FROZEN;
-    line->removed_seq = 0;
-    if (line->state == LINE_FROZEN || upload_is_read_only(stream))
-        return true;
-
-    const SubjectState rewritten = upload_subject_state(stream, session->id, SUBJECT_REWRITTEN);
-    if (rewritten.count) {
-        line->removed_seq = rewritten.last_seq;
-        upload_discard(stream, upload_subject(stream, session->id, SUBJECT_REWRITTEN));
-    } else if (upload_line_can_grow(line)) {
-        line->removed_seq = delete_tail(session);
-    }
-    if (line->removed_seq)
+        line->is_broken = true; /* the log has refused it */
+    line->removed_seq =
+        upload_line_can_grow(line) && !upload_is_read_only(stream) ? delete_tail(session) : 0;
+    if (line->removed_seq) {
+        line->may_have_deleted = true;
         upload_session_await_entries(session);
+    }
     return !line->removed_seq;
 }
 

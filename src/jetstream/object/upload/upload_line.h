@@ -10,12 +10,6 @@
 
 typedef struct UploadSession UploadSession;
 
-typedef enum LineState {
-    LINE_GOOD,
-    LINE_BROKEN, /* chunks or records are missing, or chunks may not be deleted: parts are staged */
-    LINE_FROZEN, /* likewise, and the log has refused a removal */
-} LineState;
-
 typedef struct Claim {
     uint64_t attempt; /* 0: nobody holds it */
     uint32_t number;  /* of the part; 0: a completion holds it */
@@ -24,7 +18,9 @@ typedef struct Claim {
 } Claim;
 
 typedef struct UploadLine {
-    LineState state;
+    /* Chunks or records are missing, or chunks cannot be deleted: further parts are staged. */
+    bool is_broken;
+    bool may_have_deleted;     /* chunks from its subject */
     uint32_t placed;           /* the parts from 1 up to it are in place */
     uint64_t chunks, last_seq; /* of those */
     uint32_t in_place;         /* more than placed if an earlier part has been replaced */
@@ -41,8 +37,13 @@ typedef struct UploadLine {
 
 /* Notes a part that is recorded, in place of an earlier one of that number. */
 void upload_line_put(UploadSession *session, const UploadPart *part);
+/* All its records are put. */
+void upload_line_on_loaded(UploadSession *session);
 /* Part placed + 1 can be written in place. */
 bool upload_line_can_grow(const UploadLine *line);
+/* The parts in place can become the beginning of the object. Not if a mirror, which does not follow
+ * deletes, may have other chunks among them. */
+bool upload_line_is_usable(const UploadSession *session);
 /* Nobody holds the claim, and nothing is left of the last one. */
 bool upload_line_is_free(const UploadLine *line);
 /* The state of the SHA-256 behind the parts in place; empty if there are none. */

@@ -2,7 +2,7 @@
  *
  *   head:  version | stage | key | checksum name | is composite | headers | metadata | tags
  *   part:  version | number | attempt | size | chunks | first seq | last seq | MD5 |
- *          checksum name | checksum | state of the SHA-256
+ *          checksum name | checksum | state of the SHA-256 | follows a deletion
  *   pairs: count | of each: name | value */
 #include "jetstream/object/upload/upload_record.h"
 
@@ -165,23 +165,26 @@ void upload_part_write(Buf *out, const UploadPart *part) {
     packed_write_slice(out, slice_from(part->md5, UPLOAD_MD5_LEN));
     part_checksum_write(out, &part->checksum);
     packed_write_slice(out, upload_part_state(part));
+    packed_write_u64(out, part->follows_deletion);
 }
 
 Status upload_part_parse(Slice bytes, UploadPart *out_part) {
     UploadPart part = {0};
     Slice state;
+    uint64_t follows_deletion;
     if (!read_version(&bytes) || !upload_number_read(&bytes, &part.number) ||
         !packed_read_u64(&bytes, &part.attempt) || !packed_read_u64(&bytes, &part.size) ||
         !packed_read_u64(&bytes, &part.chunks) || !packed_read_u64(&bytes, &part.first_seq) ||
         !packed_read_u64(&bytes, &part.last_seq) || !upload_md5_read(&bytes, part.md5) ||
         !part_checksum_read(&bytes, &part.checksum) || !packed_read_slice(&bytes, &state) ||
-        state.len > UPLOAD_STATE_LEN_MAX || part.size > UPLOAD_PART_BYTES_MAX ||
-        part.chunks > part.size)
+        !packed_read_u64(&bytes, &follows_deletion) || state.len > UPLOAD_STATE_LEN_MAX ||
+        part.size > UPLOAD_PART_BYTES_MAX || part.chunks > part.size)
         return ERR_CORRUPT;
     Hasher *whole = upload_hasher_new(state);
     if (!whole)
         return ERR_CORRUPT;
     hasher_free(whole);
+    part.follows_deletion = follows_deletion != 0;
     part.state_len = (uint8_t)state.len;
     memcpy(part.state, state.ptr, state.len);
     *out_part = part;

@@ -20,7 +20,7 @@ enum {
 typedef enum UploadStage {
     UPLOAD_OPEN = 0,
     UPLOAD_COMPLETED = 1,           /* the object has the chunks of the nuid <id> */
-    UPLOAD_COMPLETED_REWRITTEN = 2, /* it has those of <id>c */
+    UPLOAD_COMPLETED_REWRITTEN = 2, /* it has those of <id><attempt> */
     UPLOAD_STAGES,
 } UploadStage;
 
@@ -50,7 +50,8 @@ typedef struct UploadPart {
      * staged on the nuid <id>.<attempt>. */
     uint8_t state_len;
     char state[UPLOAD_STATE_LEN_MAX];
-    int64_t time_ns; /* of the message; not in the record */
+    bool follows_deletion; /* chunks before its own may have been deleted from the subject */
+    int64_t time_ns;       /* of the message; not in the record */
 } UploadPart;
 
 static inline bool upload_part_is_in_place(const UploadPart *part) {

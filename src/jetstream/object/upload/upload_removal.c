@@ -2,18 +2,10 @@
 
 #include "base/log.h"
 
-static bool is_kept(const UploadSession *session, UploadSubject which) {
-    const UploadStage stage = session->head.stage;
-    /* Without a readable head, only the sweep of pieces can tell whether an object has them. */
-    if (which == SUBJECT_IN_PLACE)
-        return stage != UPLOAD_OPEN && stage != UPLOAD_COMPLETED_REWRITTEN;
-    return which == SUBJECT_REWRITTEN && stage != UPLOAD_OPEN && stage != UPLOAD_COMPLETED;
-}
-
 static void purge_next(UploadRequest *request, ObjectResult result) {
     UploadSession *session = request->session;
     UploadRemoval *removal = &session->removal;
-    while (removal->next < UPLOAD_SUBJECTS && is_kept(session, removal->next))
+    if (removal->next == SUBJECT_IN_PLACE && removal->keeps_line)
         removal->next++;
     if (result.status != OBJECT_OK || removal->next == UPLOAD_SUBJECTS) {
         session->state = SESSION_STALE;
@@ -25,12 +17,16 @@ static void purge_next(UploadRequest *request, ObjectResult result) {
                        filter, 0);
 }
 
-void upload_remove(UploadRequest *request, RequestThen *then) {
+static void begin(UploadRequest *request, bool keeps_line, RequestThen *then) {
     UploadSession *session = request->session;
-    session->state = SESSION_REMOVING;
-    session->removal = (UploadRemoval){.then = then};
     upload_line_release(session);
+    session->state = SESSION_REMOVING;
+    session->removal = (UploadRemoval){.keeps_line = keeps_line, .then = then};
     purge_next(request, (ObjectResult){OBJECT_OK});
+}
+
+void upload_remove(UploadRequest *request, RequestThen *then) {
+    begin(request, request->session->head.stage == UPLOAD_COMPLETED, then);
 }
 
 /* ---- abort ---- */
@@ -68,12 +64,13 @@ static void on_expired(UploadRequest *request, ObjectResult result) {
     upload_request_answer(request, UPLOAD_DONE, (Slice){0});
 }
 
+/* The chunks in place are left to the sweep of pieces, which first reads all descriptions. */
 static void attempt_expire(UploadRequest *request) {
     UploadSession *session = request->session;
     if (session->state == SESSION_COMPLETED ||
         (session->state != SESSION_ABSENT && !session->line.claim.attempt &&
          upload_is_abandoned(session->stream, session->id)))
-        upload_remove(request, on_expired);
+        begin(request, true, on_expired);
     else
         upload_request_answer(request, UPLOAD_DONE, (Slice){0});
 }

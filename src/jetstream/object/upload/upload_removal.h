@@ -3,6 +3,6 @@
 
 #include "jetstream/object/upload/upload_session.h"
 
-/* Steps of request: purges the messages of its upload, but for the chunks that are or may be those
- * of an object. The head goes last, so a removal that breaks off can be repeated. */
+/* Steps of request: purges the messages of its upload, but for the chunks of the object that
+ * it has made. The head goes last, so a removal that breaks off can be repeated. */
 void upload_remove(UploadRequest *request, RequestThen *then);

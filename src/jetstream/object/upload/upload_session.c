@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/message/messages.h"
 #include "jetstream/stream/object/object_state.h"
 
 enum {
@@ -129,13 +130,14 @@ static void take_record(RecordWalk *walk, uint64_t seq, const StoredMsg *msg) {
         part.time_ns = msg->time_ns;
         upload_line_put(session, &part);
     } else { /* its chunks may lie anywhere */
-        session->line.state = LINE_BROKEN;
+        session->line.is_broken = true;
     }
 }
 
 static void on_loaded(RecordWalk *walk, Status status) {
     UploadSession *session = CONTAINER_OF(walk, UploadSession, load);
     record_walk_done(walk);
+    upload_line_on_loaded(session);
     if (status != OK)
         session->state = SESSION_STALE;
     else if (session->head.stage == UPLOAD_STAGES)
@@ -145,6 +147,30 @@ static void on_loaded(RecordWalk *walk, Status status) {
     for (Link *link; status == ERR_IO && (link = list_pop_front(&session->requests));)
         upload_request_fail(CONTAINER_OF(link, UploadRequest, link), UPLOAD_DISK_FAILS);
     upload_session_wake(session);
+}
+
+/* A mirror may have missed the head that closed the upload, and been promoted since. */
+static void take_description(RecordWalk *walk, uint64_t seq, const StoredMsg *msg) {
+    UploadSession *session = CONTAINER_OF(walk, UploadSession, load);
+    ObjectInfo info;
+    if (msg && object_info_parse_brief(msg->payload, home_of(session)->turn, &info) == OK &&
+        slice_starts_with(info.nuid, session->id))
+        session->head.stage =
+            info.nuid.len == session->id.len ? UPLOAD_COMPLETED : UPLOAD_COMPLETED_REWRITTEN;
+}
+
+static void on_records_read(RecordWalk *walk, Status status) {
+    UploadSession *session = CONTAINER_OF(walk, UploadSession, load);
+    Stream *stream = session->stream;
+    if (status != OK || session->head.stage != UPLOAD_OPEN || !session->head.key.len) {
+        on_loaded(walk, status);
+        return;
+    }
+    record_walk_done(walk);
+    uint64_t *seq = mem_alloc(sizeof *seq);
+    *seq = stream_last_of(stream, object_store_find(stream, session->head.key));
+    *walk = (RecordWalk){.take = take_description, .end = on_loaded};
+    record_walk_begin(walk, stream, seq, *seq ? 1 : 0);
 }
 
 static uint64_t stored_head_seq(const UploadSession *session) {
@@ -162,7 +188,7 @@ static void load(UploadSession *session) {
     const size_t count = stream_last_per_subject(session->stream, &(Filters){&filter, 1}, 0, &seqs);
     seqs = mem_realloc(seqs, (count + 1) * sizeof *seqs);
     seqs[count] = session->head_seq;
-    session->load = (RecordWalk){.take = take_record, .end = on_loaded};
+    session->load = (RecordWalk){.take = take_record, .end = on_records_read};
     record_walk_begin(&session->load, session->stream, seqs, count + 1);
 }
 

@@ -33,6 +33,7 @@ typedef void RequestThen(UploadRequest *request, ObjectResult result);
 /* upload_removal.c */
 typedef struct UploadRemoval {
     UploadSubject next;
+    bool keeps_line;
     RequestThen *then;
 } UploadRemoval;
 

@@ -23,7 +23,7 @@ static Slice join(Stream *stream, const char *before, Slice id, const char *afte
     return upload_text_in(turn_of(stream), &text);
 }
 
-static Slice chunk_subject(Stream *stream, Slice nuid) {
+Slice upload_chunk_subject(Stream *stream, Slice nuid) {
     return object_chunk_subject(turn_of(stream), object_store_bucket(stream), nuid);
 }
 
@@ -33,19 +33,14 @@ static Slice staged_nuid(Stream *stream, Slice id, uint64_t attempt) {
     return upload_text_in(turn_of(stream), &nuid);
 }
 
-Slice upload_nuid(Stream *stream, Slice id, UploadSubject which) {
-    return join(stream, "", id, which == SUBJECT_REWRITTEN ? "c" : "");
-}
-
 Slice upload_subject(Stream *stream, Slice id, UploadSubject which) {
     if (which == SUBJECT_HEAD || which == SUBJECT_PARTS)
         return join(stream, UPLOAD_SUBJECT_PREFIX, id, which == SUBJECT_PARTS ? ".*" : "");
-    return chunk_subject(stream, which == SUBJECT_STAGED ? join(stream, "", id, ".*")
-                                                         : upload_nuid(stream, id, which));
+    return upload_chunk_subject(stream, which == SUBJECT_STAGED ? join(stream, "", id, ".*") : id);
 }
 
 Slice upload_staged_subject(Stream *stream, Slice id, uint64_t attempt) {
-    return chunk_subject(stream, staged_nuid(stream, id, attempt));
+    return upload_chunk_subject(stream, staged_nuid(stream, id, attempt));
 }
 
 Slice upload_record_subject(Stream *stream, Slice id, uint32_t number) {
@@ -55,8 +50,7 @@ Slice upload_record_subject(Stream *stream, Slice id, uint32_t number) {
 }
 
 Slice upload_part_nuid(Stream *stream, Slice id, const UploadPart *part) {
-    return upload_part_is_in_place(part) ? upload_nuid(stream, id, SUBJECT_IN_PLACE)
-                                         : staged_nuid(stream, id, part->attempt);
+    return upload_part_is_in_place(part) ? id : staged_nuid(stream, id, part->attempt);
 }
 
 Slice upload_id_of(Slice subject) {
@@ -84,7 +78,8 @@ bool upload_part_is_whole(Stream *stream, Slice id, const UploadPart *part) {
     if (part->chunks == 0)
         return true;
     uint64_t seq = part->first_seq;
-    if (!upload_is_chunk(stream, chunk_subject(stream, upload_part_nuid(stream, id, part)), seq))
+    if (!upload_is_chunk(stream, upload_chunk_subject(stream, upload_part_nuid(stream, id, part)),
+                         seq))
         return false;
     for (uint64_t count = 1; seq && !stream_is_damaged(stream, seq); count++) {
         if (count == part->chunks)

@@ -8,11 +8,10 @@
 
 /* In the order of their removal: after each step, what is left is a valid upload. */
 typedef enum UploadSubject {
-    SUBJECT_PARTS,     /* $HW.U.<id>.*, the records of the parts */
-    SUBJECT_STAGED,    /* $O.<bucket>.C.<id>.* */
-    SUBJECT_IN_PLACE,  /* $O.<bucket>.C.<id> */
-    SUBJECT_REWRITTEN, /* $O.<bucket>.C.<id>c */
-    SUBJECT_HEAD,      /* $HW.U.<id> */
+    SUBJECT_PARTS,    /* $HW.U.<id>.*, the records of the parts */
+    SUBJECT_STAGED,   /* $O.<bucket>.C.<id>.* */
+    SUBJECT_IN_PLACE, /* $O.<bucket>.C.<id> */
+    SUBJECT_HEAD,     /* $HW.U.<id> */
     UPLOAD_SUBJECTS,
 } UploadSubject;
 
@@ -23,8 +22,7 @@ Slice upload_text_in(Arena *arena, Buf *text);
 Slice upload_subject(Stream *stream, Slice id, UploadSubject which);
 Slice upload_staged_subject(Stream *stream, Slice id, uint64_t attempt);
 Slice upload_record_subject(Stream *stream, Slice id, uint32_t number);
-/* which: SUBJECT_IN_PLACE or SUBJECT_REWRITTEN. */
-Slice upload_nuid(Stream *stream, Slice id, UploadSubject which);
+Slice upload_chunk_subject(Stream *stream, Slice nuid);
 /* Where the chunks of a part are. */
 Slice upload_part_nuid(Stream *stream, Slice id, const UploadPart *part);
 /* The id in the subject of a head. */

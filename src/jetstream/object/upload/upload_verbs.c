@@ -123,7 +123,8 @@ static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *message
     const size_t all =
         stream_last_per_subject(stream, &(Filters){&UPLOAD_HEADS_FILTER, 1}, 0, &seqs);
     size_t len = 0;
-    for (size_t i = 0; i < all && !list->next_seq; i++) {
+    /* A mirror keeps the records of uploads that have ended. */
+    for (size_t i = 0; i < all && !list->next_seq && !stream->config->has_mirror; i++) {
         if (len == UPLOADS_PER_ANSWER)
             list->next_seq = seqs[len - 1];
         else if (seqs[i] > after_seq)
