@@ -53,6 +53,7 @@ foreach name : [
   'trace_context_fuzz',
   'transform_fuzz',
   'txn_step_fuzz',
+  'upload_record_fuzz',
   'url_fuzz',
   'websocket_fuzz',
 ]
