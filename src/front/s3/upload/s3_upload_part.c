@@ -153,7 +153,7 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     PartRequest *part = cookie;
     S3Request *request = part->request;
     if (result.status != OBJECT_OK && result.status != OBJECT_BAD_RANGE) {
-        s3_fail_with(request, result);
+        s3_fail_copy_source(request, &part->source, result);
     } else if (!s3_check_copy_source(request, info)) {
         return;
     } else if (result.status != OBJECT_OK ||
