@@ -24,6 +24,7 @@ SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "20000"))
 FUZZ_SECONDS = int(os.environ.get("FUZZ_SECONDS", "8"))
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits, where five minutes must do
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
+ASAN_S3_FILES = "api auth bucket http listing multipart read write"
 TOTALS = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", re.M)
 
 
@@ -426,10 +427,16 @@ def suites(context: Context) -> None:
     _client_suites(context, "suites")
 
 
-def _sanitized(context: Context, step: str, build: Build, options: Sequence[str]) -> None:
+def _sanitized(
+    context: Context, step: str, build: Build, options: Sequence[str], s3_files: str
+) -> None:
+    binary = ["--binary", str(build.folder / SERVER)]
     meson(context, step, build, options, SANITIZE)
-    words = [PYTHON, "tests/blackbox/run.py", "--tolerant", "--binary", str(build.folder / SERVER)]
+    words = [PYTHON, "tests/blackbox/run.py", "--tolerant", *binary]
     runner(context, f"{step} blackbox", words, SANITIZE)
+    files = [f"--file={name}_tests" for name in s3_files.split()]
+    words = [PYTHON, "tests/s3/run.py", "--servers=1", *files, *binary]
+    runner(context, f"{step} s3", words, SANITIZE)
 
 
 def asan(context: Context) -> None:
@@ -441,13 +448,13 @@ def asan(context: Context) -> None:
     seeds = _seeds(build, {name: [(1, count)] for name, count in ASAN_SEEDS.items()})
     no_leaks = SANITIZE["ASAN_OPTIONS"].replace("detect_leaks=1", "detect_leaks=0")
     commands(context, "asan", seeds, {**SANITIZE, "ASAN_OPTIONS": no_leaks})
-    _sanitized(context, "asan", build, ["--no-suite", "sim"])
+    _sanitized(context, "asan", build, ["--no-suite", "sim"], ASAN_S3_FILES)
 
 
 def tsan(context: Context) -> None:
     build = context.builds.tsan
     if build.make(SERVER, *build.tests(lambda suites: "threads" in suites)):
-        _sanitized(context, "tsan", build, ["--suite", "threads"])
+        _sanitized(context, "tsan", build, ["--suite", "threads"], "write read")
 
 
 def _fuzzer(build: Build, name: str) -> list[str]:
