@@ -540,3 +540,21 @@ def the_example_resumes_an_upload_from_a_restored_backup(context):
         assert output_of(sys.executable, example, "video.mp4", "b12", "video.mp4") == shown[1]
         found = read_by_nats(servers, "video.mp4")[0]
         assert (found.data == data, found.info.nuid) == (True, upload.id)
+
+
+@test(servers=(1,))
+def the_parts_of_an_upload_whose_first_record_was_purged_are_swept(context):
+    with context.start() as servers:
+        bucket_and_follower(servers)
+        orphan = Upload(servers.client(), "orphan")
+        orphan.send(1, b"in place")
+        orphan.send(1, b"staged")
+        with servers.wire() as wire:
+            assert wire.api("STREAM.PURGE.OBJ_b12", {"seq": 2})["purged"] == 1
+            wire.request("$O.b12.C.not.a-chunk", b"stays")
+        assert error_of(orphan.abort) == "NoSuchUpload"
+        servers.cluster.room += ', upload_timeout: "1s"'
+        servers[0].kill()
+        servers[0].start()
+        servers.until_ready()
+        until(lambda: subjects(servers) == {"$O.b12.C.not.a-chunk": 1}, lambda: subjects(servers))

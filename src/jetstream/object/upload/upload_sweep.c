@@ -8,7 +8,7 @@
 
 typedef struct UploadSweep {
     ObjectState state;
-    uint64_t *heads; /* their sequences; NULL: no sweep is under way */
+    uint64_t *records; /* the sequences of heads and parts; NULL: no sweep is under way */
     size_t len, at;
     Buf bucket;
     ObjectAccess access;
@@ -21,14 +21,21 @@ static void stop(ObjectState *state) {
     task_cancel(&sweep->task);
     upload_call_done(&sweep->call);
     buf_done(&sweep->bucket);
-    mem_free(sweep->heads);
-    sweep->heads = NULL;
+    mem_free(sweep->records);
+    sweep->records = NULL;
 }
 
 /* A second message on the subject of a head says that the upload is completed. */
 static bool is_due(Stream *stream, Slice id) {
     return upload_subject_state(stream, id, SUBJECT_HEAD).count > 1 ||
            upload_is_abandoned(stream, id);
+}
+
+/* name: "<id>" or "<id>.<number>". */
+static bool is_orphaned_part(Stream *stream, Slice name) {
+    const Slice id = slice_first(name, UPLOAD_ID_LEN);
+    return name.len > id.len && upload_id_is_valid(id) &&
+           upload_subject_state(stream, id, SUBJECT_HEAD).count == 0;
 }
 
 static void look_at_next(Task *task) {
@@ -39,8 +46,12 @@ static void look_at_next(Task *task) {
         stop(&sweep->state);
         return;
     }
-    if (stream_subject_of(stream, sweep->heads[sweep->at++], &subject) == OK)
-        id = arena_copy(stream->group.home->turn, upload_id_of(subject));
+    if (stream_subject_of(stream, sweep->records[sweep->at++], &subject) == OK) {
+        subject = arena_copy(stream->group.home->turn, subject);
+        id = upload_id_of(subject);
+    }
+    if (is_orphaned_part(stream, id))
+        upload_purge(stream, subject, 0);
     if (!upload_id_is_valid(id) || !is_due(stream, id)) {
         worker_run_next_turn(stream->group.home, task);
         return;
@@ -64,10 +75,10 @@ static void init(ObjectState *state) {
 void upload_sweep(Stream *stream) {
     static const ObjectStateOps ops = {.size = sizeof(UploadSweep), .init = init, .stop = stop};
     UploadSweep *sweep = object_state_get(stream, &ops);
-    if (sweep->heads || upload_is_read_only(stream))
+    if (sweep->records || upload_is_read_only(stream))
         return;
-    sweep->len =
-        stream_last_per_subject(stream, &(Filters){&UPLOAD_HEADS_FILTER, 1}, 0, &sweep->heads);
+    sweep->len = stream_last_per_subject(stream, &(Filters){&LIT(UPLOAD_SUBJECT_PREFIX ">"), 1}, 0,
+                                         &sweep->records);
     sweep->at = 0;
     if (sweep->len == 0) {
         stop(&sweep->state);

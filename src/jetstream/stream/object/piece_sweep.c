@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/object/upload/upload_sweep.h"
+#include "jetstream/stream/object/chunk_publish.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/json.h"
@@ -35,6 +36,8 @@ struct Sweep {
     size_t len, at;
     Map64 named;  /* hash of a nuid -> the sequence of its description */
     Map64 shared; /* for PieceSweep */
+    Map64 coming; /* hashes of the nuids in descriptions that were proposed during the sweep */
+    uint64_t awaited_index; /* entries up to it may name other nuids; 0: it is not known yet */
     bool has_markers;
     UnnamedPieces young, old;
 };
@@ -69,6 +72,7 @@ static void sweep_free(Stream *stream) {
     task_cancel(&sweep->task);
     timer_cancel(stream->group.home, &sweep->timer);
     map64_done(&sweep->named);
+    map64_done(&sweep->coming);
     map64_done(&sweep->shared);
     buf_done(&sweep->names);
     buf_done(&sweep->pieces);
@@ -166,6 +170,32 @@ static void on_fetched(Wait *wait, WaitEnd end) {
     worker_run_next_turn(sweep->stream->group.home, &sweep->task);
 }
 
+void piece_sweep_note_description(Stream *stream, Slice json) {
+    struct Sweep *sweep = stream->parts->piece_sweep.sweep;
+    ObjectMeta object;
+    if (!sweep)
+        return;
+    if (object_meta_parse(json, stream->group.home->turn, &object) != OK)
+        sweep->awaited_index = 0;
+    else if (!object.deleted)
+        map64_put(&sweep->coming, hash_slice(object.nuid), stream);
+}
+
+/* Entries that are held have no index yet. */
+static void await_entries(struct Sweep *sweep) {
+    const JournalGroup *group = &sweep->stream->group;
+    if (!sweep->awaited_index && !group->held)
+        sweep->awaited_index = group->index_last;
+}
+
+/* Each description in flight has been noted. */
+static bool knows_coming_names(struct Sweep *sweep) {
+    const JournalGroup *group = &sweep->stream->group;
+    await_entries(sweep);
+    return !group->in_flight ||
+           (sweep->awaited_index && group->index_applied >= sweep->awaited_index);
+}
+
 /* ---- what is not ---- */
 
 /* The nuids of a multipart upload begin with its id, and it has a record while it is open. */
@@ -178,6 +208,12 @@ static bool is_of_multipart_upload(Stream *stream, Slice nuid) {
     return stream_last_of(stream, slice_from(subject, len)) != 0;
 }
 
+/* One token, or "<id>.<attempt>" of a staged part. */
+static bool is_nuid(Slice name) {
+    const size_t dot = slice_find(name, '.');
+    return dot == name.len || dot == MULTIPART_ID_LEN;
+}
+
 static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
     Pieces pieces = upload_stored_pieces(stream, subject);
     counts->uploads++;
@@ -185,25 +221,26 @@ static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
     counts->bytes += pieces.bytes;
 }
 
-/* All names are known. False: old pieces must wait, as what is in flight may add to them or name
- * them. */
+/* All names are known. False: old pieces must wait, as what is in flight may name them. */
 static bool sweep_pieces(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
-    const bool is_quiet = stream->group.in_flight == 0;
+    const bool may_purge = knows_coming_names(sweep);
     uint64_t seqs[LOOKS_PER_TURN];
     size_t len = walk_on(stream, &sweep->pieces, &sweep->pieces_at, seqs);
     for (size_t i = 0; i < len && seqs[i] <= sweep->last_seq; i++) {
         Slice subject;
         if (!msg_index_get(stream->index, seqs[i]) ||
             stream_subject_of(stream, seqs[i], &subject) != OK ||
+            !is_nuid(slice_from_at(subject, sweep->pieces.len - 1)) ||
             map64_get(&sweep->named, hash_slice(slice_from_at(subject, sweep->pieces.len - 1))))
             continue;
         subject = arena_copy(stream->group.home->turn, subject);
+        const Slice nuid = slice_from_at(subject, sweep->pieces.len - 1);
         if (!is_older(stream, seqs[i], piece_sweep_timeout_ns(stream)) ||
-            is_of_multipart_upload(stream, slice_from_at(subject, sweep->pieces.len - 1)) ||
-            object_chunks_are_used(stream, subject)) {
+            is_of_multipart_upload(stream, nuid) || map64_get(&sweep->coming, hash_slice(nuid)) ||
+            chunk_publish_in_flight(stream, subject) || object_chunks_are_used(stream, subject)) {
             count_upload(stream, subject, &sweep->young);
-        } else if (is_quiet) {
+        } else if (may_purge) {
             count_upload(stream, subject, &sweep->old);
             upload_purge(stream, subject, 0);
         } else {
@@ -280,10 +317,11 @@ static void begin(Stream *stream) {
     sweep->names_at = sweep->pieces_at = 1;
     sweep->last_seq = stream->state.last_seq;
     sweep->wait.done = on_fetched;
+    await_entries(sweep);
     task_init(&sweep->task, run_some);
     timer_init(&sweep->timer, on_retry);
     object_subject_write(&sweep->names, bucket, OBJECT_META, LIT(">"));
-    object_subject_write(&sweep->pieces, bucket, OBJECT_CHUNK, LIT("*"));
+    object_subject_write(&sweep->pieces, bucket, OBJECT_CHUNK, LIT(">"));
     worker_run_next_turn(stream->group.home, &sweep->task);
 }
 

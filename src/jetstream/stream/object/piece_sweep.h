@@ -4,8 +4,8 @@
  * deletes through S3 have left, after an hour.
  *
  * A sweep walks the messages a slice a turn. It reads all descriptions, from the disk too, before
- * it looks at pieces. It removes nothing when a description cannot be read, or while anything is on
- * its way to the stream. */
+ * it looks at pieces. It removes nothing when a description cannot be read, and spares pieces that
+ * an entry in flight adds to or names. */
 #pragma once
 
 #include "io/timer.h"
@@ -29,6 +29,8 @@ void piece_sweep_init(Stream *stream);
 /* A started stream: of an object store it is looked at from then on. */
 void piece_sweep_start(Stream *stream);
 void piece_sweep_done(Stream *stream);
+/* A description has been proposed. */
+void piece_sweep_note_description(Stream *stream, Slice json);
 /* upload_timeout. */
 int64_t piece_sweep_timeout_ns(const Stream *stream);
 /* A sweep has found several descriptions of the pieces on subject, as a rename that broke off

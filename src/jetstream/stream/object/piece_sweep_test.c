@@ -177,6 +177,44 @@ static void many_uploads_are_swept_in_slices(void **state) {
     stream_free(stream);
 }
 
+/* What is in flight stays so. */
+static void fire_timer(void) {
+    Timer *timer = world_timer();
+    timer_cancel(script.worker, timer);
+    timer->fire(timer);
+}
+
+static void a_bucket_that_is_never_idle_is_swept(void **state) {
+    (void)state;
+    for (unsigned is_named_early = 0; is_named_early < 2; is_named_early++) {
+        Stream *stream = world_stream(OBJECTS "}");
+        put(stream, "$O.b.C.broken", "x");
+        put(stream, "$O.b.C.slow", "x");
+        put(stream, "$O.b.C.named", "x");
+        world.wall_ns += 100 * hour_ns;
+        if (!is_named_early)
+            fire_timer();
+        world_publish(stream, "$O.b.M.name", NULL, LIT("{\"nuid\":\"named\"}"), "");
+        if (is_named_early)
+            fire_timer();
+        world_publish(stream, "$O.b.C.slow", NULL, LIT("y"), "");
+        for (unsigned round = 0; round < 9 && stream->parts->piece_sweep.sweep; round++) {
+            while (world_run_ready())
+                continue;
+            world_flush(stream);
+            world_publish(stream, "$O.b.C.busy", NULL, LIT("z"), "");
+            if (stream->parts->piece_sweep.sweep)
+                fire_timer();
+        }
+        assert_null(stream->parts->piece_sweep.sweep);
+        world_flush(stream);
+        assert_int_equal(count(stream, "$O.b.C.broken"), 0);
+        assert_int_equal(count(stream, "$O.b.C.slow"), 2);
+        assert_int_equal(count(stream, "$O.b.C.named"), 1);
+        stream_free(stream);
+    }
+}
+
 static void release(Stream *stream, const char *nuid) {
     object_chunks_release(stream, slice_of_text(nuid));
     world_flush(stream);
@@ -319,6 +357,7 @@ int main(void) {
         TEST(an_upload_that_goes_on_after_the_sweep_is_refused),
         TEST(descriptions_of_whole_objects_are_taken),
         TEST(many_uploads_are_swept_in_slices),
+        TEST(a_bucket_that_is_never_idle_is_swept),
         TEST(released_pieces_go_with_their_last_pin),
         TEST(pieces_stay_for_the_description_of_a_rename),
         TEST(a_sweep_finds_what_an_old_rename_has_left),

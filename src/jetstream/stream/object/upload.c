@@ -5,6 +5,7 @@
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/stream_propose.h"
 #include "proto/subject.h"
 
@@ -122,6 +123,8 @@ Pieces upload_stored_pieces(Stream *stream, Slice subject) {
 }
 
 static void note_message(Stream *stream, const Record *message, int sign) {
+    if (sign > 0 && object_subject_is(message->subject, object_store_bucket(stream), OBJECT_META))
+        piece_sweep_note_description(stream, message->payload);
     if (message->type != RECORD_PUBLISH ||
         !object_subject_is(message->subject, object_store_bucket(stream), OBJECT_CHUNK))
         return;
