@@ -14,15 +14,16 @@
 #include "front/s3/s3_service.h"
 #include "front/s3/s3_target.h"
 #include "io/clock.h"
+#include "jetstream/object/object_memory.h"
 #include "proto/json.h"
 #include "tls/tls_codec.h"
 
 enum {
     /* Of output: above it, s3_send says false and the next request waits. */
-    CONGESTED_BYTES = 512 * 1024,
+    CONGESTED_BYTES = OBJECT_NARROW_BYTES / 2,
     /* A body with a length is read in pieces of this size, which the operation can keep without a
      * copy. A slow client's piece is handed on incomplete after PIECE_WAIT_NS. */
-    PIECE_BYTES = 512 * 1024,
+    PIECE_BYTES = OBJECT_NARROW_BYTES,
     PIECE_WAIT_NS = NS_PER_S,
     /* What is left of a body at its response is read and dropped. Above this size the connection
      * then closes: when the body ends, after LINGER_NS of silence, or after the stall timeout. Many
@@ -122,6 +123,7 @@ static void end_request(Connection *connection) {
         log_request(exchange, operation);
     connection->base.request = NULL;
     buf_done(&exchange->collected);
+    object_memory_give(POOL_DOCUMENTS, exchange->document_bytes);
     buf_done(&exchange->headers);
     buf_done(&exchange->lasting_headers);
     buf_done(&exchange->error_xml);
@@ -232,7 +234,7 @@ static void close_after_output(Connection *connection) {
     Conn *conn = &connection->base.conn;
     if (!conn_is_open(conn))
         return;
-    conn->write_deadline_ns *= 1 + conn->pending_bytes / (CONGESTED_BYTES / 4);
+    conn->write_deadline_ns *= 1 + conn->pending_bytes / CONGESTED_BYTES;
     conn_close_after_flush(conn);
 }
 

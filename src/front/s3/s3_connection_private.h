@@ -40,6 +40,7 @@ typedef struct Exchange {
     /* For s3_read_xml: these come instead of the operation's on_body and on_body_end. */
     const S3RequestOps *collector;
     Buf collected;
+    size_t document_bytes; /* of POOL_DOCUMENTS; they stand for the parsed document too */
     void (*on_xml)(S3Request *request, const struct XmlElement *root);
 
     ResponseState response;

@@ -2,17 +2,26 @@
 #include "front/s3/auth/s3_body.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_xml.h"
+#include "jetstream/object/object_memory.h"
 
 static void refuse_length(S3Request *request) {
     s3_fail(request, S3_MaxMessageLengthExceeded, "The XML is longer than 4 MiB.");
 }
 
 static bool on_body(S3Request *request, ObjectChunk chunk) {
-    Buf *document = &exchange_of(request)->collected;
-    if (chunk.bytes.len > S3_XML_BYTES_MAX - document->len)
+    Exchange *exchange = exchange_of(request);
+    const size_t len = exchange->collected.len + chunk.bytes.len;
+    const size_t counted = len > OBJECT_NARROW_BYTES ? chunk.bytes.len : 0;
+
+    if (len > S3_XML_BYTES_MAX) {
         refuse_length(request);
-    else
-        buf_append(document, chunk.bytes);
+    } else if (counted && object_memory_is_short(POOL_DOCUMENTS)) {
+        s3_fail(request, S3_SlowDown, "The server is receiving too many large XML bodies.");
+    } else {
+        buf_append(&exchange->collected, chunk.bytes);
+        object_memory_take(POOL_DOCUMENTS, counted);
+        exchange->document_bytes += counted;
+    }
     return true;
 }
 

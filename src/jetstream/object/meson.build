@@ -5,6 +5,7 @@ jetstream_sources += files(
   'object_call.c',
   'object_dispatch.c',
   'object_info.c',
+  'object_memory.c',
   'object_remote.c',
   'object_store.c',
   'object_wire.c',

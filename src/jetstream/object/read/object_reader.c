@@ -6,6 +6,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/object/object_memory.h"
 #include "jetstream/object/read/read_verbs.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "proto/bucket.h"
@@ -45,6 +46,8 @@ struct ObjectReader {
     VEC(ObjectChunk) queue;
     size_t delivered;      /* chunks of queue */
     uint64_t queued_bytes; /* of the others */
+    size_t window;         /* the most that the last call has asked for */
+    size_t taken_bytes;    /* of POOL_READS */
 
     uint64_t id;
     ObjectCall pin;
@@ -130,7 +133,34 @@ static void stop_fetching(ObjectReader *reader, ObjectResult result) {
 
 /* ---- the bytes ---- */
 
+/* A chunk keeps all of its owner in memory. */
+static void count_memory(ObjectReader *reader) {
+    const ObjectChunk *queue = reader->queue.at;
+    size_t bytes = reader->call.open ? reader->window : 0;
+
+    for (size_t i = reader->delivered; i < reader->queue.len; i++)
+        if (i == reader->delivered || queue[i].owner != queue[i - 1].owner)
+            bytes += shared_len(queue[i].owner);
+    object_memory_give(POOL_READS, reader->taken_bytes);
+    object_memory_take(POOL_READS, bytes);
+    reader->taken_bytes = bytes;
+}
+
+/* Ends body with the window, and frees it. wanted: no more bytes can come. */
+static void ask(ObjectReader *reader, const ObjectVerb *verb, Buf *body, uint64_t wanted) {
+    const size_t window =
+        object_memory_is_short(POOL_READS) ? OBJECT_NARROW_BYTES : READ_ANSWER_BYTES_MAX;
+
+    reader->window = wanted < window ? (size_t)wanted : window;
+    packed_write_u64(body, reader->window);
+    object_call_send(&reader->call, &reader->access, verb,
+                     &(ObjectMessage){.body = buf_slice(body)});
+    buf_done(body);
+    count_memory(reader);
+}
+
 static void reader_free(ObjectReader *reader) {
+    object_memory_give(POOL_READS, reader->taken_bytes);
     for (size_t i = reader->delivered; i < reader->queue.len; i++)
         shared_unref(reader->queue.at[i].owner);
     vec_done(&reader->queue);
@@ -175,16 +205,15 @@ static bool take_bytes(ObjectReader *reader, Slice body, const ObjectMessage *an
 
 static void read_ahead(ObjectReader *reader) {
     if (reader->state != READER_FETCHING || reader->call.open ||
-        reader->queued_bytes > READ_AHEAD_BYTES)
+        reader->queued_bytes > READ_AHEAD_BYTES ||
+        (reader->is_paused && object_memory_is_short(POOL_READS)))
         return;
     Buf body = {0};
     packed_write_slice(&body, reader->info.nuid);
     chunk_cursor_write(&body, &reader->cursor);
     packed_write_u64(&body, reader->offset);
     packed_write_u64(&body, reader->left);
-    object_call_send(&reader->call, &reader->access, &OBJECT_READ_VERB,
-                     &(ObjectMessage){.body = buf_slice(&body)});
-    buf_done(&body);
+    ask(reader, &OBJECT_READ_VERB, &body, reader->left);
 }
 
 static void pump(ObjectReader *reader) {
@@ -197,6 +226,7 @@ static void pump(ObjectReader *reader) {
         if (!leave_callback(reader))
             return;
     }
+    count_memory(reader);
     read_ahead(reader);
     if (reader->state == READER_FETCHED && reader->queued_bytes == 0) {
         reader->state = READER_ENDED;
@@ -262,9 +292,8 @@ static void send_open(ObjectReader *reader, Slice name) {
     packed_write_u64(&body, reader->range.kind);
     packed_write_u64(&body, reader->range.offset);
     packed_write_u64(&body, reader->range.length);
-    object_call_send(&reader->call, &reader->access, &OBJECT_OPEN_VERB,
-                     &(ObjectMessage){.body = buf_slice(&body)});
-    buf_done(&body);
+    ask(reader, &OBJECT_OPEN_VERB, &body,
+        reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length);
 }
 
 /* The name becomes a token of the subjects whose permissions are checked. */

@@ -5,6 +5,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
+#include "jetstream/object/object_memory.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/read/object_reader.h"
 #include "jetstream/object/write/object_limits.h"
@@ -13,7 +14,8 @@
 
 enum {
     ANSWER_CHUNKS_MAX = 512,
-    /* A reference keeps a whole block of the log in memory. Beyond this, an answer copies. */
+    /* A reference keeps a whole block of the log in memory. Beyond this, or beyond its own size if
+     * that is narrow, an answer copies. */
     ANSWER_HELD_BYTES_MAX = 4 * 1024 * 1024,
     /* Of descriptions for one open, each of which was cold or was replaced meanwhile. */
     LOOKUPS_MAX = 16,
@@ -30,6 +32,7 @@ struct Reading {
     Buf body; /* of the answer, up to its cursor */
     VEC(ObjectChunk) chunks;
     size_t held_bytes;
+    uint64_t window;
 
     /* Of an open. The slice lies in its request. */
     Slice name;
@@ -104,12 +107,18 @@ static Reading *reading_new(ApiCall *call, Stream *stream) {
     return reading;
 }
 
+static bool read_window(Reading *reading, Slice *from) {
+    return packed_read_u64(from, &reading->window) && reading->window <= READ_ANSWER_BYTES_MAX;
+}
+
 static bool take(ChunkWalk *walk, Slice bytes, Shared *owner) {
     Reading *reading = CONTAINER_OF(walk, Reading, walk);
     const size_t count = reading->chunks.len;
+    const uint64_t held_max =
+        reading->window > OBJECT_NARROW_BYTES ? ANSWER_HELD_BYTES_MAX : reading->window;
     if (count && reading->chunks.at[count - 1].owner == owner) {
         shared_ref(owner);
-    } else if (reading->held_bytes <= ANSWER_HELD_BYTES_MAX) {
+    } else if (reading->held_bytes + shared_len(owner) <= held_max) {
         reading->held_bytes += shared_len(shared_ref(owner));
     } else {
         owner = shared_new(bytes.len);
@@ -121,7 +130,7 @@ static bool take(ChunkWalk *walk, Slice bytes, Shared *owner) {
 
 static void begin_walk(Reading *reading, Slice nuid, uint64_t offset, uint64_t length) {
     chunk_walk_init(&reading->walk, reading->stream, object_store_token(reading->stream), nuid,
-                    offset, length < READ_ANSWER_BYTES_MAX ? length : READ_ANSWER_BYTES_MAX);
+                    offset, length < reading->window ? length : reading->window);
 }
 
 /* WALK_DONE: the answer is full. WALK_PAUSED, WALK_FETCHING: reading waits. */
@@ -234,7 +243,7 @@ static void run_open(ApiCall *call, Stream *stream, const ObjectMessage *request
     if (!packed_read_u64(&body, &reading->reader_id) || !packed_read_slice(&body, &reading->name) ||
         !packed_read_u64(&body, &kind) || kind > RANGE_PART ||
         !packed_read_u64(&body, &reading->range.offset) ||
-        !packed_read_u64(&body, &reading->range.length)) {
+        !packed_read_u64(&body, &reading->range.length) || !read_window(reading, &body)) {
         fail(reading, MALFORMED);
         return;
     }
@@ -269,7 +278,8 @@ static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *request
     ChunkCursor cursor;
     uint64_t offset, length;
     if (!packed_read_slice(&body, &nuid) || !chunk_cursor_read(&body, &cursor) ||
-        !packed_read_u64(&body, &offset) || !packed_read_u64(&body, &length)) {
+        !packed_read_u64(&body, &offset) || !packed_read_u64(&body, &length) ||
+        !read_window(reading, &body)) {
         fail(reading, MALFORMED);
         return;
     }

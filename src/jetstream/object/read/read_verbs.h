@@ -1,14 +1,14 @@
 /* The calls between an ObjectReader and the replicas of its bucket. Their bodies are packed:
  *
- *   verb   request                                     answer
- *   open   reader | name | kind | offset | length      seq | time_ns | description | cursor
- *   read   nuid | cursor | offset | length             cursor
+ *   verb   request                                           answer
+ *   open   reader | name | kind | offset | length | window   seq | time_ns | description | cursor
+ *   read   nuid | cursor | offset | length | window          cursor
  *   pin    reader | nuid | duration_ms (0: unpin)
  *
  *   cursor: last_seq | count | seq | offset
  *
- * The chunks of an answer are the next bytes of the range, and its cursor stands behind them. An
- * open of a link, or of a range that the object lacks, has only the description. */
+ * The chunks of an answer are the next bytes of the range, window at most, and its cursor stands
+ * behind them. An open of a link, or of a range that the object lacks, has only the description. */
 #pragma once
 
 #include "jetstream/object/object_call.h"

@@ -2,14 +2,12 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "io/atomic_count.h"
 #include "io/clock.h"
+#include "jetstream/object/object_memory.h"
 #include "jetstream/object/upload/upload_call.h"
 #include "jetstream/object/write/chunk_writer.h"
 
 enum {
-    /* Of all parts that wait on this server: beyond it they are not read. */
-    WAITING_BYTES_MAX = 80 * 1024 * 1024,
     /* A part that is received, or not read any more, is staged at the first answer after this.
      * Clients give up on a connection that is silent for about 10 s. */
     WAIT_MS = 3000,
@@ -48,8 +46,6 @@ struct PartWriter {
     uint64_t last_input_ns;
 };
 
-static AtomicCount waiting_bytes;
-
 static Worker *home_of(const PartWriter *writer) {
     return writer->access->js->home;
 }
@@ -75,7 +71,7 @@ static void keep(PartWriter *writer, Slice bytes) {
     while (bytes.len) {
         if (!has_blocks(writer) || writer->last_len == OBJECT_CHUNK_BYTES) {
             vec_push(&writer->blocks, shared_new(OBJECT_CHUNK_BYTES));
-            atomic_count_add(&waiting_bytes, OBJECT_CHUNK_BYTES);
+            object_memory_take(POOL_WAITING_PARTS, OBJECT_CHUNK_BYTES);
             writer->last_len = 0;
         }
         const Slice piece = slice_first(bytes, OBJECT_CHUNK_BYTES - writer->last_len);
@@ -88,12 +84,12 @@ static void keep(PartWriter *writer, Slice bytes) {
 
 static void drop_block(PartWriter *writer) {
     shared_unref(writer->blocks.at[writer->next_block++]);
-    atomic_count_sub(&waiting_bytes, OBJECT_CHUNK_BYTES);
+    object_memory_give(POOL_WAITING_PARTS, OBJECT_CHUNK_BYTES);
 }
 
 static bool takes_more(const PartWriter *writer) {
     if (writer->state == WRITER_WAITING)
-        return atomic_count_get(&waiting_bytes) < WAITING_BYTES_MAX;
+        return !object_memory_is_short(POOL_WAITING_PARTS);
     return writer->state == WRITER_WRITING && !writer->is_chunk_writer_full;
 }
 

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "io/chore.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/object/object_memory.h"
 
 enum {
     /* Writes that are not both stored and hashed yet. At this many, the owner is told to wait. */
@@ -58,6 +59,7 @@ static void write_free(Write *write) {
         return;
     for (size_t i = 0; i < write->count; i++)
         shared_unref(write->chunks[i].owner);
+    object_memory_give(POOL_WRITES, write->count * OBJECT_CHUNK_BYTES);
     buf_done(&write->reason);
     mem_free(write);
 }
@@ -88,6 +90,10 @@ static void end(ChunkWriter *writer, ObjectResult result) {
     writer->ops->on_end(writer->cookie, result);
 }
 
+static bool has_room(const ChunkWriter *writer) {
+    return writer->sent_count < (object_memory_is_short(POOL_WRITES) ? 1 : WRITES_IN_FLIGHT_MAX);
+}
+
 /* Results count in the order of the writes: those behind a failed one are only out of place. */
 static void pump(ChunkWriter *writer) {
     LIST_FOR_EACH(link, &writer->sent) {
@@ -104,7 +110,7 @@ static void pump(ChunkWriter *writer) {
     }
     if (writer->state == WRITER_FINISHING && writer->sent_count == 0) {
         end(writer, (ObjectResult){OBJECT_OK});
-    } else if (writer->state == WRITER_FULL && writer->sent_count < WRITES_IN_FLIGHT_MAX) {
+    } else if (writer->state == WRITER_FULL && has_room(writer)) {
         writer->state = WRITER_TAKING;
         writer->ops->on_drained(writer->cookie);
     }
@@ -175,7 +181,10 @@ static void add_chunk(ChunkWriter *writer, ObjectChunk chunk) {
         *writer->filling = (Write){.writer = writer, .call.done = on_answer};
     }
     writer->filling->chunks[writer->filling->count++] = chunk;
-    if (writer->filling->count == CHUNKS_PER_WRITE)
+    object_memory_take(POOL_WRITES, OBJECT_CHUNK_BYTES);
+    if (writer->filling->count == CHUNKS_PER_WRITE ||
+        (writer->filling->count * OBJECT_CHUNK_BYTES >= OBJECT_NARROW_BYTES &&
+         object_memory_is_short(POOL_WRITES)))
         send_write(writer);
 }
 
@@ -206,7 +215,7 @@ bool chunk_writer_add(ChunkWriter *writer, ObjectChunk bytes) {
         if (writer->partial_len == OBJECT_CHUNK_BYTES)
             add_partial(writer);
     }
-    if (writer->sent_count >= WRITES_IN_FLIGHT_MAX)
+    if (!has_room(writer))
         writer->state = WRITER_FULL;
     return writer->state == WRITER_TAKING;
 }

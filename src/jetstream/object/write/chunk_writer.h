@@ -1,6 +1,6 @@
 /* ChunkWriter: cuts bytes into chunks, hashes them, and streams them to the bucket's leader, with
- * about 4 MiB in flight. It checks no permission. Its owner may free it in its callbacks, which
- * never come inside a call of this header. */
+ * up to 4 MiB in flight (object_memory.h). It checks no permission. Its owner may free it in its
+ * callbacks, which never come inside a call of this header. */
 #pragma once
 
 #include "jetstream/object/object_call.h"
