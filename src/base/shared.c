@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/shared_holder.h"
 
 struct Shared {
     _Atomic(uint32_t) refs;
@@ -112,4 +113,10 @@ bool shared_holds(Shared *shared, Slice part) {
             return true;
     }
     return false;
+}
+
+Shared *shared_holder(Shared *shared, Slice part) {
+    while (shared_len(shared) && shared_holds(under_of(shared), part))
+        shared = under_of(shared);
+    return shared;
 }

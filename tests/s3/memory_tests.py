@@ -11,7 +11,7 @@ from deployments import ACCOUNTS, MIB, USER, Skip
 from run import test
 from server import HANG_S
 
-CLIENTS, PEAK_BYTES_MAX = 200, 300 * 1000 * 1000
+CHUNK, CLIENTS, PEAK_BYTES_MAX = 128 * 1024, 200, 300 * 1000 * 1000
 
 
 @contextlib.contextmanager
@@ -41,16 +41,20 @@ def assert_peak_is_low(server, after):
 
 @test(servers=(1,))
 def many_writers_stalled_readers_and_large_documents_share_the_memory(context):
-    body = random.Random(0).randbytes(3 * MIB)
-    with context.start(conf=f"{ACCOUNTS}no_auth_user: {USER}\nworkers: 2\n", jetstream="max_file: 4GB, dedup: false") as servers:
+    noise = random.Random(0).randbytes(CHUNK - 8)
+
+    def body_of(number):
+        return b"".join(b"%4d%4d" % (number, chunk) + noise for chunk in range(24))
+
+    with context.start(conf=f"{ACCOUNTS}no_auth_user: {USER}\nworkers: 2\n") as servers:
         server, s3 = servers[0], servers.client()
         if re.search(rb"__[at]san_init", Path(context.binary).read_bytes()):
             raise Skip("a sanitizer has memory of its own")
         s3.create_bucket(Bucket="b12")
 
         def put(number, connection):
-            connection.sendall(head("PUT", f"/b12/{number}", len(body)))
-            connection.sendall(body)
+            body = body_of(number)
+            connection.sendall(head("PUT", f"/b12/{number}", len(body)) + body)
             return status_of(connection)
 
         with crowd(server) as connections, ThreadPoolExecutor(CLIENTS) as pool:
@@ -61,8 +65,16 @@ def many_writers_stalled_readers_and_large_documents_share_the_memory(context):
             for number, connection in enumerate(connections):
                 connection.sendall(head("GET", f"/b12/{number}", 0))
             assert set(map(status_of, connections)) == {200}
-            assert s3.get_object(Bucket="b12", Key="7")["Body"].read() == body
+            assert s3.get_object(Bucket="b12", Key="7")["Body"].read() == body_of(7)
         assert_peak_is_low(server, "stalled GETs")
+
+        def copy(number):
+            response = servers.request("PUT", f"/b12/copy-{number}", b"", {"x-amz-copy-source": f"b12/{number}"})
+            return response.status, response.code
+
+        with ThreadPoolExecutor(CLIENTS) as pool:
+            assert set(pool.map(copy, range(CLIENTS))) == {(200, "")}
+        assert_peak_is_low(server, "copies")
 
         document = b"<Tagging>" + b"<TagSet></TagSet></Tagging>".rjust(4 * MIB - 9)
         with crowd(server) as connections:

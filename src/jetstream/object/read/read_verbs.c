@@ -11,6 +11,7 @@
 #include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "store/log/scattered_reads.h"
 
 enum {
     ANSWER_CHUNKS_MAX = 512,
@@ -111,11 +112,15 @@ static bool read_window(Reading *reading, Slice *from) {
     return packed_read_u64(from, &reading->window) && reading->window <= READ_ANSWER_BYTES_MAX;
 }
 
+/* Then the log reads no further either: that would take megabytes for each reader. */
+static bool is_narrow(const Reading *reading) {
+    return reading->window <= OBJECT_NARROW_BYTES;
+}
+
 static bool take(ChunkWalk *walk, Slice bytes, Shared *owner) {
     Reading *reading = CONTAINER_OF(walk, Reading, walk);
     const size_t count = reading->chunks.len;
-    const uint64_t held_max =
-        reading->window > OBJECT_NARROW_BYTES ? ANSWER_HELD_BYTES_MAX : reading->window;
+    const uint64_t held_max = is_narrow(reading) ? reading->window : ANSWER_HELD_BYTES_MAX;
     if (count && reading->chunks.at[count - 1].owner == owner) {
         shared_ref(owner);
     } else if (reading->held_bytes + shared_len(owner) <= held_max) {
@@ -135,7 +140,11 @@ static void begin_walk(Reading *reading, Slice nuid, uint64_t offset, uint64_t l
 
 /* WALK_DONE: the answer is full. WALK_PAUSED, WALK_FETCHING: reading waits. */
 static WalkEnd gather(Reading *reading) {
+    LogReader *log = journal_reader(reading->stream->js->journal);
+
+    log_reader_set_scattered(log, is_narrow(reading));
     const WalkEnd end = chunk_walk_run(&reading->walk, take, &reading->wait);
+    log_reader_set_scattered(log, false);
     if (end != WALK_PAUSED)
         return end;
     if (reading->chunks.len == ANSWER_CHUNKS_MAX)

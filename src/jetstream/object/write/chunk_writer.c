@@ -200,7 +200,9 @@ bool chunk_writer_add(ChunkWriter *writer, ObjectChunk bytes) {
     if (writer->state == WRITER_ENDED)
         return false;
     ASSERT(writer->state == WRITER_TAKING || writer->state == WRITER_FULL);
-    const bool may_share = bytes.owner && shared_len(bytes.owner) <= SHARED_BYTES_MAX;
+    const size_t shared_max =
+        object_memory_is_short(POOL_WRITES) ? OBJECT_NARROW_BYTES : SHARED_BYTES_MAX;
+    const bool may_share = bytes.owner && shared_len(bytes.owner) <= shared_max;
 
     for (Slice rest = bytes.bytes, piece; rest.len; rest = slice_from_at(rest, piece.len)) {
         piece = slice_first(rest, OBJECT_CHUNK_BYTES - writer->partial_len);

@@ -1,5 +1,6 @@
 #include "jetstream/stream/object/chunk_walk.h"
 
+#include "base/shared_holder.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/expired.h"
@@ -147,7 +148,7 @@ static Step read_chunk(ChunkWalk *walk, uint64_t next_seq, ChunkTake *take, Wait
     if (rest.len == 0) {
         skip(walk, next_seq, msg.payload.len);
     } else {
-        goes_on = take(walk, wanted, msg.owner);
+        goes_on = take(walk, wanted, shared_holder(msg.owner, wanted));
         walk->offset += wanted.len;
         walk->left -= wanted.len;
         if (wanted.len == rest.len)
