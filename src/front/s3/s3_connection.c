@@ -81,7 +81,7 @@ static void begin_request(Connection *connection) {
     worker_spend(home, REQUEST_COST);
 
     S3Head head;
-    S3Refusal refusal = s3_parser_end_head(&connection->parser, arena, &head);
+    S3Fault refusal = s3_parser_end_head(&connection->parser, arena, &head);
     request->method = head.method;
     if (refusal.error == S3_OK)
         refusal = s3_target_parse(request, &head, request->options->domain);
@@ -95,7 +95,7 @@ static void begin_request(Connection *connection) {
     if (refusal.error == S3_OK)
         exchange_dispatch(exchange);
     else
-        exchange_refuse(exchange, refusal);
+        (void)s3_passes(&exchange->request, refusal);
 }
 
 /* Without the query, which may hold a signature. */
@@ -218,10 +218,10 @@ static void end_body(Exchange *exchange) {
 }
 
 static void give_up_request(Connection *connection, S3Error error) {
-    const S3Refusal refusal = {.error = error};
+    const S3Fault refusal = {.error = error};
     s3_parser_fail(&connection->parser, refusal);
     if (current_exchange(connection))
-        exchange_refuse(current_exchange(connection), refusal);
+        (void)s3_passes(&current_exchange(connection)->request, refusal);
     else
         begin_request(connection);
 }
@@ -451,8 +451,7 @@ void s3_connection_close_when_idle(S3Connection *connection) {
 }
 
 void s3_connection_refuse(S3Connection *connection, S3Error error, const char *message) {
-    CONTAINER_OF(connection, Connection, base)->refusal =
-        (S3Refusal){error, slice_of_text(message)};
+    CONTAINER_OF(connection, Connection, base)->refusal = s3_fault(error, message);
 }
 
 void s3_connection_close(S3Connection *connection) {

@@ -31,7 +31,7 @@ typedef struct Exchange {
 
     /* The login or CORS is at work. An error waits for both, so that it has the CORS headers. */
     bool is_dispatching;
-    S3Refusal refusal;     /* of the route; told after the login */
+    S3Fault refusal;       /* of the route; told after the login */
     bool is_other_service; /* STS or IAM, whose clients expect another form of error */
 
     BodyState body;
@@ -59,7 +59,7 @@ typedef struct Connection {
     Timer timer;
     Task task;
     uint64_t since_ns; /* without a request: when it became idle, or the head began */
-    S3Refusal refusal; /* of s3_connection_refuse */
+    S3Fault refusal;   /* of s3_connection_refuse */
     bool is_last;      /* it closes after the request that has begun */
     bool has_input_ended;
 } Connection;
@@ -88,7 +88,6 @@ void exchange_dispatch(Exchange *exchange);
 void exchange_end_dispatch(Exchange *exchange);
 
 /* s3_response.c */
-void exchange_refuse(Exchange *exchange, S3Refusal refusal);
 void exchange_send_continue(Exchange *exchange);
 /* In RESPONSE_FAILED. */
 void exchange_send_error(Exchange *exchange);

@@ -73,7 +73,7 @@ static void start_operation(S3Request *request) {
         /* SDKs learn a bucket's region from the refusal of an unsigned HeadBucket. */
         s3_add_lasting_header(request, LIT("x-amz-bucket-region"), S3_USUAL_REGION);
     if (exchange->refusal.error != S3_OK)
-        exchange_refuse(exchange, exchange->refusal);
+        (void)s3_passes(&exchange->request, exchange->refusal);
     if (exchange_is_open(exchange) && s3_body_begin(request))
         request->operation->start(request);
 }

@@ -11,13 +11,6 @@ typedef enum S3Error {
     S3_ERRORS,
 } S3Error;
 
-/* Why a request is not served. Zeroed: it is. */
-typedef struct S3Refusal {
-    S3Error error;
-    Slice
-        text; /* the message, or empty for the usual one; for NotImplemented, the feature's name */
-} S3Refusal;
-
 /* "NoSuchKey" */
 const char *s3_error_code(S3Error error);
 unsigned s3_error_status(S3Error error);

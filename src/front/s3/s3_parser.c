@@ -5,15 +5,15 @@
 
 /* Callbacks of llhttp. They ignore the trailers of a chunked body. */
 
-static int stop(S3Parser *parser, S3Error error, Slice text) {
-    parser->refusal = (S3Refusal){error, text};
+static int stop(S3Parser *parser, S3Error error, const char *message) {
+    parser->refusal = s3_fault(error, message);
     return HPE_USER;
 }
 
 static int on_url(llhttp_t *llhttp, const char *at, size_t len) {
     S3Parser *parser = llhttp->data;
     if (parser->text.len + len > S3_URL_BYTES_MAX)
-        return stop(parser, S3_InvalidURI, LIT("The URL is longer than 16 KiB."));
+        return stop(parser, S3_InvalidURI, "The URL is longer than 16 KiB.");
     buf_append_bytes(&parser->text, at, len);
     return HPE_OK;
 }
@@ -25,13 +25,13 @@ static int on_name(llhttp_t *llhttp, const char *at, size_t len) {
     if (!parser->is_in_name) {
         if (parser->fields.len == S3_HEADERS_MAX)
             return stop(parser, S3_RequestHeaderSectionTooLarge,
-                        LIT("The request has more than 256 headers."));
+                        "The request has more than 256 headers.");
         vec_push(&parser->fields, (S3ParsedField){.name_at = parser->text.len});
         parser->is_in_name = true;
     }
     /* llhttp 8 allows spaces, and a proxy may read such a name as another header. */
     if (slice_find(slice_from(at, len), ' ') < len)
-        return stop(parser, S3_BadRequest, LIT("The name of a header contains a space."));
+        return stop(parser, S3_BadRequest, "The name of a header contains a space.");
     char *name = buf_reserve(&parser->text, len);
     for (size_t i = 0; i < len; i++)
         name[i] = ascii_lower(at[i]);
@@ -90,7 +90,7 @@ void s3_parser_done(S3Parser *parser) {
     vec_done(&parser->fields);
 }
 
-void s3_parser_fail(S3Parser *parser, S3Refusal refusal) {
+void s3_parser_fail(S3Parser *parser, S3Fault refusal) {
     parser->state = PARSER_FAILED;
     parser->payload_left = 0;
     if (parser->refusal.error == S3_OK)
@@ -118,10 +118,10 @@ static bool run(S3Parser *parser, Slice *input) {
     if (result == HPE_PAUSED)
         return true;
     if (result != HPE_OK)
-        s3_parser_fail(parser, (S3Refusal){S3_BadRequest, LIT("The request is not valid HTTP/1.")});
+        s3_parser_fail(parser, (S3Fault){S3_BadRequest, "The request is not valid HTTP/1."});
     else if (parser->framing_bytes == S3_HEAD_BYTES_MAX)
-        s3_parser_fail(parser, (S3Refusal){S3_RequestHeaderSectionTooLarge,
-                                           LIT("The URL and headers are longer than 32 KiB.")});
+        s3_parser_fail(parser, (S3Fault){S3_RequestHeaderSectionTooLarge,
+                                         "The URL and headers are longer than 32 KiB."});
     return false;
 }
 
@@ -195,7 +195,7 @@ static bool find_method(unsigned method, S3Method *out) {
 static void begin_body(S3Parser *parser, const S3Head *head) {
     const Slice *coding = s3_find_pair(head->headers, LIT("transfer-encoding"));
     if (parser->llhttp.http_major != 1 || (coding && (head->has_length || head->is_http_1_0))) {
-        s3_parser_fail(parser, (S3Refusal){S3_BadRequest, LIT("The request is not valid HTTP/1.")});
+        s3_parser_fail(parser, (S3Fault){S3_BadRequest, "The request is not valid HTTP/1."});
     } else if (coding == NULL) {
         end_message(parser);
         parser->payload_left = head->length;
@@ -205,12 +205,12 @@ static void begin_body(S3Parser *parser, const S3Head *head) {
         parser->state = PARSER_CHUNKED;
         parser->framing_bytes = 0;
     } else {
-        s3_parser_fail(
-            parser, (S3Refusal){S3_NotImplemented, LIT("A Transfer-Encoding other than chunked")});
+        s3_parser_fail(parser,
+                       (S3Fault){S3_NotImplemented, "A Transfer-Encoding other than chunked"});
     }
 }
 
-S3Refusal s3_parser_end_head(S3Parser *parser, Arena *arena, S3Head *out_head) {
+S3Fault s3_parser_end_head(S3Parser *parser, Arena *arena, S3Head *out_head) {
     const llhttp_t *llhttp = &parser->llhttp;
     const bool has_length = (llhttp->flags & F_CONTENT_LENGTH) != 0;
     *out_head = (S3Head){
@@ -237,7 +237,7 @@ bool s3_parser_take_framing(S3Parser *parser, Slice *input) {
     const Slice line_end = slice_first(parser->line_end, input->len);
     parser->line_end = slice_from_at(parser->line_end, line_end.len);
     if (!slice_starts_with(*input, line_end))
-        s3_parser_fail(parser, (S3Refusal){.error = S3_BadRequest});
+        s3_parser_fail(parser, (S3Fault){.error = S3_BadRequest});
     else if (run(parser, input) && parser->payload_left == 0)
         end_message(parser);
     return parser->state != PARSER_FAILED;

@@ -47,7 +47,7 @@ typedef struct S3Parser {
     size_t framing_bytes; /* of this head, or since the last payload */
     Slice line_end;       /* what is still expected behind a chunk */
     bool is_in_name;
-    S3Refusal refusal; /* by a callback */
+    S3Fault refusal; /* by a callback */
 } S3Parser;
 
 /* Allocates nothing. */
@@ -68,6 +68,6 @@ MUST_CHECK bool s3_parser_take_framing(S3Parser *parser, Slice *input);
 void s3_parser_take_payload(S3Parser *parser, Slice *input, size_t len);
 
 /* Copies the head into arena. After a refusal, out_head may be incomplete. */
-S3Refusal s3_parser_end_head(S3Parser *parser, Arena *arena, S3Head *out_head);
+S3Fault s3_parser_end_head(S3Parser *parser, Arena *arena, S3Head *out_head);
 /* Gives up on the request that is arriving. */
-void s3_parser_fail(S3Parser *parser, S3Refusal refusal);
+void s3_parser_fail(S3Parser *parser, S3Fault refusal);

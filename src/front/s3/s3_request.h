@@ -5,7 +5,7 @@
  * connection closes, never inside a call of this header. */
 #pragma once
 
-#include "front/s3/s3_error.h"
+#include "front/s3/s3_fault.h"
 #include "jetstream/object/object_call.h"
 
 typedef enum S3Method { S3_GET, S3_HEAD, S3_PUT, S3_POST, S3_DELETE, S3_OPTIONS } S3Method;
@@ -119,3 +119,5 @@ void s3_fail(S3Request *request, S3Error error, const char *format, ...)
 void s3_fail_with(S3Request *request, ObjectResult result);
 /* 501, naming what is not implemented. */
 void s3_refuse(S3Request *request, Slice what);
+/* False: there is a fault, and it has failed the request. */
+bool s3_passes(S3Request *request, S3Fault fault);

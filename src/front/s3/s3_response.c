@@ -300,9 +300,9 @@ void s3_fail(S3Request *request, S3Error error, const char *format, ...) {
 }
 
 void s3_fail_with(S3Request *request, ObjectResult result) {
-    static const S3Refusal REFUSALS[OBJECT_STATUSES] = {
+    static const S3Fault REFUSALS[OBJECT_STATUSES] = {
         [OBJECT_DENIED] = {.error = S3_AccessDenied},
-        [OBJECT_READ_ONLY] = {S3_AccessDenied, LIT("The bucket is sealed, or a mirror.")},
+        [OBJECT_READ_ONLY] = {S3_AccessDenied, "The bucket is sealed, or a mirror."},
         [OBJECT_UNSUPPORTED] = {.error = S3_NotImplemented},
         [OBJECT_NO_BUCKET] = {.error = S3_NoSuchBucket},
         [OBJECT_NOT_FOUND] = {.error = S3_NoSuchKey},
@@ -314,26 +314,34 @@ void s3_fail_with(S3Request *request, ObjectResult result) {
         [OBJECT_INVALID] = {.error = S3_InvalidRequest},
         [OBJECT_TOO_LARGE] = {.error = S3_MetadataTooLarge},
         [OBJECT_FULL] = {.error = S3_InsufficientStorage},
-        [OBJECT_CHANGED] = {S3_SlowDown, LIT("The object changed while it was read. Try again.")},
-        [OBJECT_CORRUPT] = {S3_InternalError, LIT("The object is corrupt.")},
+        [OBJECT_CHANGED] = {S3_SlowDown, "The object changed while it was read. Try again."},
+        [OBJECT_CORRUPT] = {S3_InternalError, "The object is corrupt."},
         [OBJECT_NO_UPLOAD] = {.error = S3_NoSuchUpload},
         [OBJECT_INVALID_PART] = {.error = S3_InvalidPart},
         [OBJECT_PART_TOO_SMALL] = {.error = S3_EntityTooSmall},
         [OBJECT_NOT_DONE] = {.error = S3_SlowDown},
     };
-    S3Refusal refusal = {.error = S3_InternalError};
+    S3Fault refusal = {.error = S3_InternalError};
     if (result.status < OBJECT_STATUSES && REFUSALS[result.status].error != S3_OK)
         refusal = REFUSALS[result.status];
-    fail(exchange_of(request), refusal.error, result.reason.len ? result.reason : refusal.text);
+    const Slice usual = slice_of_text(refusal.message ? refusal.message : "");
+    fail(exchange_of(request), refusal.error, result.reason.len ? result.reason : usual);
 }
 
 void s3_refuse(S3Request *request, Slice what) {
     s3_fail(request, S3_NotImplemented, "%.*s is not implemented.", SLICE_ARG(what));
 }
 
-void exchange_refuse(Exchange *exchange, S3Refusal refusal) {
-    if (refusal.error == S3_NotImplemented)
-        s3_refuse(&exchange->request, refusal.text);
+bool s3_passes(S3Request *request, S3Fault fault) {
+    if (fault.error == S3_OK)
+        return true;
+    if (fault.error == S3_NotImplemented)
+        s3_refuse(request, fault.message ? slice_of_text(fault.message) : fault.about);
+    else if (!fault.message)
+        s3_fail(request, fault.error, NULL);
+    else if (fault.about.len)
+        s3_fail(request, fault.error, "%s: %.*s", fault.message, SLICE_ARG(fault.about));
     else
-        fail(exchange, refusal.error, refusal.text);
+        s3_fail(request, fault.error, "%s", fault.message);
+    return false;
 }

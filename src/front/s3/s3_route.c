@@ -133,15 +133,16 @@ static const S3Operation *find_row(const S3Request *request, const S3Operation *
     return best;
 }
 
+/* With a zero behind it. */
 static Slice join(Arena *arena, Slice a, Slice b, Slice c, Slice d) {
     const size_t len = a.len + b.len + c.len + d.len;
-    char *text = arena_alloc(arena, len);
+    char *text = arena_zalloc(arena, len + 1);
     (void)bytes_put(bytes_put(bytes_put(bytes_put(text, a), b), c), d);
     return slice_from(text, len);
 }
 
-static S3Refusal refuse_subresource(const S3Request *request, const S3Operation *operation,
-                                    Slice name) {
+static S3Fault refuse_subresource(const S3Request *request, const S3Operation *operation,
+                                  Slice name) {
     for (size_t i = 0; i < SUBRESOURCE_COUNT; i++) {
         const Subresource *row = &SUBRESOURCES[i];
         if (!slice_equal(row->parameter, name) || row->method != request->method ||
@@ -150,10 +151,10 @@ static S3Refusal refuse_subresource(const S3Request *request, const S3Operation 
             continue;
         /* GetPart has the parameter that selects ListParts. */
         if (operation && operation->selector && !slice_equal(name, LIT("part")))
-            return (S3Refusal){S3_InvalidArgument, LIT("The URL names two subresources.")};
-        return (S3Refusal){S3_NotImplemented, slice_of_text(row->operation)};
+            return (S3Fault){S3_InvalidArgument, "The URL names two subresources."};
+        return s3_fault(S3_NotImplemented, row->operation);
     }
-    return (S3Refusal){.error = S3_MethodNotAllowed};
+    return (S3Fault){.error = S3_MethodNotAllowed};
 }
 
 static bool has_parameter(const S3Operation *operation, Slice name) {
@@ -185,7 +186,7 @@ static S3Route check_parameters(const S3Request *request, const S3Operation *ope
         return (S3Route){.operation = operation};
     const Slice text = join(request->arena, slice_of_text(operation->name),
                             LIT(" does not take the parameter "), *misplaced, LIT("."));
-    return (S3Route){operation, {S3_InvalidArgument, text}};
+    return (S3Route){operation, {S3_InvalidArgument, text.ptr}};
 }
 
 static bool is_refused_condition(const S3Operation *operation, Slice name) {
@@ -212,7 +213,7 @@ static bool is_refused_header(const S3Operation *operation, Slice name) {
 
 S3Route s3_route(const S3Request *request, const S3Operation *const *tables) {
     if (request->method == S3_POST && s3_header(request, LIT("x-amz-request-route")))
-        return (S3Route){.refusal = {S3_NotImplemented, LIT("WriteGetObjectResponse")}};
+        return (S3Route){.refusal = {S3_NotImplemented, "WriteGetObjectResponse"}};
     const S3Operation *operation = find_row(request, tables);
     /* A preflight has the URL of the request that it asks about. */
     if (operation && request->method == S3_OPTIONS)
@@ -221,9 +222,9 @@ S3Route s3_route(const S3Request *request, const S3Operation *const *tables) {
     for (size_t i = 0; i < request->headers.len && route.refusal.error == S3_OK; i++) {
         const Slice name = request->headers.at[i].name;
         if (is_refused_header(operation, name))
-            route.refusal =
-                (S3Refusal){S3_NotImplemented, join(request->arena, LIT("The header "), name,
-                                                    LIT(" of "), slice_of_text(operation->name))};
+            route.refusal = (S3Fault){S3_NotImplemented, NULL,
+                                      join(request->arena, LIT("The header "), name, LIT(" of "),
+                                           slice_of_text(operation->name))};
     }
     return route;
 }

@@ -5,7 +5,7 @@
 
 typedef struct S3Route {
     const S3Operation *operation; /* NULL: there is none, and a refusal */
-    S3Refusal refusal;            /* its text may lie in the request's arena */
+    S3Fault refusal;              /* its text may lie in the request's arena */
 } S3Route;
 
 /* tables ends with NULL. Of the rows that fit, one with a selector wins, then one with a selector

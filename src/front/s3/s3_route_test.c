@@ -47,7 +47,9 @@ static void describe(const char *line, const char *headers, Arena *arena, Buf *o
     if (route.refusal.error == S3_OK)
         route = s3_route(&request, tables);
     if (route.refusal.error == S3_NotImplemented)
-        return buf_printf(out, "501 %.*s", SLICE_ARG(route.refusal.text));
+        return buf_printf(out, "501 %.*s",
+                          SLICE_ARG(route.refusal.message ? slice_of_text(route.refusal.message)
+                                                          : route.refusal.about));
     if (route.refusal.error != S3_OK)
         return buf_printf(out, "%s", s3_error_code(route.refusal.error));
     buf_printf(out, "%s %.*s|%.*s", route.operation->name, SLICE_ARG(request.access.bucket),

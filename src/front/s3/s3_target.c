@@ -6,7 +6,7 @@
 #include "front/s3/s3_route.h"
 #include "proto/url.h"
 
-static const S3Refusal ACCEPTED = {0};
+static const S3Fault ACCEPTED = {0};
 
 static Slice to_lower(Slice text, Arena *arena) {
     char *lower = arena_alloc(arena, text.len);
@@ -57,7 +57,7 @@ static Slice bucket_of_host(Slice host, Slice domain, Arena *arena) {
     return to_lower(slice_first(host, dot), arena);
 }
 
-static S3Refusal parse_path(S3Request *request, Slice domain) {
+static S3Fault parse_path(S3Request *request, Slice domain) {
     Arena *arena = request->arena;
     Slice key = slice_from_at(request->raw_path, 1);
     request->bucket = bucket_of_host(request->host, domain, arena);
@@ -67,27 +67,27 @@ static S3Refusal parse_path(S3Request *request, Slice domain) {
             return ACCEPTED;
         const size_t slash = slice_find(key, '/');
         if (!decode(slice_first(key, slash), false, arena, &request->bucket))
-            return (S3Refusal){.error = S3_InvalidURI};
+            return (S3Fault){.error = S3_InvalidURI};
         key = slice_from_at(key, slash + 1);
     }
     if (!decode(key, false, arena, &request->key) ||
         slice_find(request->key, '\0') < request->key.len)
-        return (S3Refusal){S3_InvalidURI, LIT("The key is not percent-encoded UTF-8 text.")};
+        return (S3Fault){S3_InvalidURI, "The key is not percent-encoded UTF-8 text."};
     if (!s3_bucket_name(request->bucket, arena, &request->access.bucket))
-        return (S3Refusal){.error = S3_InvalidBucketName};
+        return (S3Fault){.error = S3_InvalidBucketName};
     if (request->key.len > S3_KEY_BYTES_MAX)
-        return (S3Refusal){.error = S3_KeyTooLongError};
+        return (S3Fault){.error = S3_KeyTooLongError};
     return ACCEPTED;
 }
 
-static S3Refusal parse_query(S3Request *request) {
+static S3Fault parse_query(S3Request *request) {
     if (request->raw_query.len == 0)
         return ACCEPTED;
     size_t room = 1;
     for (size_t i = 0; i < request->raw_query.len; i++)
         room += request->raw_query.ptr[i] == '&';
     if (room > S3_PARAMETERS_MAX)
-        return (S3Refusal){S3_InvalidURI, LIT("The URL has more than 256 parameters.")};
+        return (S3Fault){S3_InvalidURI, "The URL has more than 256 parameters."};
     ObjectPair *pairs = arena_alloc(request->arena, room * sizeof *pairs);
     request->parameters.at = pairs;
     for (Slice rest = request->raw_query, piece; slice_cut(&rest, '&', &piece);) {
@@ -97,11 +97,11 @@ static S3Refusal parse_query(S3Request *request) {
         ObjectPair pair;
         if (!decode(slice_first(piece, equals), true, request->arena, &pair.name) ||
             !decode(slice_from_at(piece, equals + 1), true, request->arena, &pair.value))
-            return (S3Refusal){S3_InvalidURI, LIT("The query is not percent-encoded UTF-8 text.")};
+            return (S3Fault){S3_InvalidURI, "The query is not percent-encoded UTF-8 text."};
         /* A signature covers the values in sorted order, so it does not say which comes first. */
         const Slice *earlier = s3_parameter(request, pair.name);
         if (earlier && !slice_equal(*earlier, pair.value) && s3_is_known_parameter(pair.name))
-            return (S3Refusal){S3_InvalidArgument, LIT("A parameter has two different values.")};
+            return (S3Fault){S3_InvalidArgument, "A parameter has two different values."};
         pairs[request->parameters.len++] = pair;
     }
     return ACCEPTED;
@@ -125,7 +125,7 @@ static bool stands_for_header(ObjectPair parameter) {
 }
 
 /* SDKs move "x-amz-" headers into the URLs that they presign. */
-static S3Refusal add_parameters_to_headers(S3Request *request) {
+static S3Fault add_parameters_to_headers(S3Request *request) {
     ObjectPair *headers = NULL;
     for (size_t i = 0; i < request->parameters.len; i++) {
         ObjectPair pair = request->parameters.at[i];
@@ -136,8 +136,8 @@ static S3Refusal add_parameters_to_headers(S3Request *request) {
             continue;
         const Slice *sent = s3_header(request, pair.name);
         if (sent && !slice_equal(*sent, pair.value))
-            return (S3Refusal){S3_InvalidRequest,
-                               LIT("A header has another value in the parameters of the URL.")};
+            return (S3Fault){S3_InvalidRequest,
+                             "A header has another value in the parameters of the URL."};
         if (sent)
             continue;
         if (headers == NULL) {
@@ -152,20 +152,20 @@ static S3Refusal add_parameters_to_headers(S3Request *request) {
     return ACCEPTED;
 }
 
-S3Refusal s3_target_parse(S3Request *request, const S3Head *head, Slice domain) {
+S3Fault s3_target_parse(S3Request *request, const S3Head *head, Slice domain) {
     request->method = head->method;
     request->headers = request->sent_headers = head->headers;
     request->has_length = head->has_length;
     request->length = head->length;
     const Slice *host = s3_header(request, LIT("host"));
     if (host ? slice_find(*host, ',') < host->len : !head->is_http_1_0)
-        return (S3Refusal){S3_BadRequest, LIT("The request needs exactly one Host header.")};
+        return (S3Fault){S3_BadRequest, "The request needs exactly one Host header."};
     request->host = host ? *host : LIT("");
     if (!split_url(request, head->url))
-        return (S3Refusal){.error = S3_InvalidURI};
+        return (S3Fault){.error = S3_InvalidURI};
     if (!head->has_method)
-        return (S3Refusal){.error = S3_MethodNotAllowed};
-    S3Refusal refusal = parse_path(request, domain);
+        return (S3Fault){.error = S3_MethodNotAllowed};
+    S3Fault refusal = parse_path(request, domain);
     if (refusal.error == S3_OK)
         refusal = parse_query(request);
     return refusal.error == S3_OK ? add_parameters_to_headers(request) : refusal;

@@ -4,9 +4,6 @@
 #include "front/s3/auth/aws_chunked.h"
 #include "front/s3/s3_request.h"
 
-/* Fails the request if there is a fault. True: there is none. */
-bool s3_passes(S3Request *request, S3Fault fault);
-
 /* What the chunks of the request's body are signed with, borrowed until the request ends. NULL: the
  * login has no secret to check them with. False: the request has no signature of version 4. */
 bool s3_login_chunk_signing(const S3Request *request, const ChunkSigning **out_signing);

@@ -8,8 +8,8 @@
  *     CRLF */
 #pragma once
 
-#include "front/s3/auth/s3_fault.h"
 #include "front/s3/auth/signing.h"
+#include "front/s3/s3_fault.h"
 
 /* Of the line before a chunk, and of all that follows the last one. More is a fault. */
 enum { AWS_CHUNKED_LINE_BYTES_MAX = 1024 };

@@ -3,7 +3,7 @@
  * I/O. */
 #pragma once
 
-#include "front/s3/auth/s3_fault.h"
+#include "front/s3/s3_fault.h"
 #include "jetstream/object/object.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* The policy of a form: the JSON document in which its signer says what may be uploaded. No I/O. */
 #pragma once
 
-#include "front/s3/auth/s3_fault.h"
+#include "front/s3/s3_fault.h"
 #include "jetstream/object/object.h"
 
 /* Of the file, both inclusive. */

@@ -24,20 +24,6 @@ struct S3Body { /* in the request's arena */
     Expected of_file;
 };
 
-bool s3_passes(S3Request *request, S3Fault fault) {
-    if (fault.error == S3_OK)
-        return true;
-    if (fault.error == S3_NotImplemented)
-        s3_refuse(request, fault.message ? slice_of_text(fault.message) : fault.about);
-    else if (!fault.message)
-        s3_fail(request, fault.error, NULL);
-    else if (fault.about.len)
-        s3_fail(request, fault.error, "%s: %.*s", fault.message, SLICE_ARG(fault.about));
-    else
-        s3_fail(request, fault.error, "%s", fault.message);
-    return false;
-}
-
 /* ---- what is declared ---- */
 
 /* Empty: it is no digest of that kind. */

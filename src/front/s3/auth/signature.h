@@ -3,8 +3,8 @@
  * they use a request only as plain data. */
 #pragma once
 
-#include "front/s3/auth/s3_fault.h"
 #include "front/s3/auth/signing.h"
+#include "front/s3/s3_fault.h"
 #include "front/s3/s3_request.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* S3Fault: why a parser refuses its input. The parsers do no I/O, and leave the response to their
+/* S3Fault: why a parser refuses a request. The parsers do no I/O, and leave the response to their
  * caller. */
 #pragma once
 
@@ -7,7 +7,7 @@
 
 typedef struct S3Fault {
     S3Error error;       /* S3_OK: there is none */
-    const char *message; /* static; NULL: the error's usual one. S3_NotImplemented: the feature */
+    const char *message; /* NULL: the error's usual one. S3_NotImplemented: the feature */
     Slice about;         /* empty, or what the message is about; borrowed from the input */
 } S3Fault;
 
