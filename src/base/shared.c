@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/shared_holder.h"
 
 struct Shared {
     _Atomic(uint32_t) refs;

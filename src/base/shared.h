@@ -50,3 +50,7 @@ size_t shared_len(const Shared *shared);
 
 /* part lies in its bytes, or in those under it. NULL holds nothing. */
 bool shared_holds(Shared *shared, Slice part);
+/* For those who keep a part, and count the memory that this costs. Borrowed: shared, or the one
+ * under it that has part among its own bytes. One without bytes of its own stands for a piece of a
+ * pool (io/io_pool.h), and is never passed over. */
+Shared *shared_holder(Shared *shared, Slice part);

@@ -21,6 +21,7 @@
 #include "jetstream/lifecycle/stream_discard.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/object/object_service.h"
+#include "jetstream/object/upload/upload_sweep.h"
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/roster.h"
@@ -185,6 +186,7 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
         all[i]->jetstream->batch_counts = counts;
         all[i]->jetstream->subjects = subjects;
         all[i]->jetstream->leases = &lease_ops;
+        all[i]->jetstream->sweep_uploads = upload_sweep;
     }
     Status status = open_store(options, all, callbacks, &store);
     if (status != OK) {

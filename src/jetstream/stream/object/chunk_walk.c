@@ -1,6 +1,5 @@
 #include "jetstream/stream/object/chunk_walk.h"
 
-#include "base/shared_holder.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/expired.h"

@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/object/upload/upload_sweep.h"
 #include "jetstream/stream/object/chunk_publish.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/stream_parts.h"
@@ -330,7 +329,7 @@ static void on_timer(Timer *timer) {
     StreamParts *parts = CONTAINER_OF(state, StreamParts, piece_sweep);
     Stream *stream = parts->stream;
     bool has_news = state->swept_seq != stream->state.last_seq || state->unnamed.uploads;
-    upload_sweep(stream);
+    stream->js->sweep_uploads(stream);
     if (has_news && is_swept(stream))
         begin(stream);
     else
