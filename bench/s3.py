@@ -56,7 +56,7 @@ def main() -> None:
             servers.append(stack.enter_context(minio(options.minio)))
         for server in servers:
             server.send([server.sign("PUT", "/bench")])
-        print(f"{'CPU, us':12} {'Holdwater':>10} {'MinIO':>10}  ratio")
+        print("CPU, us       Holdwater", "     MinIO  ratio" if options.minio else "")
         for name, workload, connections in workloads:
             rounds = [
                 [cost_us(server, workload(server, round), connections) for server in servers]
