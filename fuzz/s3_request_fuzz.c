@@ -1,5 +1,6 @@
 /* Any bytes as the input of an S3 connection, in pieces whose size the first byte gives: heads are
- * parsed, and their targets routed. Only a request without a subresource gets the plain PUT. */
+ * parsed, and their targets routed. Only a request without a subresource, a part or a version gets
+ * the plain PUT. */
 #include <assert.h>
 #include <stddef.h>
 
@@ -20,6 +21,12 @@ static const S3Operation ROWS[] = {
     {0},
 };
 
+static const char NOT_PLAIN[] =
+#define S3_SUBRESOURCE(parameter, ...) parameter " "
+#include "front/s3/s3_subresources.def"
+#undef S3_SUBRESOURCE
+    "partNumber uploadId versionId";
+
 static void route(const S3Head *head, Arena *arena) {
     static const S3Operation *const tables[] = {ROWS, NULL};
     S3Request request = {.arena = arena};
@@ -36,7 +43,7 @@ static void route(const S3Head *head, Arena *arena) {
     assert(found.operation || found.refusal.error != S3_OK);
     if (found.operation == &ROWS[0] && found.refusal.error == S3_OK)
         for (size_t i = 0; i < request.parameters.len; i++)
-            assert(!s3_is_known_parameter(request.parameters.at[i].name));
+            assert(!s3_list_has(NOT_PLAIN, request.parameters.at[i].name));
 }
 
 static void take(S3Parser *parser, Slice *input) {
