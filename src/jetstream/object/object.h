@@ -61,10 +61,6 @@ typedef enum ObjectRight {
 /* name: of the object, for MAY_WRITE. */
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
 
-/* OBJECT_UNSUPPORTED, with its reason in the turn's arena: the account has no JetStream, or a
- * server holds the cluster's level back. Each call checks this by itself. */
-ObjectResult object_check_service(const ObjectAccess *access);
-
 /* The results of these four lie in arena. */
 Slice object_new_nuid(Worker *worker, Arena *arena);
 Slice object_chunk_subject(Arena *arena, Slice bucket, Slice nuid);

@@ -110,11 +110,6 @@ static ObjectResult check_service(const JetStream *js, size_t account) {
     return (ObjectResult){is_level_held_back(js) ? OBJECT_UNSUPPORTED : OBJECT_NOT_DONE, reason};
 }
 
-ObjectResult object_check_service(const ObjectAccess *access) {
-    const ObjectResult result = check_service(access->js, account_index(access->account));
-    return result.status == OBJECT_UNSUPPORTED ? result : (ObjectResult){0};
-}
-
 /* ---- the end of an attempt ---- */
 
 static void finish(OpenCall *open, ObjectResult result, const ObjectMessage *answer) {
