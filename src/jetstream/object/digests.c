@@ -51,6 +51,14 @@ DigestKind digest_by_name(Slice name) {
     return DIGEST_NONE;
 }
 
+void digest_write_hex(Buf *out, Slice digest) {
+    static const char digits[] = "0123456789abcdef";
+    for (size_t i = 0; i < digest.len; i++) {
+        buf_append_char(out, digits[(uint8_t)digest.ptr[i] >> 4]);
+        buf_append_char(out, digits[(uint8_t)digest.ptr[i] & 15]);
+    }
+}
+
 static uint64_t get_big_endian(const uint8_t *from, size_t len) {
     uint64_t value = 0;
     for (size_t i = 0; i < len; i++)

@@ -32,6 +32,8 @@ DigestKind digest_by_name(Slice name);
 static inline Slice digests_get(const Digests *digests, DigestKind kind) {
     return slice_from((const char *)digests->bytes[kind], digest_len(kind));
 }
+/* In lower case, as in ETags and signatures. */
+void digest_write_hex(Buf *out, Slice digest);
 void digests_of(Slice bytes, DigestSet kinds, Digests *out);
 /* Turns the CRC of some bytes into that of the same bytes followed by len more with CRC next. */
 void digest_combine_crc(DigestKind kind, uint8_t *crc, const uint8_t *next, uint64_t len);

@@ -56,7 +56,7 @@ static S3Fault verify_chunk(AwsChunked *decoder) {
     decoder->hasher = NULL;
     begin_signed_text(&text, decoder, "PAYLOAD");
     buf_append_lit(&text, SHA256_OF_NOTHING "\n");
-    signing_write_hex(&text, digests_get(&digests, DIGEST_SHA256));
+    digest_write_hex(&text, digests_get(&digests, DIGEST_SHA256));
     const bool matches =
         signing_matches_v4(&decoder->signing->key, buf_slice(&text), buf_slice(&decoder->given));
     buf_done(&text);

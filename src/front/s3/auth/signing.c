@@ -34,7 +34,7 @@ bool signing_matches_v4(const SigningKey4 *key, Slice text, Slice signature) {
     uint8_t mac[SIGNING_HASH_LEN];
     Buf expected = {0};
     hmac(EVP_sha256(), slice_from(key->bytes, sizeof key->bytes), text, mac);
-    signing_write_hex(&expected, slice_from(mac, sizeof mac));
+    digest_write_hex(&expected, slice_from(mac, sizeof mac));
     const bool matches = secret_equal(buf_slice(&expected), signature);
     buf_done(&expected);
     return matches;
@@ -50,20 +50,10 @@ bool signing_matches_v2(Slice secret, Slice text, Slice signature) {
     return matches;
 }
 
-static void write_byte(Buf *out, char byte, const char digits[static 16]) {
-    buf_append_char(out, digits[(uint8_t)byte >> 4]);
-    buf_append_char(out, digits[(uint8_t)byte & 15]);
-}
-
-void signing_write_hex(Buf *out, Slice bytes) {
-    for (size_t i = 0; i < bytes.len; i++)
-        write_byte(out, bytes.ptr[i], "0123456789abcdef");
-}
-
 void signing_write_sha256(Buf *out, Slice bytes) {
     Digests digests;
     digests_of(bytes, DIGEST_BIT(DIGEST_SHA256), &digests);
-    signing_write_hex(out, digests_get(&digests, DIGEST_SHA256));
+    digest_write_hex(out, digests_get(&digests, DIGEST_SHA256));
 }
 
 static bool is_unreserved(char c) {
@@ -76,8 +66,7 @@ void signing_write_encoded(Buf *out, Slice text, bool is_path) {
         if (is_unreserved(text.ptr[i]) || (is_path && text.ptr[i] == '/')) {
             buf_append_char(out, text.ptr[i]);
         } else {
-            buf_append_char(out, '%');
-            write_byte(out, text.ptr[i], "0123456789ABCDEF");
+            buf_printf(out, "%%%02X", (uint8_t)text.ptr[i]);
         }
     }
 }

@@ -17,8 +17,7 @@ void signing_derive_key(Slice secret, Slice scope, SigningKey4 *out_key);
 bool signing_matches_v4(const SigningKey4 *key, Slice text, Slice signature);
 bool signing_matches_v2(Slice secret, Slice text, Slice signature);
 
-/* These append, in lower-case hexadecimal. */
-void signing_write_hex(Buf *out, Slice bytes);
+/* Appends it in lower-case hexadecimal. */
 void signing_write_sha256(Buf *out, Slice bytes);
 /* Appends text with "%XX" for each byte but letters, digits, "-._~", and in a path "/". */
 void signing_write_encoded(Buf *out, Slice text, bool is_path);

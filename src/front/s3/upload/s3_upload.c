@@ -66,10 +66,7 @@ const char *s3_checksum_element(const S3Request *request, DigestKind kind) {
 }
 
 void s3_write_part_etag(Buf *out, const UploadPart *part) {
-    for (size_t i = 0; i < UPLOAD_MD5_LEN; i++) {
-        buf_append_char(out, "0123456789abcdef"[part->md5[i] >> 4]);
-        buf_append_char(out, "0123456789abcdef"[part->md5[i] & 15]);
-    }
+    digest_write_hex(out, slice_from(part->md5, UPLOAD_MD5_LEN));
 }
 
 void s3_add_part_elements(const S3Request *request, Buf *out, const UploadPart *part) {

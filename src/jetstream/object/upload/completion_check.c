@@ -19,8 +19,7 @@ Slice completion_etag(const Completion *completion, Arena *arena) {
         buf_append_bytes(&text, completion->parts[i].md5, UPLOAD_MD5_LEN);
     digests_of(buf_slice(&text), DIGEST_BIT(DIGEST_MD5), &digests);
     buf_clear(&text);
-    for (size_t i = 0; i < UPLOAD_MD5_LEN; i++)
-        buf_printf(&text, "%02x", digests.bytes[DIGEST_MD5][i]);
+    digest_write_hex(&text, digests_get(&digests, DIGEST_MD5));
     buf_printf(&text, "-%zu", completion->part_count);
     return upload_text_in(arena, &text);
 }

@@ -56,14 +56,10 @@ static void on_committed(ObjectCall *call, ObjectResult result, const ObjectMess
 }
 
 static void describe(ObjectWriter *writer, const Digests *digests) {
-    static const char HEX[] = "0123456789abcdef";
     const DigestKind kind = writer->write.checksum;
     Buf *texts = &writer->texts;
 
-    for (size_t i = 0; i < digest_len(DIGEST_MD5); i++) {
-        buf_append_char(texts, HEX[digests->bytes[DIGEST_MD5][i] >> 4]);
-        buf_append_char(texts, HEX[digests->bytes[DIGEST_MD5][i] & 15]);
-    }
+    digest_write_hex(texts, digests_get(digests, DIGEST_MD5));
     const size_t digest_at = texts->len;
     buf_append_lit(texts, "SHA-256=");
     base64_write_url(texts, digests_get(digests, DIGEST_SHA256));
