@@ -201,7 +201,7 @@ void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalC
         catalog_apply_member(catalog, record);
     else if (record->type == RECORD_SERVER_CLUSTER)
         super_cluster_apply(catalog, record);
-    else if (record->type == RECORD_LEVEL || record->type == RECORD_LEVEL_9)
+    else if (record->type >= RECORD_LEVEL && record->type <= RECORD_LEVEL_10)
         cluster_level_apply(catalog, record);
     else
         refuse(&applied, JSStreamInvalidErr);

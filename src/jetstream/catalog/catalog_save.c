@@ -3,7 +3,7 @@
  * Version 1 has no hidden streams. Version 3 is of a cluster: members_save follows. In version 4
  * replicas or members have changed. Version 5 is of a super-cluster: members_save_clusters follows
  * the members. Version 6 has that form in any cluster, and says that REGIONS_LEVEL is committed;
- * version 7 says that of OBJECTS_LEVEL. Then come the tombstones, up to the end:
+ * each later level has the next version. Then come the tombstones, up to the end:
  *   u64 index | u32 key_len | u32 facts_len | key | facts
  * A release without them stops reading before, so they need no version. */
 #include <string.h>
@@ -17,8 +17,7 @@
 enum {
     CLUSTERS_VERSION = 5,
     REGIONS_VERSION = 6,
-    OBJECTS_VERSION = 7,
-    SAVED_VERSION = OBJECTS_VERSION,
+    SAVED_VERSION = 8,
     STREAMS_MANY = 512, /* more are saved in steps */
     SAVE_BYTES_PER_STEP = 128 * 1024,
 };
@@ -57,7 +56,7 @@ static uint32_t lowest_version(const Catalog *catalog) {
     const uint8_t level = catalog->members ? members_committed_level(catalog->members) : 0;
 
     if (level >= REGIONS_LEVEL)
-        return level >= OBJECTS_LEVEL ? OBJECTS_VERSION : REGIONS_VERSION;
+        return REGIONS_VERSION + level - REGIONS_LEVEL;
     if (members_have_clusters(catalog->members))
         return CLUSTERS_VERSION;
     if (catalog->members)
@@ -243,7 +242,7 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     Status status =
         version >= 3 ? catalog_load_promise(catalog, &members, version >= CLUSTERS_VERSION) : OK;
     if (status == OK && version >= REGIONS_VERSION)
-        cluster_level_raise(catalog, version >= OBJECTS_VERSION ? OBJECTS_LEVEL : REGIONS_LEVEL);
+        cluster_level_raise(catalog, (uint8_t)(REGIONS_LEVEL + version - REGIONS_VERSION));
     Arena *arena = arena_new();
     for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
         status = load_asset(catalog, key, json, arena, kept);

@@ -81,6 +81,7 @@ typedef enum RecordType {
                                    (jetstream/catalog/meta/super_cluster.c) */
     RECORD_LEVEL = 53, /* group 0: the cluster has level 8 (catalog/meta/cluster_level.c) */
     RECORD_LEVEL_9 = 54,
+    RECORD_LEVEL_10 = 55,
 } RecordType;
 
 /* A type that this version knows. */

@@ -49,9 +49,9 @@ void cluster_level_consider(Catalog *catalog) {
     const uint8_t level = lowest_offer(catalog);
     if (level < COMMITTED_LEVEL_MIN || level <= committed_level(catalog))
         return;
-    static_assert(OWN_LEVEL == 9, "a new level needs a record type, and a version of the state");
+    static_assert(OWN_LEVEL == 10, "a new level needs a record type, and a version of the state");
     catalog_append(catalog, catalog_new_proposal(catalog, NULL),
-                   level == REGIONS_LEVEL ? RECORD_LEVEL : RECORD_LEVEL_9, (Slice){0},
+                   (RecordType)(RECORD_LEVEL + level - REGIONS_LEVEL), (Slice){0},
                    slice_from(&level, sizeof level));
     catalog->cluster->level_index = catalog->group.index_last;
 }

@@ -15,7 +15,7 @@ void cluster_level_tick(Catalog *catalog);
 /* The meta leader proposes a higher level if all members offer it. Call it before the calls that
  * wait for a leader or a report, so that a new cluster has its level before its first stream. */
 void cluster_level_consider(Catalog *catalog);
-/* RECORD_LEVEL, RECORD_LEVEL_9. */
+/* RECORD_LEVEL to RECORD_LEVEL_10. */
 void cluster_level_apply(Catalog *catalog, const Record *record);
 /* An entry or a saved state has that level. */
 void cluster_level_raise(Catalog *catalog, uint8_t level);
