@@ -1,7 +1,7 @@
-// As watch.go, with nats.js. Packages are those of the console.
+// As watch.go, with nats.js. Packages are those of the examples.
 import { createRequire } from "node:module";
 
-const require = createRequire(new URL("../../../console/", import.meta.url));
+const require = createRequire(new URL("../../../examples/javascript/", import.meta.url));
 const { connect } = require("@nats-io/transport-node");
 const { jetstream } = require("@nats-io/jetstream");
 const { Kvm } = require("@nats-io/kv");
