@@ -10,6 +10,7 @@ import sys
 import threading
 
 sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), name) for name in ("lib", "cluster")]
+import processes
 from results import Results, add_options, is_chosen
 from rig import Cluster
 from server import Server
@@ -45,9 +46,7 @@ def run_all(options, names, servers, results):
         env.update(NATS_URL=",".join(server.url for server in servers), NATS_MONITOR=servers[0].monitor)
         with killing_leaders(servers, options.kill if len(servers) > 1 else None):
             results.add(name, *run(options, name, env))
-    for server in servers:
-        if server.process.poll() is not None:
-            results.failed("a server is gone", server.log_text()[-3000:])
+        processes.check()
 
 
 @contextlib.contextmanager

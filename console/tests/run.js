@@ -38,8 +38,10 @@ async function chosenTests() {
 /** Returns why the test failed, or "". */
 async function run(browser, test) {
   const [servers, users] = [[], []];
+  let crash, onCrash;
+  const crashed = new Promise((resolve) => (onCrash = (error) => resolve((crash ??= error))));
   const serve = (settings) => {
-    servers.push(new Server(options.binary, settings));
+    servers.push(Object.assign(new Server(options.binary, settings), { onCrash }));
     return servers.at(-1).start();
   };
   const browse = async (url, settings) => {
@@ -50,20 +52,20 @@ async function run(browser, test) {
     const server = await serve(settings);
     return { server, user: await browse(server.url) };
   };
+  let failure = "";
   try {
-    await test({ serve, browse, start });
+    await Promise.race([test({ serve, browse, start }), crashed]);
     assert.deepEqual(
       users.flatMap((user) => user.faults),
       [],
     );
-    return "";
   } catch (error) {
     const shown = await users.at(-1)?.page.locator("body").innerText().catch(String);
-    return `${error.stack}\nThe page: ${shown?.replace(/\s+/g, " ").slice(0, 1500)}\n${users.at(-1)?.faults}`;
-  } finally {
-    for (const user of users) await user.page.close();
-    for (const server of servers) await server.remove();
+    failure = `${error.stack}\nThe page: ${shown?.replace(/\s+/g, " ").slice(0, 1500)}\n${users.at(-1)?.faults}`;
   }
+  for (const user of users) await user.page.close();
+  for (const server of servers) await server.remove();
+  return (crash?.message ?? "") + failure;
 }
 
 const queue = (await chosenTests()).values();

@@ -11,7 +11,7 @@ import { Objm } from "@nats-io/obj";
 import { connect } from "@nats-io/transport-node";
 
 /** What takes longer never comes: no slow machine reaches it. */
-export const HANG_MS = 1000 * Number(process.env.HANG_S ?? 600);
+export const HANG_MS = 1000 * Number(process.env.HANG_S ?? 240);
 
 /** Waits for what nobody announces, and returns it. */
 export async function until(condition, describe = () => condition) {
@@ -23,12 +23,16 @@ export async function until(condition, describe = () => condition) {
   throw new Error(`waited in vain: ${describe()}`);
 }
 
-/** Below the ports that the system gives to outgoing connections, so that a restart finds it free. */
+const chosenPorts = new Set();
+
+/** Above those of tests/lib and below those of outgoing connections, so that a restart finds it free. */
 export function freePort() {
   return until(
     () =>
       new Promise((resolve) => {
-        const port = randomInt(10_000, 32_000);
+        const port = randomInt(30_000, 32_700);
+        if (chosenPorts.has(port)) return resolve(0);
+        chosenPorts.add(port);
         const probe = createServer().on("error", () => resolve(0));
         probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(port)));
       }),
@@ -66,6 +70,10 @@ export async function serveRegions(serve) {
 
 export class Server {
   dir = mkdtempSync(`${tmpdir()}/hw-console-`);
+  /** Called with an error if the server ends without kill(). */
+  onCrash = (error) => {
+    throw error;
+  };
 
   constructor(binary, { conf = "console: on", scheme = "http", hasStore = true, login } = {}) {
     Object.assign(this, { binary, conf, scheme, hasStore, login });
@@ -85,7 +93,11 @@ export class Server {
     this.#writeConfiguration();
     this.log = "";
     this.process = spawn(this.binary, ["-c", `${this.dir}/server.conf`]);
-    this.ended = once(this.process, "close");
+    this.isKilled = false;
+    this.ended = once(this.process, "close").then(([code, signal]) => {
+      if (!this.isKilled || signal !== "SIGKILL")
+        this.onCrash(new Error(`the server ended with ${signal ?? code}:\n${this.log}`));
+    });
     this.process.stderr.on("data", (text) => (this.log += text));
     await until(
       () => this.log.includes("Server is ready") || this.process.exitCode !== null,
@@ -113,6 +125,7 @@ export class Server {
 
   async kill() {
     await this.nc?.close();
+    this.isKilled = true;
     this.process?.kill("SIGKILL");
     await this.ended;
   }

@@ -133,6 +133,7 @@ def signals(context):
     with Server(context.binary, args=["-l", "/dev/null"]) as server:
         wire = Wire(server.port)
         wire.flush()
+        server.expect_exit(0)
         assert command(context, "--signal", f"ldm={server.process.pid}")[0] == 0
         op = wire.take(lambda op: str(op).startswith("INFO") and '"ldm":true' in op)
         assert op

@@ -1,8 +1,9 @@
 """While a large store is read at the start: /healthz says so, clients wait at the door and are let in, signals are heeded."""
-import glob, json, os, re, signal, socket, subprocess, threading, time, urllib.error, urllib.request
+import glob, json, os, re, signal, socket, threading, time, urllib.error, urllib.request
 
 from late_account_tests import accounts, restart_with
 from reload_tests import login
+from processes import Process
 from run import test
 from server import HANG_S, Server, free_port, until
 from wire import Wire
@@ -36,10 +37,7 @@ def launch(context, server, port, monitor):
     conf = f"{server.dir}/again.conf"
     with open(conf, "w") as file:
         file.write('listen: "127.0.0.1:%d"\nhttp: "127.0.0.1:%d"\njetstream { store_dir: "%s/store", checkpoint_bytes: 4G }\n' % (port, monitor, server.dir))
-    log = open(f"{server.dir}/again.log", "ab")
-    process = subprocess.Popen([context.binary, "-c", conf], stdout=log, stderr=log)
-    log.close()
-    return process
+    return Process([context.binary, "-c", conf], f"{server.dir}/again.log")
 
 
 @test(heavy=True)

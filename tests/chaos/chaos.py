@@ -158,9 +158,9 @@ def main():
         logs = "".join(f"--- {node.name}, kept in {node.dir}\n{node.log_text()[-1500:]}" for node in nodes)
         results.failed(NAME, traceback.format_exc() + logs)
     else:
-        results.passed(NAME)
         for node in nodes:
             node.close()
+        results.passed(NAME)
     return results.end()
 
 

@@ -3,7 +3,6 @@
 import json
 import random
 import signal
-import subprocess
 import urllib.error
 from pathlib import Path
 
@@ -35,8 +34,7 @@ class Node(FaultyServer):
     def start(self):
         env = dict(self.env)
         words = ["env", "LD_PRELOAD=" + env.pop("LD_PRELOAD"), self.binary, "-c", f"{self.dir}/server.conf"]
-        with open(f"{self.dir}/log", "ab") as log:
-            self.process = subprocess.Popen([*self.machine.prefix, *words], stdout=log, stderr=log, env=env)
+        self.launch([*self.machine.prefix, *words], env=env)
         self.is_down = False
 
     def end(self, how):

@@ -8,18 +8,15 @@ unless the operator gave it up, and no publish may get two answers.
 Ten seeds in a row cover each form of routes with each kind of login."""
 
 import argparse
-import multiprocessing
 import os
 import random
 import sys
-import traceback
-from concurrent.futures import ProcessPoolExecutor
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), HERE]
+import runner
 from deployment import LOGINS, ROUTE_FORMS, Deployment, has_mount_namespaces
 from replicas import configure
-from results import Results, add_options
 from rig import ask
 from server import until
 from writers import Writers
@@ -164,11 +161,10 @@ def error_code(answer):
 
 
 def run_seed(options, seed):
-    """(outcome, why)"""
     chance = random.Random(seed)
     login, route_form = LOGINS[seed % len(LOGINS)], ROUTE_FORMS[seed % len(ROUTE_FORMS)]
     if route_form == "headless name" and not has_mount_namespaces():
-        return "skipped", "no mount namespaces"
+        raise runner.Skip("no mount namespaces")
     size, is_upgrade = chance.choice((3, 3, 5)), chance.random() < 0.4 and options.previous
     is_upgrade = is_upgrade and route_form != "load balancer"  # behind one, 0.1.0 may form no cluster
     steps = [f"{size} servers, {login}, {route_form}" + (", previous release" if is_upgrade else "")]
@@ -177,9 +173,9 @@ def run_seed(options, seed):
         chance.shuffle(deployment.hosts)
         with deployment, Writers(deployment, []) as writers:
             Operator(deployment, writers, options.binary, chance, steps).work()
-    except Exception:
-        return "failed", "; ".join(steps) + "\n" + traceback.format_exc()
-    return "passed", ""
+    except Exception as error:
+        error.add_note("; ".join(steps))
+        raise
 
 
 def main():
@@ -187,16 +183,11 @@ def main():
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     parser.add_argument("--previous", type=os.path.abspath, help="a release that some clusters begin with")
     parser.add_argument("--first", type=int, default=1)
-    parser.add_argument("--seeds", type=int, default=5)
-    parser.add_argument("--jobs", type=int, default=3, help="seeds at a time: they mostly wait")
-    add_options(parser)
-    options = parser.parse_args()
-    seeds = [int(name.split()[-1]) for name in options.only] or range(options.first, options.first + options.seeds)
-    results = Results(options.results)
-    with ProcessPoolExecutor(options.jobs, multiprocessing.get_context("fork")) as pool:
-        for seed, end in [(seed, pool.submit(run_seed, options, seed)) for seed in seeds]:
-            results.add(f"seed {seed}", *end.result())
-    return results.end()
+    parser.add_argument("--seeds", type=int, default=10)
+    options = runner.parse(parser, jobs=4)
+    for seed in range(options.first, options.first + options.seeds):
+        runner.add(f"seed {seed}", lambda options, seed=seed: run_seed(options, seed))
+    return runner.run(options)
 
 
 if __name__ == "__main__":

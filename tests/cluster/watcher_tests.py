@@ -10,6 +10,7 @@ from pathlib import Path
 
 from diagnosis_tests import metrics
 from patient import nats
+from processes import Process
 from replicated import call, create, lead, publish
 from rig import Cluster, ask, healthy_cluster
 from run import test
@@ -24,7 +25,7 @@ IN_MEMORY = {"ack_policy": "none", "mem_storage": True, "inactive_threshold": HO
 def running(words):
     """Yields the lines that the program has printed so far."""
     lines = []
-    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as process:
+    with tempfile.NamedTemporaryFile() as log, Process(words, log.name, stdout=subprocess.PIPE, text=True) as process:
         reader = threading.Thread(target=lambda: lines.extend(map(str.strip, process.stdout)))
         reader.start()
         try:

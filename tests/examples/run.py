@@ -6,18 +6,17 @@ program, which must print the text of its "prints:" comments, in order."""
 
 import argparse
 import contextlib
+import functools
 import os
 import re
 import subprocess
 import sys
 import tempfile
-import traceback
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
-from results import Results, add_options, is_chosen
+import runner
 from rig import healthy_cluster
 from server import HANG_S, Server
 from wire import Wire
@@ -30,12 +29,6 @@ LANGUAGES = {
     "js": ("guide.mjs", ["node"]),
     "python": ("guide.py", [sys.executable]),
 }
-
-
-def install_clients():
-    installed = MODULES / ".package-lock.json"
-    if not installed.exists() or installed.stat().st_mtime < (MODULES.parent / "package-lock.json").stat().st_mtime:
-        subprocess.run(["npm", "ci", "--loglevel=error"], cwd=MODULES.parent, check=True)
 
 
 @contextlib.contextmanager
@@ -84,40 +77,25 @@ def guide(page, folder, servers):
 
 
 def run_one(options, test, topic, size):
-    try:
-        with tempfile.TemporaryDirectory() as name, started(options.binary, size) as servers:
-            folder = Path(name)
-            (folder / "node_modules").symlink_to(MODULES)
-            (folder / "nats").symlink_to(options.cli.resolve())
-            test(topic, folder, servers)
-        return "passed", ""
-    except Exception:
-        return "failed", traceback.format_exc()
+    with tempfile.TemporaryDirectory() as name, started(options.binary, size) as servers:
+        folder = Path(name)
+        (folder / "node_modules").symlink_to(MODULES)
+        (folder / "nats").symlink_to(options.cli.resolve())
+        test(topic, folder, servers)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     parser.add_argument("--cli", type=Path, default=ROOT / ".deps/nats", help="the nats tool")
-    parser.add_argument("--jobs", type=int, default=2)
-    parser.add_argument("words", nargs="*")
-    add_options(parser)
-    options = parser.parse_args()
-    install_clients()
+    options = runner.parse(parser, jobs=4)
     programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
     programs.remove("resume_upload")  # it needs an S3 port: tests/s3/multipart_tests.py runs it
-    results = Results(options.results)
-    with ThreadPoolExecutor(options.jobs) as pool:
-        ends = {
-            name: pool.submit(run_one, options, test, topic, size)
-            for test, topics in ((example, sorted(programs)), (guide, GUIDES))
-            for topic in topics
-            for size, where in ((1, "one server"), (3, "three servers"))
-            if is_chosen(options, name := f"{test.__name__} {topic} on {where}", topic)
-        }
-        for name, end in ends.items():
-            results.add(name, *end.result())
-    return results.end()
+    for test, topics in ((example, sorted(programs)), (guide, GUIDES)):
+        for topic in topics:
+            for size, where in ((1, "one server"), (3, "three servers")):
+                runner.add(f"{test.__name__} {topic} on {where}", functools.partial(run_one, test=test, topic=topic, size=size), topic)
+    return runner.run(options)
 
 
 if __name__ == "__main__":

@@ -3,8 +3,7 @@
 jump. Real clients work meanwhile; afterwards nothing acknowledged is lost, nothing removed comes back, no batch is half there.
 
   faults.py --binary PATH --layer PATH [--rounds N] [--seed N] [--jobs N] [WORD ...]     --rounds: power cuts; WORD: only tests whose names have it"""
-import argparse, asyncio, glob, json, os, random, shutil, subprocess, sys, time, traceback
-from concurrent.futures import ThreadPoolExecutor
+import argparse, asyncio, glob, json, os, random, shutil, subprocess, sys, time
 
 import nats
 
@@ -12,18 +11,16 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "crash")]
 import files  # noqa: E402
 import restored  # noqa: E402
+import runner  # noqa: E402
 import small_disk  # noqa: E402
 from layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
-from results import Results, add_options, is_chosen  # noqa: E402
 from server import HANG_S, Server, until as until_now  # noqa: E402
 from wire import Wire  # noqa: E402
 
-TESTS = []
-
 
 def test(function):
-    TESTS.append((function.__name__.replace("_", " "), function))
+    runner.add(runner.name_of(function), lambda options: function(Context(options)))
     return function
 
 
@@ -111,7 +108,7 @@ def fail_and_heal(context, rule, seed, jetstream=""):
 
 def add_failures():
     for i, (name, rule) in enumerate(FAILURES.items()):
-        TESTS.append((f"after {name} failed service resumes", lambda context, rule=rule, i=i: fail_and_heal(context, rule, 10 + i)))
+        runner.add(f"after {name} failed service resumes", lambda options, rule=rule, i=i: fail_and_heal(Context(options), rule, 10 + i))
 
 
 add_failures()
@@ -896,31 +893,11 @@ def main():
     parser.add_argument("--binary", required=True)
     parser.add_argument("--layer", required=True)
     parser.add_argument("--rounds", type=int, default=20)
-    parser.add_argument("--jobs", type=int, default=3, help="tests at a time: they mostly wait")
     parser.add_argument("--seed", type=int, default=int(time.time()) % 100000)
-    parser.add_argument("words", nargs="*")
-    add_options(parser)
-    options = parser.parse_args()
-    context = Context(options)
+    options = runner.parse(parser, jobs=3)
     print("seed", options.seed, flush=True)
-    tests = [(f"{options.rounds} power cuts at work", power_cut_rounds)] + TESTS
-    tests = [test for test in tests if is_chosen(options, test[0])]
-    results = Results(options.results)
-    with ThreadPoolExecutor(options.jobs) as pool:
-        for (name, _), why in zip(tests, pool.map(lambda test: run_one(context, *test), tests)):
-            results.add(name, "failed" if why else "passed", why)
-    return results.end()
-
-
-def run_one(context, name, function):
-    """What is wrong."""
-    began = time.monotonic()
-    try:
-        function(context)
-        print(f"ok {name} ({time.monotonic() - began:.1f} s)", flush=True)
-        return ""
-    except Exception as error:
-        return f"{type(error).__name__} {error if isinstance(error, Wrong) else traceback.format_exc(limit=-4)}"
+    runner.add(f"{options.rounds} power cuts at work", lambda options: power_cut_rounds(Context(options)), heavy=True)
+    return runner.run(options)
 
 
 if __name__ == "__main__":

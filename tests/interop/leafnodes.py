@@ -2,16 +2,15 @@
 """Leafnodes between pairs of servers: ours and the genuine one in both roles, and ours with itself.
 
   leafnodes.py --ours PATH [--genuine PATH] [--pairs ours:genuine,...] [WORD ...]     a pair is HUB:LEAF"""
-import argparse, asyncio, contextlib, itertools, json, multiprocessing, os, signal, sys, time, traceback, urllib.request
-from concurrent.futures import ProcessPoolExecutor
+import argparse, asyncio, contextlib, itertools, json, os, signal, sys, time, urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import runner
 from certs import Certs
 from identity import Key, answer, body
 from patient import nats
 from nats.errors import NoRespondersError
 from nats.js.api import ExternalStream, StreamSource
-from results import Results, add_options, is_chosen
 from server import HANG_S, Server, free_port
 
 TESTS = []
@@ -108,13 +107,8 @@ class Pair:
                 await client.close()
             except Exception:  # its server is gone
                 pass
-        ends = []
         for node in (*self.more, self.leaf, self.hub):
-            code = node.stop()
-            if code not in (0, -signal.SIGKILL) and node.binary == self.ours:  # a crash on the way out, or what a sanitizer found
-                ends.append(f"ended with {code}:\n{node.log_text()[-4000:]}")
             node.close()
-        assert not ends, "\n".join(ends)
 
 
 async def drained(subscription):
@@ -673,32 +667,18 @@ async def run_one(binaries, kinds, at):
         await pair.close()
 
 
-def judge(binaries, kinds, at):
-    """What is wrong; TESTS came along with the fork."""
-    try:
-        asyncio.run(run_one(binaries, kinds, at))
-        return ""
-    except Exception:
-        return traceback.format_exc()
-
-
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--ours", required=True)
     parser.add_argument("--genuine")
     parser.add_argument("--pairs", default="")
-    parser.add_argument("--jobs", type=int, default=4, help="tests at a time, each with servers of its own: they mostly wait")
-    parser.add_argument("words", nargs="*")
-    add_options(parser)
-    options = parser.parse_args()
+    options = runner.parse(parser, jobs=6)
     binaries = {"ours": os.path.abspath(options.ours), "genuine": options.genuine and os.path.abspath(options.genuine)}
     pairs = [tuple(one.split(":")) for one in options.pairs.split(",")] if options.pairs else [("ours", "ours")] + ([("ours", "genuine"), ("genuine", "ours")] if options.genuine else [])
-    chosen = [(kinds, at) for kinds in pairs for at in range(len(TESTS)) if is_chosen(options, name_of(kinds, at))]
-    results = Results(options.results)
-    with ProcessPoolExecutor(options.jobs, multiprocessing.get_context("fork")) as pool:
-        for (kinds, at), wrong in zip(chosen, pool.map(judge, itertools.repeat(binaries), *zip(*chosen)) if chosen else ()):
-            results.add(name_of(kinds, at), "failed" if wrong else "passed", wrong)
-    return results.end()
+    for kinds in pairs:
+        for at in range(len(TESTS)):
+            runner.add(name_of(kinds, at), lambda _, kinds=kinds, at=at: run_one(binaries, kinds, at))
+    return runner.run(options)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,8 @@ import json
 
 
 class Results:
-    """With a path, a line of JSON for each test: its name, "passed", "failed" or "skipped", and why."""
+    """With a path, a line of JSON for each test: its name, its outcome and why. Outcomes are "passed", "failed",
+    "skipped", "timeout" (a failure that ./check may repeat) and "repeated" (passed at the second attempt)."""
 
     def __init__(self, path=None):
         self.path = path
@@ -14,9 +15,9 @@ class Results:
             open(path, "w").close()
 
     def add(self, name, outcome, text=""):
-        self.counts[outcome] += 1
+        self.counts[{"timeout": "failed", "repeated": "passed"}.get(outcome, outcome)] += 1
         if outcome != "passed":
-            print(f"{outcome.upper() if outcome == 'failed' else outcome} {name}", flush=True)
+            print(f"{outcome.upper() if outcome in ('failed', 'timeout') else outcome} {name}", flush=True)
         if text:
             print(text.rstrip("\n"), flush=True)
         if self.path:

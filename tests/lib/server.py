@@ -1,27 +1,38 @@
 """Starts a server binary for a test: own directory, any free port, ended by its pid."""
-import json, os, random, shutil, signal, socket, subprocess, tempfile, time, urllib.request
+import collections, json, os, random, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
-HANG_S = float(os.environ.get("HANG_S", 600))  # what takes longer never comes: no slow machine reaches it
+import processes
+
+HANG_S = float(os.environ.get("HANG_S", 240))  # what takes longer never comes: no slow machine reaches it
+REFUSED = 1  # the exit code of a server that does not start
+GO_PANIC = 2
+_claims = collections.deque(maxlen=64)
 
 
 def free_port():
-    """Below those that the system gives to others' connections, which could take it before the server does."""
+    """Below those that the system gives to others' connections, which could take it before the server does.
+    An abstract socket of its name keeps other tests from choosing it too."""
     while True:
-        port = random.SystemRandom().randrange(10_000, 32_000)
+        port = random.SystemRandom().randrange(10_000, 30_000)
+        claim = socket.socket(socket.AF_UNIX)
         with socket.socket() as probe:
             try:
+                claim.bind(f"\0holdwater-test-port-{port}")
                 probe.bind(("127.0.0.1", port))
+                _claims.append(claim)
                 return port
             except OSError:
-                pass
+                claim.close()
 
 
 def until(condition, what="", seconds=HANG_S):
     """Waits for what nobody announces, and returns it."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while not (result := condition()):
-        assert time.monotonic() < end, f"waited in vain: {what() if callable(what) else what}"
-        time.sleep(0.02)
+        processes.check()
+        waited = time.monotonic() - began
+        assert waited < seconds, f"waited in vain: {what() if callable(what) else what}"
+        time.sleep(0.02 if waited < 0.5 else 0.05)
     return result
 
 
@@ -35,6 +46,17 @@ class Server:
         self.jetstream, self.monitor_wanted = jetstream, monitor
         self.env = dict(os.environ, **(env or {}))
         self.process = self.port = self.monitor = None
+        self.launched = []
+
+    def launch(self, words, expected=(), env=None):
+        if "FAULTS_CONTROL" in self.env:  # tests/faults/shim.c ends it at a power cut
+            expected = (*expected, -signal.SIGKILL)
+        self.process = processes.Process(words, f"{self.dir}/log", expected, env=env or self.env)
+        self.launched.append(self.process)
+
+    def expect_exit(self, code):
+        """Call it before whatever makes the running server end by itself."""
+        self.process.expected.add(code)
 
     def start(self):
         conf = f'{self.dir}/server.conf'
@@ -49,10 +71,7 @@ class Server:
         for name in os.listdir(self.dir):
             if name.endswith(".ports"):
                 os.remove(f"{self.dir}/{name}")
-        self.log = open(f"{self.dir}/log", "ab")
-        self.process = subprocess.Popen([self.binary, "-c", conf, "--ports_file_dir", self.dir, *self.args],
-                                        stdout=self.log, stderr=self.log, env=self.env)
-        self.log.close()
+        self.launch([self.binary, "-c", conf, "--ports_file_dir", self.dir, *self.args], [REFUSED])
         end = time.monotonic() + self.wait
         while True:
             ports = [n for n in os.listdir(self.dir) if n.endswith(f"_{self.process.pid}.ports")]
@@ -66,6 +85,7 @@ class Server:
             if self.process.poll() is not None or time.monotonic() > end:
                 raise RuntimeError(f"{self.binary} did not start:\n{self.log_text()[-2000:]}\n{self.stacks()}")
             time.sleep(0.005)
+        self.process.expected.remove(REFUSED)
         self.port = int(self.ports["nats"][0].rsplit(":", 1)[1])
         if self.monitor_wanted:
             self.monitor = self.ports["monitoring"][0]
@@ -106,11 +126,15 @@ class Server:
         if self.process is None:
             return None
         if self.process.poll() is None:
+            if os.path.basename(os.path.realpath(self.binary)) == "nats-server":
+                self.expect_exit(GO_PANIC)  # how the genuine server shuts down is not under test
             self.process.send_signal(signal.SIGTERM)
         try:
             code = self.process.wait(timeout)
         except subprocess.TimeoutExpired:
-            self.process.kill()
+            print(f"{self.binary} does not stop:\n{self.stacks()}", flush=True)
+            self.process.expected.discard(-signal.SIGKILL)
+            os.kill(self.process.pid, signal.SIGKILL)
             code = self.process.wait()
         return code
 
@@ -118,6 +142,7 @@ class Server:
         self.stop()
         if self.owns_dir:
             shutil.rmtree(self.dir, ignore_errors=True)
+        processes.check(self.launched)
 
     def __enter__(self):
         try:
@@ -126,9 +151,5 @@ class Server:
             self.close()
             raise
 
-    def __exit__(self, kind, *_):
-        was_running = self.process is not None and self.process.poll() is None
-        code, log = self.stop(), self.log_text()
+    def __exit__(self, *_):
         self.close()
-        if kind is None and was_running and code:  # a crash on the way out, or what a sanitizer found
-            raise RuntimeError(f"{self.binary} ended with {code}:\n{log[-4000:]}")

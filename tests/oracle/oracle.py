@@ -14,7 +14,7 @@ sys.path.insert(0, HERE)
 from results import Results, add_options, is_chosen  # noqa: E402
 from server import Server  # noqa: E402
 from wire import Closed, Msg, Wire  # noqa: E402
-import errors  # noqa: E402
+import errors, processes  # noqa: E402
 
 Wire.take_s = 10
 SCENARIOS = []
@@ -199,7 +199,7 @@ class Side:
         trial = Trial(server, tag)
         try:
             one["run"](trial)
-        except (OSError, Closed, TimeoutError, ValueError, KeyError, TypeError, AttributeError, RuntimeError) as error:
+        except (OSError, Closed, TimeoutError, ValueError, KeyError, TypeError, AttributeError, RuntimeError, processes.ProcessFault) as error:
             trial.note(f"{ENDED} {type(error).__name__}: {error}")
         if server.process.poll() is not None and not one["fresh"]:
             trial.note("the server is gone")
@@ -209,14 +209,17 @@ class Side:
             self.end(server, one["name"])
         else:
             trial.cleanup()
+            self.note_faults(one["name"])
         return trial.notes
 
     def end(self, server, name):
-        was_running = server.process.poll() is None
-        code = server.stop()
+        server.stop()
+        self.note_faults(name)
         server.close()
-        if was_running and code:
-            self.ends.append(f"{name}: {self.name} ended with {code}")
+
+    def note_faults(self, name):
+        """They fail the run, whatever another attempt at the scenario says."""
+        self.ends += [(process.args[0], f"{name}: {process.fault}") for process in processes.take_faulty()]
 
     def close(self):
         for server in self.shared.values():
@@ -240,7 +243,7 @@ class Judge:
         self.genuine, self.ours = Side("genuine", options.genuine), Side("ours", options.ours)
 
     def run(self, i, one):
-        """(passed, was not the same at first, error codes reached, what to print)"""
+        """(outcome, was not the same at first, error codes reached, what to print)"""
         want = self.genuine.run(one, f"T{i}")
         have = self.ours.run(one, f"T{i}")
         varied = want != have
@@ -248,13 +251,15 @@ class Judge:
             if want == have:
                 break
             want = self.genuine.run(one, f"T{i}x{again}")
+        outcome = "passed"
         if want != have or any(line.startswith(ENDED) for line in want):
             want, have = self.run_patiently(i, one, have)
+            outcome = "repeated"
         ended = [line for line in want if line.startswith(ENDED)]  # by a mistake of the scenario: what follows it is not compared
         if want == have and want and not ended:
-            return True, varied, sorted(errors.codes_in(have)), []
+            return outcome, varied, sorted(errors.codes_in(have)), []
         lines = ["    " + " ".join(ended)] if ended else []
-        return False, varied, sorted(errors.codes_in(have)), lines + ["    " + line[:600] for line in difflib.unified_diff(want, have, "genuine", "ours", lineterm="", n=1)]
+        return "failed", varied, sorted(errors.codes_in(have)), lines + ["    " + line[:600] for line in difflib.unified_diff(want, have, "genuine", "ours", lineterm="", n=1)]
 
     def run_patiently(self, i, one, have):
         """On a busy machine a short wait may end before what it is for. So ours may have said less than it does with more time, but nothing else."""
@@ -268,10 +273,10 @@ class Judge:
         return want, patient if is_cut else have
 
     def close(self):
-        """What of ours crashed on the way out."""
+        """What of ours has crashed."""
         self.genuine.close()
         self.ours.close()
-        return self.ours.ends
+        return [text for binary, text in self.genuine.ends + self.ours.ends if binary == self.ours.binary]
 
 
 def work(options, chosen, tasks, results):
@@ -349,13 +354,13 @@ def main():
     for i, result in side_by_side(options, chosen):
         if i is None:
             for end in result:
-                results.failed(end)
+                results.failed(*end.split("\n", 1))
             continue
-        good, was_varied, codes, lines = result
+        outcome, was_varied, codes, lines = result
         varied += was_varied
         for code in codes:
             reached.setdefault(code, []).append(chosen[i]["name"])
-        results.add(chosen[i]["name"], "passed" if good else "failed", "\n".join(lines))
+        results.add(chosen[i]["name"], outcome, "\n".join(lines))
     if options.errors:
         errors.write(reached)
     if not options.words and not options.only and not options.file:

@@ -25,6 +25,7 @@ from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 from rig import Cluster, Member, hold_port
+from runner import Skip  # noqa: F401
 from server import HANG_S, until
 from wire import Wire
 
@@ -37,10 +38,6 @@ system_account: SYS
 """
 MIB = 1024 * 1024
 SESSION = boto3.session.Session()
-
-
-class Skip(Exception):
-    pass
 
 
 class Single(Member):

@@ -293,7 +293,7 @@ def a_request_gets_503_while_the_store_is_read_for_long(context):
             except OSError as error:
                 raise Skip(f"no leases: {error}") from None
             command = [context.binary, "-c", f"{member.dir}/server.conf"]
-            member.process = subprocess.Popen(command, stderr=subprocess.DEVNULL)
+            member.launch(command)
             refusal = until(answer)
             assert (refusal.status, refusal.code) == (503, "ServiceUnavailable")
         assert until(lambda: (now := servers.request("GET", "/files/early")).status != 503 and now).status == 404

@@ -35,7 +35,7 @@ import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import regions_store  # noqa: E402
 import s3_store  # noqa: E402
-from results import Results, add_options  # noqa: E402
+import runner  # noqa: E402
 from server import Server, until  # noqa: E402
 from space import files_with, until_erased  # noqa: E402
 from wire import Msg, Wire  # noqa: E402
@@ -513,28 +513,29 @@ def check_store(binary, name, folder, want):
         server.kill()
 
 
+def check_fixture(binary, file):
+    name = file.split(".")[0]
+    if "-cluster-" in name:
+        stores = {"regions": regions_store, "s3": s3_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
+    else:
+        wrong = list(check(binary, name))
+    assert not wrong, "\n".join(wrong)
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--binary", required=True)
     parser.add_argument("--make")
-    parser.add_argument("names", nargs="*")
-    add_options(parser)
-    options = parser.parse_args()
+    options = runner.parse(parser, jobs=4)
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
         maker(options.binary, options.make)
         return 0
-    results, names = Results(options.results), options.names + options.only
     for file in sorted(os.listdir(FIXTURES)):
-        name = file.split(".")[0]
-        if file.endswith(".tar.xz") and (not names or name in names):
-            if "-cluster-" in name:
-                stores = {"regions": regions_store, "s3": s3_store}.get(name.rsplit("-", 1)[1], cluster_store)
-                wrong = list(stores.check(options.binary, f"{FIXTURES}/{file}", look, differences))
-            else:
-                wrong = list(check(options.binary, name))
-            results.add(name, "failed" if wrong else "passed", "\n".join(wrong))
-    return results.end()
+        if file.endswith(".tar.xz"):
+            runner.add(file.split(".")[0], lambda options, file=file: check_fixture(options.binary, file))
+    return runner.run(options)
 
 
 if __name__ == "__main__":

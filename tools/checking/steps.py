@@ -88,6 +88,8 @@ def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, 
     tally.spend(step, done.cpu_s)
     counts = {"passed": 0, "failed": 0, "skipped": 0}
     for result in results:
+        kind = result["outcome"]
+        result["outcome"] = {"timeout": "failed", "repeated": "passed"}.get(kind, kind)
         counts[result["outcome"]] += 1
         if result["outcome"] == "failed":
             name = result["name"]

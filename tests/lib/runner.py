@@ -1,0 +1,152 @@
+"""Runs tests side by side, each in a process of its own, and judges how they ended."""
+
+import asyncio
+import importlib
+import multiprocessing
+import multiprocessing.connection
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import traceback
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import processes
+import results
+from server import HANG_S
+
+CLEANUP_S = 5  # for a test to notice a faulty process by itself
+SLOWEST = 5
+TIMEOUTS = (TimeoutError, subprocess.TimeoutExpired)
+
+
+class Skip(Exception):
+    pass
+
+
+@dataclass
+class Test:
+    name: str
+    call: Callable  # takes the options; may return a coroutine
+    file: str
+    traits: dict
+
+
+TESTS = []
+
+
+def add(name, call, file="", **traits):
+    TESTS.append(Test(name, call, file, traits))
+
+
+def name_of(function):
+    return function.__name__.replace("_", " ")
+
+
+def load(folder):
+    """Imports its *_tests.py, which know the main program as `run`."""
+    sys.modules["run"] = sys.modules["__main__"]
+    for path in sorted(Path(folder).glob("*_tests.py")):
+        importlib.import_module(path.stem)
+
+
+def parse(parser, jobs):
+    parser.add_argument("--jobs", type=int, default=jobs, help="tests at a time: they mostly wait")
+    parser.add_argument("words", nargs="*", help="only tests whose names have one of them")
+    results.add_options(parser)
+    return parser.parse_args()
+
+
+def run(options, wanted=lambda test: True):
+    """Runs the added tests that the options choose, those with the trait `heavy` first. Returns the exit code."""
+    waiting = [test for test in TESTS if wanted(test) and results.is_chosen(options, test.name, test.file)]
+    waiting.sort(key=lambda test: not test.traits.get("heavy"))
+    told, running, times = results.Results(options.results), {}, []
+    while waiting or running:
+        while waiting and len(running) < max(1, options.jobs):
+            attempt = Attempt(waiting.pop(0), options)
+            running[attempt.pipe] = attempt
+        for pipe in multiprocessing.connection.wait(running):
+            attempt = running.pop(pipe)
+            told.add(attempt.test.name, *attempt.finish())
+            times.append((time.monotonic() - attempt.began, attempt.test.name))
+    for seconds, name in sorted(times, reverse=True)[:SLOWEST]:
+        print(f"slowest: {seconds:.0f} s, {name}")
+    return told.end()
+
+
+class Attempt:
+    """One test while it runs."""
+
+    def __init__(self, test, options):
+        self.test, self.began = test, time.monotonic()
+        self.reports = Path(tempfile.mkdtemp(prefix="hw-reports-"))
+        self.pipe, theirs = multiprocessing.Pipe(duplex=False)
+        self.child = multiprocessing.get_context("fork").Process(target=self.in_child, args=(options, theirs))
+        self.child.start()
+        theirs.close()
+
+    def finish(self):
+        """(outcome, why)"""
+        with self.pipe:
+            try:
+                outcome, why = self.pipe.recv()
+            except EOFError:
+                outcome, why = "failed", "the test's own process ended without a result"
+        self.child.join()
+        reports = "".join(path.read_text(errors="replace") for path in self.reports.iterdir())
+        shutil.rmtree(self.reports)
+        if processes.SANITIZER_REPORT.search(reports):
+            outcome = "failed"
+        return outcome, why + (reports[: processes.SHOWN_CHARS] if outcome == "failed" else "")
+
+    def in_child(self, options, pipe):
+        # Also a command that is meant to fail, and whose output nobody reads, leaves its report there.
+        for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"):
+            os.environ[name] = f"{os.environ.get(name, '')}:log_path={self.reports}/report"
+        once = threading.Lock()
+
+        def end(outcome, why):
+            with once:
+                processes.kill_all()
+                faults = [process.fault for process in processes.faulty()]
+                why += "".join(fault for fault in faults if fault not in why)
+                sys.stdout.flush()
+                pipe.send(("failed" if faults else outcome, why))
+                os._exit(0)  # without waiting for the test's threads
+
+        def watch():
+            while not processes.faulty():
+                time.sleep(0.25)
+            time.sleep(CLEANUP_S)
+            stack = traceback.format_stack(sys._current_frames()[threading.main_thread().ident])
+            end("failed", "The test was waiting at:\n" + "".join(stack[-8:]))
+
+        threading.Thread(target=watch, daemon=True).start()
+        end(*self.outcome(options))
+
+    def outcome(self, options):
+        try:
+            result = self.test.call(options)
+            if asyncio.iscoroutine(result):
+                asyncio.run(result)
+            return "passed", ""
+        except Skip as why:
+            return "skipped", str(why)
+        except (Exception, SystemExit, asyncio.CancelledError) as error:
+            # What did not come within HANG_S is lost or stuck. Only a shorter limit says that the machine was busy.
+            is_late = is_only_timeout(error) and time.monotonic() - self.began < HANG_S
+            return "timeout" if is_late else "failed", traceback.format_exc()
+
+
+def is_only_timeout(error):
+    """Not one in the cleanup after another error."""
+    earlier = error.__context__
+    while isinstance(earlier, (*TIMEOUTS, asyncio.CancelledError)):
+        earlier = earlier.__context__
+    return isinstance(error, TIMEOUTS) and earlier is None
