@@ -29,6 +29,7 @@ typedef struct Side {
     const char *urls;                                       /* separated by commas */
     const char *creds, *nkey, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
     uint8_t seed[NKEY_BYTES];                               /* from the nkey file */
+    bool is_persistent; /* it leaves a silent server within seconds, and reconnects without limit */
     natsConnection *connection;
     Buf *error;       /* gets the reason of each failure; both sides share it */
     json_int_t code;  /* of the last call, when the server refused it; else 0 */

@@ -8,7 +8,15 @@
 #include "move/side.h"
 #include "proto/url.h"
 
-enum { NKEY_FILE_BYTES_MAX = 64 * 1024 };
+enum {
+    NKEY_FILE_BYTES_MAX = 64 * 1024,
+    PING_INTERVAL_MS = 2000,
+    /* After so many pings without an answer, the next server is tried. They may wait behind a
+     * snapshot, which a new connection would have to begin again. */
+    PINGS_OUT_MAX = 20,
+    PERSISTENT_PINGS_OUT_MAX = 3,
+    PERSISTENT_RECONNECT_MS = 200,
+};
 
 typedef enum Spelling { URLS_DECODED, URLS_AS_TYPED } Spelling;
 
@@ -110,6 +118,22 @@ static natsStatus set_nkey(Side *side, natsOptions *options) {
     return natsOptions_SetNKey(options, key, sign, side->seed);
 }
 
+/* libnats cannot ping while a write blocks, so writes have the same limit. */
+static natsStatus set_patience(const Side *side, natsOptions *options) {
+    const int pings = side->is_persistent ? PERSISTENT_PINGS_OUT_MAX : PINGS_OUT_MAX;
+    natsStatus status = natsOptions_SetPingInterval(options, PING_INTERVAL_MS);
+
+    if (status == NATS_OK)
+        status = natsOptions_SetMaxPingsOut(options, pings);
+    if (status == NATS_OK)
+        status = natsOptions_SetWriteDeadline(options, (int64_t)(pings + 1) * PING_INTERVAL_MS);
+    if (status == NATS_OK && side->is_persistent)
+        status = natsOptions_SetMaxReconnect(options, -1);
+    if (status == NATS_OK && side->is_persistent)
+        status = natsOptions_SetReconnectWait(options, PERSISTENT_RECONNECT_MS);
+    return status;
+}
+
 static natsStatus configure(Side *side, natsOptions *options, Spelling spelling) {
     natsStatus status = set_servers(options, side->urls, spelling);
 
@@ -117,6 +141,8 @@ static natsStatus configure(Side *side, natsOptions *options, Spelling spelling)
         status = natsOptions_SetName(options, side->program);
     if (status == NATS_OK)
         status = natsOptions_SetTimeout(options, SIDE_ANSWER_MS);
+    if (status == NATS_OK)
+        status = set_patience(side, options);
     if (status == NATS_OK && side->nkey)
         status = set_nkey(side, options);
     if (status == NATS_OK && side->creds)

@@ -153,7 +153,7 @@ def copy_redis_follows_writes_a_flush_and_lost_servers(context):
                 if rand.random() < 0.1:
                     client.expire(key, 3600)
 
-        with in_background([*words, "--follow"]) as copy:
+        with in_background([*words, "--follow", "--allow-mass-delete"]) as copy:
             writer = threading.Thread(target=write, daemon=True)
             writer.start()
             until_said(copy, "following changes")

@@ -19,6 +19,23 @@ typedef struct Held {
     int64_t expires_ms; /* Unix time by the clock of Redis; 0: never */
 } Held;
 
+/* The first digits of Redis's replication ID; empty: unknown. A primary and its replicas share it,
+ * and a restart of the primary or a failover changes it. */
+typedef struct ReplicationId {
+    char text[11];
+} ReplicationId;
+
+static inline ReplicationId replication_id_from(Slice text) {
+    ReplicationId id = {0};
+    if (text.len >= sizeof id.text - 1)
+        memcpy(id.text, text.ptr, sizeof id.text - 1);
+    return id;
+}
+
+static inline bool replication_id_matches(ReplicationId a, ReplicationId b) {
+    return a.text[0] && memcmp(a.text, b.text, sizeof a.text) == 0;
+}
+
 typedef enum Action { ACTION_NONE, ACTION_PUT, ACTION_DELETE } Action;
 
 typedef struct Item {
@@ -26,7 +43,8 @@ typedef struct Item {
     Held source, target;
     Slice skip_reason;
     uint64_t revision; /* of the value or marker in the bucket; 0: none */
-    bool is_copied;    /* a copy from this Redis has written that value */
+    Slice copied_from; /* the source of that value; empty: no copy has written it */
+    ReplicationId copied_id;
     Action action;
 } Item;
 
@@ -35,4 +53,5 @@ typedef struct Batch {
     Item items[BATCH_KEYS_MAX];
     size_t len;
     int64_t read_ms; /* when Redis was read, by its clock */
+    ReplicationId id;
 } Batch;

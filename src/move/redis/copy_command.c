@@ -10,36 +10,39 @@
 #include "base/mem.h"
 #include "move/flags.h"
 #include "move/redis/copy_run.h"
-#include "proto/url.h"
 
-enum { BUCKET_NAME_MAX = 252 };
+enum { BUCKET_NAME_MAX = 252, SOURCE_NAME_MAX = 300 };
 
 static const char usage[] =
-    "usage: holdwater copy-redis --from URL --to URLS --bucket NAME [OPTION ...]\n"
+    "usage: holdwater copy-redis [--from URL] [--to URLS] --bucket NAME [OPTION ...]\n"
     "\n"
     "Copies a running Redis or Valkey into a key-value bucket, with expiries. It only reads "
     "Redis.\n"
     "A second run writes only what differs, so after an interruption run the same command again.\n"
     "\n"
     "    --from URL      redis://user:password@host:6379/0, or rediss:// for TLS\n"
-    "                    The password may also be in REDISCLI_AUTH\n"
+    "                    Default: $REDIS_URL. The password may also be in $REDISCLI_AUTH\n"
+    "                    The address may be that of a Sentinel\n"
     "    --to URLS       nats://user:password@host:4222, separated by commas\n"
+    "                    Default: $NATS_URL\n"
     "    --bucket NAME   It is created if it is missing\n"
     "    --replicas N    Of a new bucket (default: 3 in a cluster)\n"
     "    --match GLOB    Only these keys, as for SCAN\n"
-    "    --follow        Then copy changes until SIGTERM or Ctrl-C (Redis 6 or later)\n"
+    "    --follow        Then copy changes until SIGTERM or Ctrl-C\n"
     "    --verify        Only compare, and name each key that differs\n"
+    "    --sentinel-master NAME   If the Sentinel monitors several primaries\n"
+    "    --source-name NAME       Identifies this Redis in the bucket, whatever its address\n"
+    "    --allow-mass-delete      Delete from the bucket what a restarted Redis has lost\n"
     "    --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
     "    --to-tlsca FILE, --to-tlscert FILE, --to-tlskey FILE, --to-creds FILE, --to-nkey FILE\n"
     "\n"
-    "Exit codes: 0 all copied or equal, 1 some keys differ or were skipped, 2 not done.\n";
+    "Exit codes: 0 all copied or equal, 1 some keys differ, were skipped or evicted, 2 not done.\n";
 
 typedef struct Command {
     Copy copy;
-    RedisOptions redis;
     const char *from, *match, *replicas, *follow, *verify, *help; /* NULL: not given */
+    const char *sentinel_master, *allow_mass_delete;
     Arena *arena;
-    Buf origin;
 } Command;
 
 static AtomicCount stops;
@@ -68,6 +71,7 @@ static void handle_signals(CopyMode mode) {
 /* As flags_read. */
 static int read_flags(Command *command, int argc, char **argv) {
     Side *to = &command->copy.target.side;
+    RedisOptions *redis = &command->copy.source.options;
     const Flag flags[] = {
         {"from", &command->from},
         {"to", &to->urls},
@@ -76,9 +80,12 @@ static int read_flags(Command *command, int argc, char **argv) {
         {"match", &command->match},
         {"follow", &command->follow, true},
         {"verify", &command->verify, true},
-        {"from-tlsca", &command->redis.tls_ca},
-        {"from-tlscert", &command->redis.tls_cert},
-        {"from-tlskey", &command->redis.tls_key},
+        {"sentinel-master", &command->sentinel_master},
+        {"source-name", &command->copy.source_name},
+        {"allow-mass-delete", &command->allow_mass_delete, true},
+        {"from-tlsca", &redis->tls_ca},
+        {"from-tlscert", &redis->tls_cert},
+        {"from-tlskey", &redis->tls_key},
         {"to-tlsca", &to->tls_ca},
         {"to-tlscert", &to->tls_cert},
         {"to-tlskey", &to->tls_key},
@@ -96,13 +103,27 @@ static bool is_bucket_name(const char *name) {
     return len > 0 && len <= BUCKET_NAME_MAX && name[len] == '\0';
 }
 
+/* It becomes the value of a header. */
+static bool is_source_name(const char *name) {
+    size_t len = 0;
+    while (isgraph((unsigned char)name[len]))
+        len++;
+    return len > 0 && len <= SOURCE_NAME_MAX && name[len] == '\0';
+}
+
 /* NULL: nothing is wrong. */
 static const char *check_flags(Command *command) {
     Target *target = &command->copy.target;
-    RedisOptions *redis = &command->redis;
+    RedisOptions *redis = &command->copy.source.options;
 
+    if (!command->from)
+        command->from = getenv("REDIS_URL");
+    if (!target->side.urls)
+        target->side.urls = getenv("NATS_URL");
     if (!command->from || !target->side.urls || !target->bucket)
-        return "--from, --to and --bucket are needed";
+        return "--from (or REDIS_URL), --to (or NATS_URL) and --bucket are needed";
+    if (command->copy.source_name && !is_source_name(command->copy.source_name))
+        return "--source-name takes up to 300 ASCII characters without spaces";
     if (!is_bucket_name(target->bucket))
         return "the name of a bucket consists of letters, digits, - and _";
     if (command->follow && command->verify)
@@ -124,18 +145,21 @@ static const char *check_flags(Command *command) {
 }
 
 static int run(Command *command) {
-    RedisUrl *url = &command->redis.url;
+    Source *source = &command->copy.source;
+    RedisUrl *url = &source->options.url;
     const char *password = getenv("REDISCLI_AUTH");
     Copy *copy = &command->copy;
 
     if (password && url->password.len == 0)
         url->password = slice_of_text(password);
-    url_write_address(&command->origin, url->host, url->port);
-    buf_printf(&command->origin, "/%llu", (unsigned long long)url->database);
+    if (command->sentinel_master)
+        buf_append(&source->sentinels.master, slice_of_text(command->sentinel_master));
+    source->sentinels.password = getenv("REDIS_SENTINEL_AUTH");
+    source->link = (RedisLink){.options = &source->options, .error = &copy->error};
+    copy->allows_mass_delete = command->allow_mass_delete != NULL;
     copy->mode = command->follow ? MODE_FOLLOW : command->verify ? MODE_VERIFY : MODE_COPY;
     copy->pattern = slice_of_text(command->match ? command->match : "*");
-    copy->link = (RedisLink){.options = &command->redis, .error = &copy->error};
-    copy->target.origin = buf_text(&command->origin);
+    copy->target.side.is_persistent = true;
     copy->target.side.program = "holdwater copy-redis";
     copy->target.side.error = &copy->error;
     copy->batch.arena = arena_new();
@@ -144,12 +168,14 @@ static int run(Command *command) {
     handle_signals(copy->mode);
     sides_send_server_names();
     const int code = copy_run(copy, &stops);
-    redis_close(&copy->link);
+    source_close(source);
     target_close(&copy->target);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
     key_set_clear(&copy->pending);
     key_set_clear(&copy->suspects);
     map_done_with_values(&copy->skipped);
+    buf_done(&copy->origin);
+    buf_done(&copy->doubtful_origin);
     arena_free(copy->batch.arena);
     return code;
 }
@@ -168,7 +194,6 @@ int copy_command_run(int argc, char **argv) {
     else
         code = run(command);
     buf_done(&command->copy.error);
-    buf_done(&command->origin);
     arena_free(command->arena);
     mem_free(command);
     return code;

@@ -1,10 +1,11 @@
 #include "move/redis/copy_keys.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "move/redis/redis_key.h"
-#include "move/redis/redis_source.h"
+#include "move/redis/redis_reading.h"
 
 enum {
     /* Two readings of one expiry differ by the time between TIME and PTTL. */
@@ -22,6 +23,7 @@ void copy_note_key(void *cookie, Slice key) {
 
 Outcome copy_drop_link(Copy *copy, RedisLink *link) {
     redis_close(link);
+    redis_close(&copy->source.link);
     return copy->mode == MODE_FOLLOW && !link->is_refused ? OUTCOME_AGAIN : OUTCOME_FAILED;
 }
 
@@ -44,6 +46,20 @@ void copy_note_foreign(Copy *copy, Slice kv_key) {
         say_different(copy, kv_key, "only the bucket has it");
     else
         copy->counts.foreign++;
+}
+
+static bool is_from_same_database(const Copy *copy, const Item *item) {
+    return slice_ends_with(item->copied_from, slice_of_text(strrchr(copy->target.origin, '/')));
+}
+
+/* The replication ID identifies Redis under another address, and after one failover. */
+bool copy_owns(const Copy *copy, const Item *item) {
+    const RedisStatus *status = &copy->source.status;
+
+    return slice_equal(item->copied_from, slice_of_text(copy->target.origin)) ||
+           (is_from_same_database(copy, item) &&
+            (replication_id_matches(item->copied_id, status->id) ||
+             replication_id_matches(item->copied_id, status->previous_id)));
 }
 
 static void fill_batch(Copy *copy) {
@@ -84,12 +100,12 @@ static const char *difference(const Item *item) {
 }
 
 /* The copy of a key that is skipped now would be out of date, so it goes too. */
-static Action action_for(const Item *item) {
+static Action action_for(const Copy *copy, const Item *item) {
     if (item->source.presence == KEY_CHANGING || !difference(item))
         return ACTION_NONE;
     if (item->source.presence == KEY_PRESENT)
         return ACTION_PUT;
-    return item->is_copied ? ACTION_DELETE : ACTION_NONE;
+    return copy_owns(copy, item) ? ACTION_DELETE : ACTION_NONE;
 }
 
 /* It has expired on one side, and is about to on the other. */
@@ -115,7 +131,7 @@ static void count(Copy *copy, const Item *item) {
     track_skipped(copy, item);
     if (item->action == ACTION_PUT) {
         copy->counts.written++;
-        if (item->target.presence == KEY_PRESENT && !item->is_copied)
+        if (item->target.presence == KEY_PRESENT && !copy_owns(copy, item))
             say("replaced", item->key, LIT("another client had written it to the bucket"));
     } else if (item->action == ACTION_DELETE) {
         copy->counts.deleted++;
@@ -127,21 +143,37 @@ static void count(Copy *copy, const Item *item) {
         key_set_add(&copy->suspects, item->key);
     } else if (item->source.presence == KEY_ABSENT) {
         copy_note_foreign(copy, item->key);
+        if (!copy->source_name && !copy->doubtful_origin.len && !copy_owns(copy, item) &&
+            is_from_same_database(copy, item))
+            redis_key_quote(&copy->doubtful_origin, item->copied_from);
     } else {
         say_different(copy, item->key, difference(item));
     }
 }
 
 static Outcome run_batch(Copy *copy) {
+    Source *source = &copy->source;
     Batch *batch = &copy->batch;
+    const uint64_t generation = source->generation;
+    bool has_delete = false;
 
-    if (!source_read(&copy->link, batch, copy->target.value_bytes_max))
-        return copy_drop_link(copy, &copy->link);
+    batch->id = source->status.id;
+    if (!reading_run(source, batch, copy->target.value_bytes_max))
+        return copy_drop_link(copy, &source->link);
     const Outcome outcome = target_read(&copy->target, batch);
     if (outcome != OUTCOME_DONE || copy->mode == MODE_VERIFY)
         return outcome;
-    for (size_t i = 0; i < batch->len; i++)
-        batch->items[i].action = action_for(&batch->items[i]);
+    for (size_t i = 0; i < batch->len; i++) {
+        batch->items[i].action = action_for(copy, &batch->items[i]);
+        has_delete |= batch->items[i].action == ACTION_DELETE;
+    }
+    /* A key counts as deleted only if Redis can still be trusted after the read. */
+    if (has_delete && !source_check(source))
+        return copy_drop_link(copy, &source->link);
+    if (source->generation != generation) {
+        redis_fail(&source->link, "its replication ID has changed");
+        return OUTCOME_AGAIN;
+    }
     return target_write(&copy->target, batch);
 }
 

@@ -3,7 +3,7 @@
 
 #include "move/redis/key_set.h"
 #include "move/redis/kv_target.h"
-#include "move/redis/redis_link.h"
+#include "move/redis/redis_source.h"
 
 typedef enum CopyMode { MODE_COPY, MODE_FOLLOW, MODE_VERIFY } CopyMode;
 
@@ -16,7 +16,10 @@ typedef struct CopyCounts {
 typedef struct Copy {
     CopyMode mode;
     Slice pattern;
-    RedisLink link;
+    const char *source_name; /* NULL: its address, or its name in Sentinel */
+    bool allows_mass_delete;
+    Source source;
+    Buf origin; /* the text of target.origin */
     Target target;
     Buf error; /* of the link and the target */
     KeySet pending;
@@ -24,6 +27,8 @@ typedef struct Copy {
     KeySet suspects;
     bool is_rechecking;
     Map skipped; /* keys that cannot be copied at present; each value is its key's bytes */
+    /* The source of a key that Redis lacks, and that may be this Redis under another address. */
+    Buf doubtful_origin;
     CopyCounts counts;
     Batch batch;
 } Copy;
@@ -32,7 +37,9 @@ typedef struct Copy {
 void copy_note_key(void *copy, Slice key);
 /* Deals with one batch of them. Those that it does not finish stay pending. */
 Outcome copy_some_keys(Copy *copy);
+/* Whether the bucket has a value that was copied from this Redis. */
+bool copy_owns(const Copy *copy, const Item *item);
 /* For a key of the bucket that no Redis key maps to. */
 void copy_note_foreign(Copy *copy, Slice kv_key);
-/* After a failure of the link, which it closes. */
+/* After a failure of a link. It closes that one and the source's. */
 Outcome copy_drop_link(Copy *copy, RedisLink *link);

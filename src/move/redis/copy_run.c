@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "io/clock.h"
+#include "move/redis/copy_listing.h"
 #include "move/redis/redis_key.h"
 #include "move/redis/redis_tracker.h"
+#include "proto/url.h"
 
 enum {
     /* Beyond it, a new pass takes the place of the keys that Redis has reported. */
@@ -13,24 +15,36 @@ enum {
     ROUND_KEYS_MIN = 4 * BATCH_KEYS_MAX,
     ROUND_KEYS_MAX = 100 * BATCH_KEYS_MAX,
     RECHECK_PAUSE_MS = 1000,
+    PASS_PAUSE_MS = 1000, /* where Redis reports no changes */
+    CHECK_INTERVAL_S = 1,
     PROGRESS_S = 2,
     FOLLOW_PROGRESS_S = 10,
     RETRY_PAUSE_MS = 500,
     PATIENCE_S = 60, /* with a bucket that does not answer; following waits for ever */
 };
 
-typedef enum Phase { PHASE_BEGIN, PHASE_SCAN, PHASE_LIST, PHASE_LAST_KEYS, PHASE_FOLLOW } Phase;
+typedef enum Phase {
+    PHASE_LOOK_FOR_LOSS,
+    PHASE_BEGIN,
+    PHASE_SCAN,
+    PHASE_LIST,
+    PHASE_LAST_KEYS,
+    PHASE_FOLLOW,
+} Phase;
 
 typedef struct Run {
     Copy *copy;
-    Tracker tracker;
+    Tracker tracker; /* its link is closed if Redis refuses to report changes */
     Phase phase;
-    uint64_t cursor;       /* of the scan */
-    Buf after;             /* of the listing */
-    uint64_t size, looked; /* keys that Redis has, and that this phase has seen */
+    uint64_t generation; /* of the source, which the phase is about */
+    uint64_t passes;     /* completed in that generation */
+    uint64_t cursor;     /* of the scan */
+    Listing listing;
+    uint64_t size, looked; /* keys that Redis has, and that the scan has seen */
     size_t round_left;     /* of the pending keys, so many are copied before the pass goes on */
     uint64_t said_ns, said_changes;
     uint64_t failing_since_ns; /* 0: the last step has worked */
+    Buf said_failure;
 } Run;
 
 /* ---- what the user sees ---- */
@@ -50,7 +64,7 @@ static void say_counts(const Copy *copy) {
 static void say_progress(Run *run) {
     const Copy *copy = run->copy;
     const uint64_t now_ns = clock_mono_ns(), changes = copy->counts.written + copy->counts.deleted;
-    const bool is_following = run->phase == PHASE_FOLLOW;
+    const bool is_following = run->phase == PHASE_FOLLOW || (run->passes && !run->tracker.link.bio);
 
     if (now_ns - run->said_ns <
             (uint64_t)(is_following ? FOLLOW_PROGRESS_S : PROGRESS_S) * NS_PER_S ||
@@ -61,8 +75,8 @@ static void say_progress(Run *run) {
     if (run->phase == PHASE_SCAN)
         printf("Scanning Redis, %llu of %llu keys: ", (unsigned long long)run->looked,
                (unsigned long long)run->size);
-    else if (run->phase == PHASE_LIST)
-        printf("Listing the bucket, %llu keys: ", (unsigned long long)run->looked);
+    else if (run->phase == PHASE_LIST || run->phase == PHASE_LOOK_FOR_LOSS)
+        printf("Listing the bucket, %llu keys: ", (unsigned long long)run->listing.listed);
     else
         printf("%zu keys pending: ", key_set_len(&copy->pending));
     say_counts(copy);
@@ -84,12 +98,17 @@ static void say_bucket(const Target *target) {
 
 /* ---- changes ---- */
 
+static void repeat_pass(Run *run) {
+    if (run->phase > PHASE_BEGIN)
+        run->phase = PHASE_BEGIN;
+}
+
 static void on_flush(void *cookie) {
     Run *run = cookie;
 
-    if (run->phase != PHASE_BEGIN)
+    if (run->phase > PHASE_BEGIN)
         puts("Redis was flushed, or changes faster than it is copied: beginning a new pass.");
-    run->phase = PHASE_BEGIN;
+    repeat_pass(run);
 }
 
 static void on_changed(void *cookie, Slice key) {
@@ -107,28 +126,49 @@ static Outcome reconnect(Run *run) {
     Copy *copy = run->copy;
     RedisLink *tracking = &run->tracker.link;
 
-    if (!copy->link.bio && !redis_open(&copy->link))
-        return copy_drop_link(copy, &copy->link);
-    if (copy->mode != MODE_FOLLOW || tracking->bio)
+    if (copy->source.link.bio)
         return OUTCOME_DONE;
-    run->phase = PHASE_BEGIN;
-    return tracker_open(&run->tracker, redis_pattern_prefix(copy->pattern))
-               ? OUTCOME_DONE
-               : copy_drop_link(copy, tracking);
+    redis_close(tracking);
+    if (!source_open(&copy->source))
+        return copy_drop_link(copy, &copy->source.link);
+    if (copy->mode != MODE_FOLLOW ||
+        tracker_open(&run->tracker, redis_pattern_prefix(copy->pattern)))
+        return OUTCOME_DONE;
+    if (!tracking->is_refused)
+        return copy_drop_link(copy, tracking);
+    redis_close(tracking);
+    printf("%s. Following by one pass after another instead, which reads all keys each time.\n",
+           buf_text(&copy->error));
+    return OUTCOME_DONE;
 }
 
 /* ---- a pass ---- */
 
+static void begin_generation(Run *run) {
+    const Copy *copy = run->copy;
+
+    run->generation = copy->source.generation;
+    run->passes = 0;
+    listing_reset(&run->listing);
+    run->phase =
+        copy->mode == MODE_VERIFY || copy->allows_mass_delete ? PHASE_BEGIN : PHASE_LOOK_FOR_LOSS;
+}
+
+static Outcome look_for_loss(Run *run) {
+    const Outcome outcome = listing_look_for_loss(&run->listing, run->copy);
+
+    if (outcome == OUTCOME_DONE && run->listing.after.len == 0)
+        run->phase = PHASE_BEGIN;
+    return outcome;
+}
+
 static Outcome begin_pass(Run *run) {
     Copy *copy = run->copy;
-    Buf others = {0};
-    const bool is_inspected = source_inspect(&copy->link, &run->size, &others);
     Slice key;
     void *value;
 
-    buf_done(&others);
-    if (!is_inspected)
-        return copy_drop_link(copy, &copy->link);
+    if (!source_count_keys(&copy->source, &run->size))
+        return copy_drop_link(copy, &copy->source.link);
     for (size_t at = 0; map_next(&copy->skipped, &at, &key, &value);) /* they may be gone */
         key_set_add(&copy->pending, key);
     copy->counts.unchanged = copy->counts.foreign = 0;
@@ -146,46 +186,21 @@ static void on_scanned(void *cookie, Slice key) {
 static Outcome scan_on(Run *run) {
     Copy *copy = run->copy;
 
-    if (!source_scan(&copy->link, copy->pattern, &run->cursor, on_scanned, run))
-        return copy_drop_link(copy, &copy->link);
+    if (!source_scan(&copy->source, copy->pattern, &run->cursor, on_scanned, run))
+        return copy_drop_link(copy, &copy->source.link);
     if (run->cursor == 0) {
-        buf_clear(&run->after);
-        run->looked = 0;
+        listing_reset(&run->listing);
         run->phase = PHASE_LIST;
     }
     return OUTCOME_DONE;
 }
 
 static Outcome list_on(Run *run) {
-    Copy *copy = run->copy;
-    Batch *page = &copy->batch;
-    Slice keys[BATCH_KEYS_MAX];
-    size_t count = 0;
-    Buf key = {0};
+    const Outcome outcome = listing_queue_absent(&run->listing, run->copy);
 
-    arena_reset(page->arena);
-    page->len = 0;
-    const Outcome outcome = target_list(&copy->target, &run->after, page);
-    if (outcome != OUTCOME_DONE)
-        return outcome;
-    for (size_t i = 0; i < page->len; i++) {
-        buf_clear(&key);
-        if (!redis_key_decode(&key, page->items[i].kv_key)) {
-            if (redis_key_matches(copy->pattern, page->items[i].kv_key))
-                copy_note_foreign(copy, page->items[i].kv_key);
-        } else if (redis_key_matches(copy->pattern, buf_slice(&key))) {
-            keys[count++] = arena_copy(page->arena, buf_slice(&key));
-        }
-    }
-    buf_done(&key);
-    run->looked += page->len;
-    if (!source_find_absent(&copy->link, keys, count, copy_note_key, copy)) {
-        run->phase = PHASE_BEGIN;
-        return copy_drop_link(copy, &copy->link);
-    }
-    if (run->after.len == 0)
+    if (outcome == OUTCOME_DONE && run->listing.after.len == 0)
         run->phase = PHASE_LAST_KEYS;
-    return OUTCOME_DONE;
+    return outcome;
 }
 
 /* Changes and the pass get about the same share of the work, so that neither starves. */
@@ -221,7 +236,8 @@ static void end_pass(Run *run) {
     }
     copy->is_rechecking = true;
     run->phase = PHASE_FOLLOW;
-    if (copy->mode == MODE_FOLLOW) {
+    run->passes++;
+    if (copy->mode == MODE_FOLLOW && (run->passes == 1 || run->tracker.link.bio)) {
         printf("Copied, and following changes: ");
         say_counts(copy);
     }
@@ -231,6 +247,10 @@ static Outcome step(Run *run) {
     Copy *copy = run->copy;
     Outcome outcome = OUTCOME_DONE;
 
+    if (run->generation != copy->source.generation)
+        begin_generation(run);
+    if (run->phase == PHASE_LOOK_FOR_LOSS)
+        return look_for_loss(run);
     if (run->phase == PHASE_BEGIN)
         outcome = begin_pass(run);
     else if (run->round_left == 0 && run->phase == PHASE_LAST_KEYS)
@@ -248,7 +268,8 @@ static Outcome step(Run *run) {
 }
 
 static bool is_idle(const Run *run) {
-    return run->phase == PHASE_FOLLOW && key_set_len(&run->copy->pending) == 0;
+    return run->phase == PHASE_FOLLOW && key_set_len(&run->copy->pending) == 0 &&
+           run->generation == run->copy->source.generation;
 }
 
 /* ---- the loop ---- */
@@ -259,28 +280,69 @@ typedef enum Listening {
     DEAF,
 } Listening;
 
-static Outcome listen_to_changes(Run *run, Listening *listening) {
+static Outcome take_changes(Run *run) {
     Tracker *tracker = &run->tracker;
 
-    if (*listening == DEAF)
-        return OUTCOME_DONE;
-    if (*listening == LISTENING && is_idle(run))
-        redis_wait(&tracker->link);
-    if (!(*listening == LISTENING ? tracker_drain(tracker) : tracker_sync(tracker)))
-        return copy_drop_link(run->copy, &tracker->link);
-    if (*listening == STOPPING)
-        *listening = DEAF;
+    if (tracker->link.bio) {
+        if (is_idle(run))
+            redis_wait(&tracker->link);
+        return tracker_drain(tracker) ? OUTCOME_DONE : copy_drop_link(run->copy, &tracker->link);
+    }
+    if (is_idle(run)) {
+        nats_Sleep(PASS_PAUSE_MS);
+        repeat_pass(run);
+    }
     return OUTCOME_DONE;
+}
+
+static Outcome take_last_changes(Run *run) {
+    Copy *copy = run->copy;
+
+    if (!source_await_primary(&copy->source))
+        return copy_drop_link(copy, &copy->source.link);
+    if (!run->tracker.link.bio)
+        repeat_pass(run);
+    else if (!tracker_sync(&run->tracker))
+        return copy_drop_link(copy, &run->tracker.link);
+    return OUTCOME_DONE;
+}
+
+static Outcome listen_to_changes(Run *run, Listening *listening) {
+    if (*listening != STOPPING)
+        return *listening == LISTENING ? take_changes(run) : OUTCOME_DONE;
+    const Outcome outcome = take_last_changes(run);
+    if (outcome == OUTCOME_DONE)
+        *listening = DEAF;
+    return outcome;
+}
+
+static bool is_finished(const Run *run, Listening listening) {
+    return listening == DEAF && is_idle(run) && run->copy->source.link.bio;
+}
+
+/* Each second, and after the last read. */
+static Outcome check_source(Run *run, Listening listening) {
+    Source *source = &run->copy->source;
+    const bool is_due = is_finished(run, listening) || clock_mono_ns() - source->checked_ns >
+                                                           (uint64_t)CHECK_INTERVAL_S * NS_PER_S;
+
+    return !is_due || source_check(source) ? OUTCOME_DONE
+                                           : copy_drop_link(run->copy, &source->link);
 }
 
 /* False: it gives up. */
 static bool pause_after_failure(Run *run, Listening listening) {
     const uint64_t now_ns = clock_mono_ns();
-    const bool has_lost_redis = !run->copy->link.bio || !run->tracker.link.bio;
+    const bool has_lost_redis = !run->copy->source.link.bio;
+    const Slice failure = buf_slice(&run->copy->error);
 
+    if (run->failing_since_ns == 0 || !slice_equal(failure, buf_slice(&run->said_failure))) {
+        printf("%.*s. Trying again.\n", SLICE_ARG(failure));
+        buf_clear(&run->said_failure);
+        buf_append(&run->said_failure, failure);
+    }
     if (run->failing_since_ns == 0) {
         run->failing_since_ns = now_ns;
-        printf("%s. Trying again.\n", buf_text(&run->copy->error));
     } else if (listening == STOPPING && has_lost_redis) {
         return false;
     }
@@ -290,9 +352,9 @@ static bool pause_after_failure(Run *run, Listening listening) {
 }
 
 static bool run_to_end(Run *run, const AtomicCount *stops) {
-    Listening listening = run->copy->mode == MODE_FOLLOW ? LISTENING : DEAF;
+    Listening listening = run->copy->mode == MODE_FOLLOW ? LISTENING : STOPPING;
 
-    while (listening != DEAF || !is_idle(run)) {
+    while (!is_finished(run, listening)) {
         if (listening == LISTENING && atomic_count_get(stops)) {
             listening = STOPPING;
             puts("Finishing what is pending. Another signal ends the copy at once.");
@@ -302,6 +364,8 @@ static bool run_to_end(Run *run, const AtomicCount *stops) {
             outcome = listen_to_changes(run, &listening);
         if (outcome == OUTCOME_DONE)
             outcome = step(run);
+        if (outcome == OUTCOME_DONE)
+            outcome = check_source(run, listening);
         if (outcome == OUTCOME_FAILED ||
             (outcome == OUTCOME_AGAIN && !pause_after_failure(run, listening)))
             return false;
@@ -313,40 +377,75 @@ static bool run_to_end(Run *run, const AtomicCount *stops) {
     return true;
 }
 
+static void name_origin(Copy *copy) {
+    const Source *source = &copy->source;
+    char database[24];
+
+    if (copy->source_name)
+        buf_append(&copy->origin, slice_of_text(copy->source_name));
+    else if (source->sentinels.count)
+        buf_append(&copy->origin, buf_slice(&source->sentinels.master));
+    else
+        url_write_address(&copy->origin, source->options.url.host, source->options.url.port);
+    (void)snprintf(database, sizeof database, "/%llu",
+                   (unsigned long long)source->options.url.database);
+    if (!slice_ends_with(buf_slice(&copy->origin), slice_of_text(database)))
+        buf_append(&copy->origin, slice_of_text(database));
+    copy->target.origin = buf_text(&copy->origin);
+}
+
 /* Redis comes first, so that a wrong address leaves no empty bucket behind. */
 static bool open_sides(Run *run) {
     Copy *copy = run->copy;
-    Buf others = {0};
-    const bool is_open = reconnect(run) == OUTCOME_DONE &&
-                         source_inspect(&copy->link, &run->size, &others) &&
-                         target_open(&copy->target, copy->mode != MODE_VERIFY);
+    Source *source = &copy->source;
 
-    if (is_open) {
-        printf("Redis at %s has %llu keys.\n", copy->target.origin, (unsigned long long)run->size);
-        if (others.len)
-            printf("Its other databases with keys are left out: %s.\n", buf_text(&others));
-        say_bucket(&copy->target);
-    }
-    buf_done(&others);
-    return is_open;
+    if (reconnect(run) != OUTCOME_DONE || !source_count_keys(source, &run->size))
+        return false;
+    if (source->sentinels.master.len && !source->sentinels.count)
+        return redis_fail(&source->link, "this is no Sentinel, which --sentinel-master needs");
+    name_origin(copy);
+    if (!target_open(&copy->target, copy->mode != MODE_VERIFY))
+        return false;
+    printf("Redis at %s has %llu keys.\n", copy->target.origin, (unsigned long long)run->size);
+    if (source->status.other_databases[0])
+        printf("Its other databases with keys are left out: %s.\n", source->status.other_databases);
+    if (!source->status.used_memory)
+        puts("Redis refuses INFO, so evictions will not be noticed. Give its user +info.");
+    say_bucket(&copy->target);
+    return true;
+}
+
+static int say_result(Copy *copy) {
+    if (copy->counts.foreign)
+        puts("The bucket also has keys that this copy did not write. They stay; --verify names "
+             "them.");
+    if (copy->doubtful_origin.len)
+        printf("Keys that Redis lacks were copied from %s. If that is this Redis, copy with "
+               "--source-name %s to delete them. If not, copy with --source-name %s.\n",
+               buf_text(&copy->doubtful_origin), buf_text(&copy->doubtful_origin),
+               copy->target.origin);
+    if (copy->source.evicted)
+        printf("Redis has evicted %llu keys meanwhile, which the bucket may lack too. Reading "
+               "needs some of its memory: raise maxmemory.\n",
+               (unsigned long long)copy->source.evicted);
+    printf("Done: ");
+    say_counts(copy);
+    const bool is_equal = !copy->counts.different && !copy->skipped.len &&
+                          !copy->doubtful_origin.len && !copy->source.evicted;
+    return is_equal ? EXIT_EQUAL : EXIT_DIFFERENT;
 }
 
 int copy_run(Copy *copy, const AtomicCount *stops) {
     Run run = {.copy = copy, .said_ns = clock_mono_ns()};
 
-    run.tracker =
-        (Tracker){.link = copy->link, .on_key = on_changed, .on_flush = on_flush, .cookie = &run};
+    run.tracker = (Tracker){
+        .link = copy->source.link, .on_key = on_changed, .on_flush = on_flush, .cookie = &run};
     const bool is_done = open_sides(&run) && run_to_end(&run, stops);
     redis_close(&run.tracker.link);
-    buf_done(&run.after);
-    if (!is_done) {
-        (void)fprintf(stderr, "copy-redis: %s\n", buf_text(&copy->error));
-        return EXIT_NOT_DONE;
-    }
-    if (copy->counts.foreign)
-        printf("The bucket also has keys that this copy did not write. They stay; --verify names "
-               "them.\n");
-    printf("Done: ");
-    say_counts(copy);
-    return copy->counts.different || copy->skipped.len ? EXIT_DIFFERENT : EXIT_EQUAL;
+    listing_reset(&run.listing);
+    buf_done(&run.said_failure);
+    if (is_done)
+        return say_result(copy);
+    (void)fprintf(stderr, "copy-redis: %s\n", buf_text(&copy->error));
+    return EXIT_NOT_DONE;
 }

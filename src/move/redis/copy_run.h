@@ -1,5 +1,7 @@
 /* The course of a copy. A pass scans Redis, and then lists the bucket for keys that Redis no longer
- * has. With --follow, keys that Redis reports as changed are copied meanwhile and afterwards. */
+ * has. With --follow, keys that Redis reports as changed are copied meanwhile and afterwards.
+ * Whenever the data of Redis may have been replaced, nothing is written until a listing has shown
+ * that it is still there. */
 #pragma once
 
 #include "io/atomic_count.h"

@@ -7,10 +7,11 @@
 #include "proto/bucket.h"
 
 #define COPIED_FROM   "HW-Copied-From"
+#define COPIED_ID     "HW-Copied-Id"
 #define COPIED_EXPIRY "HW-Copied-Expiry"
 
 enum {
-    IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024,
+    IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024, /* a ping waits behind them */
     /* Of the server's max_control_line and max_payload, what a request needs besides key and value.
      */
     LINE_BYTES = 4096,
@@ -236,7 +237,8 @@ static Outcome take_value(Target *target, Batch *batch, Item *item, natsMsg *rep
     if (header_of(reply, KV_OPERATION).len || header_of(reply, "Nats-Marker-Reason").len)
         return OUTCOME_DONE;
     item->target = (Held){.presence = KEY_PRESENT, .value = arena_copy(batch->arena, value)};
-    item->is_copied = slice_equal(header_of(reply, COPIED_FROM), slice_of_text(target->origin));
+    item->copied_from = arena_copy(batch->arena, header_of(reply, COPIED_FROM));
+    item->copied_id = replication_id_from(header_of(reply, COPIED_ID));
     if (header_of(reply, "Nats-TTL").len &&
         slice_parse_i64(header_of(reply, COPIED_EXPIRY), &item->target.expires_ms) != OK)
         item->target.expires_ms = 1; /* at a time that the clock of Redis has no part in */
@@ -259,6 +261,8 @@ static natsStatus mark_put(const Target *target, const Batch *batch, const Item 
     const int64_t expires_ms = item->source.expires_ms;
     natsStatus status = natsMsgHeader_Set(message, COPIED_FROM, target->origin);
 
+    if (status == NATS_OK && batch->id.text[0])
+        status = natsMsgHeader_Set(message, COPIED_ID, batch->id.text);
     if (status != NATS_OK || expires_ms == 0)
         return status;
     const int64_t ttl_s =

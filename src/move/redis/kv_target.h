@@ -1,5 +1,6 @@
 /* Target: the key-value bucket that Redis is copied to. Each value that the copy writes has the
- * header HW-Copied-From, and one that expires also HW-Copied-Expiry. */
+ * header HW-Copied-From, HW-Copied-Id if Redis tells its replication ID, and HW-Copied-Expiry if it
+ * expires. */
 #pragma once
 
 #include "move/redis/batch.h"
@@ -14,7 +15,7 @@ typedef enum Outcome {
 typedef struct Target {
     Side side;
     const char *bucket;
-    const char *origin; /* "host:port/database" */
+    const char *origin; /* "host:port/database" or "name/database" */
     /* Set by target_open. */
     size_t key_bytes_max, value_bytes_max;
     json_int_t history, marker_ttl_ns, max_age_ns;
@@ -29,7 +30,8 @@ typedef struct Target {
 bool target_open(Target *target, bool may_create);
 void target_close(Target *target);
 
-/* Sets target, revision and is_copied of each item. It sees all acknowledged writes. */
+/* Sets target, revision, copied_from and copied_id of each item. It sees all acknowledged writes.
+ */
 Outcome target_read(Target *target, Batch *batch);
 /* Carries out each item's action, on the condition that the key still has that revision. If not,
  * its source becomes KEY_CHANGING. */

@@ -12,7 +12,7 @@
 
 enum { CONNECT_S = 10, SILENCE_S = 30, READ_BYTES = 64 * 1024 };
 
-__attribute__((format(printf, 2, 3))) static bool fail(RedisLink *link, const char *format, ...) {
+bool redis_fail(RedisLink *link, const char *format, ...) {
     va_list args;
 
     buf_clear(link->error);
@@ -51,7 +51,7 @@ static bool load_files(RedisLink *link, SSL_CTX *context) {
         file = key;
     else if (!options->tls_ca)
         (void)SSL_CTX_set_default_verify_paths(context);
-    return !file || fail(link, "cannot load %s: %s", file, openssl_reason("it is invalid"));
+    return !file || redis_fail(link, "cannot load %s: %s", file, openssl_reason("it is invalid"));
 }
 
 static bool add_tls(RedisLink *link, SSL **out_ssl) {
@@ -97,7 +97,7 @@ static bool connect_link(RedisLink *link) {
     ERR_clear_error();
     (void)BIO_set_conn_mode(link->bio, BIO_SOCK_NONBLOCK | BIO_SOCK_NODELAY);
     if (!connect_bio(link->bio))
-        return fail(link, "cannot connect: %s", openssl_reason("no answer"));
+        return redis_fail(link, "cannot connect: %s", openssl_reason("no answer"));
     if (!url->is_tls)
         return true;
     if (!add_tls(link, &ssl))
@@ -105,10 +105,11 @@ static bool connect_link(RedisLink *link) {
     if (connect_bio(link->bio))
         return true;
     if (SSL_get_verify_result(ssl) != X509_V_OK)
-        return fail(link, "its certificate is not accepted: %s. Name its CA with --from-tlsca",
-                    X509_verify_cert_error_string(SSL_get_verify_result(ssl)));
-    return fail(link, "the TLS handshake failed: %s. A port without TLS needs redis://",
-                openssl_reason("no answer"));
+        return redis_fail(link,
+                          "its certificate is not accepted: %s. Name its CA with --from-tlsca",
+                          X509_verify_cert_error_string(SSL_get_verify_result(ssl)));
+    return redis_fail(link, "the TLS handshake failed: %s. A port without TLS needs redis://",
+                      openssl_reason("no answer"));
 }
 
 static bool is_acknowledged(RedisLink *link, const char *what) {
@@ -164,6 +165,15 @@ void redis_send(RedisLink *link, const char *format, ...) {
     redisFreeCommand(command);
 }
 
+void redis_send_words(RedisLink *link, const Slice *words, size_t count) {
+    buf_printf(&link->output, "*%zu\r\n", count);
+    for (size_t i = 0; i < count; i++) {
+        buf_printf(&link->output, "$%zu\r\n", words[i].len);
+        buf_append(&link->output, words[i]);
+        buf_append_lit(&link->output, "\r\n");
+    }
+}
+
 void redis_wait(RedisLink *link) {
     (void)BIO_wait(link->bio, time(NULL) + 1, 0);
     ERR_clear_error();
@@ -171,8 +181,8 @@ void redis_wait(RedisLink *link) {
 
 static bool fail_as_lost(RedisLink *link) {
     const bool is_unanswered = BIO_number_read(link->bio) == 0 && !link->options->url.is_tls;
-    return fail(link, "the connection was lost: %s%s", openssl_reason("it was closed"),
-                is_unanswered ? ". A port with TLS needs rediss://" : "");
+    return redis_fail(link, "the connection was lost: %s%s", openssl_reason("it was closed"),
+                      is_unanswered ? ". A port with TLS needs rediss://" : "");
 }
 
 /* After a read or write that has moved nothing. False: the link has failed. */
@@ -180,7 +190,7 @@ static bool wait_again(RedisLink *link, uint64_t since_ns) {
     if (!BIO_should_retry(link->bio))
         return fail_as_lost(link);
     if (clock_mono_ns() - since_ns > (uint64_t)SILENCE_S * NS_PER_S)
-        return fail(link, "no answer for %d s", SILENCE_S);
+        return redis_fail(link, "no answer for %d s", SILENCE_S);
     redis_wait(link);
     return true;
 }
@@ -206,13 +216,13 @@ bool redis_poll(RedisLink *link, redisReply **out_reply) {
     char bytes[READ_BYTES];
     size_t len;
 
-    if (link->output.len && !flush(link))
-        return false;
     for (;;) {
         if (redisReaderGetReply(link->reader, (void **)out_reply) != REDIS_OK)
-            return fail(link, "its answer is not that of Redis: %s", link->reader->errstr);
+            return redis_fail(link, "its answer is not that of Redis: %s", link->reader->errstr);
         if (*out_reply)
             return true;
+        if (link->output.len && !flush(link))
+            return false;
         if (BIO_read_ex(link->bio, bytes, sizeof bytes, &len) != 1)
             return BIO_should_retry(link->bio) || fail_as_lost(link);
         (void)redisReaderFeed(link->reader, bytes, len); /* the next reply has its error */
@@ -243,10 +253,10 @@ bool redis_reject(RedisLink *link, redisReply *reply, const char *what) {
     const Slice error = reply_text(reply);
 
     if (reply->type == REDIS_REPLY_ERROR) {
-        fail(link, "%s is refused: ", what);
+        redis_fail(link, "%s is refused: ", what);
         redis_key_quote(link->error, error);
     } else {
-        fail(link, "the answer to %s is not understood", what);
+        redis_fail(link, "the answer to %s is not understood", what);
     }
     if (slice_starts_with(error, LIT("NOAUTH")))
         buf_append_lit(link->error, ". Write redis://:PASSWORD@HOST, or set REDISCLI_AUTH");
@@ -258,4 +268,24 @@ bool redis_reject(RedisLink *link, redisReply *reply, const char *what) {
 redisReply *redis_read_as(RedisLink *link, int type, const char *what) {
     redisReply *reply = redis_read(link);
     return reply && (reply->type == type || redis_reject(link, reply, what)) ? reply : NULL;
+}
+
+redisReply *redis_read_optional(RedisLink *link, const char *what) {
+    redisReply *reply = redis_read(link);
+
+    if (!reply || reply->type != REDIS_REPLY_ERROR)
+        return reply;
+    const Slice error = reply_text(reply);
+    if (slice_starts_with(error, LIT("NOPERM")) ||
+        (slice_starts_with(error, LIT("ERR")) && !is_temporary(error)))
+        return reply;
+    redis_reject(link, reply, what);
+    return NULL;
+}
+
+Slice reply_member(const redisReply *reply, const char *name) {
+    for (size_t i = 0; i + 1 < reply->elements; i += 2)
+        if (slice_equal(reply_text(reply->element[i]), slice_of_text(name)))
+            return reply_text(reply->element[i + 1]);
+    return LIT("");
 }

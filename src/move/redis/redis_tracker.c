@@ -23,7 +23,7 @@ bool tracker_open(Tracker *tracker, Slice prefix) {
                prefix.len);
     redis_send(link, "SUBSCRIBE __redis__:invalidate");
     tracker->synced_ns = clock_mono_ns();
-    return expect(link, REDIS_REPLY_STATUS, "CLIENT TRACKING, which --follow needs (Redis 6),") &&
+    return expect(link, REDIS_REPLY_STATUS, "CLIENT TRACKING") &&
            expect(link, REDIS_REPLY_ARRAY, "SUBSCRIBE");
 }
 
