@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from botocore.exceptions import ClientError
 from deployments import PASSWORD, USER, error_of, running
 from run import test
+from server import until
 from wire import Msg
 
 ACCOUNTS = f"""accounts {{
@@ -147,6 +148,83 @@ def the_replicas_of_a_new_bucket_follow_the_option_or_the_cluster(context):
         s3.create_bucket(Bucket="triple")
         assert s3.list_objects_v2(Bucket="triple")["KeyCount"] == 0
         assert servers.stream_info("triple")["config"]["num_replicas"] == 3
+
+
+@test(servers=(3,))
+def no_bucket_is_created_while_a_server_is_replaced(context):
+    with context.start() as servers:
+        servers[2].stop()
+        with servers[0].wire(**{"user": "sys", "pass": "sys"}) as system:
+
+            def is_removed():
+                system.api("SERVER.REMOVE", {"peer": servers[2].name}, timeout=1)
+                return servers[0].get("/jsz")["meta_cluster"]["cluster_size"] == 2
+
+            until(is_removed, "the removal")
+
+        def names_the_remedy():
+            response = servers.request("PUT", "/files")
+            assert response.status >= 500, response
+            return response.code == "SlowDown" and b"option replicas" in response.body
+
+        until(names_the_remedy, "the refusal")
+
+
+@test(servers=(3,))
+def buckets_change_at_level_9(context):
+    with context.start(jetstream="max_file: 1GB, max_cluster_level: 9") as servers:
+        servers.client(0).create_bucket(Bucket="files")
+        servers.client(1).put_bucket_tagging(Bucket="files", Tagging={"TagSet": TAGS})
+        assert servers.client(2).get_bucket_tagging(Bucket="files")["TagSet"] == TAGS
+        servers.client(2).delete_bucket(Bucket="files")
+        assert servers.request("HEAD", "/files").status == 404
+
+
+@test(servers=(1,))
+def sealed_buckets_and_mirrors_are_deleted(context):
+    with context.start() as servers, servers.wire() as wire:
+        servers.client().create_bucket(Bucket="sealed")
+        assert "error" not in wire.api("STREAM.UPDATE.OBJ_sealed", servers.stream_info("sealed")["config"] | {"sealed": True})
+        assert "error" not in wire.api("STREAM.CREATE.OBJ_mirror", {"name": "OBJ_mirror", "mirror": {"name": "OBJ_sealed"}})
+        for bucket in ("mirror", "sealed"):
+            servers.client().put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": TAGS})
+            assert [servers.request(method, f"/{bucket}").status for method in ("DELETE", "HEAD")] == [204, 404]
+
+
+@test(servers=(1,))
+def a_copied_config_closes_no_bucket(context):
+    with context.start() as servers, servers.wire() as wire:
+        config = {"name": "OBJ_files", "subjects": ["$O.files.>"], "allow_rollup_hdrs": True}
+        for verb in ("CREATE", "UPDATE"):
+            answer = wire.api(f"STREAM.{verb}.OBJ_files", config | {"metadata": {"_holdwater.s3.deleting": "7"}})
+            assert "_holdwater.s3.deleting" not in answer["config"]["metadata"]
+            assert servers.request("PUT", "/files/key", b"x").status == 200
+
+
+@test(servers=(1,))
+def an_object_that_limits_have_ended_stays_absent(context):
+    with context.start() as servers, servers.wire() as wire:
+        s3 = servers.client()
+        cases = {"aged": {"max_age": 3600 * 10**9}, "trimmed": {"discard": "old", "max_msgs": 3}}
+        for bucket, limits in cases.items():
+            s3.create_bucket(Bucket=bucket)
+            config = servers.stream_info(bucket)["config"]
+            assert "error" not in wire.api(f"STREAM.UPDATE.OBJ_{bucket}", config | limits)
+            for key in ("ended", "kept"):
+                s3.put_object(Bucket=bucket, Key=key, Body=b"x")
+            wire.api(f"STREAM.PURGE.OBJ_{bucket}", {"seq": 2})  # as max_age would
+            assert "error" not in wire.api(f"STREAM.UPDATE.OBJ_{bucket}", config)
+        servers[0].kill()
+        servers[0].start()
+        servers.until_ready()
+        s3 = servers.client()
+        for bucket in cases:
+            assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["kept"]
+            assert [servers.request(method, f"/{bucket}/ended").status for method in ("GET", "HEAD")] == [404, 404]
+            s3.put_object(Bucket=bucket, Key="ended", Body=b"y", IfNoneMatch="*")
+            with servers.wire() as other:
+                other.api(f"STREAM.PURGE.OBJ_{bucket}", {"filter": f"$O.{bucket}.C.>"})
+            assert servers.request("GET", f"/{bucket}/ended").status == 500, "no limit explains this loss"
 
 
 @test(servers=(1,))

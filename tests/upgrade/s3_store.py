@@ -1,14 +1,15 @@
-"""Stores of three servers at level 9, with objects and unfinished uploads that the S3 port wrote."""
+"""Stores of three servers at level 9 or later, with objects and unfinished uploads that the S3 port wrote."""
 
 import base64
 import contextlib
 import hashlib
 import http.client
+import json
 import re
 import zlib
 
 import cluster_store
-from rig import Cluster, hold_port
+from rig import Cluster, ask, hold_port
 from server import HANG_S, until
 
 STEPS = ("saved", "logged")
@@ -69,6 +70,23 @@ def write(cluster, step):
     cluster.begin_upload(f"{step}-open")
 
 
+def lift_ttl(cluster, wire):
+    """Leaves the description of an object that has lost its chunk under a TTL. It must not be listed."""
+    config = ask(wire, "STREAM.INFO.OBJ_files")["config"]
+    ask(wire, "STREAM.UPDATE.OBJ_files", config | {"max_age": 3600 * 10**9})
+    cluster.request("PUT", "/expired", b"x")
+    chunk = ask(wire, "STREAM.MSG.GET.OBJ_files", {"last_by_subj": "$O.files.C.>"})["message"]
+    ask(wire, "STREAM.PURGE.OBJ_files", {"filter": chunk["subject"]})
+    ask(wire, "STREAM.UPDATE.OBJ_files", config)
+
+
+def mark_for_deletion(wire):
+    """As a DeleteBucket whose server dies. The bucket must take writes again."""
+    key = "_holdwater.s3.deleting"
+    answer = wire.request("$JS.API.STREAM.UPDATE.OBJ_files", json.dumps({"metadata": {key: "yes"}}), {"HW-Bucket-Key": key})
+    assert key in json.loads(answer.data)["config"]["metadata"]
+
+
 def with_objects(cluster, look):
     def describe(key):
         headers, data = cluster.request("GET", f"/{key}", headers={"x-amz-checksum-mode": "ENABLED"})
@@ -94,6 +112,7 @@ def make(binary, folder, steps, look):
         cluster.request("PUT", "")
         rule = "<CORSRule><AllowedOrigin>https://example.com</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule>"
         cluster.request("PUT", "?cors", f"<CORSConfiguration>{rule}</CORSConfiguration>".encode())
+        lift_ttl(cluster, wire)
         write(cluster, STEPS[0])
         cluster["n3"].kill()
 
@@ -101,7 +120,12 @@ def make(binary, folder, steps, look):
         steps[1](wire)
         write(cluster, STEPS[1])
 
-    return cluster_store.make(binary, folder, [first, second], with_objects(cluster, look), cluster=cluster)
+    def last(wire):
+        answers = with_objects(cluster, look)(wire)
+        mark_for_deletion(wire)
+        return answers
+
+    return cluster_store.make(binary, folder, [first, second], last, cluster=cluster)
 
 
 def check(binary, fixture, look, differences):
@@ -109,6 +133,7 @@ def check(binary, fixture, look, differences):
 
     def go_on():
         assert [member.get("/jsz")["meta_cluster"]["hw_level"] >= 9 for member in cluster] == [True] * 3
+        cluster.request("PUT", "/new", b"x")
         uploads = cluster.uploads()
         for key in (f"{step}-open" for step in STEPS):
             cluster.complete(key, uploads[key])

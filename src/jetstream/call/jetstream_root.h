@@ -79,6 +79,7 @@ struct JetStream {
     struct BlobTable *blobs;          /* one for all workers */
     const struct LeaseOps *leases;    /* stream/lease_ops.h */
     void (*sweep_uploads)(Stream *);  /* object/upload/upload_sweep.h */
+    void (*unmark_bucket)(Stream *);  /* object/bucket/stream_request.h */
     struct FrameCache *frames;        /* frame_read.h; NULL until the first was read */
     const RemoteOps *remote_ops;      /* NULL: there are no other servers */
     const ClusterClock *clock;        /* NULL likewise */

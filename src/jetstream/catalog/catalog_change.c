@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/slice_list.h"
 #include "io/clock.h"
+#include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
@@ -128,7 +129,8 @@ void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice
 
     catalog_append_owed_deletes(catalog);
     journal_append(catalog->js->journal, &catalog->group, &draft, &context,
-                   type != RECORD_STREAM_PUT);
+                   type != RECORD_STREAM_PUT ||
+                       (proposal && proposal->call && bucket_change_is_of_mark(proposal->call)));
 }
 
 /* About the stream that its call names. */
@@ -227,7 +229,15 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
                : tombstones_check(call, config);
 }
 
+/* True: it has taken call. */
+static bool refuse_outdated(ApiCall *call) {
+    return call->headers.len &&
+           bucket_change_refuse_outdated(call, find_config(call, call->stream));
+}
+
 void catalog_on_stream_create(ApiCall *call) {
+    if (refuse_outdated(call))
+        return;
     Catalog *catalog = catalog_of(call);
     StreamConfig *config;
     bool is_pedantic;
@@ -269,6 +279,7 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     if (!asset)
         return api_error(slice_equal(config->name, call->stream) ? JSStreamNotFoundErr
                                                                  : JSStreamMismatchErr);
+    s3_metadata_note_lifted_limits(config, asset->config, jetstream_now_ns(call->js));
     /* A replica that is born later numbers the first messages of the log by it. */
     if (assignment_is_replicated(&asset->assignment))
         config->first_seq = asset->config->first_seq;
@@ -278,7 +289,37 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     return api_failed(error) ? error : catalog_check_limits(call, config, asset->config);
 }
 
+/* The replicas stay. Takes call. */
+static void propose_update(ApiCall *call, const Asset *asset, const StreamConfig *config) {
+    const AssetFacts facts = {
+        .group = asset->group, .created_ns = asset->created_ns, .is_update = true};
+    Buf payload = {0};
+
+    asset_facts_write(&payload, &facts, config);
+    catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&payload), config, asset->config);
+    buf_done(&payload);
+}
+
+/* Takes call. asset may be NULL. */
+static void update_one_key(ApiCall *call, const Asset *asset, const StreamConfig *wanted) {
+    if (!asset) {
+        catalog_refuse(call, api_error(JSStreamNotFoundErr));
+        return;
+    }
+    StreamConfig *config = bucket_change_config(call, asset->config, wanted);
+    const ApiError error =
+        bucket_change_is_of_mark(call) ? API_OK : check_update(call, config, false, asset);
+
+    if (api_failed(error))
+        catalog_refuse(call, error);
+    else
+        propose_update(call, asset, config);
+    stream_config_free(config);
+}
+
 void catalog_on_stream_update(ApiCall *call) {
+    if (refuse_outdated(call))
+        return;
     StreamConfig *config;
     bool is_pedantic;
     ApiError error = read_config(call, &config, &is_pedantic);
@@ -288,6 +329,11 @@ void catalog_on_stream_update(ApiCall *call) {
         return;
     }
     Asset *asset = find_asset(call);
+    if (bucket_change_key(call).len && call->stage != API_IN_QUESTION) {
+        update_one_key(call, asset, config);
+        stream_config_free(config);
+        return;
+    }
     Assignment next = {0};
     s3_metadata_inherit(config, asset ? asset->config : NULL);
     error = check_update(call, config, is_pedantic, asset);
@@ -304,16 +350,14 @@ void catalog_on_stream_update(ApiCall *call) {
     } else if (next.epoch != asset->assignment.epoch) {
         reassign_propose(call->js->catalog, asset, &next, config, call);
     } else {
-        Buf facts = {0};
-        AssetFacts is = {.group = asset->group, .created_ns = asset->created_ns, .is_update = true};
-        asset_facts_write(&facts, &is, config);
-        catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&facts), config, asset->config);
-        buf_done(&facts);
+        propose_update(call, asset, config);
     }
     stream_config_free(config);
 }
 
 void catalog_on_stream_delete(ApiCall *call) {
+    if (refuse_outdated(call))
+        return;
     const Asset *asset = find_asset(call);
     const ApiError error =
         asset ? super_cluster_check_reach(catalog_of(call), asset) : api_error(JSStreamNotFoundErr);

@@ -12,6 +12,7 @@
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
 #include "jetstream/catalog/tombstones.h"
+#include "jetstream/config/s3_metadata.h"
 
 enum {
     RESTORES_MAX = 64, /* at a time: over it, 10023 */
@@ -82,6 +83,7 @@ ApiError catalog_prepare_restore(Slice account, StreamConfig *config, const Conf
         return error;
     if (!has_level)
         drop_level(config);
+    s3_metadata_set(config, S3_DELETING_KEY, (Slice){0});
     fit_first_seq(account, first_seq, config);
     return API_OK;
 }

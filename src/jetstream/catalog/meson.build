@@ -7,6 +7,7 @@
 jetstream_sources += files(
   'alternates.c',
   'asset_facts.c',
+  'bucket_change.c',
   'catalog.c',
   'catalog_accounts.c',
   'catalog_apply.c',

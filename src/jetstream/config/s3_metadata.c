@@ -1,6 +1,9 @@
 #include "jetstream/config/s3_metadata.h"
 
 #include "base/sort.h"
+#include "proto/bucket.h"
+
+#define LIMITED_UNTIL_KEY LIT(S3_METADATA_PREFIX "limited_until")
 
 static bool is_of_s3(const MetaPair *pair) {
     return slice_starts_with(pair->key, LIT(S3_METADATA_PREFIX));
@@ -28,4 +31,56 @@ void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old) {
     sort_array(pairs, count, by_key);
     config->metadata = pairs;
     config->metadata_count = count;
+    s3_metadata_set(config, S3_DELETING_KEY,
+                    old ? s3_metadata_get(old, S3_DELETING_KEY) : (Slice){0});
+}
+
+Slice s3_metadata_get(const StreamConfig *config, Slice key) {
+    for (size_t i = 0; i < config->metadata_count; i++)
+        if (slice_equal(config->metadata[i].key, key))
+            return config->metadata[i].value;
+    return (Slice){0};
+}
+
+void s3_metadata_set(StreamConfig *config, Slice key, Slice value) {
+    if (slice_equal(s3_metadata_get(config, key), value))
+        return;
+    MetaPair *pairs = arena_alloc(config->arena, (config->metadata_count + 1) * sizeof *pairs);
+    size_t count = 0;
+
+    for (size_t i = 0; i < config->metadata_count; i++)
+        if (!slice_equal(config->metadata[i].key, key))
+            pairs[count++] = config->metadata[i];
+    if (value.len)
+        pairs[count++] =
+            (MetaPair){arena_copy(config->arena, key), arena_copy(config->arena, value)};
+    sort_array(pairs, count, by_key);
+    config->metadata = pairs;
+    config->metadata_count = count;
+}
+
+static bool removes_old_messages(const StreamConfig *config) {
+    return config->max_age_ns > 0 || config->allow_msg_ttl ||
+           (config->discard == DISCARD_OLD &&
+            (config->max_bytes > 0 || config->max_msgs > 0 || config->max_msgs_per_subject > 0));
+}
+
+void s3_metadata_note_lifted_limits(StreamConfig *config, const StreamConfig *old, int64_t now_ns) {
+    Buf text = {0};
+
+    if (!bucket_is_object_stream(config->name) || !removes_old_messages(old) ||
+        removes_old_messages(config))
+        return;
+    buf_printf(&text, "%lld", (long long)now_ns);
+    s3_metadata_set(config, LIMITED_UNTIL_KEY, buf_slice(&text));
+    buf_done(&text);
+}
+
+int64_t s3_metadata_limited_until_ns(const StreamConfig *config) {
+    int64_t until_ns;
+
+    if (removes_old_messages(config))
+        return INT64_MAX;
+    return slice_parse_i64(s3_metadata_get(config, LIMITED_UNTIL_KEY), &until_ns) == OK ? until_ns
+                                                                                        : INT64_MIN;
 }

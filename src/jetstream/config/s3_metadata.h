@@ -6,6 +6,19 @@
 #include "jetstream/config/stream_config.h"
 
 #define S3_METADATA_PREFIX "_holdwater.s3."
+/* The bucket is being deleted (stream/object/object_closing.h). A whole config can neither set nor
+ * remove this key. */
+#define S3_DELETING_KEY LIT(S3_METADATA_PREFIX "deleting")
 
 /* Applies that rule to config. old: the stream's current config, or NULL. */
 void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old);
+/* Empty: the key is not set. */
+Slice s3_metadata_get(const StreamConfig *config, Slice key);
+/* Copies key and value. An empty value removes the key. */
+void s3_metadata_set(StreamConfig *config, Slice key, Slice value);
+
+/* If an update ends a bucket's expiry or its discarding of old messages, config records when. */
+void s3_metadata_note_lifted_limits(StreamConfig *config, const StreamConfig *old, int64_t now_ns);
+/* Limits may have removed chunks of objects that were written up to this time. INT64_MAX: they
+ * still do; INT64_MIN: the bucket never had such limits. */
+int64_t s3_metadata_limited_until_ns(const StreamConfig *config);

@@ -7,6 +7,7 @@
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/config/s3_metadata.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -17,6 +18,7 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
@@ -152,6 +154,7 @@ void stream_start(Stream *stream) {
         stream->js->leases->start(stream);
     republish_start(stream);
     piece_sweep_start(stream);
+    object_store_watch_mark(stream);
     stream_reread_damaged(stream);
     stream_arm(stream);
     stream->led_ns = clock_wall_ns();
@@ -344,6 +347,10 @@ void stream_free(Stream *stream) {
 void stream_propose_config(Stream *stream, StreamConfig *config, ApiCall *call) {
     ASSERT_HOME(&stream->group);
     Buf json = {0};
+    /* After a restart this server's catalog may be older than the mark. So only a request that the
+     * meta leader has decided reopens a bucket. */
+    if (!call && object_store_deletion_mark(stream).len)
+        s3_metadata_set(config, S3_DELETING_KEY, object_store_deletion_mark(stream));
     if (stream_may_flag_rules(stream)) /* else finish_config does it */
         stream_log_consumers_for(stream, config);
     stream_config_write(&json, config, false);

@@ -15,6 +15,7 @@
 #include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
@@ -56,6 +57,7 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
 static void finish_config(Stream *stream, ApiCall *call) {
     stream_log_consumers_for(stream, stream->config); /* some may be newer than the proposal */
     consumer_set_on_config(stream->serving);
+    object_store_watch_mark(stream);
     if (stream->lacks_replicas) /* it may want fewer now */
         restored_stream_check(stream);
     if (!call)

@@ -20,6 +20,7 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/lifecycle/stream_discard.h"
 #include "jetstream/message/frame_read.h"
+#include "jetstream/object/bucket/stream_request.h"
 #include "jetstream/object/object_service.h"
 #include "jetstream/object/upload/upload_sweep.h"
 #include "jetstream/stream/batch/batch_counts.h"
@@ -187,6 +188,7 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
         all[i]->jetstream->subjects = subjects;
         all[i]->jetstream->leases = &lease_ops;
         all[i]->jetstream->sweep_uploads = upload_sweep;
+        all[i]->jetstream->unmark_bucket = stream_request_unmark;
     }
     Status status = open_store(options, all, callbacks, &store);
     if (status != OK) {

@@ -2,6 +2,7 @@
 #include "base/limits.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
 #include "proto/bucket.h"
@@ -391,7 +392,8 @@ static ApiError check_server(Stream *stream, const Record *entry) {
     if (health)
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("write error on the log"));
-    if (stream->lacks_replicas)
+    if (stream->lacks_replicas ||
+        (stream_is_object_store(stream) && object_store_deletion_mark(stream).len))
         return api_error(JSClusterNotAvailErr);
     if (stream->state.last_seq > UINT64_MAX - UINT32_MAX) /* the rest is for what is in flight */
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,

@@ -10,13 +10,15 @@ static const char *const KEYS[BUCKET_SETTINGS] = {
     [BUCKET_CORS] = S3_METADATA_PREFIX "cors",
 };
 
+Slice bucket_setting_key(BucketSetting setting) {
+    return slice_of_text(KEYS[setting]);
+}
+
 BucketInfo bucket_info_of(const StreamConfig *config, int64_t created_ns) {
     BucketInfo info = {.name = bucket_of_object_stream(config->name), .created_ns = created_ns};
 
-    for (size_t i = 0; i < config->metadata_count; i++)
-        for (BucketSetting setting = 0; setting < BUCKET_SETTINGS; setting++)
-            if (slice_equal(config->metadata[i].key, slice_of_text(KEYS[setting])))
-                info.settings[setting] = config->metadata[i].value;
+    for (BucketSetting setting = 0; setting < BUCKET_SETTINGS; setting++)
+        info.settings[setting] = s3_metadata_get(config, bucket_setting_key(setting));
     return info;
 }
 

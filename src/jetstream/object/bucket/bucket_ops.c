@@ -1,5 +1,7 @@
 #include "jetstream/object/bucket/bucket_ops.h"
 
+#include "jetstream/catalog/bucket_change.h"
+#include "jetstream/config/s3_metadata.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "jetstream/object/bucket/list_walk.h"
@@ -7,11 +9,14 @@
 
 enum {
     USUAL_REPLICAS_MAX = 3,
-    /* A bucket is closed only in a moment when nothing is being written to it. */
-    CLOSE_TRIES_MAX = 50,
+    /* A bucket is closed only in a moment when nothing is being written to it, and a request is
+     * outdated when the meta leader changes. */
+    TRIES_MAX = 50,
 };
 
 typedef void OnCall(ObjectCall *call, ObjectResult result, const ObjectMessage *answer);
+
+static OnCall create_if_absent, update_config, delete_if_closed;
 
 static BucketOp *op_of(ObjectCall *call) {
     return CONTAINER_OF(call, BucketOp, call);
@@ -26,11 +31,20 @@ static void ask(BucketOp *op, const ObjectVerb *verb, Slice body, OnCall *then) 
     object_call_send(&op->call, op->access, verb, &(ObjectMessage){.body = body});
 }
 
-static void change_stream(BucketOp *op, StreamChange change, Buf *json,
+static void change_stream(BucketOp *op, StreamChange change,
                           void (*then)(StreamRequest *request, ApiError error)) {
+    change.config = arena_copy(op->arena, change.config);
+    change.mark = arena_copy(op->arena, change.mark);
     op->request.done = then;
-    stream_request_send(&op->request, op->access, change, buf_slice(json));
-    buf_done(json);
+    stream_request_send(&op->request, op->access, change);
+}
+
+/* True: op starts again with verb. */
+static bool retry_outdated(BucketOp *op, ApiError error, const ObjectVerb *verb, OnCall *then) {
+    if (error.code != BUCKET_CHANGE_OUTDATED || ++op->tries >= TRIES_MAX)
+        return false;
+    ask(op, verb, (Slice){0}, then);
+    return true;
 }
 
 static ObjectResult result_of(ApiError error) {
@@ -40,6 +54,8 @@ static ObjectResult result_of(ApiError error) {
         return (ObjectResult){OBJECT_OUTCOME_UNKNOWN};
     if (error.code == JSClusterNoPeersErrF)
         result.status = OBJECT_FULL;
+    else if (error.code == BUCKET_CHANGE_OUTDATED)
+        result.status = OBJECT_NOT_DONE;
     else if (result.status == OBJECT_UNSUPPORTED)
         result.status = OBJECT_INVALID;
     return result;
@@ -91,26 +107,56 @@ bool bucket_is_known(JetStream *js, const Account *account, Slice bucket) {
 
 /* ---- create ---- */
 
-static int64_t usual_replicas(const JetStream *js) {
+/* Of this cluster, by name, up to USUAL_REPLICAS_MAX. */
+static int64_t count_servers(const JetStream *js, bool with_removed) {
+    Slice names[USUAL_REPLICAS_MAX] = {js->options->server_name};
     int64_t count = 1;
     uint64_t number;
-    void *server;
+    void *value;
 
-    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
-        count += !atomic_count_get(&((const RemoteServer *)server)->has_left) &&
-                 !jetstream_is_far(js, (uint32_t)number);
-    return count < USUAL_REPLICAS_MAX ? count : USUAL_REPLICAS_MAX;
+    for (size_t at = 0;
+         count < USUAL_REPLICAS_MAX && map64_next(&js->servers, &at, &number, &value);) {
+        const RemoteServer *server = value;
+        bool counts = !jetstream_is_far(js, (uint32_t)number) &&
+                      (with_removed || !atomic_count_get(&server->has_left));
+        for (int64_t i = 0; i < count; i++)
+            counts &= !slice_equal(names[i], remote_server_name(server));
+        if (counts)
+            names[count++] = remote_server_name(server);
+    }
+    return count;
+}
+
+/* A bucket keeps its number of replicas. So servers count that the routes name and that have not
+ * joined yet, and removed ones, whose successors may be about to start. */
+static int64_t usual_replicas(const JetStream *js) {
+    const int64_t named = jetstream_is_clustered(js) && js->remote_ops
+                              ? js->remote_ops->named(js->remote_ops->cookie)
+                              : 1;
+
+    return named >= USUAL_REPLICAS_MAX ? USUAL_REPLICAS_MAX : count_servers(js, named > 1);
+}
+
+static bool lacks_servers(const BucketOp *op) {
+    return !op->replicas && count_servers(op->access->js, false) < usual_replicas(op->access->js);
 }
 
 static void on_created(StreamRequest *request, ApiError error) {
     BucketOp *op = CONTAINER_OF(request, BucketOp, request);
     ObjectResult result = result_of(error);
 
+    if (retry_outdated(op, error, &BUCKET_VERB, create_if_absent))
+        return;
     op->is_at_stream_limit = error.code == JSMaximumStreamsLimitErr;
     if (op->is_at_stream_limit)
         result.status = OBJECT_FULL;
     else if (error.code == JSStreamNameExistErr)
         result = (ObjectResult){OBJECT_BUCKET_EXISTS};
+    else if (error.code == JSClusterNoPeersErrF && lacks_servers(op))
+        result = (ObjectResult){
+            OBJECT_NOT_DONE,
+            LIT("A server of the cluster was removed or has not joined yet. Start it or its "
+                "replacement, or set the option replicas of the s3 block.")};
     else if (error.code == JSStreamMaxBytesRequired)
         result.reason = LIT("The account has max_bytes_required, and S3 cannot give a bucket a "
                             "size. Create the bucket with a NATS client.");
@@ -120,26 +166,40 @@ static void on_created(StreamRequest *request, ApiError error) {
     op->done(op, result);
 }
 
+/* Tools take "exists" for a success, which a deletion that is under way would undo. */
+static void report_existing(BucketOp *op, ObjectResult result, const ObjectMessage *answer) {
+    StreamConfig *config = take_config(op, result, answer);
+
+    if (!config)
+        return;
+    result = s3_metadata_get(config, S3_DELETING_KEY).len
+                 ? (ObjectResult){OBJECT_NOT_DONE, LIT("The bucket is being deleted.")}
+                 : (ObjectResult){OBJECT_BUCKET_EXISTS};
+    stream_config_free(config);
+    op->done(op, result);
+}
+
 /* The API would not tell whether a stream with the same config was there before. */
 static void create_if_absent(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     BucketOp *op = op_of(call);
     Buf json = {0};
 
-    (void)answer;
     if (result.status != OBJECT_NO_BUCKET) {
-        op->done(op, result.status == OBJECT_OK ? (ObjectResult){OBJECT_BUCKET_EXISTS} : result);
+        report_existing(op, result, answer);
         return;
     }
     bucket_config_write(&json, op->access->bucket,
                         op->replicas ? op->replicas : usual_replicas(op->access->js),
                         op->wanted.settings);
-    change_stream(op, STREAM_CREATE, &json, on_created);
+    change_stream(op, (StreamChange){STREAM_CREATE, buf_slice(&json)}, on_created);
+    buf_done(&json);
 }
 
 bool bucket_create(BucketOp *op, int64_t replicas) {
     if (!is_permitted(op, MAY_CREATE_BUCKET))
         return false;
     op->replicas = replicas;
+    op->tries = 0;
     ask(op, &BUCKET_VERB, (Slice){0}, create_if_absent);
     return true;
 }
@@ -148,7 +208,9 @@ bool bucket_create(BucketOp *op, int64_t replicas) {
 
 static void on_updated(StreamRequest *request, ApiError error) {
     BucketOp *op = CONTAINER_OF(request, BucketOp, request);
-    op->done(op, result_of(error));
+
+    if (!retry_outdated(op, error, &BUCKET_VERB, update_config))
+        op->done(op, result_of(error));
 }
 
 static void update_config(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
@@ -160,45 +222,77 @@ static void update_config(ObjectCall *call, ObjectResult result, const ObjectMes
         return;
     bucket_update_write(&json, config, op->setting, op->wanted.settings[op->setting]);
     stream_config_free(config);
-    change_stream(op, STREAM_UPDATE, &json, on_updated);
+    change_stream(op,
+                  (StreamChange){STREAM_UPDATE, buf_slice(&json), bucket_setting_key(op->setting)},
+                  on_updated);
+    buf_done(&json);
 }
 
 bool bucket_configure(BucketOp *op, BucketSetting setting) {
     if (!is_permitted(op, MAY_CONFIGURE_BUCKET))
         return false;
     op->setting = setting;
+    op->tries = 0;
     ask(op, &BUCKET_VERB, (Slice){0}, update_config);
     return true;
 }
 
-/* ---- delete ---- */
+/* ---- delete: stream/object/object_closing.h has the steps ---- */
 
-/* If the outcome is unknown the bucket stays closed, as the deletion may yet come. */
+static void reopen(BucketOp *op) {
+    if (op->must_reopen)
+        object_call_send(NULL, op->access, &REOPEN_VERB, &(ObjectMessage){0});
+    op->must_reopen = false;
+}
+
+static void end_deletion(BucketOp *op, ObjectResult result) {
+    op->must_reopen &= result.status != OBJECT_OK && result.status != OBJECT_NO_BUCKET;
+    reopen(op);
+    op->done(op, result);
+}
+
 static void on_deleted(StreamRequest *request, ApiError error) {
     BucketOp *op = CONTAINER_OF(request, BucketOp, request);
-    const ObjectResult result = result_of(error);
 
-    if (api_failed(error) && !error.is_unsure && result.status != OBJECT_NO_BUCKET)
-        object_call_send(NULL, op->access, &REOPEN_VERB, &(ObjectMessage){0});
-    op->done(op, result);
+    op->must_reopen |= !error.is_unsure;
+    if (!retry_outdated(op, error, &CLOSE_VERB, delete_if_closed))
+        end_deletion(op, result_of(error));
+}
+
+static void on_marked(StreamRequest *request, ApiError error) {
+    BucketOp *op = CONTAINER_OF(request, BucketOp, request);
+
+    error.is_unsure = false; /* the bucket is still there */
+    if (!api_failed(error) || error.code == BUCKET_CHANGE_OUTDATED)
+        ask(op, &CLOSE_VERB, (Slice){0}, delete_if_closed);
+    else
+        end_deletion(op, result_of(error));
 }
 
 static void delete_if_closed(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     BucketOp *op = op_of(call);
+    const Slice mark = answer->body;
 
-    (void)answer;
-    if (result.status == OBJECT_OK)
-        change_stream(op, STREAM_DELETE, &(Buf){0}, on_deleted);
-    else if (result.status == OBJECT_CONFLICT && ++op->tries < CLOSE_TRIES_MAX)
+    if (result.status != OBJECT_OK && result.status != OBJECT_CONFLICT) {
+        end_deletion(op, result);
+    } else if (++op->tries > TRIES_MAX) {
+        end_deletion(op, (ObjectResult){OBJECT_CONFLICT});
+    } else if (result.status == OBJECT_CONFLICT) {
         ask(op, &CLOSE_VERB, (Slice){0}, delete_if_closed);
-    else
-        op->done(op, result);
+    } else if (mark.len == 0 && jetstream_has_level(op->access->js, RECOVERY_LEVEL)) {
+        change_stream(op, stream_change_of_mark(true), on_marked);
+    } else {
+        /* Without a mark the bucket must stay closed for as long as the deletion may come. */
+        op->must_reopen = mark.len > 0;
+        change_stream(op, (StreamChange){STREAM_DELETE, .mark = mark}, on_deleted);
+    }
 }
 
 bool bucket_delete(BucketOp *op) {
     if (!is_permitted(op, MAY_DELETE_BUCKET))
         return false;
     op->tries = 0;
+    op->must_reopen = jetstream_has_level(op->access->js, RECOVERY_LEVEL);
     ask(op, &CLOSE_VERB, (Slice){0}, delete_if_closed);
     return true;
 }
@@ -239,8 +333,8 @@ bool bucket_list(BucketOp *op) {
 }
 
 void bucket_op_end(BucketOp *op) {
-    if (op->call.open && op->call.done == delete_if_closed)
-        object_call_send(NULL, op->access, &REOPEN_VERB, &(ObjectMessage){0});
+    op->must_reopen |= op->call.open && op->call.done == delete_if_closed;
+    reopen(op);
     object_call_cancel(&op->call);
     stream_request_cancel(&op->request);
     vec_done(&op->buckets);

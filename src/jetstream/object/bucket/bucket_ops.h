@@ -28,14 +28,15 @@ struct BucketOp {
     BucketSetting setting;
     int64_t replicas;
     unsigned tries;
+    bool must_reopen; /* the bucket, if a deletion ends now */
 };
 
 /* right: what the user needs for the request that this serves. */
 bool bucket_read(BucketOp *op, ObjectRight right);
 /* The same without a permission, for CORS: a preflight has no user. */
 void bucket_peek(BucketOp *op);
-/* replicas 0: one for each server of this cluster, three at most. OBJECT_BUCKET_EXISTS: nothing has
- * changed. */
+/* replicas 0: one for each server that this cluster should have, three at most.
+ * OBJECT_BUCKET_EXISTS: nothing has changed. */
 bool bucket_create(BucketOp *op, int64_t replicas);
 /* Changes that one setting; an empty one is removed. */
 bool bucket_configure(BucketOp *op, BucketSetting setting);

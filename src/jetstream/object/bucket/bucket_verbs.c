@@ -1,5 +1,6 @@
 #include "jetstream/object/bucket/bucket_verbs.h"
 
+#include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/stream_list.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/stream_read.h"
@@ -7,6 +8,7 @@
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/stream/object/object_closing.h"
+#include "journal/raft/replica.h"
 #include "proto/bucket.h"
 
 enum { BUCKETS_PER_ANSWER = 256 };
@@ -45,6 +47,16 @@ static void run_buckets(ApiCall *call, Stream *stream, const ObjectMessage *requ
     answer_and_free(call, &body);
 }
 
+static void run_clock(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    Buf body = {0};
+
+    (void)stream;
+    (void)request;
+    packed_write_u64(&body, journal_term(catalog_group(call->js->catalog)));
+    packed_write_u64(&body, clock_mono_ns());
+    answer_and_free(call, &body);
+}
+
 static void run_reopen(ApiCall *call, Stream *stream, const ObjectMessage *request) {
     (void)request;
     object_store_reopen(stream);
@@ -53,7 +65,8 @@ static void run_reopen(ApiCall *call, Stream *stream, const ObjectMessage *reque
 
 const ObjectVerb BUCKET_VERB = {LIT("bucket.read"), VERB_READS, run_bucket};
 const ObjectVerb BUCKETS_VERB = {LIT("bucket.list"), VERB_CATALOG, run_buckets};
+const ObjectVerb CLOCK_VERB = {LIT("bucket.clock"), VERB_CATALOG, run_clock};
 const ObjectVerb REOPEN_VERB = {LIT("bucket.reopen"), VERB_READS, run_reopen};
 
-const ObjectVerb *const OBJECT_BUCKET_VERBS[] = {&LIST_VERB,  &BUCKET_VERB, &BUCKETS_VERB,
-                                                 &CLOSE_VERB, &REOPEN_VERB, NULL};
+const ObjectVerb *const OBJECT_BUCKET_VERBS[] = {
+    &LIST_VERB, &BUCKET_VERB, &BUCKETS_VERB, &CLOSE_VERB, &REOPEN_VERB, &CLOCK_VERB, NULL};

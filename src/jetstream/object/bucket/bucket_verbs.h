@@ -3,7 +3,8 @@
  *
  *   verb           request   answer
  *   BUCKET_VERB              created | the stream's config, as JSON
- *   BUCKETS_VERB   after     has more | of each: name | created | region */
+ *   BUCKETS_VERB   after     has more | of each: name | created | region
+ *   CLOCK_VERB               term | monotonic time */
 #pragma once
 
 #include "jetstream/object/object_call.h"
@@ -11,5 +12,7 @@
 extern const ObjectVerb BUCKET_VERB;
 /* The account's buckets behind that one, by name. */
 extern const ObjectVerb BUCKETS_VERB;
+/* Of the meta leader, for the deadline of a request. Needs RECOVERY_LEVEL. */
+extern const ObjectVerb CLOCK_VERB;
 /* Undoes CLOSE_VERB. */
 extern const ObjectVerb REOPEN_VERB;

@@ -198,6 +198,13 @@ static Step list_object(Walk *walk, DescriptionOrder *order, DescriptionCursor *
     return STEP_NEXT;
 }
 
+static bool parse_live_object(Stream *stream, const StoredMsg *msg, ObjectInfo *info) {
+    if (object_info_parse_brief(msg->payload, stream->group.home->turn, info) != OK)
+        return false;
+    object_info_set_message(info, msg->seq, msg->time_ns);
+    return !info->is_deleted && !object_limits_have_ended(stream, info);
+}
+
 /* A description that the disk has lost is listed, as an empty object: a tool that synchronises
  * would take a missing name for a deletion, and remove its own copy. */
 static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor,
@@ -218,9 +225,7 @@ static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCur
     walk->tries = 0;
     walk->reads_left -= walk->reads_left > 0;
     worker_spend(home, UNITS_PER_READ + msg.payload.len / BYTES_PER_UNIT);
-    walk->was_deleted =
-        status == OK && (object_info_parse_brief(msg.payload, home->turn, &info) != OK ||
-                         info.is_deleted || object_limits_have_ended(stream, &info));
+    walk->was_deleted = status == OK && !parse_live_object(stream, &msg, &info);
     if (walk->was_deleted) {
         description_order_remove(order, cursor);
     } else if (status == ERR_NOT_FOUND) {
@@ -274,6 +279,7 @@ static void finish(Walk *walk, Step step) {
         result = (ObjectResult){OBJECT_NOT_DONE, LIT("The disk did not return a description.")};
     } else if (walk->is_closing) {
         result = close_unless_used(walk, step);
+        buf_append(&answer, object_store_deletion_mark(walk->stream));
     } else {
         packed_write_u64(&answer, step == STEP_MORE);
         packed_write_u64(&answer, walk->count);

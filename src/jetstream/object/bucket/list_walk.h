@@ -10,7 +10,7 @@
 
 extern const ObjectVerb LIST_VERB;
 /* If the bucket has no object, it is closed for its deletion (object_store_close). OBJECT_CONFLICT:
- * something was written meanwhile. */
+ * something was written meanwhile. The answer is the bucket's deletion mark, or empty. */
 extern const ObjectVerb CLOSE_VERB;
 
 void list_query_write(Buf *out, const ListQuery *query);

@@ -1,13 +1,21 @@
 #include "jetstream/object/bucket/stream_request.h"
 
 #include "base/nuid.h"
+#include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/client/requests.h"
+#include "jetstream/config/s3_metadata.h"
+#include "jetstream/index/packed.h"
+#include "jetstream/message/stream_read.h"
+#include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
+#include "proto/headers.h"
 
 /* The catalog may wait 4 s for its leader, and as long for that of the stream. */
 #define ANSWER_WAIT_NS ((uint64_t)10 * NS_PER_S)
+/* The rest of that wait is for the commit, and for clocks of different speeds. */
+#define DEADLINE_NS ((uint64_t)6 * NS_PER_S)
 
 /* Another server finds the same endpoints in the API's table, by the subject. */
 static const ApiEndpoint ENDPOINTS[] = {
@@ -19,18 +27,47 @@ static const ApiEndpoint ENDPOINTS[] = {
                        .type = LIT("stream_delete_response"), .run = catalog_on_stream_delete},
 };
 
+StreamChange stream_change_of_mark(bool is_marked) {
+    return (StreamChange){
+        .verb = STREAM_UPDATE,
+        .config = is_marked ? LIT("{\"metadata\":{\"" S3_METADATA_PREFIX "deleting\":\"yes\"}}")
+                            : LIT("{\"metadata\":{}}"),
+        .key = S3_DELETING_KEY};
+}
+
+static void begin_headers(Buf *out, const StreamChange *change) {
+    header_begin(out, (Slice){0});
+    if (change->key.len)
+        header_append(out, BUCKET_KEY_HEADER, change->key);
+    if (change->mark.len)
+        header_append(out, BUCKET_MARK_HEADER, change->mark);
+}
+
+static void call_catalog(JetStream *js, Account *account, StreamVerb verb, Slice stream,
+                         const Message *message) {
+    const ApiEndpoint *endpoint = &ENDPOINTS[verb];
+    const Slice subject =
+        turn_printf(js->home, "$JS.API.%.*s.%.*s", SLICE_ARG(endpoint->verb), SLICE_ARG(stream));
+    Buf content = {0};
+
+    buf_append(&content, message->headers);
+    buf_append(&content, message->payload);
+    ApiCall *call = api_call_make(js->api, account, endpoint, subject, stream, message->reply,
+                                  buf_slice(&content));
+    buf_done(&content);
+    call->headers = slice_first(call->body, message->headers.len);
+    call->body = slice_from_at(call->body, message->headers.len);
+    api_move(call, js->home->all[0]);
+}
+
 static bool send_to_catalog(BusRequest *base, const Message *message) {
     const StreamRequest *request = CONTAINER_OF(base, StreamRequest, base);
-    const ApiEndpoint *endpoint = &ENDPOINTS[request->change];
-    Worker *home = request->inbox.port.home;
-    const Slice stream = bucket_object_stream(home->turn, request->bucket);
-    const Slice subject =
-        turn_printf(home, "$JS.API.%.*s.%.*s", SLICE_ARG(endpoint->verb), SLICE_ARG(stream));
+    const ObjectAccess *access = request->access;
+    Worker *home = access->js->home;
 
     worker_fence(home); /* all workers hear of the inbox first */
-    api_move(api_call_make(home->jetstream->api, request->inbox.account, endpoint, subject, stream,
-                           message->reply, message->payload),
-             home->all[0]);
+    call_catalog(access->js, access->account, request->change.verb,
+                 bucket_object_stream(home->turn, access->bucket), message);
     return true;
 }
 
@@ -45,26 +82,71 @@ static void on_done(BusRequest *base) {
         answer_parse(arena_copy(turn, base->answer), turn, &answer);
         if (answer.code || !answer.error.len)
             error = (ApiError){.code = (uint16_t)answer.code, .text = answer.error};
+        /* That is also the answer when the change is committed and the stream has no leader. */
+        error.is_unsure = error.code == JSClusterNotAvailErr;
     }
     inbox_close(&request->inbox);
     request->done(request, error);
 }
 
-void stream_request_send(StreamRequest *request, const ObjectAccess *access, StreamChange change,
-                         Slice body) {
+/* deadline_ns 0: it has none. */
+static void send_change(StreamRequest *request, uint64_t term, uint64_t deadline_ns) {
     static const InboxOps ops = {.done = on_done, .publish = send_to_catalog};
-    Worker *home = access->js->home;
+    Worker *home = request->access->js->home;
     char nuid[NUID_LEN];
+    Buf headers = {0};
 
+    begin_headers(&headers, &request->change);
+    if (deadline_ns) {
+        header_append_u64(&headers, BUCKET_TERM_HEADER, term);
+        header_append_u64(&headers, BUCKET_DEADLINE_HEADER, deadline_ns);
+    }
+    header_end(&headers);
     nuid_write(&home->rand, nuid, sizeof nuid);
-    request->change = change;
-    request->bucket = access->bucket;
-    inbox_open(&request->inbox, &ops, home, access->account,
+    inbox_open(&request->inbox, &ops, home, request->access->account,
                turn_printf(home, "$JS.S3.%.*s", NUID_LEN, nuid));
-    inbox_send(&request->inbox, &request->base, (Slice){0}, &(Message){.payload = body},
+    inbox_send(&request->inbox, &request->base, (Slice){0},
+               &(Message){.headers = buf_slice(&headers), .payload = request->change.config},
                ANSWER_WAIT_NS);
+    buf_done(&headers);
+}
+
+static void on_clock(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
+    StreamRequest *request = CONTAINER_OF(call, StreamRequest, clock);
+    Slice body = answer->body;
+    uint64_t term, now_ns;
+
+    if (result.status == OBJECT_OK && packed_read_u64(&body, &term) &&
+        packed_read_u64(&body, &now_ns))
+        send_change(request, term, now_ns + DEADLINE_NS);
+    else
+        request->done(request, api_error(JSClusterNotAvailErr));
+}
+
+void stream_request_send(StreamRequest *request, const ObjectAccess *access, StreamChange change) {
+    request->access = access;
+    request->change = change;
+    request->clock.done = on_clock;
+    if (jetstream_has_level(access->js, RECOVERY_LEVEL))
+        object_call_send(&request->clock, access, &CLOCK_VERB, &(ObjectMessage){0});
+    else
+        send_change(request, 0, 0);
 }
 
 void stream_request_cancel(StreamRequest *request) {
+    object_call_cancel(&request->clock);
     inbox_close(&request->inbox);
+}
+
+void stream_request_unmark(Stream *stream) {
+    const StreamChange change = stream_change_of_mark(false);
+    Buf headers = {0};
+
+    if (!stream->js->api)
+        return;
+    begin_headers(&headers, &change);
+    header_end(&headers);
+    call_catalog(stream->js, stream->account, change.verb, stream_name(stream),
+                 &(Message){.headers = buf_slice(&headers), .payload = change.config});
+    buf_done(&headers);
 }

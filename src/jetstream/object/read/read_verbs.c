@@ -40,6 +40,7 @@ struct Reading {
     ObjectRange range;
     uint64_t reader_id;
     uint64_t description_seq, range_end;
+    int64_t object_time_ns;
     Buf nuid;
     unsigned lookups;
 };
@@ -161,8 +162,8 @@ static uint64_t current_description(const Reading *reading) {
     return stream_last_of(reading->stream, object_store_find(reading->stream, reading->name));
 }
 
-static ObjectResult incomplete(const Stream *stream) {
-    return object_limits_remove_chunks(stream)
+static ObjectResult incomplete(const Reading *reading) {
+    return object_limits_may_have_ended(reading->stream, reading->object_time_ns)
                ? (ObjectResult){.status = OBJECT_NOT_FOUND}
                : (ObjectResult){OBJECT_CORRUPT, LIT("Chunks of the object are missing.")};
 }
@@ -182,7 +183,7 @@ static void gather_first(Reading *reading) {
     else if (end == WALK_DAMAGED)
         fail(reading, DAMAGED);
     else if (end == WALK_CHANGED && current_description(reading) == reading->description_seq)
-        fail(reading, incomplete(stream));
+        fail(reading, incomplete(reading));
     else if (end == WALK_CHANGED) {
         forget_answer(reading);
         reading->go_on = look_up;
@@ -213,11 +214,13 @@ static void open_described(Reading *reading, const StoredMsg *description) {
         answer(reading);
         return;
     }
+    object_info_set_message(&info, description->seq, description->time_ns);
+    reading->object_time_ns = info.time_ns;
     begin_walk(reading, info.nuid, range.offset, range.length);
     /* The description of a corrupt object can be read: tools ask for it before they delete. */
     if (reading->walk.cursor.count != info.chunks &&
-        (range.length || object_limits_remove_chunks(reading->stream))) {
-        fail(reading, incomplete(reading->stream));
+        (range.length || object_limits_may_have_ended(reading->stream, info.time_ns))) {
+        fail(reading, incomplete(reading));
         return;
     }
     buf_append(&reading->nuid, info.nuid);

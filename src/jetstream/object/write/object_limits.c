@@ -1,9 +1,9 @@
 #include "jetstream/object/write/object_limits.h"
 
 #include "base/nuid.h"
+#include "jetstream/config/s3_metadata.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/object/object_store.h"
-#include "jetstream/stream/expired.h"
 
 static bool exceeds(uint64_t amount, int64_t limit) {
     return limit > 0 && amount > (uint64_t)limit;
@@ -48,12 +48,16 @@ ObjectResult object_limits_explain_loss(const Stream *stream) {
 }
 
 bool object_limits_remove_chunks(const Stream *stream) {
-    const StreamConfig *config = stream->config;
-    return stream_may_expire(stream) || (config->discard == DISCARD_OLD && has_limit(config));
+    return s3_metadata_limited_until_ns(stream->config) == INT64_MAX;
+}
+
+bool object_limits_may_have_ended(const Stream *stream, int64_t time_ns) {
+    return time_ns <= s3_metadata_limited_until_ns(stream->config);
 }
 
 bool object_limits_have_ended(Stream *stream, const ObjectInfo *info) {
-    if (!object_limits_remove_chunks(stream) || info->size == 0 || info->link_bucket.len)
+    if (!object_limits_may_have_ended(stream, info->time_ns) || info->size == 0 ||
+        info->link_bucket.len)
         return false;
     SubjectState stored;
     stream_subject_state(

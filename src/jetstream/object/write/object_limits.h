@@ -13,7 +13,9 @@ ObjectResult object_limits_check(const Stream *stream, uint64_t size, uint64_t c
 ObjectResult object_limits_explain_loss(const Stream *stream);
 /* The bucket removes messages by their age or order, so chunks can go before their description. */
 bool object_limits_remove_chunks(const Stream *stream);
-/* It has removed chunks of that object, which then counts as absent. O(1). */
+/* It does, or did after an object of that time was written. */
+bool object_limits_may_have_ended(const Stream *stream, int64_t time_ns);
+/* It has removed chunks of that object, which then counts as absent. info has its time. O(1). */
 bool object_limits_have_ended(Stream *stream, const ObjectInfo *info);
 /* The account has a limit that the leader checks before it proposes a write. */
 bool object_limits_has_quota(const Stream *stream);
