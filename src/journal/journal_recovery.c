@@ -10,7 +10,7 @@
 #include "store/format/block.h"
 #include "store/format/witness_file.h"
 
-enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
+enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0, OLD_SEGMENTS_MAX = 4 };
 
 /* Replay has taken a damaged record for this entry, as its header says so. */
 typedef struct Guess {
@@ -342,6 +342,18 @@ bool journal_has_lost_records(const Journal *journal) {
     return journal->store->report->damaged_records != 0;
 }
 
+/* The log saves its floor only when it recycles a segment, so that of a log that only grows stays
+ * at its beginning. Entries before the older checkpoint's floor would only spare a late follower a
+ * snapshot, which is worth reading a few segments. */
+static LogPosition find_start_of_replicas(const Replay *replay, uint64_t generation) {
+    const LogPosition saved = log_floor(replay->store->log);
+    const LogPosition older = checkpoint_previous_floor(replay->store->dir, generation);
+    const bool is_far_behind =
+        log_position_segment(older) > log_position_segment(saved) + OLD_SEGMENTS_MAX;
+
+    return is_far_behind && older <= replay->floor ? older : saved;
+}
+
 static Status load_checkpoint(Replay *replay) {
     JournalStore *store = replay->store;
     uint64_t generation = 0;
@@ -380,7 +392,8 @@ static Status load_checkpoint(Replay *replay) {
     if (!is_absent && is_whole) {
         replay->floor = floor;
         log_has_reached(store->log, floor);
-        replay->replicas_from = replay->has_replicas ? log_floor(store->log) : 0;
+        replay->replicas_from =
+            replay->has_replicas ? find_start_of_replicas(replay, generation) : 0;
         if (!replay->is_log_needed)
             replay->from = replay->has_replicas ? replay->replicas_from : floor;
     }
