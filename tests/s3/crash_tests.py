@@ -103,6 +103,8 @@ class Workloads:
         elif not is_unsure(response):
             assert response.code in ("SlowDown", *refusals), (request[:2], response)
             write.refuse()
+        elif response:
+            write.answer()
         return response
 
     def cut_off(self, rand, target, body):
@@ -232,7 +234,7 @@ class Workloads:
         return True
 
     def end_upload(self, rand, key, target, parts, kept):
-        """False: a part of unknown outcome has come late, so the upload is still open."""
+        """False: a part that got no answer has come late, so the upload is still open."""
         since = now()
         entries = listed(self.insist(rand, "GET", target), "Part", "PartNumber")
         assert set(entries) == set(parts), (target, entries)
@@ -254,6 +256,7 @@ class Workloads:
             assert any(len(parts[number].possible(since)) > 1 for number in kept), (target, answers)
             write.refuse()
             return False
+        write.answer()
         assert self.insist(rand, "GET", target).code == "NoSuchUpload", target
         self.read(rand, key)
         self.completions += 200 in outcomes

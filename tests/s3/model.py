@@ -50,13 +50,23 @@ class Content:
 class Write:
     content: Content | None  # None: absent
     began: float
-    ended: float = math.inf  # one of unknown outcome may take effect at any later time
+    ended: float = math.inf  # one that got no answer may take effect at any later time
     is_certain: bool = False
     is_refused: bool = False
+    hidden: float = math.inf  # when a read ended that began after this write, and saw another
 
     def acknowledge(self):
         with LOCK:
             self.is_certain, self.ended = True, min(self.ended, now())
+
+    def answer(self):
+        """With an error that leaves the outcome open: it has taken effect by now, or never will."""
+        with LOCK:
+            self.ended = min(self.ended, now())
+
+    def hide(self):
+        with LOCK:
+            self.hidden = min(self.hidden, now())
 
     def refuse(self):
         with LOCK:
@@ -76,7 +86,7 @@ class Register:
     def possible(self, since):
         """The writes that a read which began then may see: no other one lies wholly between."""
         last = max(write.began for write in self.writes if write.is_certain and write.ended <= since)
-        return [write for write in self.writes if not write.is_refused and write.ended >= last]
+        return [write for write in self.writes if not write.is_refused and write.ended >= last and write.hidden > since]
 
     def saw(self, since, fits, what):
         """Returns the content. If only one write fits, later reads must not see what came before it."""
@@ -87,6 +97,9 @@ class Register:
         if len(found) == 1:
             assert not found[0].is_refused, f"{self.name}: a refused write was read: {found}"
             found[0].acknowledge()
+            for write in possible:
+                if write is not found[0] and write.ended <= since:
+                    write.hide()
         return found[0].content
 
     def saw_absent(self, since):

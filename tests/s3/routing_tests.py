@@ -52,6 +52,7 @@ class Writer:
             read = self.servers.request("GET", "/moving/key", at=self.at)
             if stored and read.status != 503:
                 assert read.status == 200 and read.body in {stored, *possible}, read
+                stored, possible = read.body, set()
                 self.rounds += status == 200
 
     def until_progress(self, job):

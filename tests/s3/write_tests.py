@@ -648,28 +648,6 @@ def delete_objects_reports_each_key(context):
         assert read(s3, "one", "kept") == b"x"
 
 
-@test(servers=(3,))
-def an_upload_across_a_change_of_leader_is_whole_or_absent(context):
-    with context.start() as servers:
-        make_bucket(servers, "one")
-        s3, data = servers.client(), os.urandom(6 * MIB)
-        for at, sent in enumerate((MIB, 5 * MIB, 6 * MIB)):
-            with begun_put(servers, at, f"one/{at}", len(data)) as put, servers.wire(at) as wire:
-                put.sendall(data[:sent])
-                until(
-                    lambda: "error" not in wire.api("STREAM.LEADER.STEPDOWN.OBJ_one"), "a step down"
-                )
-                with contextlib.suppress(ConnectionError):
-                    put.sendall(data[sent:])
-                status = first_status(put)
-            servers.leader("one")
-            found = servers.request("GET", f"/one/{at}", at=at)
-            assert (status, found.status) in ((200, 200), (500, 200), (500, 404), (503, 404))
-            assert found.status == 404 or found.body == data
-        s3.put_object(Bucket="one", Key="after", Body=data)
-        assert read(s3, "one", "after") == data
-
-
 @test(servers=(1,))
 def equal_chunks_are_stored_once_and_survive_a_kill(context):
     with context.start() as servers:

@@ -5,6 +5,7 @@
 #include "front/s3/bucket/s3_cors.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_route.h"
+#include "front/s3/write/s3_request_id.h"
 
 static const S3Operation *const TABLES[] = {S3_READ_OPERATIONS,   S3_WRITE_OPERATIONS,
                                             S3_UPLOAD_OPERATIONS, S3_BUCKET_OPERATIONS,
@@ -67,6 +68,7 @@ static void start_operation(S3Request *request) {
     Exchange *exchange = exchange_of(request);
     exchange->is_dispatching = false;
     connection_wake(connection_of(request));
+    request->access.request_id = s3_request_id(request);
     if (request->access.user)
         check_access(request);
     else if (request->method == S3_HEAD && request->key.len == 0)

@@ -14,6 +14,7 @@
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/schedule/schedules.h"
@@ -51,6 +52,7 @@ static const Section sections[] = {
     {24, republish_save, republish_load},
     {30, stream_txn_save, stream_txn_load},
     {31, txn_state_save, txn_state_load},
+    {28, write_receipts_save, write_receipts_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
     /* Of this store alone: a fill leaves them out. */

@@ -4,6 +4,7 @@ jetstream_sources += files(
   'object.c',
   'object_call.c',
   'object_dispatch.c',
+  'object_fence.c',
   'object_info.c',
   'object_memory.c',
   'object_remote.c',

@@ -31,8 +31,8 @@ typedef enum ObjectStatus {
     OBJECT_NO_UPLOAD,
     OBJECT_INVALID_PART,
     OBJECT_PART_TOO_SMALL,
-    OBJECT_NOT_DONE, /* no leader in time, or too busy: nothing has changed */
-    OBJECT_OUTCOME_UNKNOWN,
+    OBJECT_NOT_DONE,        /* no leader in time, or too busy: nothing has changed */
+    OBJECT_OUTCOME_UNKNOWN, /* it has happened, or never will */
     OBJECT_STATUSES,
 } ObjectStatus;
 
@@ -47,6 +47,8 @@ typedef struct ObjectAccess {
     Account *account;
     Port *user;   /* whose Rights apply */
     Slice bucket; /* the stream is OBJ_<bucket> */
+    /* May be empty. Writes with the same id, name, condition and content take effect once. */
+    Slice request_id;
 } ObjectAccess;
 
 typedef enum ObjectRight {

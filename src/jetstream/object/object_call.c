@@ -4,12 +4,15 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/route/call_route.h"
-#include "jetstream/object/object_call_private.h"
+#include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
 #include "proto/bucket.h"
 
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
 #define PAUSE_NS       ((uint64_t)20 * NS_PER_MS)
+
+/* Then a write is given up. The last of its deadlines is over two minutes away. */
+enum { MISSED_DEADLINES_MAX = 6 };
 
 /* ---- messages ---- */
 
@@ -79,6 +82,22 @@ void open_call_note(OpenCall *open, AttemptEnd end, ObjectResult result,
     attempt->status = result.status;
 }
 
+const WriteHistory *object_call_history(const ApiCall *call) {
+    return &((const OpenCall *)call->cookie)->history;
+}
+
+WriteId object_write_id(Slice text) {
+    WriteId id = {0};
+    Digests digests;
+
+    digests_of(text, DIGEST_BIT(DIGEST_SHA256), &digests);
+    for (size_t i = 0; i < sizeof id.high; i++) {
+        id.high = id.high << 8 | digests.bytes[DIGEST_SHA256][i];
+        id.low = id.low << 8 | digests.bytes[DIGEST_SHA256][sizeof id.high + i];
+    }
+    return id;
+}
+
 /* ---- whether calls can be made ---- */
 
 /* Else the level may be on its way: the cluster is new, or this server has just started. */
@@ -118,20 +137,10 @@ static void finish(OpenCall *open, ObjectResult result, const ObjectMessage *ans
     open->waiter = NULL;
     if (waiter) {
         waiter->open = NULL;
+        waiter->history = open->history;
         waiter->done(waiter, result, answer);
     }
     open_call_free(open);
-}
-
-static void give_up(OpenCall *open) {
-    const bool has_reason = open->attempt.end == ATTEMPT_UNLED && open->attempt.answer.text.len;
-    ObjectResult result = {OBJECT_NOT_DONE, has_reason ? open->attempt.answer.text
-                                                       : LIT("the bucket has no leader")};
-
-    if (open->may_have_stored)
-        result = (ObjectResult){OBJECT_OUTCOME_UNKNOWN,
-                                LIT("the bucket's leader was lost before it confirmed the write")};
-    finish(open, result, &(ObjectMessage){0});
 }
 
 static void try_soon(ObjectCalls *calls, OpenCall *open) {
@@ -147,23 +156,70 @@ static void try_later(ObjectCalls *calls, OpenCall *open) {
         timer_set(home, &calls->pause_timer, home->now_ns + PAUSE_NS);
 }
 
-static void on_unanswered(ObjectCalls *calls, OpenCall *open) {
-    const uint64_t now_ns = calls->js->home->now_ns;
-    const bool was_at_follower = open->attempt.group && !open->attempt.led_ns;
+static void give_up(ObjectCalls *calls, OpenCall *open) {
+    const bool has_reason = open->attempt.end == ATTEMPT_UNLED && open->attempt.answer.text.len;
+    ObjectResult result = {OBJECT_NOT_DONE, has_reason ? open->attempt.answer.text
+                                                       : LIT("the bucket has no leader")};
 
-    open->may_have_stored |= open->attempt.has_proposed;
+    if (open->history.may_have_stored)
+        result = (ObjectResult){OBJECT_OUTCOME_UNKNOWN,
+                                LIT("the bucket's leader was lost before it confirmed the write")};
+    open->is_given_up = true;
+    if (fence_is_pending(open))
+        try_later(calls, open);
+    else
+        finish(open, result, &(ObjectMessage){0});
+}
+
+static bool may_repeat(const OpenCall *open) {
+    const VerbKind kind = open->verb->kind;
+
+    if (!open->history.may_have_stored)
+        return true;
+    return kind == VERB_COMMITS ? open_call_is_fenced(open)
+                                : kind != VERB_WRITES && kind != VERB_CHUNKS;
+}
+
+/* The leader lives, and has sent its clock. */
+static void on_expired(ObjectCalls *calls, OpenCall *open) {
+    open->deadline_ns = calls->js->home->now_ns + LEADER_WAIT_NS;
+    open->missed_deadlines += open->attempt.fence.deadline_ns != 0;
+    if (open->missed_deadlines == MISSED_DEADLINES_MAX)
+        give_up(calls, open);
+    else if (fence_is_pending(open))
+        try_later(calls, open);
+    else
+        try_soon(calls, open);
+}
+
+static void on_unanswered(ObjectCalls *calls, OpenCall *open) {
+    const Attempt *attempt = &open->attempt;
+    const uint64_t now_ns = calls->js->home->now_ns;
+    const bool was_at_follower = attempt->group && !attempt->led_ns;
+    const bool has_expired = attempt->end == ATTEMPT_EXPIRED;
+
+    if (attempt->has_proposed && !open->history.may_have_stored)
+        open->history = (WriteHistory){open->history.id, true, attempt->receipts_end};
     /* The time that it has spent with a leader does not count. Once only, so that it ends. */
-    if (open->attempt.end != ATTEMPT_UNLED && !open->was_interrupted && !was_at_follower) {
+    if (attempt->end != ATTEMPT_UNLED && !has_expired && !open->was_interrupted &&
+        !was_at_follower) {
         open->was_interrupted = true;
         open->deadline_ns = now_ns + LEADER_WAIT_NS;
     }
     if (was_at_follower)
         try_soon(calls, open);
-    else if ((open->may_have_stored && open->verb->kind == VERB_WRITES) ||
-             now_ns >= open->deadline_ns)
-        give_up(open);
+    else if (!may_repeat(open) || (!has_expired && now_ns >= open->deadline_ns))
+        give_up(calls, open);
+    else if (has_expired)
+        on_expired(calls, open);
     else
         try_later(calls, open);
+}
+
+/* Such an answer says nothing about an earlier attempt. */
+static bool is_inconclusive(ObjectStatus status) {
+    return status == OBJECT_NOT_DONE || status == OBJECT_OUTCOME_UNKNOWN ||
+           status == OBJECT_READ_ONLY || status == OBJECT_UNSUPPORTED;
 }
 
 static void on_returned(Worker *here, Mail *mail) {
@@ -176,8 +232,8 @@ static void on_returned(Worker *here, Mail *mail) {
         open_call_free(open);
     else if (attempt->end != ATTEMPT_ANSWERED)
         on_unanswered(here->jetstream->objects, open);
-    else if (attempt->status == OBJECT_NOT_DONE && open->may_have_stored)
-        give_up(open);
+    else if (open->history.may_have_stored && is_inconclusive(attempt->status))
+        give_up(here->jetstream->objects, open);
     else
         finish(open, (ObjectResult){attempt->status, attempt->answer.text},
                &attempt->answer.message);
@@ -207,6 +263,8 @@ static void begin_attempt(JetStream *js, OpenCall *open) {
     kept_message_done(&open->attempt.answer);
     open->attempt = (Attempt){0};
     open->was_tried = true;
+    if (!open->history.may_have_stored && jetstream_has_level(js, RECOVERY_LEVEL))
+        open->history.id = open->id;
     if (!refusal.status && open->request.text.len > LIMIT_NAME_BYTES)
         refusal.status = OBJECT_NO_BUCKET;
     if (refusal.status) {
@@ -232,6 +290,8 @@ static void on_task(Task *task) {
         OpenCall *open = CONTAINER_OF(link, OpenCall, link);
         if (open->is_cancelled)
             open_call_free(open);
+        else if (open->is_given_up)
+            give_up(calls, open);
         else
             begin_attempt(calls->js, open);
     }
@@ -258,10 +318,23 @@ void object_call_send(ObjectCall *call, const ObjectAccess *access, const Object
                              : (Slice){0};
     OpenCall *open = open_call_new(js, access->account, verb, stream, request);
     open->waiter = call;
+    if (verb_needs_fence(verb) && access->request_id.len) {
+        open->id = object_write_id(access->request_id);
+    } else if (verb_needs_fence(verb)) {
+        open->id.high = rand_u64(&js->home->rand);
+        open->id.low = rand_u64(&js->home->rand);
+    }
     open->deadline_ns = js->home->now_ns + LEADER_WAIT_NS;
     if (call)
         call->open = open;
     try_soon(js->objects, open);
+}
+
+void object_call_repeat(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
+                        const ObjectMessage *request) {
+    object_call_send(call, access, verb, request);
+    if (call->open)
+        call->open->history = call->history;
 }
 
 void object_call_detach(ObjectCall *call) {

@@ -2,17 +2,19 @@
  * routed as an ApiCall, but no client can send one or read its answer. Permissions are the sender's
  * job.
  *
- * Calls that one worker sends to one leader run in order, except that reads and other calls may
- * pass each other. A change of leader may drop or overtake some, so writes say where they belong.
+ * Calls of the kinds VERB_CHUNKS and VERB_UPKEEP that one worker sends to one leader run in order.
+ * A change of leader may drop or overtake some, so writes say where they belong.
  * Writes wait while their stream or the link to its leader is congested, so each sender must limit
  * the bytes that it has in flight.
  *
  * A call waits 4 s for a leader, and then ends with OBJECT_NOT_DONE. A leader that lives may take
- * its time. */
+ * its time. From RECOVERY_LEVEL on, a write takes no effect after its call has ended
+ * (object_fence.h). */
 #pragma once
 
 #include "jetstream/call/call.h"
 #include "jetstream/object/object.h"
+#include "jetstream/stream/object/write_receipts.h"
 
 /* Bytes of an object, passed by reference within a server. */
 typedef struct ObjectChunk {
@@ -28,11 +30,14 @@ typedef struct ObjectMessage {
 } ObjectMessage;
 
 typedef enum VerbKind {
-    VERB_WRITES,        /* goes to the next leader only if it is known to have proposed nothing
-                           (object_store.h); else it ends with OBJECT_OUTCOME_UNKNOWN. Mirrors and
-                           sealed buckets refuse it */
-    VERB_REPEATABLE,    /* goes to the next leader in any case */
-    VERB_READS,         /* likewise, and sees every write that was acknowledged before it */
+    VERB_WRITES,     /* goes to the next leader only if it is known to have proposed nothing
+                        (object_store.h); else it ends with OBJECT_OUTCOME_UNKNOWN. Mirrors and
+                        sealed buckets refuse it */
+    VERB_REPEATABLE, /* goes to the next leader in any case */
+    VERB_COMMITS,    /* as VERB_WRITES, but repeatable if it has an id: it looks for its receipt */
+    VERB_CHUNKS,     /* as VERB_WRITES, without a fence: no client sees what it stores */
+    VERB_UPKEEP,     /* as VERB_REPEATABLE, without a fence: it does no harm if it is late */
+    VERB_READS,      /* repeatable, and sees every write that was acknowledged before it */
     VERB_READS_REPLICA, /* runs on a replica of this server if there is one; after OBJECT_NOT_DONE
                            from that, on the leader */
     VERB_CATALOG,       /* repeatable. Runs on worker 0 of the meta leader, with stream NULL;
@@ -60,18 +65,34 @@ void object_abandon(ApiCall *call);
 /* The result for a write that the stream has refused. */
 ObjectResult object_result_of(ApiError error);
 
+/* What the attempts of a write share. */
+typedef struct WriteHistory {
+    WriteId id;            /* zeroed below RECOVERY_LEVEL, and for a verb without a fence */
+    bool may_have_stored;  /* an earlier attempt */
+    uint64_t receipts_end; /* the receipt of that attempt has no lower number */
+} WriteHistory;
+
+/* For a verb. Borrowed from call. */
+const WriteHistory *object_call_history(const ApiCall *call);
+/* The first half of the SHA-256 of text. */
+WriteId object_write_id(Slice text);
+
 /* Embedded in its owner. Zeroed, it is idle. */
 typedef struct ObjectCall ObjectCall;
 struct ObjectCall {
     /* Once for each send. answer is borrowed, and empty if the leader has not answered. */
     void (*done)(ObjectCall *call, ObjectResult result, const ObjectMessage *answer);
     struct OpenCall *open; /* private; NULL: idle */
+    WriteHistory history;  /* private: of the last send that has ended */
 };
 
 /* Copies what it needs, also of access. With call NULL nobody waits for the answer. When JetStream
  * shuts down, calls become idle without done. */
 void object_call_send(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
                       const ObjectMessage *request);
+/* The same for a write that the leader has asked to send again. It keeps its history. */
+void object_call_repeat(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
+                        const ObjectMessage *request);
 /* done is not called. The leader may still act. Harmless when idle. */
 void object_call_cancel(ObjectCall *call);
 /* The same, but the call goes on as one that nobody waits for. */

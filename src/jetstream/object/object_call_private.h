@@ -21,7 +21,10 @@ typedef struct Attempt {
     bool has_proposed; /* something of it may be stored */
     ObjectStatus status;
     KeptMessage answer;
+    WriteFence fence;
+    uint64_t receipts_end; /* of the stream, at some time before the verb ran */
     /* Where its verb runs. */
+    bool has_arrived; /* at the leader */
     uint32_t group;   /* 0: it has reached no stream */
     int64_t led_ns;   /* Stream.led_ns then; 0: that is a follower */
     uint64_t entries; /* that the stream had been given when the verb last got the call */
@@ -30,6 +33,7 @@ typedef struct Attempt {
     ApiCall *call; /* detached */
     bool is_sent;  /* else it waits for room in the link */
     uint64_t id, passed_ns;
+    uint64_t expires_ns; /* by then its fence has expired, on the sender's clock */
 } Attempt;
 
 /* A call from its send to its answer. It is the cookie of one ApiCall after another, and comes back
@@ -44,12 +48,16 @@ typedef struct OpenCall {
     struct Lane *asker; /* NULL, or it came from another server, which calls it asker_id */
     uint64_t asker_id;
     Attempt attempt;
+    WriteHistory history;
+    WriteFence lost; /* of attempts without an answer, with the deadline on the sender's clock */
+    unsigned missed_deadlines;
 
     /* Only the origin touches the rest. */
     ObjectCall *waiter; /* may be NULL */
+    WriteId id;         /* for history, once the cluster's level allows it */
     bool is_cancelled;
     bool was_tried, was_interrupted;
-    bool may_have_stored; /* in any attempt */
+    bool is_given_up;     /* it only waits for the deadline of a lost attempt */
     uint64_t deadline_ns; /* of the wait for a leader */
 } OpenCall;
 
@@ -66,8 +74,20 @@ typedef struct ObjectCalls {
     Timer watch_timer;
 } ObjectCalls;
 
+static inline bool verb_needs_fence(const ObjectVerb *verb) {
+    return verb->kind == VERB_WRITES || verb->kind == VERB_REPEATABLE || verb->kind == VERB_COMMITS;
+}
+
+static inline bool verb_needs_writable_bucket(const ObjectVerb *verb) {
+    return verb->kind == VERB_WRITES || verb->kind == VERB_COMMITS || verb->kind == VERB_CHUNKS;
+}
+
 static inline bool verb_may_write(const ObjectVerb *verb) {
-    return verb->kind == VERB_WRITES || verb->kind == VERB_REPEATABLE;
+    return verb_needs_fence(verb) || verb->kind == VERB_CHUNKS || verb->kind == VERB_UPKEEP;
+}
+
+static inline bool open_call_is_fenced(const OpenCall *open) {
+    return write_id_is_set(open->history.id);
 }
 
 /* ---- object_call.c ---- */
@@ -87,6 +107,8 @@ void open_call_note(OpenCall *open, AttemptEnd end, ObjectResult result,
 ApiCall *object_dispatch_make(JetStream *js, OpenCall *open);
 /* Takes call. */
 void object_dispatch_to_replica(ApiCall *call);
+/* Takes call, whose fence has expired. */
+void object_dispatch_expire(ApiCall *call, const Stream *stream);
 /* NULL: unknown. */
 const ObjectVerb *object_verb_by_name(Slice name);
 /* The stream has led ever since the verb began. */

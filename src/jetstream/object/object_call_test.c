@@ -6,9 +6,12 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
+#include "jetstream/index/packed.h"
 #include "jetstream/object/object_call_private.h"
 #include "jetstream/object/object_service.h"
+#include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/object_state.h"
 #include "rig/world.h"
@@ -413,7 +416,8 @@ static RemoteServer *other;
 static RemoteOffer link_state;
 static uint64_t sent_ids[8];
 static size_t sent_count;
-static bool is_last_answer;
+static ObjectFrame last_frame; /* without its slices */
+static LeaderClock other_clock;
 
 static RemoteOffer offer(void *cookie, Account *account, Slice server, const RemoteRequest *request,
                          const RemotePiece *pieces, size_t piece_count, bool insists) {
@@ -422,7 +426,7 @@ static RemoteOffer offer(void *cookie, Account *account, Slice server, const Rem
     if (link_state == OFFER_NO_LINK || (link_state == OFFER_CONGESTED && !insists))
         return link_state;
     assert_true(object_frame_parse(request->payload, NULL, world.arena, &frame));
-    is_last_answer = frame.is_answer;
+    last_frame = frame;
     assert_in_range(sent_count, 0, 7);
     sent_ids[sent_count++] = frame.id;
     return OFFER_SENT;
@@ -457,6 +461,8 @@ static int with_other_server(void **state) {
     other->name[other->name_len++] = 'o';
     link_state = OFFER_SENT;
     sent_count = 0;
+    other_clock = (LeaderClock){0};
+    world.options.max_cluster_level = OBJECTS_LEVEL;
     js_at_home()->remote_ops = &ops;
     for (unsigned i = 0; i < WORLD_WORKERS; i++)
         jetstream_add_ref(world.all[i]->jetstream, bus_account(world.all[i]->bus, 0),
@@ -468,9 +474,11 @@ static int with_other_server(void **state) {
 static void answer_from(const char *server, uint64_t id, AttemptEnd end, bool has_proposed) {
     Buf bytes = {0};
 
-    object_frame_write_head(
-        &bytes,
-        &(ObjectFrame){.is_answer = true, .id = id, .end = end, .has_proposed = has_proposed});
+    object_frame_write_head(&bytes, &(ObjectFrame){.is_answer = true,
+                                                   .id = id,
+                                                   .end = end,
+                                                   .clock = other_clock,
+                                                   .has_proposed = has_proposed});
     object_service_on_request(
         js_at_home(), account_at_home(),
         &(RemoteRequest){.payload = buf_slice(&bytes), .sender = slice_of_text(server)});
@@ -553,7 +561,7 @@ static void another_server_has_its_reads_passed_on_and_no_writes(void **state) {
             &(RemoteRequest){.payload = buf_slice(&bytes), .sender = LIT("third"), .hops = 1});
         pass_ms(100, true);
         assert_int_equal(sent_count, i + 1);
-        assert_int_equal(is_last_answer, i == 0);
+        assert_int_equal(last_frame.is_answer, i == 0);
     }
     buf_done(&bytes);
 }
@@ -568,6 +576,150 @@ static void a_detached_call_is_delivered(void **state) {
     answer_from("o", sent_ids[0], ATTEMPT_ANSWERED, true);
     pass_ms(100, true);
     assert_int_equal(last.answers, 0);
+}
+
+/* ---- fences ---- */
+
+/* The other server's clock is far from this one's. */
+static void send_fenced(void) {
+    static const ObjectVerb commits = {LIT("commit"), VERB_COMMITS, run_write};
+
+    world.options.max_cluster_level = RECOVERY_LEVEL;
+    other_clock = (LeaderClock){.led_ns = 7, .now_ns = 1000, .receipts_end = 5};
+    send_from(0, &last, "far", &commits, (ObjectMessage){0});
+    pass_ms(50, true);
+    assert_int_equal(last_frame.fence.deadline_ns, 0);
+    answer_from("o", last_frame.id, ATTEMPT_EXPIRED, false);
+    pass_ms(50, true);
+    assert_int_equal(last_frame.fence.led_ns, 7);
+    assert_in_range(last_frame.fence.deadline_ns, 3ull * NS_PER_S, 4ull * NS_PER_S);
+}
+
+static void a_lost_commit_is_repeated_at_once_only_under_another_leadership(void **state) {
+    send_fenced();
+    const WriteId id = last_frame.history.id;
+    object_service_on_unlinked(js_at_home(), LIT("o"), account_lane(LIT("$G")));
+    pass_ms(100, true);
+    assert_int_equal(last_frame.fence.deadline_ns, 0);
+    other_clock = (LeaderClock){.led_ns = 8, .now_ns = 2000, .receipts_end = 9};
+    answer_from("o", last_frame.id, ATTEMPT_EXPIRED, false);
+    pass_ms(100, true);
+    assert_int_equal(last_frame.fence.led_ns, 8);
+    assert_true(last_frame.history.may_have_stored);
+    assert_int_equal(last_frame.history.receipts_end, 5);
+    assert_memory_equal(&last_frame.history.id, &id, sizeof id);
+    answer_from("o", last_frame.id, ATTEMPT_ANSWERED, false);
+    assert_int_equal(await(&last), OBJECT_OK);
+}
+
+static void a_slow_leader_gets_more_time_and_the_sender_outwaits_it(void **state) {
+    send_fenced();
+    answer_from("o", last_frame.id, ATTEMPT_EXPIRED, false);
+    pass_ms(50, true);
+    assert_in_range(last_frame.fence.deadline_ns, 6ull * NS_PER_S, 8ull * NS_PER_S);
+    link_state = OFFER_NO_LINK;
+    object_service_on_unlinked(js_at_home(), LIT("o"), account_lane(LIT("$G")));
+    pass_ms(7500, true);
+    assert_int_equal(last.answers, 0);
+    pass_ms(600, true);
+    assert_int_equal(await(&last), OBJECT_OUTCOME_UNKNOWN);
+}
+
+/* The other server puts an empty object "a" into the bucket "b". */
+static void receive_put(WriteFence fence, WriteHistory history) {
+    Buf body = {0}, bytes = {0};
+
+    buf_append_lit(&body, "\0\0\0"); /* COMMIT_OBJECT, without a condition */
+    object_info_write(
+        &body, LIT("b"),
+        &(ObjectInfo){.name = LIT("a"), .nuid = object_new_nuid(world.all[0], world.arena)});
+    object_frame_write_head(&bytes, &(ObjectFrame){.verb = LIT("COMMIT"),
+                                                   .stream = LIT("OBJ_b"),
+                                                   .fence = fence,
+                                                   .history = history,
+                                                   .message.body = buf_slice(&body)});
+    object_service_on_request(
+        js_at_home(), account_at_home(),
+        &(RemoteRequest){.payload = buf_slice(&bytes), .sender = LIT("o"), .hops = 1});
+    buf_done(&body);
+    buf_done(&bytes);
+    pass_ms(200, true);
+}
+
+static WriteFence for_a_second(const Stream *stream) {
+    return (WriteFence){stream->led_ns, clock_mono_ns() + NS_PER_S};
+}
+
+static void a_leader_proposes_no_late_write_and_reads_wait_for_a_slow_one(void **state) {
+    create("b", "");
+    Stream *stream = world_find_stream("OBJ_b");
+
+    receive_put((WriteFence){stream->led_ns, clock_mono_ns()}, (WriteHistory){{1}});
+    assert_int_equal(last_frame.end, ATTEMPT_EXPIRED);
+    receive_put((WriteFence){stream->led_ns - 1, UINT64_MAX}, (WriteHistory){{2}});
+    assert_int_equal(stream->state.last_seq, 0);
+
+    journal_pause(stream->js->journal, &stream->group, ignore_drained, NULL);
+    receive_put(for_a_second(stream), (WriteHistory){{3}});
+    receive_put(for_a_second(stream), (WriteHistory){{4}}); /* expires in the key's queue */
+    assert_int_equal(ask("b", &loads, "$O.b.M.YQ=="), OBJECT_NOT_FOUND);
+    pass_ms(1000, true);
+    send_from(0, &last, "b", &loads, (ObjectMessage){LIT("$O.b.M.YQ==")});
+    pass_ms(200, true);
+    assert_int_equal(last.answers, 0);
+    journal_resume(stream->js->journal, &stream->group);
+    assert_int_equal(await(&last), OBJECT_OK);
+    pass_ms(200, true);
+    assert_int_equal(last_frame.end, ATTEMPT_EXPIRED);
+    assert_int_equal(stream->state.last_seq, 1);
+}
+
+static void a_repeated_commit_whose_receipt_is_dropped_has_an_unknown_outcome(void **state) {
+    const WriteHistory repeated = {{1}, .may_have_stored = true};
+    create("b", "");
+    Stream *stream = world_find_stream("OBJ_b");
+
+    receive_put(for_a_second(stream), (WriteHistory){{1}});
+    receive_put(for_a_second(stream), (WriteHistory){{2}});
+    receive_put(for_a_second(stream), repeated);
+    assert_int_equal(last_frame.result.status, OBJECT_OK);
+    assert_int_equal(stream->state.last_seq, 2);
+    world.wall_ns += (int64_t)WRITE_RECEIPT_AGE_S_MAX * NS_PER_S;
+    pass_ms(10, true);
+    receive_put(for_a_second(stream), (WriteHistory){{3}});
+    receive_put(for_a_second(stream), repeated);
+    assert_int_equal(last_frame.result.status, OBJECT_OUTCOME_UNKNOWN);
+    assert_int_equal(stream->state.last_seq, 3);
+}
+
+/* ---- chunks ---- */
+
+/* unconfirmed: one letter for each chunk. */
+static ObjectStatus resume(ChunkPosition confirmed, const char *unconfirmed) {
+    Buf body = {0};
+
+    packed_write_slice(&body, LIT("n"));
+    packed_write_u64(&body, confirmed.count);
+    packed_write_u64(&body, confirmed.last_seq);
+    packed_write_u64(&body, false);
+    for (; *unconfirmed; unconfirmed++)
+        packed_write_u64(&body, hash_checksum(unconfirmed, 1));
+    send_from(0, &last, "b", &CHUNK_RESUME_VERB, (ObjectMessage){buf_slice(&body)});
+    buf_done(&body);
+    return await(&last);
+}
+
+static void an_upload_resumes_only_if_no_chunk_is_missing(void **state) {
+    world_succeed("$O.b.C.n", "a");
+    world_succeed("$O.b.C.n", "b");
+    world_succeed("$O.b.C.n", "d");
+    assert_int_equal(resume((ChunkPosition){0}, "abde"), OBJECT_OK);
+    assert_int_equal(resume((ChunkPosition){2, 2}, "dd"), OBJECT_OK);
+    assert_string_equal(last.body, "\3\3");
+    assert_int_equal(resume((ChunkPosition){1, 1}, "bcd"), OBJECT_CONFLICT);
+    assert_int_equal(resume((ChunkPosition){1, 1}, "b"), OBJECT_CONFLICT);
+    world_succeed("$JS.API.STREAM.MSG.DELETE.OBJ_b", "{\"seq\":1,\"no_erase\":true}");
+    assert_int_equal(resume((ChunkPosition){2, 2}, "dd"), OBJECT_CONFLICT);
 }
 
 #define HERE(name) cmocka_unit_test_setup_teardown(name, with_bucket, world_teardown)
@@ -592,6 +744,11 @@ int main(void) {
         FAR(calls_wait_in_order_for_a_congested_link),
         FAR(another_server_has_its_reads_passed_on_and_no_writes),
         FAR(a_detached_call_is_delivered),
+        FAR(a_lost_commit_is_repeated_at_once_only_under_another_leadership),
+        FAR(a_slow_leader_gets_more_time_and_the_sender_outwaits_it),
+        FAR(a_leader_proposes_no_late_write_and_reads_wait_for_a_slow_one),
+        FAR(a_repeated_commit_whose_receipt_is_dropped_has_an_unknown_outcome),
+        HERE(an_upload_resumes_only_if_no_chunk_is_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

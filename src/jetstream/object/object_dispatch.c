@@ -2,7 +2,7 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/message/stream_wait.h"
-#include "jetstream/object/object_call_private.h"
+#include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/stream_write.h"
@@ -53,6 +53,14 @@ void object_abandon(ApiCall *call) {
     end_attempt(call, ATTEMPT_INTERRUPTED, (ObjectResult){0});
 }
 
+void object_dispatch_expire(ApiCall *call, const Stream *stream) {
+    Attempt *attempt = &((OpenCall *)call->cookie)->attempt;
+
+    attempt->led_ns = stream->led_ns;
+    attempt->receipts_end = write_receipts_end(stream);
+    end_attempt(call, ATTEMPT_EXPIRED, (ObjectResult){0});
+}
+
 /* Errors of the routing. */
 static void on_error(ApiCall *call, ApiError error) {
     if (error.code == JSStreamNotFoundErr)
@@ -91,7 +99,8 @@ void object_answer(ApiCall *call, ObjectResult result, const ObjectMessage *answ
 static ObjectResult check_bucket(const Stream *stream, const ObjectVerb *verb) {
     if (stream->config->has_subject_transform)
         return (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's stream transforms subjects")};
-    return verb->kind == VERB_WRITES ? object_store_check_writable(stream) : (ObjectResult){0};
+    return verb_needs_writable_bucket(verb) ? object_store_check_writable(stream)
+                                            : (ObjectResult){0};
 }
 
 static void run_verb(ApiCall *call, Stream *stream) {
@@ -105,6 +114,7 @@ static void run_verb(ApiCall *call, Stream *stream) {
     open->attempt.group = stream->group.id;
     open->attempt.led_ns = stream->is_started ? stream->led_ns : 0;
     open->attempt.entries = stream_entries_given(stream);
+    open->attempt.receipts_end = write_receipts_end(stream);
     open->verb->run(call, stream, &open->request.message);
 }
 
@@ -180,7 +190,7 @@ static void run_write(ApiCall *call, Stream *stream) {
 
 /* ---- arrivals ---- */
 
-/* Also after stream_confirm_lead. */
+/* Also after stream_confirm_lead and fence_delays. */
 static void run_at_leader(ApiCall *call) {
     OpenCall *open = call->cookie;
     Attempt *attempt = &open->attempt;
@@ -194,6 +204,11 @@ static void run_at_leader(ApiCall *call) {
         on_error(call, api_error(JSStreamNotFoundErr));
     } else if (!stream_is_served(stream) || !jetstream_has_level(call->js, OBJECTS_LEVEL)) {
         on_error(call, api_error(JSClusterNotAvailErr));
+    } else if (fence_has_expired(open, stream)) {
+        object_dispatch_expire(call, stream);
+    } else if ((open->verb->kind == VERB_READS || verb_needs_fence(open->verb)) &&
+               fence_delays(call, stream)) {
+        return;
     } else if (verb_may_write(open->verb)) {
         run_write(call, stream);
     } else if (open->verb->kind != VERB_READS || !stream_confirm_lead(stream, call)) {

@@ -3,14 +3,13 @@
  * silent server ends a call early.
  *
  * Another server's write runs at once or goes back: it neither waits here for an election nor goes
- * to a third server. Else a server that wakes from a pause would deliver writes that their senders
- * have given up, and overwrite what they have written since. */
+ * to a third server. Its fence (object_fence.h) is valid for one leader only. */
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/catalog/route/call_route.h"
-#include "jetstream/object/object_call_private.h"
+#include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
 
 #define WATCH_NS ((uint64_t)100 * NS_PER_MS)
@@ -25,7 +24,8 @@
  * Raft too, and closes when its outbox overflows. */
 typedef struct Lane {
     Link link;
-    List queue; /* OpenCall: calls, and answers if Attempt.call is NULL */
+    List queue;   /* OpenCall: calls, and answers if Attempt.call is NULL */
+    Map64 clocks; /* object_fence.h */
     unsigned number;
     Slice server;
     char bytes[];
@@ -67,10 +67,17 @@ static void end_passed(ObjectCalls *calls, OpenCall *open) {
     api_drop(call);
 }
 
+static bool only_asks_for_clock(const OpenCall *open) {
+    return open_call_is_fenced(open) && !open->attempt.fence.deadline_ns;
+}
+
 static void lose_passed(ObjectCalls *calls, OpenCall *open) {
     const bool is_sent = open->attempt.is_sent;
+    const bool may_run = is_sent && !only_asks_for_clock(open);
 
-    open->attempt.has_proposed |= is_sent && verb_may_write(open->verb);
+    open->attempt.has_proposed |= may_run && verb_may_write(open->verb);
+    if (may_run && open_call_is_fenced(open))
+        fence_note_lost(open);
     open_call_note(open, is_sent ? ATTEMPT_INTERRUPTED : ATTEMPT_UNLED, (ObjectResult){0}, NULL);
     end_passed(calls, open);
 }
@@ -162,10 +169,14 @@ static RemoteOffer offer_call(JetStream *js, const Lane *lane, const OpenCall *o
     const RemoteRequest request = {.catalog_index = call->catalog_index,
                                    .stage = (uint8_t)call->stage,
                                    .hops = (uint8_t)(call->hops + 1)};
+    const ObjectMessage empty = {0};
     const ObjectFrame frame = {.id = open->attempt.id,
                                .verb = open->verb->name,
                                .stream = open->request.text,
-                               .message = open->request.message};
+                               .history = open->history,
+                               .fence = open->attempt.fence,
+                               .message =
+                                   only_asks_for_clock(open) ? empty : open->request.message};
 
     return offer(js, call->account, lane, request, &frame, insists);
 }
@@ -173,12 +184,15 @@ static RemoteOffer offer_call(JetStream *js, const Lane *lane, const OpenCall *o
 static RemoteOffer offer_answer(JetStream *js, const Lane *lane, const OpenCall *open,
                                 bool insists) {
     const Attempt *attempt = &open->attempt;
-    const ObjectFrame frame = {.is_answer = true,
-                               .id = open->asker_id,
-                               .end = attempt->end,
-                               .has_proposed = attempt->has_proposed,
-                               .result = {attempt->status, attempt->answer.text},
-                               .message = attempt->answer.message};
+    const bool has_clock = open_call_is_fenced(open) && attempt->led_ns;
+    const ObjectFrame frame = {
+        .is_answer = true,
+        .id = open->asker_id,
+        .clock = {attempt->led_ns, has_clock ? clock_mono_ns() : 0, attempt->receipts_end},
+        .end = attempt->end,
+        .has_proposed = attempt->has_proposed,
+        .result = {attempt->status, attempt->answer.text},
+        .message = attempt->answer.message};
 
     return offer(js, bus_account(js->home->bus, open->account), lane, (RemoteRequest){0}, &frame,
                  insists);
@@ -189,6 +203,8 @@ static void lane_pump(ObjectCalls *calls, Lane *lane, bool insists) {
     for (; !list_is_empty(&lane->queue); insists = false) {
         OpenCall *open = CONTAINER_OF(lane->queue.next, OpenCall, link);
         const bool is_call = open->attempt.call != NULL;
+        if (is_call && open_call_is_fenced(open))
+            fence_prepare(&lane->clocks, open);
         const RemoteOffer outcome =
             (is_call ? offer_call : offer_answer)(calls->js, lane, open, insists);
 
@@ -251,6 +267,9 @@ static void on_answer(ObjectCalls *calls, Slice sender, const ObjectFrame *frame
     if (!open || !slice_equal(remote_server_name(open->attempt.call->remote), sender))
         return;
     open->attempt.has_proposed |= frame->has_proposed;
+    if (frame->clock.now_ns)
+        fence_note_clock(&get_lane(calls, sender, open->attempt.call->account)->clocks, open,
+                         frame->clock);
     open_call_note(open, frame->end == ATTEMPT_UNCONFIRMED ? ATTEMPT_INTERRUPTED : frame->end,
                    frame->result, &frame->message);
     end_passed(calls, open);
@@ -263,6 +282,8 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
 
     open->asker = get_lane(js->objects, request->sender, account);
     open->asker_id = frame->id;
+    open->history = frame->history;
+    open->attempt.fence = frame->fence;
     if (!verb || request->stage >= API_STAGES) {
         open_call_note(
             open, ATTEMPT_ANSWERED,
@@ -338,6 +359,7 @@ void object_remote_done(ObjectCalls *calls) {
     lose_each(calls, NULL, NULL);
     for (Link *link; (link = list_pop_front(&calls->lanes)) != NULL;) {
         drop_answers(CONTAINER_OF(link, Lane, link));
+        map64_done_with_values(&CONTAINER_OF(link, Lane, link)->clocks);
         mem_free(CONTAINER_OF(link, Lane, link));
     }
     map64_done(&calls->passed);

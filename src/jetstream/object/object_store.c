@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/stream_subjects.h"
-#include "jetstream/object/object_call_private.h"
+#include "jetstream/object/object_fence.h"
 #include "jetstream/stream/batch/txn_decide.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expired.h"
@@ -19,6 +19,7 @@ static Attempt *attempt_of(const ApiCall *call) {
 }
 
 static void go_on(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
+    list_remove(&((OpenCall *)call->cookie)->link); /* fence_note_entry */
     attempt_of(call)->entries = stream_entries_given(stream);
     step->then(step, call, stream, result);
 }
@@ -28,7 +29,10 @@ static void abandon(ObjectStep *step, ApiCall *call, Stream *stream) {
 
     step->then(step, NULL, stream,
                (ObjectResult){.status = has_proposed ? OBJECT_OUTCOME_UNKNOWN : OBJECT_NOT_DONE});
-    object_abandon(call);
+    if (attempt_still_leads(attempt_of(call), stream) && fence_has_expired(call->cookie, stream))
+        object_dispatch_expire(call, stream);
+    else
+        object_abandon(call);
 }
 
 /* ---- subjects ---- */
@@ -152,7 +156,8 @@ static bool begin_entry(ObjectStep *step, ApiCall *call, Stream *stream) {
     ASSERT_HOME(&stream->group);
     /* The verb may have proposed plain publishes before this step. */
     attempt->has_proposed |= stream_entries_given(stream) != attempt->entries;
-    if (!call->js->objects || !attempt_still_leads(attempt, stream)) {
+    if (!call->js->objects || !attempt_still_leads(attempt, stream) ||
+        fence_has_expired(call->cookie, stream)) {
         abandon(step, call, stream);
         return false;
     }
@@ -161,6 +166,8 @@ static bool begin_entry(ObjectStep *step, ApiCall *call, Stream *stream) {
     attempt->step = step;
     if (refusal.status)
         go_on(step, call, stream, refusal);
+    else
+        fence_note_entry(call->cookie, stream);
     return !refusal.status;
 }
 
@@ -213,6 +220,11 @@ static ObjectResult write_operations(Stream *stream, const TxnOp *ops, size_t co
 
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                         size_t count) {
+    object_store_commit(step, call, stream, ops, count, &(WriteReceipt){0});
+}
+
+void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
+                         size_t count, const WriteReceipt *receipt) {
     if (!begin_entry(step, call, stream))
         return;
     Record draft = {.type = RECORD_TXN, .time_ns = stream_clock(stream)};
@@ -222,6 +234,10 @@ void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const T
             ? (ObjectResult){OBJECT_NO_BUCKET, LIT("the bucket is being deleted")}
             : write_operations(stream, ops, count, &draft, &headers, &messages);
 
+    if (write_id_is_set(receipt->id)) {
+        write_receipt_write(&headers, receipt);
+        draft.headers = buf_slice(&headers);
+    }
     if (!refusal.status)
         txn_state_propose_alone(stream, &draft, call);
     buf_done(&headers);

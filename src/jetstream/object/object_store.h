@@ -1,7 +1,7 @@
 /* What the verbs of object_call.h do to their stream, on its home. Each step takes a call that has
  * not been answered, and hands it to `then`, in the same turn or a later one. If the stream goes or
- * loses its lead meanwhile, the step answers the call itself, and calls `then` with call NULL.
- * `then` may run before the function that begins the step returns. */
+ * loses its lead meanwhile, or the fence of a write expires, the step answers the call itself, and
+ * calls `then` with call NULL. `then` may run before the function that begins the step returns. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
@@ -37,6 +37,9 @@ void object_store_load(ObjectStep *step, ApiCall *call, Stream *stream, Slice su
  * stored. */
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                         size_t count);
+/* The same, and the transaction leaves receipt if that has an id. */
+void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
+                         size_t count, const WriteReceipt *receipt);
 /* Removes the messages that match filter; with before_seq, only those below it. */
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq);

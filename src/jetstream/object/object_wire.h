@@ -3,6 +3,8 @@
  *
  *   call:     0 | id | verb | stream | message
  *   answer:   1 | id | AttemptEnd | 1 if something may be stored | ObjectStatus | reason | message
+ *   fenced:   2 | id | WriteHistory | WriteFence | the rest of a call
+ *   clocked:  3 | id | LeaderClock | the rest of an answer
  *   message:  body | count of chunks | the length of each | their bytes */
 #pragma once
 
@@ -17,14 +19,31 @@ typedef enum AttemptEnd {
     ATTEMPT_UNLED = 1,       /* it has found no leader */
     ATTEMPT_ANSWERED = 2,
     ATTEMPT_UNCONFIRMED = 3, /* by a leader that no majority has confirmed: as interrupted */
+    ATTEMPT_EXPIRED = 4,     /* its fence has stopped it */
     ATTEMPT_ENDS,
 } AttemptEnd;
+
+/* Under which leadership, and until when, a write may be proposed (object_fence.h). */
+typedef struct WriteFence {
+    int64_t led_ns;       /* Stream.led_ns */
+    uint64_t deadline_ns; /* monotonic; 0: never */
+} WriteFence;
+
+/* What a leader tells the sender of a fenced call. */
+typedef struct LeaderClock {
+    int64_t led_ns;
+    uint64_t now_ns; /* monotonic; 0: the answer has no clock */
+    uint64_t receipts_end;
+} LeaderClock;
 
 typedef struct ObjectFrame {
     bool is_answer;
     uint64_t id;
-    Slice verb, stream; /* of a call */
-    AttemptEnd end;     /* of an answer, as are the next two */
+    Slice verb, stream;   /* of a call */
+    WriteHistory history; /* of a call, which is fenced if this has an id */
+    WriteFence fence;
+    LeaderClock clock; /* of an answer, as are the next three */
+    AttemptEnd end;
     bool has_proposed;
     ObjectResult result;
     ObjectMessage message;

@@ -68,6 +68,8 @@ jetstream_sources += files(
   'object/chunk_walk.c',
   'object/object_closing.c',
   'object/object_pins.c',
+  'object/open_puts.c',
+  'object/write_receipts.c',
   'object/object_state.c',
   'object/piece_sweep.c',
   'object/upload.c',

@@ -423,6 +423,10 @@ static Account *account_of(const S3Request *request, const Signature *signature)
                : NULL;
 }
 
+Slice s3_login_key_id(const S3Request *request) {
+    return request->access.user ? request->connection->login->attempt.signature.key_id : (Slice){0};
+}
+
 Account *s3_login_claimed_account(const S3Request *request) {
     Signature signature;
     (void)signature_parse(request, clock_wall_ns() / NS_PER_S, &signature);

@@ -24,6 +24,9 @@ void s3_login_end(S3Login *login);
 /* After the connection's last request has ended. NULL-safe. */
 void s3_login_free(S3Login *login);
 
+/* The access key of a request that is logged in; empty without a signature. */
+Slice s3_login_key_id(const S3Request *request);
+
 /* For CORS, where a request has no valid login: the account of the access key that its URL or
  * Authorization header names. The signature is not checked. NULL: it names no known key. */
 Account *s3_login_claimed_account(const S3Request *request);

@@ -7,6 +7,7 @@ s3_sources += files(
   's3_copy.c',
   's3_delete_objects.c',
   's3_put.c',
+  's3_request_id.c',
   's3_tags.c',
   'tag_rules.c',
   'write_operations.c',

@@ -27,6 +27,7 @@ struct Batch {
     S3Request *request;
     bool is_quiet;
     size_t count, begun, in_flight, deleted;
+    ObjectResult failure; /* of the whole request */
     Deletion keys[];
 };
 
@@ -54,8 +55,17 @@ static void respond(const Batch *batch) {
     buf_done(&xml);
 }
 
+static void fail(const Batch *batch) {
+    const ObjectResult partial = {OBJECT_OUTCOME_UNKNOWN,
+                                  LIT("Only some of the keys were deleted. Try again.")};
+    const bool is_partial = batch->failure.status == OBJECT_NOT_DONE && batch->deleted;
+    s3_fail_with(batch->request, is_partial ? partial : batch->failure);
+}
+
+/* An error too waits for the deletes in flight, so that none takes effect after the response. */
 static void pump(Batch *batch) {
-    while (batch->begun < batch->count && batch->in_flight < IN_FLIGHT_MAX) {
+    while (!batch->failure.status && batch->begun < batch->count &&
+           batch->in_flight < IN_FLIGHT_MAX) {
         Deletion *one = &batch->keys[batch->begun++];
         if (one->error)
             continue;
@@ -64,7 +74,9 @@ static void pump(Batch *batch) {
         else
             one->error = S3_AccessDenied;
     }
-    if (batch->in_flight == 0)
+    if (batch->in_flight == 0 && batch->failure.status)
+        fail(batch);
+    else if (batch->in_flight == 0)
         respond(batch);
 }
 
@@ -86,13 +98,9 @@ static void on_deleted(ObjectChange *change, ObjectResult result, int64_t time_n
         one->error = S3_NoSuchKey;
     } else if (result.status == OBJECT_CONFLICT) {
         one->error = S3_ConditionalRequestConflict;
-    } else {
-        if (result.status == OBJECT_NOT_DONE && batch->deleted)
-            result = (ObjectResult){OBJECT_OUTCOME_UNKNOWN,
-                                    LIT("Only some of the keys were deleted. Try again.")};
-        cancel(batch->request);
-        s3_fail_with(batch->request, result);
-        return;
+    } else if (batch->failure.status != OBJECT_OUTCOME_UNKNOWN) {
+        batch->failure =
+            (ObjectResult){result.status, arena_copy(batch->request->arena, result.reason)};
     }
     batch->in_flight--;
     pump(batch);

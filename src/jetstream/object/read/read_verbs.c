@@ -320,7 +320,7 @@ static void run_pin(ApiCall *call, Stream *stream, const ObjectMessage *request)
 
 const ObjectVerb OBJECT_OPEN_VERB = {LIT("open"), VERB_READS, run_open};
 const ObjectVerb OBJECT_READ_VERB = {LIT("read"), VERB_READS_REPLICA, run_read};
-const ObjectVerb OBJECT_PIN_VERB = {LIT("pin"), VERB_REPEATABLE, run_pin};
+const ObjectVerb OBJECT_PIN_VERB = {LIT("pin"), VERB_UPKEEP, run_pin};
 
 const ObjectVerb *const OBJECT_READ_VERBS[] = {&OBJECT_OPEN_VERB, &OBJECT_READ_VERB,
                                                &OBJECT_PIN_VERB, NULL};

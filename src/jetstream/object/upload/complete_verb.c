@@ -6,7 +6,7 @@
 #include "jetstream/object/upload/completion_check.h"
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/upload/upload_removal.h"
-#include "jetstream/object/write/object_commit.h"
+#include "jetstream/object/write/commit_receipt.h"
 #include "proto/base64.h"
 
 typedef struct Completing {
@@ -28,6 +28,15 @@ static void succeed(UploadRequest *request, Slice etag, const ObjectChecksum *ch
 
 /* ---- an upload that has ended ---- */
 
+/* This request has completed the upload, though the key has been written again since. */
+static bool has_receipt(const UploadRequest *request) {
+    const Completing *completing = request->state;
+    const ObjectCommit commit = {.info = &(ObjectInfo){.name = request->key},
+                                 .condition = completing->list.condition};
+    return write_receipts_find(request->session->stream,
+                               commit_receipt_of(request->call, &commit).id) != NULL;
+}
+
 static void on_description(UploadRequest *request, ObjectResult result) {
     const Completing *completing = request->state;
     ObjectInfo info;
@@ -36,6 +45,8 @@ static void on_description(UploadRequest *request, ObjectResult result) {
         !info.is_deleted && slice_starts_with(info.nuid, request->session->id) &&
         slice_equal(info.etag, completion_etag(&completing->list, request->arena)))
         succeed(request, info.etag, &info.checksum);
+    else if (has_receipt(request))
+        succeed(request, completion_etag(&completing->list, request->arena), &(ObjectChecksum){0});
     else if (result.status == OBJECT_OK || result.status == OBJECT_NOT_FOUND)
         upload_request_fail(request, (ObjectResult){OBJECT_NO_UPLOAD});
     else

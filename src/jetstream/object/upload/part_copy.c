@@ -162,7 +162,7 @@ static void begin(PartCopy *copy, uint32_t claimed_number) {
     Buf prefix = {0};
     upload_write_prefix_write(&prefix, session->id, line->claim.attempt, true);
     const ChunkTarget target = {.nuid = buf_slice(&copy->nuid),
-                                .chunks_before = copy->chunks_before,
+                                .start.count = copy->chunks_before,
                                 .verb = &UPLOAD_WRITE_VERB,
                                 .verb_prefix = buf_slice(&prefix),
                                 .hashers = {whole}};

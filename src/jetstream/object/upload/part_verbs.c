@@ -1,5 +1,6 @@
 /* The leader's side of part_writer.h. */
 #include "io/clock.h"
+#include "jetstream/message/messages.h"
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/write/chunk_writer.h"
 
@@ -23,6 +24,7 @@ static void answer_claim(UploadRequest *request, UploadReply reply, DigestKind c
     if (reply == UPLOAD_DONE) {
         packed_write_u64(&body, session->line.claim.chunks_before);
         packed_write_slice(&body, upload_line_state(session));
+        packed_write_u64(&body, session->line.claim.seq_before);
     }
     upload_request_answer(request, reply, buf_slice(&body));
     buf_done(&body);
@@ -40,7 +42,8 @@ static void refuse_checksum(UploadRequest *request, DigestKind sent) {
 /* A part that is sent again never overwrites the chunks of the earlier one. */
 static UploadReply take_turn(UploadSession *session, uint64_t attempt, uint32_t number) {
     UploadLine *line = &session->line;
-    if (line->claim.attempt == attempt) /* the answer was lost */
+    if (line->claim.attempt == attempt || /* the answer was lost */
+        (line->claim.attempt == CLAIM_INHERITED && line->claim.number == number))
         upload_line_release(session);
     if (upload_session_part(session, number) || !upload_line_can_grow(line) ||
         (line->claim.attempt && (line->claim.number == number || line->claim.number == 0)))
@@ -85,7 +88,7 @@ static void run_claim(ApiCall *call, Stream *stream, const ObjectMessage *messag
     (void)upload_request_queue(call, stream, message, attempt_claim);
 }
 
-/* ---- write and renew ---- */
+/* ---- write, renew and reclaim ---- */
 
 static bool renews_claim(UploadSession *session, uint64_t attempt) {
     if (!session || session->state != SESSION_OPEN || !attempt ||
@@ -125,9 +128,32 @@ static void run_write(ApiCall *call, Stream *stream, const ObjectMessage *messag
 static void run_renew(ApiCall *call, Stream *stream, const ObjectMessage *message) {
     Slice body = message->body, id;
     uint64_t attempt;
-    if (packed_read_slice(&body, &id) && packed_read_u64(&body, &attempt))
-        (void)renews_claim(upload_session_find(stream, id), attempt);
+    if (packed_read_slice(&body, &id) && packed_read_u64(&body, &attempt) &&
+        !renews_claim(upload_session_find(stream, id), attempt))
+        (void)renews_claim(upload_session_find(stream, id), CLAIM_INHERITED);
     upload_answer(call, UPLOAD_DONE, (Slice){0});
+}
+
+static void attempt_reclaim(UploadRequest *request) {
+    Slice body = request->body;
+    uint64_t attempt, last_seq;
+    uint32_t number;
+    if (!packed_read_u64(&body, &attempt) || !attempt || !upload_number_read(&body, &number) ||
+        !packed_read_u64(&body, &last_seq)) {
+        upload_request_fail(request, UPLOAD_MALFORMED);
+        return;
+    }
+    if (!upload_request_may_write(request))
+        return;
+    if (renews_claim(request->session, attempt) ||
+        upload_line_reclaim(request->session, attempt, number, last_seq))
+        upload_request_answer(request, UPLOAD_DONE, (Slice){0});
+    else
+        upload_request_fail(request, TURN_LOST);
+}
+
+static void run_reclaim(ApiCall *call, Stream *stream, const ObjectMessage *message) {
+    (void)upload_request_queue(call, stream, message, attempt_reclaim);
 }
 
 /* ---- record ---- */
@@ -227,6 +253,15 @@ static void store_record(UploadRequest *request, TxnOp chunk_check) {
     buf_done(&record);
 }
 
+/* The leader may have changed since the part's last chunk. */
+static bool holds_claim(UploadSession *session, const UploadPart *part) {
+    const uint64_t last_seq =
+        stream_last_of(session->stream, upload_chunk_subject(session->stream, session->id));
+    return renews_claim(session, part->attempt) ||
+           (part->last_seq == last_seq &&
+            upload_line_reclaim(session, part->attempt, part->number, last_seq));
+}
+
 static void attempt_record(UploadRequest *request) {
     UploadSession *session = request->session;
     UploadLine *line = &session->line;
@@ -246,7 +281,7 @@ static void attempt_record(UploadRequest *request) {
     }
     recording->is_claimed = upload_part_is_in_place(part);
     recording->is_copy = recording->is_claimed && line->copy;
-    if ((recording->is_claimed && !renews_claim(session, part->attempt)) ||
+    if ((recording->is_claimed && !holds_claim(session, part)) ||
         !find_chunks(session, part, &chunk_check)) {
         upload_request_fail(request, TURN_LOST);
         return;
@@ -309,7 +344,8 @@ static void run_release(ApiCall *call, Stream *stream, const ObjectMessage *mess
 }
 
 const ObjectVerb UPLOAD_CLAIM_VERB = {LIT("UPLOAD_CLAIM"), VERB_REPEATABLE, run_claim};
-const ObjectVerb UPLOAD_WRITE_VERB = {LIT("UPLOAD_WRITE"), VERB_WRITES, run_write};
-const ObjectVerb UPLOAD_RENEW_VERB = {LIT("UPLOAD_RENEW"), VERB_REPEATABLE, run_renew};
+const ObjectVerb UPLOAD_RECLAIM_VERB = {LIT("UPLOAD_RECLAIM"), VERB_REPEATABLE, run_reclaim};
+const ObjectVerb UPLOAD_WRITE_VERB = {LIT("UPLOAD_WRITE"), VERB_CHUNKS, run_write};
+const ObjectVerb UPLOAD_RENEW_VERB = {LIT("UPLOAD_RENEW"), VERB_UPKEEP, run_renew};
 const ObjectVerb UPLOAD_RECORD_VERB = {LIT("UPLOAD_RECORD"), VERB_REPEATABLE, run_record};
-const ObjectVerb UPLOAD_RELEASE_VERB = {LIT("UPLOAD_RELEASE"), VERB_REPEATABLE, run_release};
+const ObjectVerb UPLOAD_RELEASE_VERB = {LIT("UPLOAD_RELEASE"), VERB_UPKEEP, run_release};

@@ -162,6 +162,7 @@ static void on_written(void *cookie, ObjectResult result) {
     memcpy(part->checksum.bytes, digests.bytes[part->checksum.kind],
            part_checksum_bytes(&part->checksum).len);
     part->chunks = chunk_writer_chunks(writer->chunks);
+    part->last_seq = chunk_writer_last_seq(writer->chunks);
     if (writer->is_in_place)
         upload_part_set_state(part, chunk_writer_hasher(writer->chunks, 1));
     writer->state = WRITER_RECORDING;
@@ -169,6 +170,29 @@ static void on_written(void *cookie, ObjectResult result) {
     begin_request(writer);
     upload_part_write(&writer->call.request, part);
     upload_call_send(&writer->call, writer->access, &UPLOAD_RECORD_VERB);
+}
+
+static void on_reclaimed(UploadCall *call, ObjectResult result, UploadReply reply, Slice body) {
+    PartWriter *writer = CONTAINER_OF(call, PartWriter, call);
+    if (result.status == OBJECT_OK)
+        chunk_writer_resume(writer->chunks);
+    else
+        end(writer, result);
+}
+
+static void on_interrupted(void *cookie) {
+    PartWriter *writer = cookie;
+    Buf *request = &writer->call.request;
+    if (!writer->is_in_place) {
+        chunk_writer_resume(writer->chunks);
+        return;
+    }
+    writer->call.done = on_reclaimed;
+    begin_request(writer);
+    packed_write_u64(request, writer->part.attempt);
+    packed_write_u64(request, writer->part.number);
+    packed_write_u64(request, chunk_writer_last_seq(writer->chunks));
+    upload_call_send(&writer->call, writer->access, &UPLOAD_RECLAIM_VERB);
 }
 
 static void renew_later(PartWriter *writer) {
@@ -187,8 +211,9 @@ static void on_renewal(Timer *timer) {
 }
 
 /* Takes whole, the hasher of the object. NULL: the part is staged. */
-static void begin_writing(PartWriter *writer, Hasher *whole, uint64_t chunks_before) {
-    static const ChunkWriterOps ops = {.on_drained = on_drained, .on_end = on_written};
+static void begin_writing(PartWriter *writer, Hasher *whole, ChunkPosition start) {
+    static const ChunkWriterOps ops = {
+        .on_drained = on_drained, .on_end = on_written, .on_interrupted = on_interrupted};
     const DigestKind checksum = writer->part.checksum.kind;
     const DigestSet digests =
         writer->digests | DIGEST_BIT(DIGEST_MD5) | (checksum ? DIGEST_BIT(checksum) : 0);
@@ -197,7 +222,7 @@ static void begin_writing(PartWriter *writer, Hasher *whole, uint64_t chunks_bef
         upload_staged_nuid_write(&nuid, writer->id, writer->part.attempt);
     upload_write_prefix_write(&prefix, writer->id, writer->part.attempt, whole != NULL);
     const ChunkTarget target = {.nuid = whole ? writer->id : buf_slice(&nuid),
-                                .chunks_before = chunks_before,
+                                .start = start,
                                 .verb = &UPLOAD_WRITE_VERB,
                                 .verb_prefix = buf_slice(&prefix),
                                 .hashers = {hasher_new(digests), whole}};
@@ -228,13 +253,14 @@ static bool has_waited_enough(const PartWriter *writer) {
 }
 
 static bool begin_in_place(PartWriter *writer, Slice grant) {
-    uint64_t chunks_before;
+    ChunkPosition start = {0};
     Slice state;
-    if (!packed_read_u64(&grant, &chunks_before) || !packed_read_slice(&grant, &state))
+    if (!packed_read_u64(&grant, &start.count) || !packed_read_slice(&grant, &state))
         return false;
+    (void)packed_read_u64(&grant, &start.last_seq); /* release 0.2 sends none */
     Hasher *whole = upload_hasher_new(state);
     if (whole)
-        begin_writing(writer, whole, chunks_before);
+        begin_writing(writer, whole, start);
     return whole != NULL;
 }
 
@@ -249,7 +275,7 @@ static void on_claimed(UploadCall *call, ObjectResult result, UploadReply reply,
         return;
     }
     if (reply == UPLOAD_STAGE || (reply == UPLOAD_WAIT && has_waited_enough(writer))) {
-        begin_writing(writer, NULL, 0);
+        begin_writing(writer, NULL, (ChunkPosition){0});
     } else if (reply == UPLOAD_WAIT) {
         writer->state = WRITER_WAITING;
         claim(writer);

@@ -7,7 +7,8 @@ static void on_answer(ObjectCall *object_call, ObjectResult result, const Object
     if (result.status == OBJECT_OK && (!packed_read_u64(&body, &reply) || reply >= UPLOAD_REPLIES))
         call->done(call, UPLOAD_MALFORMED, UPLOAD_DONE, (Slice){0});
     else if (reply == UPLOAD_AGAIN)
-        upload_call_send(call, call->access, call->verb);
+        object_call_repeat(object_call, call->access, call->verb,
+                           &(ObjectMessage){.body = buf_slice(&call->request)});
     else
         call->done(call, result, (UploadReply)reply, body);
 }

@@ -6,7 +6,10 @@
  *   verb      request                                    answer
  *   create    id | head record
  *   claim     name | attempt | number | checksum name |  checksum name, and with UPLOAD_DONE:
- *             may wait                                   chunks before | state of the SHA-256
+ *             may wait                                   chunks before | state of the SHA-256 |
+ *                                                        sequence before
+ *   reclaim   name | attempt | number | sequence of
+ *             its last confirmed chunk
  *   write     id | attempt | is in place | chunk write
  *   renew     id | attempt
  *   record    name | part record
@@ -35,9 +38,10 @@ typedef enum UploadReply {
     UPLOAD_REPLIES,
 } UploadReply;
 
-extern const ObjectVerb UPLOAD_CREATE_VERB, UPLOAD_CLAIM_VERB, UPLOAD_WRITE_VERB, UPLOAD_RENEW_VERB,
-    UPLOAD_RECORD_VERB, UPLOAD_RELEASE_VERB, UPLOAD_COMPLETE_VERB, UPLOAD_ABORT_VERB,
-    UPLOAD_EXPIRE_VERB, UPLOAD_PARTS_VERB, UPLOAD_LIST_VERB;
+extern const ObjectVerb UPLOAD_CREATE_VERB, UPLOAD_CLAIM_VERB, UPLOAD_RECLAIM_VERB,
+    UPLOAD_WRITE_VERB, UPLOAD_RENEW_VERB, UPLOAD_RECORD_VERB, UPLOAD_RELEASE_VERB,
+    UPLOAD_COMPLETE_VERB, UPLOAD_ABORT_VERB, UPLOAD_EXPIRE_VERB, UPLOAD_PARTS_VERB,
+    UPLOAD_LIST_VERB;
 
 #define UPLOAD_MALFORMED  ((ObjectResult){OBJECT_UNSUPPORTED, LIT("A call was not understood.")})
 #define UPLOAD_DISK_FAILS ((ObjectResult){OBJECT_NOT_DONE, LIT("The disk cannot be read.")})

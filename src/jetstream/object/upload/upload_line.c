@@ -35,12 +35,23 @@ void upload_line_put(UploadSession *session, const UploadPart *part) {
     }
 }
 
+static bool may_have_writer(const UploadSession *session) {
+    const UploadLine *line = &session->line;
+    return session->state == SESSION_OPEN &&
+           jetstream_has_level(session->stream->js, RECOVERY_LEVEL) && upload_line_is_free(line) &&
+           upload_line_can_grow(line) && !upload_session_part(session, line->placed + 1) &&
+           upload_subject_state(session->stream, session->id, SUBJECT_IN_PLACE).count >
+               line->chunks;
+}
+
 /* No record tells of a deletion behind the last part in place, so any gap there counts as one. */
 void upload_line_on_loaded(UploadSession *session) {
     const Stream *stream = session->stream;
     const uint64_t seq = session->line.last_seq ? session->line.last_seq : session->head_seq;
     session->line.may_have_deleted |=
         msg_index_count_from(stream->index, seq + 1) != stream->state.last_seq - seq;
+    if (may_have_writer(session))
+        upload_line_claim(session, CLAIM_INHERITED, session->line.placed + 1);
 }
 
 bool upload_line_can_grow(const UploadLine *line) {
@@ -71,6 +82,24 @@ void upload_line_claim(UploadSession *session, uint64_t attempt, uint32_t number
     line->claim =
         (Claim){attempt, number, line->chunks, line->last_seq, session->stream->group.home->now_ns};
     line->still_ns = 0;
+}
+
+/* Any other claim since would have begun by deleting the writer's chunks. */
+bool upload_line_reclaim(UploadSession *session, uint64_t attempt, uint32_t number,
+                         uint64_t last_seq) {
+    UploadLine *line = &session->line;
+    const Slice subject = upload_chunk_subject(session->stream, session->id);
+    const bool follows_line =
+        last_seq == line->last_seq ||
+        (last_seq > line->last_seq && upload_is_chunk(session->stream, subject, last_seq));
+
+    if (!follows_line || number != line->placed + 1 || !upload_line_can_grow(line) ||
+        !(line->claim.attempt == CLAIM_INHERITED || upload_line_is_free(line)))
+        return false;
+    line->claim.attempt = 0;
+    line->is_tidying = false;
+    upload_line_claim(session, attempt, number);
+    return true;
 }
 
 void upload_line_release(UploadSession *session) {

@@ -3,12 +3,16 @@
  * The records say which parts are in place there. The chunks behind the last of them belong to the
  * holder of the *claim*: a request with the next part, or a copy (part_copy.h). When a claim ends
  * without a record, its chunks are deleted before anybody gets the next one. A claim is only in the
- * leader's memory, and ends with its lead. */
+ * leader's memory. A new leader that finds such chunks keeps them under an inherited claim, until
+ * their writer reclaims them, the part is sent again, or nobody renews the claim. */
 #pragma once
 
 #include "jetstream/object/upload/upload_record.h"
 
 typedef struct UploadSession UploadSession;
+
+/* The attempts of writers are odd. */
+enum { CLAIM_INHERITED = 2 };
 
 typedef struct Claim {
     uint64_t attempt; /* 0: nobody holds it */
@@ -37,7 +41,7 @@ typedef struct UploadLine {
 
 /* Notes a part that is recorded, in place of an earlier one of that number. */
 void upload_line_put(UploadSession *session, const UploadPart *part);
-/* All its records are put. */
+/* All its records are put, and its state is set. */
 void upload_line_on_loaded(UploadSession *session);
 /* Part placed + 1 can be written in place. */
 bool upload_line_can_grow(const UploadLine *line);
@@ -51,6 +55,10 @@ Slice upload_line_state(const UploadSession *session);
 
 /* The line is free. */
 void upload_line_claim(UploadSession *session, uint64_t attempt, uint32_t number);
+/* Gives a writer the claim that it had under an earlier leader. last_seq: of its last confirmed
+ * chunk, or its claim's seq_before. False: the line has gone on without it. */
+bool upload_line_reclaim(UploadSession *session, uint64_t attempt, uint32_t number,
+                         uint64_t last_seq);
 /* Ends the claim, and the copy that holds it. Harmless without one. */
 void upload_line_release(UploadSession *session);
 

@@ -67,8 +67,9 @@ static void on_expired(UploadRequest *request, ObjectResult result) {
 /* The chunks in place are left to the sweep of pieces, which first reads all descriptions. */
 static void attempt_expire(UploadRequest *request) {
     UploadSession *session = request->session;
+    const uint64_t claimant = session->line.claim.attempt;
     if (session->state == SESSION_COMPLETED ||
-        (session->state != SESSION_ABSENT && !session->line.claim.attempt &&
+        (session->state != SESSION_ABSENT && (!claimant || claimant == CLAIM_INHERITED) &&
          upload_is_abandoned(session->stream, session->id)))
         begin(request, true, on_expired);
     else

@@ -137,13 +137,13 @@ static void take_record(RecordWalk *walk, uint64_t seq, const StoredMsg *msg) {
 static void on_loaded(RecordWalk *walk, Status status) {
     UploadSession *session = CONTAINER_OF(walk, UploadSession, load);
     record_walk_done(walk);
-    upload_line_on_loaded(session);
     if (status != OK)
         session->state = SESSION_STALE;
     else if (session->head.stage == UPLOAD_STAGES)
         session->state = SESSION_UNREADABLE;
     else
         session->state = session->head.stage == UPLOAD_OPEN ? SESSION_OPEN : SESSION_COMPLETED;
+    upload_line_on_loaded(session);
     for (Link *link; status == ERR_IO && (link = list_pop_front(&session->requests));)
         upload_request_fail(CONTAINER_OF(link, UploadRequest, link), UPLOAD_DISK_FAILS);
     upload_session_wake(session);

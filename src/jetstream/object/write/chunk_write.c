@@ -1,6 +1,7 @@
 /* The leader's side of chunk_writer.h.
  *
  *   request   nuid (len, bytes) | chunks before these | those of them that were answered
+ *   answer    sequence of the last of these
  *
  * The chunks are published one by one, so that they can be deduplicated. A transaction without
  * writes follows them. When it is applied, their count tells whether the stream has stored all. */
@@ -25,18 +26,21 @@ static void chunk_write_free(ChunkWrite *write) {
     mem_free(write);
 }
 
-static bool is_stored(const ChunkWrite *write, Stream *stream) {
+static void answer(const ChunkWrite *write, ApiCall *call, Stream *stream, ObjectResult result) {
     SubjectState stored;
+    Buf body = {0};
     stream_subject_state(stream, buf_slice(&write->subject), &stored);
-    return stored.count >= write->chunks_after;
+    if (result.status == OBJECT_OK && stored.count < write->chunks_after)
+        result = object_limits_explain_loss(stream);
+    packed_write_u64(&body, stored.last_seq);
+    object_answer(call, result, &(ObjectMessage){.body = buf_slice(&body)});
+    buf_done(&body);
 }
 
 static void on_applied(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
     ChunkWrite *write = CONTAINER_OF(step, ChunkWrite, step);
-    if (call && result.status == OBJECT_OK && !is_stored(write, stream))
-        result = object_limits_explain_loss(stream);
     if (call)
-        object_answer(call, result, NULL);
+        answer(write, call, stream, result);
     chunk_write_free(write);
 }
 
@@ -84,4 +88,4 @@ static void run(ApiCall *call, Stream *stream, const ObjectMessage *request) {
     chunk_write_run(call, stream, request->body, request);
 }
 
-const ObjectVerb CHUNK_WRITE_VERB = {LIT("CHUNKS"), VERB_WRITES, run};
+const ObjectVerb CHUNK_WRITE_VERB = {LIT("CHUNKS"), VERB_CHUNKS, run};

@@ -1,5 +1,6 @@
 #include "jetstream/object/write/chunk_writer.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "io/chore.h"
 #include "jetstream/index/packed.h"
@@ -10,6 +11,8 @@ enum {
     WRITES_IN_FLIGHT_MAX = 7,
     /* A chunk that lies in a larger buffer is copied, as it would keep all of that in memory. */
     SHARED_BYTES_MAX = 8 * OBJECT_CHUNK_BYTES,
+    /* Without a chunk being confirmed in between. Then the writer ends. */
+    INTERRUPTIONS_MAX = 8,
 };
 
 /* The chunks of one call. They are hashed while the leader stores them. */
@@ -19,6 +22,7 @@ typedef struct Write {
     ObjectCall call;
     ObjectChunk chunks[CHUNKS_PER_WRITE]; /* each has a reference to its owner */
     size_t count;
+    ChunkPosition end; /* its last_seq comes with the answer */
     bool is_answered, is_hashed;
     ObjectStatus status;
     Buf reason;
@@ -32,6 +36,12 @@ typedef enum WriterState {
     WRITER_FREED, /* by its owner, while the pool hashes */
 } WriterState;
 
+typedef enum SendState {
+    SEND_FLOWING,
+    SEND_DRAINING, /* a write has failed, and later ones are still in flight */
+    SEND_INTERRUPTED,
+} SendState;
+
 struct ChunkWriter {
     JetStream *js;
     const ObjectAccess *access;
@@ -39,8 +49,14 @@ struct ChunkWriter {
     void *cookie;
     WriterState state;
     const ObjectVerb *verb;
-    Buf body; /* of a request, up to its position */
-    uint64_t chunks_before, chunks, chunks_answered;
+    Buf body;          /* of a request, up to its position */
+    size_t prefix_len; /* of body */
+    uint64_t chunks_before, chunks;
+    ChunkPosition confirmed;
+    SendState sending;
+    unsigned in_flight, interruptions;
+    bool is_resumable, has_awaited_room;
+    ObjectCall resume;
     Shared *partial; /* NULL, or the chunk that is being filled */
     size_t partial_len;
     Write *filling; /* NULL, or the one that is not sent yet */
@@ -79,6 +95,7 @@ static void writer_release(ChunkWriter *writer) {
 static void stop(ChunkWriter *writer, WriterState state) {
     writer->state = state;
     task_cancel(&writer->finish);
+    object_call_cancel(&writer->resume);
     LIST_FOR_EACH(link, &writer->sent) {
         object_call_cancel(&CONTAINER_OF(link, Write, link)->call);
     }
@@ -86,6 +103,9 @@ static void stop(ChunkWriter *writer, WriterState state) {
 
 static void end(ChunkWriter *writer, ObjectResult result) {
     stop(writer, WRITER_ENDED);
+    if (result.status == OBJECT_OUTCOME_UNKNOWN) /* of chunks, which no client sees */
+        result =
+            (ObjectResult){OBJECT_NOT_DONE, LIT("The bucket's leader was lost during the upload.")};
     result.reason = arena_copy(writer->js->home->turn, result.reason);
     writer->ops->on_end(writer->cookie, result);
 }
@@ -94,16 +114,48 @@ static bool has_room(const ChunkWriter *writer) {
     return writer->sent_count < (object_memory_is_short(POOL_WRITES) ? 1 : WRITES_IN_FLIGHT_MAX);
 }
 
+static void confirm(ChunkWriter *writer, ChunkPosition position) {
+    if (position.count <= writer->confirmed.count)
+        return;
+    writer->confirmed = position;
+    writer->interruptions = 0;
+}
+
+static bool may_resume(const ChunkWriter *writer, ObjectStatus status) {
+    if (!writer->is_resumable || writer->interruptions == INTERRUPTIONS_MAX)
+        return false;
+    if (status == OBJECT_FULL)
+        return !writer->has_awaited_room;
+    return status == OBJECT_NOT_DONE || status == OBJECT_OUTCOME_UNKNOWN ||
+           status == OBJECT_CONFLICT;
+}
+
+static void on_failed(ChunkWriter *writer, const Write *write) {
+    if (writer->sending == SEND_INTERRUPTED)
+        return;
+    if (!may_resume(writer, write->status)) {
+        end(writer, (ObjectResult){write->status, buf_slice(&write->reason)});
+        return;
+    }
+    writer->sending = SEND_DRAINING;
+    if (writer->in_flight)
+        return;
+    writer->sending = SEND_INTERRUPTED;
+    writer->interruptions++;
+    writer->ops->on_interrupted(writer->cookie);
+}
+
 /* Results count in the order of the writes: those behind a failed one are only out of place. */
 static void pump(ChunkWriter *writer) {
     LIST_FOR_EACH(link, &writer->sent) {
         Write *write = CONTAINER_OF(link, Write, link);
         if (write->status != OBJECT_OK) {
-            end(writer, (ObjectResult){write->status, buf_slice(&write->reason)});
+            on_failed(writer, write);
             return;
         }
         if (!write->is_answered || !write->is_hashed)
             break;
+        confirm(writer, write->end);
         list_remove(link);
         write_free(write);
         writer->sent_count--;
@@ -148,28 +200,93 @@ static void on_hashed(Worker *here, OffloadJob *job) {
 static void on_answer(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     Write *write = CONTAINER_OF(call, Write, call);
     ChunkWriter *writer = write->writer;
+    Slice body = answer->body;
+    writer->in_flight--;
     write->is_answered = true;
     write->status = result.status;
     if (result.status != OBJECT_OK)
         buf_append(&write->reason, result.reason);
     else
-        writer->chunks_answered += write->count;
+        (void)packed_read_u64(&body, &write->end.last_seq); /* release 0.2 sends none */
     pump(writer);
+}
+
+/* They are its last ones. */
+static size_t count_unconfirmed(const ChunkWriter *writer, const Write *write) {
+    if (write->end.count <= writer->confirmed.count)
+        return 0;
+    const uint64_t count = write->end.count - writer->confirmed.count;
+    return count < write->count ? count : write->count;
+}
+
+static void send_unconfirmed(ChunkWriter *writer, Write *write) {
+    const size_t body_len = writer->body.len, count = count_unconfirmed(writer, write);
+
+    write->status = OBJECT_OK;
+    buf_clear(&write->reason);
+    write->is_answered = count == 0;
+    if (count == 0)
+        return;
+    packed_write_u64(&writer->body, write->end.count - count);
+    packed_write_u64(&writer->body, writer->confirmed.count);
+    writer->in_flight++;
+    object_call_send(
+        &write->call, writer->access, writer->verb,
+        &(ObjectMessage){buf_slice(&writer->body), write->chunks + write->count - count, count});
+    writer->body.len = body_len;
+}
+
+static void on_resumed(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
+    ChunkWriter *writer = CONTAINER_OF(call, ChunkWriter, resume);
+    Slice body = answer->body;
+    ChunkPosition stored = {0};
+
+    if (result.status == OBJECT_OK &&
+        !(packed_read_u64(&body, &stored.count) && packed_read_u64(&body, &stored.last_seq)))
+        result.status = OBJECT_NOT_DONE;
+    if (result.status != OBJECT_OK) {
+        end(writer, result);
+        return;
+    }
+    confirm(writer, stored);
+    writer->sending = SEND_FLOWING;
+    LIST_FOR_EACH(link, &writer->sent) {
+        send_unconfirmed(writer, CONTAINER_OF(link, Write, link));
+    }
+    pump(writer);
+}
+
+void chunk_writer_resume(ChunkWriter *writer) {
+    ASSERT(writer->sending == SEND_INTERRUPTED);
+    const bool was_full = CONTAINER_OF(writer->sent.next, Write, link)->status == OBJECT_FULL;
+    Buf body = {0};
+
+    writer->has_awaited_room |= was_full;
+    buf_append(&body, slice_from_at(buf_slice(&writer->body), writer->prefix_len));
+    packed_write_u64(&body, writer->confirmed.count);
+    packed_write_u64(&body, writer->confirmed.last_seq);
+    packed_write_u64(&body, was_full);
+    LIST_FOR_EACH(link, &writer->sent) {
+        const Write *write = CONTAINER_OF(link, Write, link);
+        for (size_t i = write->count - count_unconfirmed(writer, write); i < write->count; i++)
+            packed_write_u64(&body,
+                             hash_checksum(write->chunks[i].bytes.ptr, write->chunks[i].bytes.len));
+    }
+    object_call_send(&writer->resume, writer->access, &CHUNK_RESUME_VERB,
+                     &(ObjectMessage){.body = buf_slice(&body)});
+    buf_done(&body);
 }
 
 static void send_write(ChunkWriter *writer) {
     Write *write = writer->filling;
-    const size_t body_len = writer->body.len;
 
     writer->filling = NULL;
     list_push_back(&writer->sent, &write->link);
     writer->sent_count++;
-    packed_write_u64(&writer->body, writer->chunks_before + writer->chunks);
-    packed_write_u64(&writer->body, writer->chunks_before + writer->chunks_answered);
     writer->chunks += write->count;
-    object_call_send(&write->call, writer->access, writer->verb,
-                     &(ObjectMessage){buf_slice(&writer->body), write->chunks, write->count});
-    writer->body.len = body_len;
+    write->end.count = writer->chunks_before + writer->chunks;
+    if (writer->sending == SEND_FLOWING)
+        send_unconfirmed(writer, write);
     if (!writer->hashing)
         hash(writer, write);
 }
@@ -249,7 +366,11 @@ ChunkWriter *chunk_writer_new(const ObjectAccess *access, const ChunkTarget *tar
         .ops = ops,
         .cookie = cookie,
         .verb = target->verb ? target->verb : &CHUNK_WRITE_VERB,
-        .chunks_before = target->chunks_before,
+        .chunks_before = target->start.count,
+        .confirmed = target->start,
+        .prefix_len = target->verb_prefix.len,
+        .is_resumable = ops->on_interrupted && jetstream_has_level(access->js, RECOVERY_LEVEL),
+        .resume.done = on_resumed,
         .hashers = {target->hashers[0], target->hashers[1]},
         .job = {.run = hash_write, .done = on_hashed, .home = access->js->home},
     };
@@ -268,6 +389,10 @@ const Hasher *chunk_writer_hasher(const ChunkWriter *writer, unsigned index) {
 
 uint64_t chunk_writer_chunks(const ChunkWriter *writer) {
     return writer->chunks;
+}
+
+uint64_t chunk_writer_last_seq(const ChunkWriter *writer) {
+    return writer->confirmed.last_seq;
 }
 
 static bool has_left_pool(Chore *chore) {

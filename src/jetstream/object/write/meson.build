@@ -1,7 +1,9 @@
 jetstream_sources += files(
+  'chunk_resume.c',
   'chunk_write.c',
   'chunk_writer.c',
   'commit_queue.c',
+  'commit_receipt.c',
   'object_change.c',
   'object_commit.c',
   'object_limits.c',

@@ -2,11 +2,16 @@
  * sequence is unchanged. If a NATS client has written meanwhile, it starts again. */
 #include "jetstream/object/write/object_commit.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/commit_queue.h"
+#include "jetstream/object/write/commit_receipt.h"
 #include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/open_puts.h"
+#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 
 enum {
@@ -32,16 +37,21 @@ typedef struct Form {
     ObjectInfo info; /* with FORM_LIVE and FORM_ENDED; else zeroed */
 } Form;
 
+/* What a commit that lacks room has waited for. */
+typedef enum RoomSearch { AWAITED_NOTHING, AWAITED_PURGES, AWAITED_SWEEP } RoomSearch;
+
 typedef struct Commit {
     ObjectStep step, *owner;
     CommitTurn turn;
     ApiCall *call; /* NULL: a step has answered it */
     Stream *stream;
     ObjectCommit wanted;
+    WriteReceipt receipt;
+    Wait room;
     Arena *arena; /* of one try */
     Form forms[FORMS_MAX];
     unsigned form_count, at, tries;
-    bool has_awaited_purges;
+    RoomSearch room_search;
 } Commit;
 
 typedef VEC(TxnOp) TxnOps;
@@ -193,6 +203,21 @@ static bool has_object(const Commit *commit) {
     return commit->forms[0].state != FORM_ABSENT || commit->forms[1].state != FORM_ABSENT;
 }
 
+static Slice chunk_subject(const Commit *commit) {
+    return object_chunk_subject(turn_arena(commit), object_store_bucket(commit->stream),
+                                commit->wanted.info->nuid);
+}
+
+/* The first chunks may have overtaken the check. */
+static uint64_t bytes_to_come(const Commit *commit) {
+    const ObjectInfo *info = commit->wanted.info;
+    SubjectState stored = {0};
+
+    if (info->chunks)
+        stream_subject_state(commit->stream, chunk_subject(commit), &stored);
+    return stored.count < info->chunks ? info->size - stored.count * OBJECT_CHUNK_BYTES : 0;
+}
+
 /* Adds no operation if there is nothing to store. */
 static ObjectResult plan(const Commit *commit, TxnOps *ops) {
     const ObjectInfo *info = commit->wanted.info;
@@ -203,7 +228,8 @@ static ObjectResult plan(const Commit *commit, TxnOps *ops) {
     case COMMIT_OBJECT:
         return add_object(commit, ops);
     case COMMIT_CHECK:
-        return object_limits_check(commit->stream, info->size, info->chunks, info->size, 0);
+        return object_limits_check(commit->stream, info->size, info->chunks, bytes_to_come(commit),
+                                   0);
     case COMMIT_DELETE:
         if (has_object(commit))
             add_markers(commit, ops);
@@ -211,6 +237,19 @@ static ObjectResult plan(const Commit *commit, TxnOps *ops) {
     default:
         return add_change(commit, ops);
     }
+}
+
+/* The transaction with which the write takes effect. */
+static void write_with_receipt(Commit *commit, TxnOps *ops, StepEnd *then) {
+    const Slice nuid = current(commit)->info.nuid;
+    const bool replaces =
+        commit->wanted.kind == COMMIT_OBJECT || commit->wanted.kind == COMMIT_DELETE;
+
+    commit->receipt.replaced = replaces && nuid.len ? hash_checksum(nuid.ptr, nuid.len) : 0;
+    commit->step.then = then;
+    object_store_commit(&commit->step, commit->call, commit->stream, ops->at, ops->len,
+                        &commit->receipt);
+    vec_done(ops);
 }
 
 static void release_replaced(const Commit *commit) {
@@ -252,7 +291,9 @@ static void purge_next(Commit *commit) {
             oldest = form;
     if (!oldest) {
         release_replaced(commit);
-        settle(commit, on_room_made);
+        TxnOps ops = {0};
+        vec_push(&ops, ((TxnOp){.subject = commit->forms[0].subject}));
+        write_with_receipt(commit, &ops, on_room_made);
         return;
     }
     commit->at = (unsigned)(oldest - commit->forms);
@@ -276,6 +317,51 @@ static void on_purged(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRes
     }
 }
 
+/* ---- a write that is repeated ---- */
+
+static void succeed_again(Commit *commit, uint64_t seq, int64_t time_ns) {
+    commit->owner->seq = seq;
+    commit->owner->time_ns = time_ns;
+    finish(commit, RESULT(OBJECT_OK));
+}
+
+/* A client's retry has stored its chunks again. After an attempt of unknown outcome they may be the
+ * ones that were committed, which only the sweep can tell. */
+static void remove_spare_chunks(const Commit *commit) {
+    if (commit->wanted.kind != COMMIT_OBJECT ||
+        commit->wanted.info->chunks == commit->wanted.chunk_count)
+        return;
+    if (object_call_history(commit->call)->may_have_stored)
+        piece_sweep_request(commit->stream);
+    else
+        upload_purge(commit->stream, chunk_subject(commit), 0);
+}
+
+/* True: the write has taken effect before, or may have, and the commit is over. The expected
+ * sequences of `others` tell that by themselves. */
+static bool ends_as_repeated(Commit *commit) {
+    const ObjectCommit *wanted = &commit->wanted;
+    if (!write_id_is_set(commit->receipt.id) || wanted->other_count)
+        return false;
+    const WriteReceipt *found = write_receipts_find(commit->stream, commit->receipt.id);
+    const WriteHistory *history = object_call_history(commit->call);
+    const ObjectInfo *present = &current(commit)->info;
+    const bool is_check = wanted->kind == COMMIT_CHECK;
+
+    if (wanted->kind == COMMIT_OBJECT && slice_equal(present->nuid, wanted->info->nuid)) {
+        succeed_again(commit, present->seq, present->time_ns);
+    } else if (found && (is_check || found->content == commit->receipt.content)) {
+        remove_spare_chunks(commit);
+        succeed_again(commit, found->seq, found->time_ns);
+    } else if (!is_check && history->may_have_stored &&
+               history->receipts_end < write_receipts_first(commit->stream)) {
+        finish(commit, RESULT(OBJECT_OUTCOME_UNKNOWN));
+    } else {
+        return false;
+    }
+    return true;
+}
+
 /* ---- the usual way ---- */
 
 static void on_settled(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
@@ -289,11 +375,27 @@ static void on_settled(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRe
 /* A delete is answered before its chunks are purged. The next write must find that room. True: the
  * commit starts again after the purges. */
 static bool await_purges(Commit *commit) {
-    if (commit->has_awaited_purges || upload_purges_in_flight(commit->stream) == 0)
+    if (commit->room_search != AWAITED_NOTHING || upload_purges_in_flight(commit->stream) == 0)
         return false;
-    commit->has_awaited_purges = true;
+    commit->room_search = AWAITED_PURGES;
     settle(commit, on_settled);
     return true;
+}
+
+/* If the leadership has ended, the step ends the call. */
+static void on_swept(Wait *wait, WaitEnd end) {
+    settle(CONTAINER_OF(wait, Commit, room), on_settled);
+}
+
+/* True: the commit starts again when the bucket has removed what nobody needs. */
+static bool await_room(Commit *commit) {
+    if (await_purges(commit))
+        return true;
+    if (commit->room_search == AWAITED_SWEEP)
+        return false;
+    commit->room_search = AWAITED_SWEEP;
+    commit->room.done = on_swept;
+    return open_puts_await_room(commit->stream, &commit->room);
 }
 
 static bool has_changed(const Commit *commit) {
@@ -316,22 +418,25 @@ static void on_written(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRe
         start(commit);
     } else if (result.status == OBJECT_FULL && commit->wanted.kind == COMMIT_DELETE) {
         purge_next(commit);
-    } else if (result.status != OBJECT_FULL || !await_purges(commit)) {
+    } else if (result.status != OBJECT_FULL || !await_room(commit)) {
         finish(commit, result);
     }
 }
 
 static void decide(Commit *commit) {
+    if (ends_as_repeated(commit))
+        return;
     TxnOps ops = {0};
     const ObjectResult result = plan(commit, &ops);
     if (ops.len) {
-        write_ops(commit, &ops, on_written);
+        write_with_receipt(commit, &ops, on_written);
         return;
     }
-    const bool may_lack_room =
-        result.status == OBJECT_FULL ||
-        (commit->wanted.kind == COMMIT_CHECK && object_limits_has_quota(commit->stream));
-    if (!may_lack_room || !await_purges(commit))
+    const bool may_exceed_quota =
+        commit->wanted.kind == COMMIT_CHECK && object_limits_has_quota(commit->stream);
+    const bool waits = result.status == OBJECT_FULL ? await_room(commit)
+                                                    : may_exceed_quota && await_purges(commit);
+    if (!waits)
         finish(commit, result);
 }
 
@@ -407,7 +512,8 @@ void object_commit(ObjectStep *step, ApiCall *call, Stream *stream, const Object
                        .turn.wait.done = on_turn,
                        .call = call,
                        .stream = stream,
-                       .wanted = *wanted};
+                       .wanted = *wanted,
+                       .receipt = commit_receipt_of(call, wanted)};
     step->seq = 0;
     step->time_ns = 0;
     if (wanted->kind == COMMIT_CHECK)

@@ -28,6 +28,9 @@ typedef struct ObjectCommit {
  * name run in turn. What commit points to lives until `then`, where step has the sequence and time
  * of the description.
  *
+ * A write that has a receipt (commit_receipt.h) succeeds again, and changes nothing.
+ *
+ * OBJECT_OUTCOME_UNKNOWN: an earlier attempt may have a receipt that is dropped by now.
  * OBJECT_NOT_FOUND: the condition names an ETag, and there is no object.
  * OBJECT_CONFLICT: chunks are missing, or an expected sequence of `others` was not met. */
 void object_commit(ObjectStep *step, ApiCall *call, Stream *stream, const ObjectCommit *commit);

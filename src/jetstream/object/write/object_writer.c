@@ -1,9 +1,13 @@
 #include "jetstream/object/write/object_writer.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "base/nuid.h"
+#include "io/clock.h"
+#include "io/timer.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/write_verbs.h"
+#include "jetstream/stream/object/open_puts.h"
 #include "proto/base64.h"
 
 typedef enum WriterState {
@@ -25,6 +29,7 @@ struct ObjectWriter {
     Buf small;           /* the bytes, while it collects */
     ChunkWriter *chunks; /* NULL: it has not streamed */
     ObjectCall call;
+    Timer heartbeat;
 };
 
 static DigestSet digests_needed(const ObjectWrite *write) {
@@ -114,18 +119,35 @@ static void on_chunks_end(void *cookie, ObjectResult result) {
         commit(writer, &digests);
         return;
     }
-    if (result.status == OBJECT_OUTCOME_UNKNOWN) /* of chunks; the object is unchanged */
-        result = (ObjectResult){OBJECT_NOT_DONE,
-                                LIT("The bucket's leader has changed during the upload.")};
     discard(writer);
     writer->ops->on_end(writer->cookie, result, NULL);
 }
 
+static void on_interrupted(void *cookie) {
+    chunk_writer_resume(((ObjectWriter *)cookie)->chunks);
+}
+
+static void schedule_heartbeat(ObjectWriter *writer) {
+    timer_set(writer->access->js->home, &writer->heartbeat,
+              clock_mono_ns() + (uint64_t)OPEN_PUT_HEARTBEAT_MS * NS_PER_MS);
+}
+
+static void on_heartbeat(Timer *timer) {
+    ObjectWriter *writer = CONTAINER_OF(timer, ObjectWriter, heartbeat);
+    if (writer->state == WRITER_ENDED)
+        return;
+    write_verb_heartbeat(writer->access, writer->info.nuid);
+    schedule_heartbeat(writer);
+}
+
 static void begin_streaming(ObjectWriter *writer) {
-    static const ChunkWriterOps ops = {.on_drained = on_drained, .on_end = on_chunks_end};
+    static const ChunkWriterOps ops = {
+        .on_drained = on_drained, .on_end = on_chunks_end, .on_interrupted = on_interrupted};
     const ChunkTarget target = {.nuid = writer->info.nuid,
                                 .hashers = {hasher_new(digests_needed(&writer->write))}};
     writer->state = WRITER_STREAMING;
+    if (slice_starts_with(writer->info.nuid, LIT(OPEN_PUT_PREFIX)))
+        schedule_heartbeat(writer);
     writer->chunks = chunk_writer_new(writer->access, &target, &ops, writer);
     (void)chunk_writer_add(writer->chunks, (ObjectChunk){buf_slice(&writer->small)});
     buf_done(&writer->small);
@@ -166,6 +188,9 @@ ObjectWriter *object_writer_new(const ObjectAccess *access, const ObjectWrite *w
     ObjectWriter *writer = mem_alloc(sizeof *writer);
     *writer = (ObjectWriter){.access = access, .ops = ops, .cookie = cookie, .write = *write};
     nuid_write(&access->js->home->rand, writer->nuid, NUID_LEN);
+    if (jetstream_has_level(access->js, RECOVERY_LEVEL))
+        bytes_put(writer->nuid, LIT(OPEN_PUT_PREFIX));
+    timer_init(&writer->heartbeat, on_heartbeat);
     writer->info = (ObjectInfo){.name = write->name,
                                 .nuid = slice_from(writer->nuid, NUID_LEN),
                                 .attributes = write->attributes};
@@ -196,6 +221,7 @@ void object_writer_check(ObjectWriter *writer, uint64_t size) {
 void object_writer_free(ObjectWriter *writer) {
     if (!writer)
         return;
+    timer_cancel(writer->access->js->home, &writer->heartbeat);
     if (writer->state == WRITER_COMMITTING)
         object_call_detach(&writer->call); /* the leader commits the chunks, or purges them */
     else if (writer->state != WRITER_ENDED)

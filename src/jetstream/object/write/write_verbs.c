@@ -1,12 +1,14 @@
 /*   COMMIT    kind | 1 if it must be absent | ETag (len, bytes) | description as JSON
  *             answer: sequence | time
- *   DISCARD   nuid */
+ *   DISCARD   nuid
+ *   HEARTBEAT nuid */
 #include "jetstream/object/write/write_verbs.h"
 
 #include "base/mem.h"
 #include "base/nuid.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/object/write/chunk_writer.h"
+#include "jetstream/stream/object/open_puts.h"
 #include "jetstream/stream/object/upload.h"
 #include "proto/subject.h"
 
@@ -24,9 +26,14 @@ static Slice chunk_subject(Stream *stream, Slice nuid) {
 
 static void answer_commit(const CommitCall *state, ApiCall *call, Stream *stream,
                           ObjectResult result) {
-    if (state->commit.kind == COMMIT_OBJECT && state->info.chunks > state->commit.chunk_count &&
-        result.status != OBJECT_OK && result.status != OBJECT_OUTCOME_UNKNOWN)
-        upload_purge(stream, chunk_subject(stream, state->info.nuid), 0);
+    const bool is_refused = result.status != OBJECT_OK && result.status != OBJECT_OUTCOME_UNKNOWN &&
+                            !object_call_history(call)->may_have_stored;
+    if (state->commit.kind == COMMIT_OBJECT && state->info.chunks > state->commit.chunk_count) {
+        if (is_refused)
+            upload_purge(stream, chunk_subject(stream, state->info.nuid), 0);
+        if (is_refused || result.status == OBJECT_OK)
+            open_put_end(stream, state->info.nuid);
+    }
     Buf body = {0};
     packed_write_u64(&body, state->step.seq);
     packed_write_i64(&body, state->step.time_ns);
@@ -81,14 +88,22 @@ static void run_discard(ApiCall *call, Stream *stream, const ObjectMessage *requ
     }
     ObjectStep *step = mem_alloc(sizeof *step);
     *step = (ObjectStep){.then = on_discarded};
+    open_put_end(stream, request->body);
     object_store_purge(step, call, stream, chunk_subject(stream, request->body), 0);
 }
 
-static const ObjectVerb COMMIT_VERB = {LIT("COMMIT"), VERB_WRITES, run_commit};
-static const ObjectVerb DISCARD_VERB = {LIT("DISCARD"), VERB_REPEATABLE, run_discard};
+static void run_heartbeat(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    open_put_note(stream, request->body);
+    object_answer(call, (ObjectResult){OBJECT_OK}, NULL);
+}
 
-const ObjectVerb *const OBJECT_WRITE_VERBS[] = {&COMMIT_VERB, &CHUNK_WRITE_VERB, &DISCARD_VERB,
-                                                NULL};
+/* As a read it does not queue behind the writes of a congested stream. */
+static const ObjectVerb HEARTBEAT_VERB = {LIT("HEARTBEAT"), VERB_READS, run_heartbeat};
+static const ObjectVerb COMMIT_VERB = {LIT("COMMIT"), VERB_COMMITS, run_commit};
+static const ObjectVerb DISCARD_VERB = {LIT("DISCARD"), VERB_UPKEEP, run_discard};
+
+const ObjectVerb *const OBJECT_WRITE_VERBS[] = {
+    &COMMIT_VERB, &CHUNK_WRITE_VERB, &CHUNK_RESUME_VERB, &HEARTBEAT_VERB, &DISCARD_VERB, NULL};
 
 void write_verb_commit(ObjectCall *call, const ObjectAccess *access, const ObjectCommit *commit) {
     ASSERT(commit->other_count == 0);
@@ -106,6 +121,10 @@ void write_verb_read_answer(const ObjectMessage *answer, ObjectInfo *info) {
     Slice body = answer->body;
     if (packed_read_u64(&body, &info->seq))
         (void)packed_read_i64(&body, &info->time_ns);
+}
+
+void write_verb_heartbeat(const ObjectAccess *access, Slice nuid) {
+    object_call_send(NULL, access, &HEARTBEAT_VERB, &(ObjectMessage){.body = nuid});
 }
 
 void write_verb_discard(const ObjectAccess *access, Slice nuid) {

@@ -7,6 +7,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_decide.h"
+#include "jetstream/stream/object/write_receipts.h"
 #include "journal/lock_wait.h"
 #include "store/log/log_traces.h"
 
@@ -252,9 +253,9 @@ static ApiError not_understood(const Stream *stream, const Record *record) {
     return api_error(JSBadRequestErr);
 }
 
-/* ops: as in the entry's headers. *out_op is the last one that was looked at. out_seqs is NULL on
- * followers and in recovery. */
-static ApiError decide(Stream *stream, const Record *record, Slice ops, TxnOp *out_op,
+/* ops: as in the entry's headers; it is moved on. *out_op is the last one that was looked at.
+ * out_seqs is NULL on followers and in recovery. */
+static ApiError decide(Stream *stream, const Record *record, Slice *ops, TxnOp *out_op,
                        Buf *out_seqs) {
     Arena *texts = out_seqs ? stream->group.home->turn : NULL;
     ApiError error = API_OK;
@@ -263,11 +264,11 @@ static ApiError decide(Stream *stream, const Record *record, Slice ops, TxnOp *o
     uint64_t count;
     size_t at = 0;
 
-    if (!packed_read_u64(&ops, &count) || count > TXN_OPS_MAX)
+    if (!packed_read_u64(ops, &count) || count > TXN_OPS_MAX)
         return not_understood(stream, record);
     batch_view_init(&view, count);
     for (; count && !api_failed(error); count--) {
-        if (!txn_op_read(&ops, out_op) ||
+        if (!txn_op_read(ops, out_op) ||
             (out_op->is_write && !batch_next_member(record, 0, &at, &member, &(LogPosition){0}))) {
             error = not_understood(stream, record);
             break;
@@ -313,7 +314,7 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
         result.error = api_error(HWTransactionAbortedErr);
         result.chain = is_part ? &chain : NULL;
     } else {
-        result.error = decide(stream, record, ops, &op, call ? &seqs : NULL);
+        result.error = decide(stream, record, &ops, &op, call ? &seqs : NULL);
         result.failed_op = op.number;
         result.current_seq = &op.seq;
     }
@@ -326,6 +327,8 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
         store_messages(stream, entry);
         if (is_part)
             note_commit(stream, &chain);
+        else
+            write_receipts_apply(stream, ops, record->time_ns);
     }
     if (call) {
         complete(stream, record, call);

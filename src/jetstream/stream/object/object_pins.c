@@ -12,7 +12,6 @@ enum {
     PINS_MAX = 100000, /* of a stream; further readers go without one */
     CHECK_INTERVAL_MS = 1000,
     CHECKS_PER_TURN = 256,
-    NEW_LEADER_WAIT_MS = 5 * OBJECT_PIN_RENEW_MS,
 };
 
 /* Chunks that are pinned, or released and not purged yet. */
@@ -138,7 +137,7 @@ static Held *need_held(ObjectPins *pins, Slice subject) {
 /* The previous leader may have had a pin for them. */
 static bool awaits_pins(Stream *stream, Slice subject) {
     const int64_t led_for_ns = stream->is_replicated ? clock_wall_ns() - stream->led_ns : -1;
-    if (led_for_ns < 0 || led_for_ns >= (int64_t)NEW_LEADER_WAIT_MS * NS_PER_MS)
+    if (led_for_ns < 0 || led_for_ns >= (int64_t)OBJECT_PIN_NEW_LEADER_MS * NS_PER_MS)
         return false;
     const uint64_t seq = stream_last_of(stream, subject);
     return seq && msg_index_get(stream->index, seq)->time_ns < stream->led_ns;

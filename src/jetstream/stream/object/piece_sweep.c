@@ -6,14 +6,20 @@
 #include "io/clock.h"
 #include "jetstream/stream/object/chunk_publish.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/open_puts.h"
+#include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/json.h"
 
 enum {
     LOOKS_PER_TURN = 256, /* at messages */
     READS_PER_TURN = 32,
+    RECEIPTS_PER_TURN = 4096,
     RETRY_MS = 50, /* while something is on its way to the stream */
     TIME_SHARE = 100,
+    /* Before a requested sweep: so many times as long as the last one took, and REST_MS. */
+    REST_FACTOR = 3,
+    REST_MS = 500,
     PURGES_IN_FLIGHT_MAX = 1024, /* beyond them the sweep waits */
     MULTIPART_ID_LEN = 32,
 };
@@ -33,8 +39,10 @@ struct Sweep {
     uint64_t last_seq;             /* the walk for pieces ends there */
     uint64_t seqs[LOOKS_PER_TURN]; /* descriptions that are listed, and from at on not read */
     size_t len, at;
-    Map64 named;  /* hash of a nuid -> the sequence of its description */
-    Map64 shared; /* for PieceSweep */
+    Map64 named;    /* hash of a nuid -> the sequence of its description */
+    Map64 released; /* hash_checksum of a nuid -> the sequence at which S3 deleted or replaced it */
+    uint64_t receipts_at, receipts_end; /* those that are not in released yet */
+    Map64 shared;                       /* for PieceSweep */
     Map64 coming; /* hashes of the nuids in descriptions that were proposed during the sweep */
     uint64_t awaited_index; /* entries up to it may name other nuids; 0: it is not known yet */
     bool has_markers;
@@ -72,6 +80,7 @@ static void sweep_free(Stream *stream) {
     timer_cancel(stream->group.home, &sweep->timer);
     map64_done(&sweep->named);
     map64_done(&sweep->coming);
+    map64_done(&sweep->released);
     map64_done(&sweep->shared);
     buf_done(&sweep->names);
     buf_done(&sweep->pieces);
@@ -86,6 +95,9 @@ static void end(Stream *stream) {
     timer_set(stream->group.home, &state->timer,
               now_ns + (took_ns * TIME_SHARE > interval_ns(stream) ? took_ns * TIME_SHARE
                                                                    : interval_ns(stream)));
+    state->rested_ns = now_ns + took_ns * REST_FACTOR + (uint64_t)REST_MS * NS_PER_MS;
+    if (state->is_requested)
+        piece_sweep_request(stream);
 }
 
 static bool is_older(Stream *stream, uint64_t seq, int64_t age_ns) {
@@ -93,7 +105,7 @@ static bool is_older(Stream *stream, uint64_t seq, int64_t age_ns) {
     return clock_step_stored_ns(stream, seq, time_ns, now_ns) <= now_ns - age_ns;
 }
 
-/* ---- delete markers ---- */
+/* ---- delete markers and receipts ---- */
 
 typedef struct Marker {
     Slice s3;
@@ -103,7 +115,7 @@ static const JsonField marker_rows[] = {JSON_ROW(Marker, s3, "hw_s3", JSON_RAW)}
 static const JsonSchema marker_schema = JSON_SCHEMA("ObjectInfo", marker_rows);
 
 /* The purge ends at the marker, so a description that is in flight stays. */
-static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg) {
+static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) {
     Stream *stream = sweep->stream;
     const int64_t timeout_ns = piece_sweep_timeout_ns(stream);
     Marker marker = {0};
@@ -112,8 +124,17 @@ static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg) {
         marker.s3.len == 0)
         return;
     sweep->has_markers = true;
+    map64_put(&sweep->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)msg->seq);
     if (is_older(stream, msg->seq, timeout_ns < DELETE_MARKER_NS ? timeout_ns : DELETE_MARKER_NS))
         upload_purge(stream, msg->subject, msg->seq + 1);
+}
+
+static void read_receipts(struct Sweep *sweep) {
+    for (unsigned n = 0; n < RECEIPTS_PER_TURN && sweep->receipts_at < sweep->receipts_end; n++) {
+        const WriteReceipt *receipt = write_receipts_at(sweep->stream, sweep->receipts_at++);
+        if (receipt && receipt->replaced)
+            map64_put(&sweep->released, receipt->replaced, (void *)(uintptr_t)receipt->seq);
+    }
 }
 
 /* ---- what is named ---- */
@@ -136,7 +157,7 @@ static Status read_one(struct Sweep *sweep) {
         return status;
     status = object_meta_parse(msg.payload, stream->group.home->turn, &object);
     if (status == OK && object.deleted)
-        sweep_marker(sweep, &msg);
+        sweep_marker(sweep, &msg, object.nuid);
     else if (status == OK && object.nuid.len)
         note_name(sweep, object.nuid, msg.seq);
     stored_msg_done(&msg);
@@ -144,7 +165,8 @@ static Status read_one(struct Sweep *sweep) {
 }
 
 static bool knows_all_names(const struct Sweep *sweep) {
-    return sweep->at == sweep->len && sweep->names_at > sweep->stream->state.last_seq;
+    return sweep->receipts_at == sweep->receipts_end && sweep->at == sweep->len &&
+           sweep->names_at > sweep->stream->state.last_seq;
 }
 
 /* ERR_AGAIN: the next description is on the disk only. */
@@ -220,6 +242,11 @@ static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
     counts->bytes += pieces.bytes;
 }
 
+/* last_seq: of its pieces. Later ones than the release belong to a copy that has the same nuid. */
+static bool is_released(const struct Sweep *sweep, Slice nuid, uint64_t last_seq) {
+    return last_seq <= (uintptr_t)map64_get(&sweep->released, hash_checksum(nuid.ptr, nuid.len));
+}
+
 /* All names are known. False: old pieces must wait, as what is in flight may name them. */
 static bool sweep_pieces(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
@@ -235,16 +262,22 @@ static bool sweep_pieces(struct Sweep *sweep) {
             continue;
         subject = arena_copy(stream->group.home->turn, subject);
         const Slice nuid = slice_from_at(subject, sweep->pieces.len - 1);
-        if (!is_older(stream, seqs[i], piece_sweep_timeout_ns(stream)) ||
+        const bool is_garbage =
+            is_released(sweep, nuid, seqs[i]) || open_put_is_abandoned(stream, nuid);
+        if (!(is_garbage || is_older(stream, seqs[i], piece_sweep_timeout_ns(stream))) ||
             is_of_multipart_upload(stream, nuid) || map64_get(&sweep->coming, hash_slice(nuid)) ||
-            chunk_publish_in_flight(stream, subject) || object_chunks_are_used(stream, subject)) {
+            chunk_publish_in_flight(stream, subject)) {
             count_upload(stream, subject, &sweep->young);
-        } else if (may_purge) {
-            count_upload(stream, subject, &sweep->old);
-            upload_purge(stream, subject, 0);
-        } else {
+        } else if (!may_purge) {
             sweep->pieces_at = seqs[i];
             return false;
+        } else if (object_chunks_are_used(stream, subject)) {
+            count_upload(stream, subject, &sweep->young);
+            if (is_garbage)
+                object_chunks_release(stream, nuid);
+        } else {
+            count_upload(stream, subject, &sweep->old);
+            upload_purge(stream, subject, 0);
         }
     }
     return true;
@@ -279,6 +312,7 @@ static void run_some(Task *task) {
         retry_later(sweep);
         return;
     }
+    read_receipts(sweep);
     Status status = read_names(sweep);
     if (status == ERR_AGAIN) {
         sweep->is_waiting = true;
@@ -315,6 +349,8 @@ static void begin(Stream *stream) {
     sweep->began_ns = clock_mono_ns();
     sweep->names_at = sweep->pieces_at = 1;
     sweep->last_seq = stream->state.last_seq;
+    sweep->receipts_at = write_receipts_first(stream);
+    sweep->receipts_end = write_receipts_end(stream);
     sweep->wait.done = on_fetched;
     await_entries(sweep);
     task_init(&sweep->task, run_some);
@@ -324,13 +360,19 @@ static void begin(Stream *stream) {
     worker_run_next_turn(stream->group.home, &sweep->task);
 }
 
+static bool has_news(const Stream *stream) {
+    const PieceSweep *state = &stream->parts->piece_sweep;
+    return state->swept_seq != stream->state.last_seq || state->unnamed.uploads;
+}
+
 static void on_timer(Timer *timer) {
     PieceSweep *state = CONTAINER_OF(timer, PieceSweep, timer);
     StreamParts *parts = CONTAINER_OF(state, StreamParts, piece_sweep);
     Stream *stream = parts->stream;
-    bool has_news = state->swept_seq != stream->state.last_seq || state->unnamed.uploads;
+    const bool is_needed = state->is_requested || has_news(stream);
+    state->is_requested = false;
     stream->js->sweep_uploads(stream);
-    if (has_news && is_swept(stream))
+    if (is_needed && is_swept(stream))
         begin(stream);
     else
         timer_set(stream->group.home, timer, clock_mono_ns() + interval_ns(stream));
@@ -341,9 +383,37 @@ void piece_sweep_init(Stream *stream) {
 }
 
 void piece_sweep_start(Stream *stream) {
-    if (stream_is_object_store(stream))
-        timer_set(stream->group.home, &stream->parts->piece_sweep.timer,
-                  clock_mono_ns() + interval_ns(stream));
+    PieceSweep *state = &stream->parts->piece_sweep;
+    if (!stream_is_object_store(stream))
+        return;
+    state->started_ns = state->rested_ns = clock_mono_ns();
+    state->is_requested = false;
+    timer_set(stream->group.home, &state->timer, state->started_ns + interval_ns(stream));
+    if (stream->state.messages == 0)
+        return;
+    state->rested_ns += (uint64_t)(OBJECT_PIN_NEW_LEADER_MS + REST_MS) * NS_PER_MS;
+    piece_sweep_request(stream);
+}
+
+uint64_t piece_sweep_started_ns(const Stream *stream) {
+    return stream->parts->piece_sweep.started_ns;
+}
+
+void piece_sweep_request(Stream *stream) {
+    PieceSweep *state = &stream->parts->piece_sweep;
+    state->is_requested = true;
+    if (timer_is_set(&state->timer) && state->rested_ns < state->timer.due_ns)
+        timer_set(stream->group.home, &state->timer, state->rested_ns);
+}
+
+void piece_sweep_on_full(Stream *stream) {
+    const PieceSweep *state = &stream->parts->piece_sweep;
+    if (has_news(stream) && !state->sweep && clock_mono_ns() >= state->rested_ns)
+        piece_sweep_request(stream);
+}
+
+bool piece_sweep_is_pending(const Stream *stream) {
+    return stream->parts->piece_sweep.is_requested || stream->parts->piece_sweep.sweep;
 }
 
 void piece_sweep_done(Stream *stream) {

@@ -3,6 +3,9 @@
  * (object_pins.h) or belong to an open multipart upload. It also removes the descriptions that
  * deletes through S3 have left, after an hour.
  *
+ * Two kinds go at any age: the chunks of objects that S3 has deleted or replaced, and those of
+ * abandoned PUTs (open_puts.h). A new leader sweeps for them once readers have renewed their pins.
+ *
  * A sweep walks the messages a slice a turn. It reads all descriptions, from the disk too, before
  * it looks at pieces. It removes nothing when a description cannot be read, and spares pieces that
  * an entry in flight adds to or names. */
@@ -21,6 +24,9 @@ typedef struct PieceSweep {
     struct Sweep *sweep; /* NULL: none under way */
     Timer timer;
     uint64_t swept_seq; /* the stream's last one then; 0: the next sweep has work anyway */
+    /* Monotonic: when the leadership began, and the earliest time for a requested sweep. */
+    uint64_t started_ns, rested_ns;
+    bool is_requested;
     UnnamedPieces unnamed;
     Map64 shared; /* hashes of the nuids that several descriptions named at a sweep */
 } PieceSweep;
@@ -29,6 +35,13 @@ void piece_sweep_init(Stream *stream);
 /* A started stream: of an object store it is looked at from then on. */
 void piece_sweep_start(Stream *stream);
 void piece_sweep_done(Stream *stream);
+uint64_t piece_sweep_started_ns(const Stream *stream);
+/* Another sweep begins soon. Such sweeps take a quarter of the time at most. */
+void piece_sweep_request(Stream *stream);
+/* A write lacks room: requests a sweep, unless one is under way or has just ended. */
+void piece_sweep_on_full(Stream *stream);
+/* One is requested or under way. */
+bool piece_sweep_is_pending(const Stream *stream);
 /* A description has been proposed. */
 void piece_sweep_note_description(Stream *stream, Slice json);
 /* upload_timeout. */

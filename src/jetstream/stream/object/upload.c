@@ -5,6 +5,7 @@
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/open_puts.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/stream_propose.h"
 #include "proto/subject.h"
@@ -143,6 +144,9 @@ void upload_note_entry(Stream *stream, const Record *record, int sign) {
     Record member;
     LogPosition none;
     note_message(stream, record, sign);
+    if (sign > 0 && record->type == RECORD_PUBLISH &&
+        object_subject_is(record->subject, object_store_bucket(stream), OBJECT_CHUNK))
+        open_put_note(stream, subject_token(record->subject, 3));
     if (record_type_is_batch(record->type))
         for (size_t at = 0; batch_next_member(record, 0, &at, &member, &none);)
             note_message(stream, &member, sign);

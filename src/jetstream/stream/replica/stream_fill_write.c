@@ -3,6 +3,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
@@ -22,6 +23,7 @@ Status stream_fill_reset(Stream *stream) {
     counters_on_removed_all(stream);
     schedules_on_removed_all(stream);
     dup_window_done(&parts->duplicates);
+    write_receipts_clear(stream);
     ttl_queue_done(&parts->clock_step.dues);
     parts->clock_step = (ClockStep){0};
     return OK;

@@ -1,0 +1,8 @@
+/* What makes two commits the same write (stream/object/write_receipts.h). */
+#pragma once
+
+#include "jetstream/object/write/object_commit.h"
+
+/* Its id stands for the request, the key and the condition; a check has that of its PUT. Its
+ * content stands for the bytes and attributes. Zeroed if the call has no id. */
+WriteReceipt commit_receipt_of(const ApiCall *call, const ObjectCommit *commit);
