@@ -49,7 +49,7 @@ bool journal_is_only_replica(const JournalGroup *group) {
 
 bool journal_may_be_ahead(const JournalGroup *group) {
     return group->replica &&
-           (group->replica->fills.has_diverged || replica_doubts_leader(group->replica));
+           (group->replica->state == STATE_DIVERGED || replica_doubts_leader(group->replica));
 }
 
 int64_t journal_recovered_ns(const JournalGroup *group) {

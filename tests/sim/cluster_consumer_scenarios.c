@@ -315,7 +315,7 @@ static void delivery_precedes_new_filters(void) {
 /* B asks for a repair only after it has made the consumer. */
 static void last_of_a_subject_is_rotten(void) {
     begin(3);
-    world.has_damage = true;
+    damage_note_loss(b);
     Stream *stream = server_stream(b, book->name);
     void (*on_damaged)(Stream *, uint64_t, Slice, bool) = stream->on_damaged;
     stream->on_damaged = NULL;
@@ -333,7 +333,7 @@ static void last_of_a_subject_is_rotten(void) {
 }
 
 static void rot_on(unsigned n, uint64_t seq) {
-    world.has_damage = true;
+    damage_note_loss(n);
     (void)stream_mark_damaged(server_stream(n, book->name), seq);
 }
 
@@ -487,6 +487,7 @@ static void use_rare_features(unsigned via) {
         (void)put_consumer(configs[what - 6][0], configs[what - 6][1]);
 }
 
+/* The consumer that serves must agree with its entries in the log. */
 static void consumers_do_anything(void) {
     enum { STEPS = 600 };
     static const PortOps ops = {.kind = PORT_CLIENT, .deliver = ignore};
@@ -524,6 +525,7 @@ static void consumers_do_anything(void) {
 
 /* ---- a leader that has yet to notice that it is none ---- */
 
+/* It must not answer from its old state. */
 static void deposed_leader_is_asked(void) {
     begin(3);
     must(put_consumer("D", EXPLICIT), "a consumer");

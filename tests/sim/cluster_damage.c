@@ -1,13 +1,69 @@
 #include "cluster_damage.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster_world.h"
+#include "cluster_ledger.h"
+#include "disk_sim.h"
 #include "file_damage.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/scrubber.h"
 #include "machine_sim.h"
+#include "store/format/block.h"
+
+/* ---- who has failed ---- */
+
+void damage_note_loss(unsigned n) {
+    world.has_damage = world.servers[n].is_failed = true;
+}
+
+void damage_note_corruption(unsigned n) {
+    damage_note_loss(n);
+    world.servers[n].has_corrupt_files = true;
+}
+
+/* Corrupt messages stay until somebody reads them: the final audit does. */
+static void check_caught_up(unsigned n) {
+    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
+        const Stream *stream = server_stream(n, book->name);
+        if (book_is_live(book) && stream && ledger_book_of(stream) == book &&
+            stream->state.last_seq < book->last_seq)
+            seed_fail("%s on n%u has not caught up with %" PRIu64, book->name, n, book->last_seq);
+    }
+}
+
+void damage_check_repairs(void) {
+    for (unsigned n = 0; n < world.count; n++) {
+        if (!world.servers[n].is_failed)
+            continue;
+        check_caught_up(n);
+        seed_tell("n%u has caught up\n", n);
+        world.servers[n].is_failed = false;
+    }
+}
+
+/* Both sides log a difference, each with the name of the other. */
+static bool concerns_failed_server(const char *facts) {
+    for (unsigned n = 0; n < SERVERS_MAX; n++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "=n%u ", n);
+        if (world.servers[n].is_failed && (n == machine_entered() || strstr(facts, name)))
+            return true;
+    }
+    return false;
+}
+
+void damage_on_log_line(const char *event, const char *facts) {
+    world.has_dropped_block |= strstr(event, "unfinished last write dropped") != NULL;
+    world.has_reported_archive |= strstr(event, "replica was archived") != NULL;
+    if ((strstr(event, "replicas differ") || strstr(event, "snapshot does not fit")) &&
+        !concerns_failed_server(facts))
+        seed_fail("n%u: %s %s", machine_entered(), event, facts);
+}
+
+/* ---- files ---- */
 
 /* A rotten last block looks like a torn write, and a running server may soon be alone with it. */
 static void rot_unless_last(const char *path) {
@@ -20,12 +76,23 @@ static void rot_unless_last(const char *path) {
 static void damage_some(unsigned n, FileHarm *harm) {
     machine_enter(n);
     seed_tell("files of n%u are damaged\n", n);
-    world.has_damage = true;
+    damage_note_corruption(n);
     files_damage(harm);
 }
 
 void damage_files(unsigned n) {
     damage_some(n, file_harm_somehow);
+}
+
+void damage_last_block(unsigned n) {
+    const LogPosition place = world.servers[n].last_block_at;
+    char path[64];
+    machine_enter(n);
+    seed_tell("the last block of n%u is corrupt\n", n);
+    damage_note_corruption(n);
+    (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
+    for (unsigned i = 0; i < 4; i++)
+        (void)disk_sim_flip(path, log_position_offset(place) + BLOCK_HEAD_BYTES + i, 0);
 }
 
 void damage_scrub(unsigned n) {

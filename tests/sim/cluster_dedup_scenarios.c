@@ -234,7 +234,7 @@ static void note_is_refused(void) {
  * replica has nobody to repair the messages, which were synced long before. */
 static void power_cut_takes_a_blob(void) {
     world.sync_interval_ns = (uint64_t)60 * NS_PER_S;
-    world.is_never_cleaned = world.has_damage = true;
+    world.is_never_cleaned = true;
     begin_with_copies();
     must(client_scale(a, book, 1), "a scaling");
     watch_until_settled(3 * SETTLE_MS);
@@ -243,10 +243,12 @@ static void power_cut_takes_a_blob(void) {
     world.is_never_cleaned = false;
     restart(a, END_STOP);
     await_shared_on(a);
+    damage_note_loss(a);
     restart(a, END_POWER_CUT);
     cluster_finish();
 }
 
+/* A blob with the same fingerprint must not replace another payload. */
 static void fingerprints_collide(void) {
     has_equal_fingerprints = true;
     begin(3);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "clock_sim.h"
+#include "cluster_damage.h"
 #include "disk_sim.h"
 #include "file_damage.h"
 #include "link_sim.h"
@@ -124,7 +125,7 @@ void fault_wipe(unsigned n) {
     machine_enter(n);
     seed_tell("the store of n%u is wiped\n", n);
     disk_sim_reset(pick_wide(UINT64_MAX), 0);
-    world.has_damage = true;
+    damage_note_loss(n);
 }
 
 void fault_restore(unsigned n) {
@@ -150,7 +151,7 @@ static void rot_sector(const char *path, uint64_t at) {
 void fault_rot_at(unsigned n, LogPosition place) {
     char path[64];
     machine_enter(n);
-    world.has_damage = true;
+    damage_note_corruption(n);
     (void)snprintf(path, sizeof path, "/sim/log/%llu.log",
                    (unsigned long long)log_position_segment(place));
     rot_sector(path, log_position_offset(place) / SECTOR_BYTES * SECTOR_BYTES);
@@ -159,7 +160,7 @@ void fault_rot_at(unsigned n, LogPosition place) {
 void fault_rot(unsigned n) {
     enum { PAGE_BYTES = 4096, TRIES = 1000, FILES = 64 };
     machine_enter(n);
-    world.has_damage = true;
+    damage_note_corruption(n);
     for (unsigned i = 0; i < TRIES; i++) {
         const char *path = disk_sim_name(pick(FILES));
         uint64_t len = 0;
@@ -189,6 +190,14 @@ void fault_any(unsigned n, unsigned kinds) {
         kind = pick(KINDS);
     machine_enter(n);
     faults[kind](n);
+}
+
+void fault_any_of_one(unsigned n) {
+    static void (*const faults[])(unsigned n) = {end,          restart,           end_in_a_write,
+                                                 pause_server, fault_isolate,     stall_disk,
+                                                 fail_disk,    server_checkpoint, fill_disk};
+    machine_enter(n);
+    faults[pick(sizeof faults / sizeof faults[0])](n);
 }
 
 void fault_heal(unsigned n) {

@@ -21,6 +21,8 @@ void fault_rot_at(unsigned n, LogPosition place);
 
 /* One of the faults that lose nothing durable. kinds: a bit for each that may be chosen. */
 void fault_any(unsigned n, unsigned kinds);
+/* One of those that leave the other servers, and the links between them, alone. */
+void fault_any_of_one(unsigned n);
 /* Server n runs, and its disk and links work. */
 void fault_heal(unsigned n);
 void fault_heal_all(void);

@@ -202,7 +202,7 @@ static void cut_off_replica_skips_no_damaged_message(void) {
     Stream *stream = server_stream(c, book->name);
     const LogPosition place = msg_index_get(stream->index, seq)->place;
     (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
-    world.has_damage = true;
+    damage_note_corruption(c);
     for (unsigned i = 0; i < 4; i++)
         (void)disk_sim_flip(path, log_position_offset(place) + RECORD_HEADER_BYTES + i, 0);
     (void)stream_mark_damaged(stream, seq);
@@ -261,7 +261,7 @@ static void snapshot_comes_under_a_watcher(void) {
     link_sim_break(c, a);
     link_sim_break(c, b);
     replica_damage(server_stream(c, book->name)->group.replica, "the test says so");
-    world.has_damage = true;
+    damage_note_loss(c);
     fault_heal(c);
     expect_current(watcher, SETTLE_MS);
     watch_until_settled(SETTLE_MS);

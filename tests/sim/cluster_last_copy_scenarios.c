@@ -61,7 +61,7 @@ static void unsynced_server_loses_power_beside_a_late_one(void) {
     server_end(c, END_STOP);
     publish(a, book, 6);
     server_end(a, END_STOP);
-    world.has_damage = true;
+    damage_note_loss(b);
     restart(b, END_POWER_CUT);
     world_run(pick(FAILOVER_MS));
     restart(b, (ServerEnd)pick(3));
@@ -175,7 +175,7 @@ static bool is_archiving(unsigned n) {
 
 /* A meets the others. It may crash while it archives, or fail to write for a while. */
 static void must_archive(void) {
-    world.has_damage = true;
+    damage_note_loss(a); /* it differs from the others now */
     watch_forget();
     fault_heal_all();
     for (uint64_t until_ms = world.now_ms + 3 * SETTLE_MS; !is_archiving(a); world_step(1))
@@ -188,7 +188,8 @@ static void must_archive(void) {
         checkpoint(a);
         checkpoint(a);
     }
-    for (unsigned crashes = pick(3); crashes > 0; crashes--) {
+    const unsigned crashes = pick(3);
+    for (unsigned i = 0; i < crashes; i++) {
         world_run(pick(20));
         restart(a, (ServerEnd)pick(3));
     }
@@ -197,31 +198,43 @@ static void must_archive(void) {
     world_run(2 * SETTLE_MS);
     if (!find_file(a, "backup.json") || is_archiving(a))
         seed_fail("n%u has no archive", a);
+    if (!world.has_reported_archive && !crashes)
+        seed_fail("n%u does not report its archive", a);
     unsigned count = count_archived(find_file(a, "stream.arc.s2"));
     if (count != stored)
         seed_fail("the archive has %u of %u messages", count, stored);
     finish_with_t();
 }
 
-/* After a restart A does not know that its last entries were committed. */
-static void majority_goes_on_without_the_witness(void) {
-    world.checkpoint_bytes = pick(2) ? CHECKPOINT_BYTES_MIN : 0; /* then it may need a snapshot */
+/* B loses writes that only A has too, and A is away for longer than B waits. After a restart A does
+ * not know that its last entries were committed. */
+void cluster_run_majority_failure(void) {
+    const bool is_rollback = pick(2);
+    world.checkpoint_bytes = is_rollback && pick(2)
+                                 ? CHECKPOINT_BYTES_MIN /* A may need a snapshot */
+                                 : UINT64_C(1) << 30;
+    world.is_never_cleaned = !is_rollback;
     begin_with_t(3);
     server_end(c, END_KILL);
     world_run(ELECTIONS_MS);
     fault_back_up(b);
     store_precious(a);
-    world_run(RETRY_MS);
+    if (is_rollback)
+        world_run(RETRY_MS);
     fault_isolate(a);
     if (pick(2))
         server_end(a, (ServerEnd)pick(3));
     server_end(b, END_KILL);
-    fault_roll_back(b);
+    (is_rollback ? fault_roll_back : damage_last_block)(b);
     watch_forget();
     server_start(b);
     server_start(c);
-    world_run(SETTLE_MS);
+    world_run(SETTLE_MS + (is_rollback ? 0 : DROPPED_BLOCK_WAIT_MS));
     store(b, pick(pick(2) ? 10 : 200), "other");
+    if (pick(2)) {
+        restart(b, (ServerEnd)pick(3));
+        world_run(SETTLE_MS);
+    }
     must_archive();
 }
 
@@ -311,7 +324,7 @@ static void once_scaled_stream_goes_on_behind_damage(void) {
     LogPosition place = msg_index_get(server_stream(a, "T")->index, 6)->place;
     server_end(a, END_KILL);
     (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
-    world.has_damage = true;
+    damage_note_corruption(a);
     if (pick(2))
         fault_rot_at(a, place);
     else
@@ -334,7 +347,7 @@ const ClusterScenario cluster_last_copy_scenarios[] = {
     SCENARIO(store_outgrows_its_loss_and_restarts),
     SCENARIO(unsynced_server_loses_power_beside_a_late_one),
     SCENARIO(unsynced_server_restarts_without_loss),
-    SCENARIO(majority_goes_on_without_the_witness),
+    {"majority_fails", cluster_run_majority_failure},
     SCENARIO(given_up_store_returns),
     SCENARIO(deleted_stream_takes_writes),
     SCENARIO(stale_copy_takes_writes),

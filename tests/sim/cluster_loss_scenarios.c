@@ -126,7 +126,7 @@ static void catalog_loses_its_birth(void) {
     begin(3);
     server_end(b, END_KILL);
     machine_enter(b);
-    world.has_damage = true;
+    damage_note_corruption(b);
     for (unsigned i = 0; i < SECTOR_BYTES; i++)
         (void)disk_sim_flip("/sim/log/1.log", SECOND_BLOCK + i, pick(DISK_SIM_FLIPS));
     server_start(b);
@@ -165,7 +165,7 @@ static void harm_all_files(FileHarm *harm) {
     }
     publish(a, cluster_make_book(BOOK_LOG, 3), 1); /* only the log has this one */
     server_end(b, END_STOP);
-    world.has_damage = true;
+    damage_note_corruption(b);
     machine_enter(b);
     files_harm_all(harm);
     cluster_finish();
@@ -284,7 +284,7 @@ static void catalog_loses_its_members(void) {
     publish(a, cluster_make_book(BOOK_LOG, 3), 1);
     server_end(b, END_STOP);
     machine_enter(b);
-    world.has_damage = true;
+    damage_note_corruption(b);
     disk_sim_put("/sim/log/1.log", "", 0);
     cluster_finish();
 }
@@ -509,14 +509,17 @@ static void index_file_rots_after_a_move(void) {
 
 static void power_cuts_with_sync_interval(void) {
     world.sync_interval_ns = 1000ull * 1000 * 1000;
-    world.has_damage = true;
     begin(3);
     for (unsigned i = 0; i < 3; i++) {
         publish(b, book, 5);
-        restart(pick(3), END_POWER_CUT);
+        const unsigned n = pick(3);
+        damage_note_loss(n);
+        restart(n, END_POWER_CUT);
         watch_until_settled(SETTLE_MS);
     }
     world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        damage_note_loss(n);
     cut_all_power();
     cluster_finish();
 }
@@ -545,7 +548,7 @@ static void rescue_prefers_a_whole_replica(void) {
     server_end(next_replica(a), END_KILL);
     (void)client_publish(a, book);
     world_run(RETRY_MS);
-    world.has_damage = true;
+    damage_note_loss(a);
     stream_drop(server_stream(a, book->name), 3, false);
     journal_refill(&server_stream(a, book->name)->group, "its index file is lost");
     cluster_finish();
@@ -596,7 +599,8 @@ static void begin_unsynced(void) {
         checkpoint(n);
     publish(a, book, 1 + pick(12));
     world_run(RETRY_MS);
-    world.has_damage = true;
+    for (unsigned n = 0; n < world.count; n++)
+        damage_note_loss(n);
 }
 
 static void unsynced_majority_loses_power(void) {

@@ -14,7 +14,7 @@
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
-#include "journal/raft/replica_private.h"
+#include "journal/raft/witness_private.h"
 #include "store/format/witness_file.h"
 
 ClusterMutation cluster_mutation;
@@ -38,6 +38,11 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [COPIED_STORE_VOTES] = {"take a copied store for the original", "copied_store_has_no_witness"},
     [VOTE_BEFORE_WITNESSES] = {"vote before the peers have spoken", "only_witness_is_slow"},
     [WITNESS_FORGETS] = {"forget the blocks of peers at a restart", "only_witness_speaks_and_dies"},
+    [IGNORE_DROPPED_BLOCK] = {"wait for no absent voter after a dropped block",
+                              "last_block_is_corrupt_and_its_copy_is_late"},
+    [CAUGHT_UP_AT_A_HEARTBEAT] = {"vote freely as soon as a leader is heard",
+                                  "second_election_precedes_the_catch_up"},
+    [WARN_NO_PEER] = {"give a dropped block up and tell no peer", "majority_fails"},
     [TRUST_OWN_CLOCK] = {"go by the server's own clock"},
     [TRUST_LATE_READINGS] = {"believe a clock that is read late", "paused_server_keeps_the_time"},
     [EXPIRE_EARLY] = {"expire messages early on all replicas"},
@@ -94,6 +99,8 @@ void mutant_replica_write_note(Replica *replica, const ReplicaNote *note) {
 WRAP(replica_receive);
 void mutant_replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                             Slice records) {
+    if (group && world.drops_stream_appends && message->type == CONSENSUS_APPEND)
+        return;
     if (group && message->to == world.garbled_replica && message->count)
         records = garble(journal, records);
     real_replica_receive(journal, group, message, records);
@@ -163,12 +170,26 @@ void mutant_witness_on_message(Replica *replica, const ConsensusMessage *message
     ConsensusMessage heard = *message;
     if (cluster_mutation == RESTORED_STORE_VOTES)
         heard.hint = 0;
+    if (cluster_mutation == WARN_NO_PEER)
+        heard.index_term = 0;
     real_witness_on_message(replica, &heard);
 }
 
 WRAP(witness_is_waiting);
 bool mutant_witness_is_waiting(const Witness *witness) {
     return cluster_mutation != VOTE_BEFORE_WITNESSES && real_witness_is_waiting(witness);
+}
+
+WRAP(witness_has_dropped_block);
+bool mutant_witness_has_dropped_block(const Witness *witness) {
+    return cluster_mutation != IGNORE_DROPPED_BLOCK && real_witness_has_dropped_block(witness);
+}
+
+WRAP(catch_up_is_done);
+bool mutant_catch_up_is_done(const CatchUp *catch_up, uint64_t index, uint64_t term) {
+    return cluster_mutation == CAUGHT_UP_AT_A_HEARTBEAT
+               ? catch_up->leader_term != 0
+               : real_catch_up_is_done(catch_up, index, term);
 }
 
 WRAP(witness_load);

@@ -213,7 +213,7 @@ static void disk_fails_in_a_fill(void) {
     disk_sim_fail_reads(0, 0);
     if (pick(2))
         cut_all_power();
-    world.has_damage = true;
+    damage_note_loss(hit);
     cluster_finish();
 }
 

@@ -262,6 +262,7 @@ static void move_outlasts_a_rescue(void) {
 
 /* ---- clusters that cannot be reached ---- */
 
+/* A stream must not be deleted or moved while its cluster acknowledges writes. */
 static void cut_off_cluster_keeps_its_streams(void) {
     lay_out("eeeww");
     book = create(3, 2);

@@ -100,6 +100,7 @@ static void begin_with_rot_on_the_leader(void) {
     rot_message(a, book->at[20]);
 }
 
+/* The other replicas stay until the last one has saved its repair, and no longer. */
 static void last_replica_has_rot(void) {
     begin_with_rot_on_the_leader();
     must(client_scale(a, book, 1), "a scaling");
@@ -340,6 +341,7 @@ static void scale_down_with_rot(unsigned from, unsigned to, unsigned others) {
     finish_after_scrubbing();
 }
 
+/* A scaling must not remove the only intact copy of a message. */
 static void scaling_to_three_meets_rot_on_two(void) {
     scale_down_with_rot(5, 3, 1);
 }
@@ -456,7 +458,7 @@ static void rot_creation(unsigned n, uint32_t group) {
     char head[RECORD_HEADER_BYTES], path[64];
     record_write(&note, head);
     machine_enter(n);
-    world.has_damage = true;
+    damage_note_corruption(n);
     for (unsigned segment = 1;; segment++) {
         uint64_t size;
         (void)snprintf(path, sizeof path, "/sim/log/%u.log", segment);
@@ -500,6 +502,7 @@ static void creation_rots_before_a_void_entry(void) {
     cluster_finish();
 }
 
+/* A state that the start has guessed must neither serve nor be the base of a snapshot. */
 static void creation_rots_with_a_message(void) {
     begin_without_checkpoints();
     kill_and_rot_creation(b);
@@ -546,7 +549,7 @@ static void creation_rots_with_its_assignment(void) {
 static void creation_follows_a_rotten_message(void) {
     begin_with_a_scaled_stream();
     server_end(a, END_KILL);
-    world.has_damage = true;
+    damage_note_corruption(a);
     rot_message(a, book->at[4]);
     server_start(a);
     cluster_finish();
@@ -568,7 +571,7 @@ static void header_rots_into_a_replicated_group(void) {
     const uint32_t flips = stream->group.id ^ named;
     server_end(a, END_KILL);
     machine_enter(a);
-    world.has_damage = true;
+    damage_note_corruption(a);
     (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
     for (unsigned bit = 0; bit < 8; bit++)
         if (flips >> bit & 1)

@@ -5,6 +5,7 @@
 
 /* ---- quiet groups ---- */
 
+/* A quiescent group sends no heartbeats, and must still notice that it needs an election. */
 static void quiet_leader_restarts(void) {
     begin(3);
     restart(a, END_KILL);
@@ -52,6 +53,7 @@ static void minority_answers_gets(void) {
 
 /* ---- leaders ---- */
 
+/* An append that was answered before its sync would be lost here. */
 static void power_cut_and_pause(void) {
     begin(3);
     fault_isolate(c);
@@ -62,7 +64,7 @@ static void power_cut_and_pause(void) {
     link_sim_break(a, c);
     restart(b, END_POWER_CUT);
     fault_heal(c);
-    publish_within(c, book, ELECTIONS_MS);
+    publish_within(c, book, PEER_WAIT_MS + ELECTIONS_MS); /* B waits for A first */
     cluster_finish();
 }
 
@@ -395,6 +397,7 @@ static void checkpoint_during_create(void) {
     cluster_finish();
 }
 
+/* It must not keep the log of the other groups from being freed. */
 static void one_group_without_quorum(void) {
     enum { LOG_BYTES_MAX = 2 * 1024 * 1024 }; /* half of what is written */
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
@@ -491,7 +494,7 @@ static void snapshot_meets_a_pause(void) {
 static void replica_diverges(void) {
     begin(3);
     unsigned odd = pick(3);
-    world.has_damage = true;
+    damage_note_loss(odd);
     stream_drop(server_stream(odd, book->name), 3, false);
     server_stream(odd, book->name)->group.replica->fills.digest.index = 0; /* as after an entry */
     replica_wake(server_stream(odd, book->name)->group.replica);
@@ -504,7 +507,7 @@ static void replica_diverges(void) {
 /* Sequences, sizes and times agree. */
 static void payload_diverges(void) {
     begin(3);
-    world.has_damage = true;
+    damage_note_loss(b);
     world.garbled_replica = replica_on(b)->id;
     while (!world.has_garbled)
         publish(a, book, 1);
@@ -542,6 +545,7 @@ static void rolling_restart(void) {
     cluster_finish();
 }
 
+/* A purge must still get through. */
 static void majority_is_full(void) {
     begin(3);
     for (unsigned n = 0; n < world.count; n++) {
@@ -615,6 +619,7 @@ static void blob_moves_in_a_replica(void) {
     cluster_finish();
 }
 
+/* The old members and the new ones must not each elect a leader in one term. */
 static void members_change_in_a_partition(void) {
     begin(4);
     fault_isolate(b);

@@ -22,6 +22,7 @@
 enum {
     STEPS = 200,
     OPERATOR_SEEDS_ONE_IN = 9,
+    MAJORITY_SEEDS_ONE_IN = 53,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no store is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -241,54 +242,44 @@ static void step(void) {
     let_time_pass();
 }
 
-/* A peer has heard of the block on which the victim's last answer as a leader rests. */
-static bool is_last_answer_witnessed(void) {
-    const SimServer *leader = &world.servers[victim];
-    for (unsigned n = 0; n < world.count && leader->led_block; n++) {
-        if (n == victim || !world.servers[n].is_up)
-            continue;
-        const Replica *peer = catalog_group(world.servers[n].all[0]->jetstream->catalog)->replica;
-        if (peer && witness_message(peer, leader->led_replica).hint >= leader->led_block)
-            return true;
-    }
-    return !leader->led_block;
-}
-
-/* Peers hear of it with the next heartbeat, unless a fault is in the way (README.md). */
-static void await_witness_of_last_answer(void) {
-    enum { HEARTBEATS_MS = 500 };
-    for (unsigned ms = 0; ms < SETTLE_MS && !is_last_answer_witnessed(); ms++) {
-        if (ms == HEARTBEATS_MS)
-            fault_heal_all();
-        world_run(1);
-    }
-}
-
-/* Only peers can tell a server that its log has lost its end. So they are up, though perhaps far
- * away, for as long as it chooses to wait for them. */
-static void damage_with_witnesses(void (*harm)(unsigned n)) {
-    await_witness_of_last_answer();
+/* No file shows this loss. The victim counts as failed until it has caught up, so till then it is
+ * the only server with faults: a second one would be a majority of some stream. The others may
+ * have crashed together with it. */
+static void lose_silently(void (*harm)(unsigned n)) {
     server_end(victim, (ServerEnd)pick(3));
-    world_run(any_while_ms());
+    world_run(pick(2) * any_while_ms());
     harm(victim);
     for (unsigned n = 0; n < world.count; n++)
         if (pick(2))
             server_end(n, (ServerEnd)pick(3));
     fault_heal_all();
-    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
-         witness_is_waiting(world.servers[victim].store->witness); world_step(SETTLE_MS))
-        if (world.now_ms > until_ms)
-            seed_fail("n%u waits for peers that are up", victim);
+    for (unsigned left = pick(STEPS / 5); left > 0; left--) {
+        const unsigned what = pick(10);
+        if (what == 0)
+            fault_any_of_one(victim);
+        else if (what < 3)
+            fault_heal(victim);
+        else if (what == 3)
+            (void)client_step_down(pick(world.count), any_book());
+        else
+            use_any(pick(world.count));
+        world_run(any_while_ms());
+    }
+    fault_heal(victim);
+    watch_until_settled(REPAIR_MS);
 }
 
+/* A server that sees its loss must lose nothing more, whatever happens to the others meanwhile. */
 static void damage(void) {
     static void (*const obvious[])(unsigned n) = {fault_wipe, fault_restore, fault_rot};
+    static void (*const silent[])(unsigned n) = {fault_roll_back, damage_last_block, damage_files,
+                                                 damage_files};
     unsigned kind = pick(8);
     if (kind < 3) {
         server_end(victim, (ServerEnd)pick(3));
         obvious[kind](victim);
     } else if (kind < 7) {
-        damage_with_witnesses(kind == 3 ? fault_roll_back : damage_files);
+        lose_silently(silent[kind - 3]);
     } else {
         fault_heal(victim);
         damage_running(victim);
@@ -468,6 +459,8 @@ static void run_faults(void) {
 void cluster_run_random(void) {
     if (seed_now % OPERATOR_SEEDS_ONE_IN == 0)
         cluster_run_operator();
+    else if (seed_now % MAJORITY_SEEDS_ONE_IN == 0)
+        cluster_run_majority_failure();
     else
         run_faults();
 }

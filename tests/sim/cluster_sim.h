@@ -15,6 +15,8 @@ void cluster_run_random(void);
 void cluster_run_operator(void);
 /* Another: all servers but one lose their stores, at any moment. */
 void cluster_run_sudden_rescue(void);
+/* Another: one server loses acknowledged writes while the only other that has them is away. */
+void cluster_run_majority_failure(void);
 
 typedef struct ClusterScenario {
     const char *name;
@@ -29,6 +31,7 @@ extern const ClusterScenario cluster_dedup_scenarios[];
 extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_scenarios[],
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];
+extern const ClusterScenario cluster_restart_scenarios[];
 extern const ClusterScenario cluster_txn_scenarios[];
 extern const ClusterScenario cluster_wide_scenarios[];
 

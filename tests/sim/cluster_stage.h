@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster_clients.h"
+#include "cluster_damage.h"
 #include "cluster_faults.h"
 #include "cluster_sim.h"
 #include "cluster_watch.h"

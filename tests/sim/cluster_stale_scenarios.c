@@ -49,6 +49,7 @@ static void start_behind_a_partition(void) {
     server_start(a);
 }
 
+/* A store from the time when its stream had one replica must not serve it after a start. */
 static void stale_copy_is_pulled(void) {
     start_behind_a_partition();
     (void)client_pull(a, book, 2);
@@ -408,6 +409,7 @@ static void spread_book(void) {
     watch_until_settled(3 * SETTLE_MS);
 }
 
+/* A replica that remembers other voters must not prevent a rescue. */
 static void changes_meet_a_store_that_went_back(void) {
     world_begin(3 + pick(3));
     watch_until_settled(SETTLE_MS);

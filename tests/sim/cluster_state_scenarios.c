@@ -131,6 +131,7 @@ static void finish_following(void) {
     cluster_finish();
 }
 
+/* A source must not acknowledge what it has not stored. */
 static void first_deliveries_are_lost(void) {
     begin_with_a_follower(BOOK_QUEUE);
     link_sim_cut(a, c, true);

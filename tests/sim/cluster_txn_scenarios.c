@@ -376,7 +376,7 @@ static void entry_of_a_transfer_rots(void) {
     const LogPosition place = msg_index_get(leader_of(victim)->index, seq)->place;
     publish(n, victim, 2);
     server_end(n, END_KILL);
-    world.has_damage = true;
+    damage_note_corruption(n);
     (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
     for (unsigned i = 0; i < 4; i++)
         (void)disk_sim_flip(path, log_position_offset(place) + RECORD_HEADER_BYTES + i, 0);

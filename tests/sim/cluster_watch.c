@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "cluster_clients.h"
+#include "cluster_damage.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
@@ -20,7 +21,7 @@ typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT, FLOORS_
 
 /* What was seen of a replica last. */
 typedef struct Seen {
-    uint64_t applied, last, term, led_term, led_index;
+    uint64_t applied, last, term, led_term;
 } Seen;
 
 typedef struct SeenGroup {
@@ -140,11 +141,6 @@ static void watch_replica(unsigned n, const Replica *replica) {
         if (replica->term > seen->newest_term)
             seen->newest_term = replica->term;
     }
-    if (replica->leads && group->index_applied != last->led_index) {
-        last->led_index = group->index_applied;
-        world.servers[n].led_block = log_last_block(journal_log(replica->journal));
-        world.servers[n].led_replica = replica->id;
-    }
     if (!stream || group->index_applied == last->applied || replica->is_in_steps)
         return;
     last->applied = group->index_applied;
@@ -171,9 +167,9 @@ static void watch_replica(unsigned n, const Replica *replica) {
 void watch_worker(unsigned n, Worker *worker) {
     LIST_FOR_EACH(link, &worker->journal->replicas) {
         const Replica *replica = CONTAINER_OF(link, Replica, link);
-        if (replica->has_forgotten && !world.has_damage)
+        if (replica_is_incomplete(replica) && !world.servers[n].is_failed)
             seed_fail("n%u takes its replica of group %u for damaged", n, replica->group->id);
-        if (!replica->is_damaged && !replica->quiet.is_quiet)
+        if (!replica_is_damaged(replica) && !replica->quiet.is_quiet)
             watch_replica(n, replica);
     }
 }
@@ -274,12 +270,15 @@ static void tell_replicas(void) {
                           n, one->group->id, one->id, one->leader, one->term,
                           one->group->index_applied, one->group->index_last,
                           journal_members(one->group, &member, 1),
-                          one->quiet.is_quiet ? ", quiet" : "", one->is_damaged ? ", damaged" : "");
+                          one->quiet.is_quiet ? ", quiet" : "",
+                          replica_is_damaged(one) ? ", damaged" : "");
             }
 }
 
 void watch_until_settled(uint64_t ms_max) {
     enum { LOOKS = 6 }; /* in a row: what was under way has come, acks are overdue */
+    if (world.has_damage && world.has_dropped_block) /* it may wait for a store that is gone */
+        ms_max += DROPPED_BLOCK_WAIT_MS;
     uint64_t until_ms = world.now_ms + ms_max;
     for (unsigned looks = 0; looks < LOOKS;) {
         world_run(LOOK_MS);
@@ -294,6 +293,7 @@ void watch_until_settled(uint64_t ms_max) {
             seed_fail("%" PRIu64 " ms after the last fault %s %s", ms_max, name, trouble);
         }
     }
+    damage_check_repairs();
 }
 
 static bool is_fetching;

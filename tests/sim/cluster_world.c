@@ -10,6 +10,7 @@
 #include "cluster/peer_port.h"
 #include "cluster_ambush.h"
 #include "cluster_clients.h"
+#include "cluster_damage.h"
 #include "cluster_faults.h"
 #include "cluster_mutants.h"
 #include "cluster_regions.h"
@@ -107,6 +108,7 @@ void server_start(unsigned n) {
 
     machine_enter(n);
     seed_tell("n%u starts with %u workers\n", n, workers);
+    server->is_failed |= server->has_corrupt_files;
     server->offload = offload_new(1);
     if (workers_new(workers, &server->all) != OK)
         seed_fail("no workers");
@@ -122,7 +124,7 @@ void server_start(unsigned n) {
     set_options(server);
     regions_configure(n, &server->options, workers);
     Status status = jetstream_open(&server->options, all, &server->store);
-    if (status == ERR_DENIED && world.has_damage) { /* all copies of its key are lost */
+    if (status == ERR_DENIED && server->has_corrupt_files) { /* all copies of its key are lost */
         fault_wipe(n);
         status = jetstream_open(&server->options, all, &server->store);
     }
@@ -306,6 +308,8 @@ static bool run_disk(SimServer *server) {
         LogPosition head = log_head(log);
         uint64_t block = log_last_block(log);
         log_commit_now(log);
+        if (log_position_segment(log_head(log)) != log_position_segment(head))
+            head = log_position_of(log_position_segment(log_head(log)), 0);
         if (log_last_block(log) != block)
             server->last_block_at = head;
     }
@@ -394,9 +398,7 @@ static void on_log_line(LogLevel level, const char *event, const char *facts) {
     ambush_on_log_line(event);
     if (strstr(event, "begins empty")) /* the group uses its indexes anew; the ledger stays */
         watch_forget();
-    if (!world.has_damage &&
-        (strstr(event, "replicas differ") || strstr(event, "snapshot does not fit")))
-        seed_fail("n%u: %s", machine_entered(), event);
+    damage_on_log_line(event, facts);
 }
 
 static void install(unsigned n) {

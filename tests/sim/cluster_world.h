@@ -17,8 +17,7 @@ typedef struct SimServer {
     unsigned starts;
     Worker **all;
     LogPosition last_block_at;
-    uint64_t led_block; /* its last block when it last applied an entry as a leader */
-    uint64_t led_replica;
+    bool is_failed, has_corrupt_files; /* cluster_damage.h */
     /* The rest is cluster_world.c's own. */
     char name[8];
     JournalStore *store;
@@ -46,14 +45,15 @@ typedef struct World {
     bool keeps_unsynced; /* a power cut is only a kill, and no disk fails */
     bool is_encrypted, is_never_encrypted;
     Rand network;
-    bool is_never_cleaned, sends_entries_singly;
+    bool is_never_cleaned, sends_entries_singly, drops_stream_appends;
     bool has_large_caches;    /* else some servers get one of 4 KiB */
     bool has_large_payloads;  /* and segments that hold them */
     bool repeats_payloads;    /* some publishes have the payload of an earlier one */
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
     bool has_garbled;
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
-    bool has_damage;                  /* a store has lost what was durable */
+    bool has_damage;                  /* a store has lost what was durable, so repairs take time */
+    bool has_dropped_block, has_reported_archive; /* by the log of any server */
 } World;
 
 extern World world;

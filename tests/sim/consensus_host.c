@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "consensus_restart.h"
 #include "consensus_world.h"
 
 enum { AT_HAND_MAX = 7, APPLIED_PER_TURN = 16, SYNC_STEPS_MAX = 6, COPIES_PER_TURN = 9 };
@@ -153,7 +154,9 @@ static void on_append(void *cookie, uint64_t first, const ConsensusEntry *entrie
 }
 
 static void on_send(void *cookie, const ConsensusMessage *message) {
-    world_send(cookie, message);
+    ConsensusMessage sent = *message;
+    restart_on_send(cookie, &sent);
+    world_send(cookie, &sent);
 }
 
 static void on_commit(void *cookie, uint64_t index) {
@@ -284,6 +287,7 @@ bool host_start(ConsensusHost *host) {
     host->serves = host->is_asleep = false;
     host->received = NULL;
     host->sync_id = host->syncing = host->fetched_at = 0;
+    restart_begin(host);
     host->is_up = is_whole && open_engine(host);
     return host->is_up;
 }
@@ -338,6 +342,8 @@ void host_read(ConsensusHost *host, uint64_t request) {
 }
 
 void host_receive(ConsensusHost *host, const Packet *packet) {
+    if (!restart_on_receive(host, &packet->message))
+        return;
     host_expect(host, "receive", consensus_receive(host->engine, &packet->message));
     if (packet->message.count)
         host->received = packet;
@@ -498,6 +504,7 @@ void host_turn(ConsensusHost *host) {
         give_up_fills(host);
     host_pump(host);
     apply_some(host);
+    restart_on_turn(host);
     if (!chance(15))
         host_checkpoint(host);
     if (!chance(8))

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "consensus_disk.h"
-#include "journal/raft/consensus.h"
+#include "journal/raft/catch_up.h"
 #include "journal/raft/replica_tail.h"
 
 /* Rules that are read loosely: each must be caught. */
@@ -23,6 +23,8 @@ typedef enum Careless {
     RETURN_AS_THE_SAME,        /* who has forgotten something, under the same id */
     PUBLISH_WHILE_GIVING_AWAY, /* the lead */
     SLEEP_ON,                  /* only entries wake a quiet group */
+    IGNORE_DROPPED_BLOCK,      /* wait for no absent voter */
+    CAUGHT_UP_AT_A_HEARTBEAT,
     CARELESSNESSES
 } Careless;
 extern Careless careless;
@@ -43,6 +45,7 @@ struct ConsensusHost {
     uint64_t paused_until;
     bool is_asleep; /* not ticked */
     ConsensusDisk disk;
+    bool has_dropped_block;
 
     /* A life. */
     Consensus *engine;
@@ -55,7 +58,9 @@ struct ConsensusHost {
     uint64_t committed;
     ConsensusRole role;
     uint64_t leader, term;
-    bool serves;
+    bool serves, is_catching_up;
+    CatchUp catch_up;
+    PreVotes prevotes;
     const Packet *received; /* what `append` takes records from */
     GroupState filled;      /* what `install` takes */
     VEC(LogItem) proposals; /* entries that a client waits for */

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "consensus_restart.h"
 #include "consensus_world.h"
 
 enum { A, B, C, D, PATIENCE = 2000, TICK = 4 };
@@ -300,6 +301,43 @@ static void a_lost_note(void) {
     await("equal replicas", is_equal);
 }
 
+static bool is_leader_known(void) {
+    return world.hosts[B].leader && world.hosts[C].leader;
+}
+
+/* Only A and B have an entry, and B loses it. A wins, and resigns before it has sent the entry. */
+static void a_second_election(void) {
+    world_begin(world.seed, 3, 3);
+    world.has_restart_rule = true;
+    lead(A);
+    await("equal replicas", is_equal);
+    crash(C);
+    publish(1);
+    (void)restart_drop_block(&world.hosts[B], 1);
+    world.drops_appends = true;
+    for (unsigned server = A; server <= C; server++)
+        start(server);
+    await("heartbeats", is_leader_known);
+    host_expect(&world.hosts[A], "resign", consensus_resign(world.hosts[A].engine));
+    world.drops_appends = false;
+    publish(1);
+    await("equal replicas", is_equal);
+}
+
+/* The write that B has dropped was never acknowledged, and A does not come back. */
+static void two_of_three_after_a_dropped_block(void) {
+    enum { TICK_MS = 100 };
+    world_begin(world.seed, 3, 3);
+    world.has_restart_rule = true;
+    publish(1);
+    await("equal replicas", is_equal);
+    (void)restart_drop_block(&world.hosts[B], 0);
+    start(B);
+    start(C);
+    pass(DROPPED_BLOCK_WAIT_MS / TICK_MS * TICK);
+    publish(1);
+}
+
 const ConsensusScenario consensus_scenarios[] = {
     {"members change, and a leader that restarts knows neither change", two_majorities},
     {"a quiet group loses its leader for a moment", quiet_without_a_leader},
@@ -311,5 +349,7 @@ const ConsensusScenario consensus_scenarios[] = {
     {"a follower is far behind", a_late_follower},
     {"the leader is known to be dead", a_known_death},
     {"the note that made entries void is lost", a_lost_note},
+    {"a second election comes before a replica has caught up", a_second_election},
+    {"two of three return, one without its last block", two_of_three_after_a_dropped_block},
 };
 const size_t consensus_scenario_count = sizeof consensus_scenarios / sizeof consensus_scenarios[0];

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "consensus_restart.h"
 #include "consensus_world.h"
 
 enum {
@@ -14,6 +15,8 @@ enum {
 
 /* What the seed does at random. */
 static struct {
+    unsigned voters;
+    uint64_t failed, failed_term; /* the replica that has lost entries last; the next term then */
     bool changes_members, forgets, is_calm;
     bool is_wanted[SERVERS_MAX];
     uint64_t cut_ends;
@@ -143,7 +146,7 @@ static void move_replicas(void) {
 
 static void want_others(void) {
     memset(plan.is_wanted, 0, sizeof plan.is_wanted);
-    for (unsigned n = 0; n < VOTERS;) {
+    for (unsigned n = 0; n < plan.voters;) {
         unsigned i = chance(world.server_count);
         n += !plan.is_wanted[i];
         plan.is_wanted[i] = true;
@@ -174,6 +177,17 @@ static void forget_one(void) {
         world_remove_replica(host);
 }
 
+/* The last victim counts as failed until it has applied an entry from after its loss. */
+static void drop_block(void) {
+    const ConsensusHost *failed = plan.failed ? world_host_of(plan.failed) : NULL;
+    ConsensusHost *host = &world.hosts[chance(world.server_count)];
+    if (!host->replica || !world_leader() || (failed && failed->state.term < plan.failed_term))
+        return;
+    plan.failed = host->replica;
+    plan.failed_term = world.leaders.len;
+    (void)restart_drop_block(host, 1 + chance(30));
+}
+
 static void cut_links(void) {
     memset(world.is_cut, 0, sizeof world.is_cut);
     plan.cut_ends = world.now + 40 + chance(160);
@@ -191,6 +205,8 @@ static void trouble(void) {
         crash_one();
     if (plan.forgets && !chance(200))
         forget_one();
+    if (world.has_restart_rule && !chance(60))
+        drop_block();
     if (world.now >= plan.cut_ends)
         cut_links();
     for (unsigned i = 0; i < world.server_count; i++) {
@@ -219,6 +235,7 @@ static void trouble(void) {
 
 static void calm_down(void) {
     plan.is_calm = true;
+    world.is_patient = false;
     world.loss = world.doubling = 0;
     memset(world.is_cut, 0, sizeof world.is_cut);
     for (unsigned i = 0; i < world.server_count; i++) {
@@ -240,16 +257,18 @@ static bool is_well(void) {
             (is_member && host->state.index < leader->state.index))
             return false;
     }
-    return leader->state.member_count == VOTERS;
+    return leader->state.member_count == plan.voters;
 }
 
-static void run(uint64_t seed) {
+static void run(uint64_t seed, bool drops_blocks) {
     memset(&plan, 0, sizeof plan);
-    world_begin(seed, VOTERS + (seed % 4 > 1 ? 2 : 0), VOTERS);
-    plan.changes_members = world.server_count > VOTERS;
-    plan.forgets = seed % 4 == 3;
+    plan.voters = drops_blocks && seed % 8 > 5 ? SERVERS_MAX : VOTERS;
+    world_begin(seed, VOTERS + (seed % 4 > 1 ? 2 : 0), plan.voters);
+    plan.changes_members = world.server_count > plan.voters;
+    plan.forgets = seed % 4 == 3 && !drops_blocks;
+    world.has_restart_rule = world.is_patient = drops_blocks;
     world.is_lazy = seed % 3 == 0;
-    for (unsigned i = 0; i < VOTERS; i++)
+    for (unsigned i = 0; i < plan.voters; i++)
         plan.is_wanted[i] = true;
     world.loss = 5;
     if (seed % 2) {
@@ -283,7 +302,14 @@ static bool judge(char *out_problem, size_t problem_size) {
 
 bool consensus_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size) {
     world.is_telling = is_telling;
-    run(seed);
+    run(seed, false);
+    return judge(out_problem, problem_size);
+}
+
+bool consensus_restart_seed(uint64_t seed, bool is_telling, char *out_problem,
+                            size_t problem_size) {
+    world.is_telling = is_telling;
+    run(seed, true);
     return judge(out_problem, problem_size);
 }
 

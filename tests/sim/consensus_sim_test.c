@@ -44,11 +44,18 @@ static const char *const names[CARELESSNESSES] = {
     [RETURN_AS_THE_SAME] = "come back under the same id with less",
     [PUBLISH_WHILE_GIVING_AWAY] = "publish while the lead is given away",
     [SLEEP_ON] = "wake a quiet group for entries only",
+    [IGNORE_DROPPED_BLOCK] = "wait for no absent voter after a dropped block",
+    [CAUGHT_UP_AT_A_HEARTBEAT] = "vote freely as soon as a leader is heard",
 };
 
 static void replicas_have_what_was_acknowledged(void **state) {
     (void)state;
     seeds_check(consensus_seed);
+}
+
+static void a_replica_that_drops_its_last_block_loses_nothing(void **state) {
+    (void)state;
+    seeds_check(consensus_restart_seed);
 }
 
 static void a_read_index_that_arrives_twice_confirms_no_stale_read(void **state) {
@@ -91,7 +98,8 @@ static int be_careless(Careless how) {
     for (uint64_t seed = 1; seed <= CARELESS_SEEDS; seed++) {
         const struct itimerval cpu = {.it_value.tv_sec = SEED_SECONDS_MAX};
         (void)setitimer(ITIMER_PROF, &cpu, NULL);
-        if (!consensus_seed(seed, false, problem, sizeof problem)) {
+        if (!(how == IGNORE_DROPPED_BLOCK ? consensus_restart_seed
+                                          : consensus_seed)(seed, false, problem, sizeof problem)) {
             print_message("%-55s seed %llu: %s\n", names[how], (unsigned long long)seed, problem);
             return CAUGHT;
         }
@@ -134,13 +142,14 @@ static void carelessness_is_noticed(void **state) {
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replicas_have_what_was_acknowledged),
+        cmocka_unit_test(a_replica_that_drops_its_last_block_loses_nothing),
         cmocka_unit_test(a_read_index_that_arrives_twice_confirms_no_stale_read),
         cmocka_unit_test(objections_are_answered),
         cmocka_unit_test(carelessness_is_noticed),
     };
     seeds_read(argc, argv, SEEDS);
     if (argc > 1) /* only seeds */
-        return cmocka_run_group_tests_name("seeds", (const struct CMUnitTest[]){tests[0]}, NULL,
-                                           NULL);
+        return cmocka_run_group_tests_name(
+            "seeds", ((const struct CMUnitTest[]){tests[0], tests[1]}), NULL, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

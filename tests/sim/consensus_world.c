@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "consensus_restart.h"
 
 enum { STEPS_PER_TICK = 4, PERCENT = 100 };
 
@@ -82,11 +83,15 @@ static void free_packet(Packet *packet) {
     mem_free(packet);
 }
 
+void world_drop_packets(void) {
+    while (world.packets.len)
+        free_packet(vec_pop(&world.packets));
+}
+
 void world_end(void) {
     for (unsigned i = 0; i < world.server_count; i++)
         host_done(&world.hosts[i]);
-    for (size_t i = 0; i < world.packets.len; i++)
-        free_packet(world.packets.at[i]);
+    world_drop_packets();
     vec_done(&world.packets);
     vec_done(&world.truths);
     vec_done(&world.leaders);
@@ -172,7 +177,7 @@ static Packet *packet_of(ConsensusHost *host, const ConsensusMessage *message) {
 
 void world_send(ConsensusHost *host, const ConsensusMessage *message) {
     unsigned copies = 1 + (chance(PERCENT) < world.doubling);
-    if (chance(PERCENT) < world.loss)
+    if (chance(PERCENT) < world.loss || (world.drops_appends && message->type == CONSENSUS_APPEND))
         return;
     for (unsigned i = 0; i < copies; i++) {
         Packet *packet = packet_of(host, message);
@@ -262,8 +267,10 @@ void world_step(void) {
         ConsensusHost *host = &world.hosts[i];
         if (!host->is_up || host->paused_until > world.now)
             continue;
-        if ((world.now + i) % STEPS_PER_TICK == 0 && !host->is_asleep && !world.is_still)
+        if ((world.now + i) % STEPS_PER_TICK == 0 && !host->is_asleep && !world.is_still) {
+            restart_on_tick(host);
             host_expect(host, "tick", consensus_tick(host->engine));
+        }
         host_turn(host);
     }
 }

@@ -40,8 +40,11 @@ typedef struct ConsensusWorld {
     VEC(Truth) truths;     /* from FOUNDING_INDEX + 1 on */
     VEC(uint64_t) leaders; /* by term: replica */
     VEC(Term) terms;
-    bool is_lazy;  /* quiet groups are not ticked */
-    bool is_still; /* nothing is */
+    bool is_lazy;          /* quiet groups are not ticked */
+    bool is_still;         /* nothing is */
+    bool has_restart_rule; /* consensus_restart.h */
+    bool is_patient;       /* a replica that has dropped a block waits without a time limit */
+    bool drops_appends;
     uint64_t contents, requests;
     uint64_t acknowledged; /* index of the newest entry that a client knows to be stored */
     uint64_t reads, changes, fills, cuts, copies; /* how often */
@@ -77,6 +80,7 @@ void world_lull(void);
 /* Time passes: packets arrive, servers that are up have a turn and tick. */
 void world_step(void);
 void world_cut(unsigned from, unsigned to, bool is_cut);
+void world_drop_packets(void);
 
 /* Told by hosts. */
 void world_send(ConsensusHost *host, const ConsensusMessage *message);

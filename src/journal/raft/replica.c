@@ -22,7 +22,9 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     replica->applied_term = state->index_term;
     replica->entries_from = state->index + 1;
     replica->log_last = state->index;
-    replica->fills.has_diverged = state->commit == NEVER_REACHED_DIVERGED;
+    witness_count_restarting(journal->store->witness, 1);
+    if (state->commit == NEVER_REACHED_DIVERGED)
+        replica_set_state(replica, STATE_DIVERGED);
     replica->fills.blind_voters = witness_blind_voters(journal->store->witness);
     for (size_t i = 0; i < state->member_count; i++) {
         bool is_learner;
@@ -112,6 +114,8 @@ void replica_leave(JournalGroup *group) {
     replica_forget_messages(replica, false);
     replica_pace_end(replica);
     replica_quiet_done(replica);
+    if (replica_is_restarting(replica))
+        witness_count_restarting(journal->store->witness, -1);
     replica->is_gone = true;
     group->replica = NULL;
     list_push_back(&journal->replicas_gone, &replica->link);
@@ -207,7 +211,9 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSet
              witness_is_catalog_damaged(journal->store->witness))
         replica_begin_damaged(replica,
                               "the store has forgotten something: it may have had this replica");
-    Status status = replica->is_damaged ? OK : replica_open(replica);
+    else if (!setup->is_repeat)
+        replica_set_state(replica, STATE_NORMAL);
+    Status status = replica_is_damaged(replica) ? OK : replica_open(replica);
     if (status != OK) {
         replica_leave(group);
         group->index_last = group->index_applied = index_before;
@@ -270,7 +276,7 @@ size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size
 /* NULL: it is not open, or damaged. */
 static Replica *ready_replica(const JournalGroup *group) {
     Replica *replica = group->replica;
-    if (!replica || !replica->engine || replica->is_damaged || replica->has_failed ||
+    if (!replica || !replica->engine || replica_is_damaged(replica) || replica->has_failed ||
         !replica_propose(replica))
         return NULL;
     replica_schedule(replica);
@@ -349,7 +355,7 @@ static bool read_entries(Replica *replica, const ConsensusMessage *message, Slic
 /* The survivors of a rescue are stopped, and still give the seed the messages that it lacks. */
 static bool replica_accepts(const Replica *replica, const ConsensusMessage *message) {
     const GroupOps *ops = replica->group->ops;
-    return (!replica->is_stopped &&
+    return (!replica_is_stopped(replica) &&
             (!ops->accepts || ops->accepts(replica->group, message->from))) ||
            (int)message->type == MESSAGE_TELL;
 }
@@ -364,7 +370,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
         return;
     replica_greet_back(replica, message);
     replica_note_contact(replica, message);
-    if (!replica_quiet_on_receive(replica, message) || !recent_start_on_receive(replica, message) ||
+    if (!replica_quiet_on_receive(replica, message) ||
+        !replica_restart_on_receive(replica, message) ||
         (message->type == CONSENSUS_APPEND && replica_is_swamped(replica)))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {

@@ -163,8 +163,9 @@ bool replica_is_in_steps(const Replica *replica) {
 static bool may_apply(const Replica *replica) {
     if (replica->group->is_retired)
         return !replica->group->fill_index && !replica->unreadable;
-    return replica->is_in_steps || (!replica->is_damaged && (!replica->fills.receiver ||
-                                                             !replica_is_being_filled(replica)));
+    return replica->is_in_steps ||
+           (!replica_is_damaged(replica) &&
+            (!replica->fills.receiver || !replica_is_being_filled(replica)));
 }
 
 /* Lets the group prefetch what the entries up to `to` will need, if they are in memory. When a

@@ -41,7 +41,7 @@ static bool is_of_majority(const Replica *replica, const Digest *digest) {
 }
 
 static bool is_comparable(const Replica *replica) {
-    return !replica->is_damaged && !replica->fills.receiver;
+    return !replica_is_damaged(replica) && !replica->fills.receiver;
 }
 
 static void compare(Replica *replica, const Digest *other) {

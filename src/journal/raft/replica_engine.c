@@ -25,7 +25,7 @@ static void lose_lead(Replica *replica) {
 /* After each call of the engine. The group may be gone then. */
 void replica_look(Replica *replica) {
     ConsensusView view = {0};
-    if (replica->engine && !replica->is_damaged)
+    if (replica->engine && !replica_is_damaged(replica))
         consensus_view(replica->engine, &view);
     bool is_leading = view.role == CONSENSUS_LEADER;
     if (replica->is_leading && (!is_leading || view.term != replica->term)) {
@@ -46,10 +46,7 @@ void replica_look(Replica *replica) {
         replica->group->ops->leader(replica->group);
 }
 
-void replica_damage(Replica *replica, const char *why) {
-    if (replica->is_damaged)
-        return;
-    replica->is_damaged = true;
+static void await_repair(Replica *replica, const char *why) {
     if (replica->quiet.is_queued)
         replica_wake(replica);
     replica_fill_cancel(replica);
@@ -62,9 +59,21 @@ void replica_damage(Replica *replica, const char *why) {
     replica_look(replica);
 }
 
+void replica_damage(Replica *replica, const char *why) {
+    if (replica_is_damaged(replica))
+        return;
+    replica_set_state(replica, STATE_CORRUPT);
+    await_repair(replica, why);
+}
+
 void replica_forgot(Replica *replica, const char *why) {
-    replica->has_forgotten = true;
-    replica_damage(replica, why);
+    const bool was_damaged = replica_is_damaged(replica);
+    if (replica->state == STATE_DIVERGED)
+        return;
+    replica_set_state(replica,
+                      replica_is_stopped(replica) ? STATE_STOPPED_INCOMPLETE : STATE_INCOMPLETE);
+    if (!was_damaged)
+        await_repair(replica, why);
 }
 
 /* True: it went well. */
@@ -73,7 +82,7 @@ bool replica_called(Replica *replica, Status status) {
         replica_forgot(replica, consensus_why(replica->engine));
     else
         replica_look(replica);
-    return status == OK && !replica->is_gone && !replica->is_damaged;
+    return status == OK && !replica->is_gone && !replica_is_damaged(replica);
 }
 
 /* --- what the engine asks --- */
@@ -174,7 +183,7 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
         sent.hint = replica->committed;
     if (sent.type == CONSENSUS_APPEND_REPLY)
         sent.is_forced = replica_has_readers(replica);
-    recent_start_on_send(replica, &sent);
+    replica_restart_on_send(replica, &sent);
     replica_send(replica, &sent);
 }
 
@@ -383,7 +392,7 @@ void replica_forget(Replica *replica, LogPosition floor) {
 }
 
 static bool can_go_on(const Replica *replica) {
-    return !replica->is_gone && !replica->is_damaged && !replica->has_failed;
+    return !replica->is_gone && !replica_is_damaged(replica) && !replica->has_failed;
 }
 
 /* Stands for election, as if a leader had transferred its lead. An only member does so before the
@@ -442,25 +451,24 @@ static void tick(Replica *replica) {
         (void)replica_called(replica, consensus_tick(replica->engine));
 }
 
+/* By the committed members, or by those of its last entry. */
 static bool is_only_voter(const Replica *replica) {
     MemberList members = {0};
+    ConsensusView view;
     size_t others = 0;
     replica_last_members(replica, &members);
     for (size_t i = 0; i < members.len; i++)
         others += !members.at[i].is_learner && members.at[i].replica != replica->id;
     vec_done(&members);
-    return others == 0;
+    consensus_view(replica->engine, &view);
+    return others == 0 || view.has_one_voter;
 }
 
 /* After a start a replica takes no votes until the peers have said whether its store has forgotten
  * something. An only voter needs none, so it must not stand meanwhile. */
 static bool awaits_witnesses(Replica *replica) {
-    if (replica->leader)
-        return false;
-    if (witness_is_waiting(replica->journal->store->witness))
-        return is_only_voter(replica);
-    witness_check(replica->journal); /* second: whoever ends the wait has set the damage before */
-    return false;
+    return !replica->leader && !replica_check_recovery(replica) && can_go_on(replica) &&
+           is_only_voter(replica);
 }
 
 static void run_engine(Replica *replica) {
@@ -517,8 +525,10 @@ uint64_t replicas_run(Journal *journal) {
         run_engine(replica);
         if (!replica->is_gone)
             applied += replica_apply(replica, JOURNAL_ENTRIES_PER_TURN - applied);
-        if (!replica->is_gone)
+        if (!replica->is_gone) {
+            replica_check_catch_up(replica);
             answer_reads(replica);
+        }
         replica_fill_wake(replica);
     }
     journal_check_pauses(journal); /* a paused replica drains here, not when the log answers */

@@ -43,9 +43,7 @@ static void dispatch(Replica *replica, const ConsensusMessage *message, const Re
 bool replica_fill_on_message(Replica *replica, const ConsensusMessage *message, Slice records) {
     ConsensusMessageType type = message->type;
     Record record;
-    bool is_waiting = witness_is_waiting(replica->journal->store->witness);
-    witness_check(replica->journal); /* second: whoever ends the wait has set the damage before */
-    if (is_waiting && (int)type != MESSAGE_WITNESS)
+    if (!replica_check_recovery(replica) && (int)type != MESSAGE_WITNESS)
         return true;
     if ((int)type >= MESSAGE_FILL_ASK) {
         if (records.len == 0 || parse_one(replica, records, &record))
@@ -164,5 +162,5 @@ void journal_refill(JournalGroup *group, const char *why) {
 }
 
 bool journal_is_damaged(const JournalGroup *group) {
-    return group->replica && group->replica->is_damaged;
+    return group->replica && replica_is_damaged(group->replica);
 }

@@ -71,7 +71,6 @@ typedef struct ReplicaFills {
     struct FillReceiver *receiver; /* NULL: it needs no fill */
     VEC(struct FillSender *) senders;
     bool is_worthless;     /* its data: the next fill starts from nothing */
-    bool has_diverged;     /* replica_diverged */
     bool is_retaining;     /* the last checkpoint kept log for one of its followers */
     EntryChain chain;      /* of what it has applied */
     Digest digest;         /* its own newest */
@@ -154,6 +153,8 @@ ConsensusMessage witness_message(const Replica *replica, uint64_t to);
 void witness_on_message(Replica *replica, const ConsensusMessage *message);
 /* The server has started, and a peer that may remember more of it has not spoken yet. */
 bool witness_is_waiting(const Witness *witness);
+/* One more or one less of the store's replicas has yet to catch up after the start. */
+void witness_count_restarting(Witness *witness, int change);
 /* In each submit step of a journal that has replicas. */
 void witness_end_turn(Journal *journal);
 /* Marks all replicas of this worker as damaged, once, if the store has lost acknowledged blocks. */

@@ -64,7 +64,7 @@ static void on_task(Task *task);
 static void on_tick(Timer *timer);
 
 static bool needs_fill(const Replica *replica) {
-    return replica->is_damaged || replica->group->fill_index != 0;
+    return replica_is_damaged(replica) || replica->group->fill_index != 0;
 }
 
 bool replica_is_being_filled(const Replica *replica) {
@@ -80,7 +80,7 @@ bool replica_is_installing(const Replica *replica) {
 /* --- life --- */
 
 void fill_receiver_want(Replica *replica) {
-    if (replica->fills.receiver || replica->is_stopped || !replica->group->ops->take)
+    if (replica->fills.receiver || replica_is_stopped(replica) || !replica->group->ops->take)
         return;
     FillReceiver *receiver = replica->fills.receiver = mem_zalloc(sizeof *receiver);
     receiver->replica = replica;
@@ -176,7 +176,7 @@ static void ask(FillReceiver *receiver) {
             return;
         receiver->request = rand_u64(&group->home->rand) | 1;
         receiver->position = data == OK ? fill->position(group) : 0;
-        receiver->is_healing = replica->is_damaged;
+        receiver->is_healing = replica_is_damaged(replica);
     }
     bool is_offered = receiver->offer_index > group->fill_index;
     replica_send_aside(
@@ -410,7 +410,8 @@ static Status install(FillReceiver *receiver) {
         replica->durable = (ReplicaFacts){.term = receiver->term, .vote = receiver->source};
     replica->durable.commit = state.index;
     replica->noted = replica->durable;
-    replica->is_damaged = replica->has_forgotten = false;
+    if (replica_is_damaged(replica))
+        replica_set_state(replica, STATE_NORMAL);
     replica->group->fill_index = 0;
     raise_erased_position(replica);
     if (!replica->group->ops->fill) /* the catalog: a start must know the streams that it made */

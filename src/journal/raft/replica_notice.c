@@ -65,7 +65,7 @@ bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
     const Replica *replica = group->replica;
     if (!replica)
         return false;
-    if (replica->is_damaged || !is_member(replica) ||
+    if (replica_is_damaged(replica) || !is_member(replica) ||
         (replica->leader && replica->contact.commit > group->index_applied))
         return true;
     return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);

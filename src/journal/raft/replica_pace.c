@@ -121,8 +121,8 @@ static void empty_if_repeated(PacedFollower *follower, ConsensusMessage *append)
 
 /* It leads, and its engine may be called. */
 static bool is_ready(const Replica *replica) {
-    return replica->is_leading && replica->engine && !replica->is_gone && !replica->is_damaged &&
-           !replica->has_failed;
+    return replica->is_leading && replica->engine && !replica->is_gone &&
+           !replica_is_damaged(replica) && !replica->has_failed;
 }
 
 bool replica_pace_append(Replica *replica, ConsensusMessage *append) {

@@ -20,6 +20,7 @@
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
  * replica_renew.c    one that is stopped, replaced, or goes on without a quorum
+ * replica_restart.c  its states, and its votes after a restart
  * replica_log.c      its lines in the server's log
  * replica_lost.c     an only replica goes on behind damage in its log
  * replica_start.c    what checkpoints and the log say of it */
@@ -27,8 +28,8 @@
 
 #include "base/log.h"
 #include "journal/journal_private.h"
-#include "journal/raft/recent_start.h"
 #include "journal/raft/replica.h"
+#include "journal/raft/replica_restart.h"
 #include "journal/raft/replica_tail.h"
 #include "store/format/replica_record.h"
 
@@ -143,18 +144,17 @@ typedef struct Replica {
     Link writing; /* in Journal.writing: it has entries in the open batch */
     uint64_t id;
     LogPosition created_at; /* records of the group before it are an earlier replica's */
-    bool is_stopped;        /* is_damaged too, and does not heal: journal_stop_replica */
+    ReplicaState state;     /* replica_set_state */
     bool is_forced;         /* the engine opens when what journal_force_members wrote is durable */
-    RecentStart recent_start;
+    CatchUp catch_up;
+    PreVotes prevotes;
     ReplicaQuiet quiet;
     ReplicaSlowDisk slow_disk;
     struct {
         uint64_t term, index;
     } notice; /* the last commit that a leader announced ahead of this replica */
 
-    Consensus *engine;    /* NULL: not open; see is_damaged */
-    bool is_damaged;      /* it takes part in nothing */
-    bool has_forgotten;   /* a vote or an entry, perhaps: it is damaged after each start */
+    Consensus *engine;    /* NULL: not open; see replica_is_damaged */
     bool is_gone;         /* the group has left: neither it nor the replica may be used */
     bool is_leading;      /* as the engine has said last */
     bool takes;           /* what is appended now can be proposed */
@@ -236,6 +236,20 @@ typedef struct Replica {
     uint64_t missed_ticks; /* in the queue of a start; the next tick makes up for them */
     uint64_t kept_last;    /* entries up to it are waiting for long at the next look */
 } Replica;
+
+static inline bool replica_is_restarting(const Replica *replica) {
+    return replica->state < STATE_NORMAL;
+}
+/* It takes part in nothing. */
+static inline bool replica_is_damaged(const Replica *replica) {
+    return replica->state > STATE_NORMAL;
+}
+static inline bool replica_is_stopped(const Replica *replica) {
+    return replica->state >= STATE_STOPPED;
+}
+static inline bool replica_is_incomplete(const Replica *replica) {
+    return replica->state == STATE_INCOMPLETE || replica->state == STATE_STOPPED_INCOMPLETE;
+}
 
 /* replica.c */
 /* is_noted: state was read. */
@@ -467,6 +481,8 @@ bool replica_is_full_and_behind(const Replica *replica);
 /* replica_renew.c */
 #define CREATION_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.created_at */
 void replica_stop(Replica *replica);
+/* The same with a line in the log. */
+void replica_stop_because(Replica *replica, const char *why);
 /* The stream went on without entries that this replica has committed, or may have. No index goes
  * back, so the replica stops, also after a restart, and the cluster replaces it. why: static. */
 void replica_diverged(Replica *replica, const char *why);

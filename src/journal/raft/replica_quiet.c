@@ -110,8 +110,8 @@ void replicas_look_at_servers(Journal *journal) {
 
 /* Nothing waits, and nothing needs ticks. */
 static bool is_idle(const Replica *replica) {
-    return replica->engine && !replica->is_damaged && !replica->has_failed && replica->leader &&
-           (!replica->is_leading || replica_takes(replica)) &&
+    return replica->engine && !replica_is_damaged(replica) && !replica->has_failed &&
+           replica->leader && (!replica->is_leading || replica_takes(replica)) &&
            replica->group->index_applied == replica_tail_last(&replica->tail) &&
            replica->written == replica->returned && list_is_empty(&replica->reads) &&
            replica->filling.len == 0 && !replica->fills.receiver && has_epochs(replica->journal);
@@ -312,7 +312,7 @@ bool replica_is_at_rest(const Replica *replica) {
 bool replica_quiet_on_tick(Replica *replica) {
     if (replica->quiet.is_quiet)
         return false;
-    recent_start_on_tick(replica);
+    replica_restart_on_tick(replica);
     return replica->is_leading ? tick_leader(replica) : tick_follower(replica);
 }
 

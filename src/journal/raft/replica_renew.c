@@ -9,21 +9,21 @@ ReplicaDamage journal_damage(const JournalGroup *group) {
     const Replica *replica = group->replica;
     if (!journal_is_damaged(group))
         return REPLICA_WHOLE;
-    if (replica->fills.has_diverged)
+    if (replica->state == STATE_DIVERGED)
         return REPLICA_DIVERGED;
     if (replica->fills.is_worthless)
         return REPLICA_DATA_DAMAGED;
-    return replica->is_stopped && !replica->has_forgotten ? REPLICA_WHOLE : REPLICA_LOG_DAMAGED;
+    return replica->state == STATE_STOPPED ? REPLICA_WHOLE : REPLICA_LOG_DAMAGED;
 }
 
 void replica_diverged(Replica *replica, const char *why) {
-    replica->fills.has_diverged = true;
+    replica_set_state(replica, STATE_DIVERGED);
     replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOTE,
                                                .term = replica->noted.term,
                                                .vote = replica->noted.vote,
                                                .commit = NEVER_REACHED_DIVERGED});
     replica_wake(replica);
-    journal_stop_replica(replica->group, why);
+    replica_stop_because(replica, why);
 }
 
 bool replica_doubts_leader(const Replica *replica) {
@@ -52,28 +52,32 @@ void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t
                           void *cookie) {
     LIST_FOR_EACH(link, &journal->ticks.awake) {
         const Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
-        if (replica->is_damaged && !replica->is_gone)
+        if (replica_is_damaged(replica) && !replica->is_gone)
             visit(cookie, replica->group->id);
     }
 }
 
 void journal_stop_replica(JournalGroup *group, const char *why) {
-    Replica *replica = group->replica;
-    if (!replica || replica->is_stopped)
-        return;
+    if (group->replica && !replica_is_stopped(group->replica))
+        replica_stop_because(group->replica, why);
+}
+
+void replica_stop_because(Replica *replica, const char *why) {
     replica_log(replica, replica_damage_level(replica, LOG_WARN), "replica stopped", "why=\"%s\"",
                 why);
     replica_stop(replica);
 }
 
 void replica_stop(Replica *replica) {
-    replica->is_stopped = replica->is_damaged = true;
+    if (!replica_is_stopped(replica))
+        replica_set_state(replica, replica_is_incomplete(replica) ? STATE_STOPPED_INCOMPLETE
+                                                                  : STATE_STOPPED);
     replica_fill_cancel(replica);
     replica_look(replica);
 }
 
 bool journal_is_stopped(const JournalGroup *group) {
-    return group->replica && group->replica->is_stopped;
+    return group->replica && replica_is_stopped(group->replica);
 }
 
 LastEntry journal_last_entry(const JournalGroup *group) {
@@ -199,9 +203,9 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
     replica_forget_messages(replica, false);
     vec_clear(&replica->syncs);
     replica->proposed = 0;
-    replica->is_stopped = replica->is_damaged = replica->has_forgotten = false;
-    replica->fills.is_worthless = replica->fills.has_diverged = false;
+    replica->fills.is_worthless = false;
     replica->is_forced = true;
+    replica_set_state(replica, STATE_NORMAL);
     if (group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, false);
 

@@ -19,10 +19,10 @@ static void remember(ReplicaFacts *facts, const ReplicaNote *note) {
 }
 
 static void replay_vote(Replica *replica, const ReplicaNote *note) {
-    if (note->term > replica->durable.term) /* a rescue goes on from it */
-        replica->fills.has_diverged = false;
+    if (replica->state == STATE_DIVERGED && note->term > replica->durable.term)
+        replica_set_state(replica, STATE_RECOVERING); /* a rescue has continued from it */
     if (note->term >= replica->durable.term && note->commit == NEVER_REACHED_DIVERGED)
-        replica->fills.has_diverged = true;
+        replica_set_state(replica, STATE_DIVERGED);
     else if (note->commit != NEVER_REACHED_DIVERGED)
         remember(&replica->durable, note);
     replica->noted = replica->durable;
@@ -198,8 +198,8 @@ void replicas_check(Journal *journal, bool has_damage) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         replica->fills.is_worthless |= replica->durable.commit == NEVER_REACHED_WORTHLESS;
         replica_settle_lost(replica);
-        if (replica->fills.has_diverged)
-            journal_stop_replica(replica->group, MAJORITY_LACKS_ENTRIES);
+        if (replica->state == STATE_DIVERGED)
+            replica_stop_because(replica, MAJORITY_LACKS_ENTRIES);
         if (has_damage)
             replica_begin_damaged(replica, witness_why_damaged(journal->store->witness));
         else if (!replica_tail_is_whole(&replica->tail, replica->durable.commit))
@@ -211,7 +211,6 @@ void replicas_check(Journal *journal, bool has_damage) {
             replica_forgot(replica, "its index file is lost");
         }
         replica->recovered = replica_tail_last(&replica->tail);
-        recent_start_begin(replica);
         list_old(replica);
         vec_done(&replica->old);
     }
@@ -220,9 +219,9 @@ void replicas_check(Journal *journal, bool has_damage) {
 /* --- checkpoints --- */
 
 static uint64_t saved_commit(const Replica *replica, uint64_t index) {
-    if (replica->fills.has_diverged)
+    if (replica->state == STATE_DIVERGED)
         return NEVER_REACHED_DIVERGED;
-    if (!replica->has_forgotten)
+    if (!replica_is_incomplete(replica))
         return index;
     return replica->fills.is_worthless ? NEVER_REACHED_WORTHLESS : NEVER_REACHED;
 }

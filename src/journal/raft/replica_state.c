@@ -114,7 +114,8 @@ static void write_parts(Replica *replica, Slice bytes) {
 }
 
 void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes) {
-    uint64_t commit = replica->has_forgotten ? NEVER_REACHED : replica->group->index_applied;
+    uint64_t commit =
+        replica_is_incomplete(replica) ? NEVER_REACHED : replica->group->index_applied;
     if (bytes.ptr)
         write_parts(replica, bytes);
     replica->state_index = replica->group->index_applied;

@@ -91,7 +91,7 @@ bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status
 
     if (!replica)
         return false;
-    if (replica->engine && !replica->is_damaged)
+    if (replica->engine && !replica_is_damaged(replica))
         consensus_view(replica->engine, &view);
     uint64_t last = replica_tail_last(&replica->tail), told = replica->contact.commit;
     *out_status = (ReplicaStatus){
@@ -106,7 +106,7 @@ bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status
         .committed = replica->committed,
         .applied = group->index_applied,
         .lag = told > group->index_applied ? told - group->index_applied : 0,
-        .is_damaged = replica->is_damaged,
+        .is_damaged = replica_is_damaged(replica),
         .had_leader = replica->leader != 0 || replica->applied_term > CONSENSUS_FOUNDING_TERM,
         .keeps_up = keeps_up(replica),
     };

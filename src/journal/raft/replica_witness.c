@@ -9,10 +9,12 @@
  * MESSAGE_WITNESS precedes votes and the other messages of a turn.
  *   of the sender:    request: its run, random for each start | commit: the block that it started
  *                     with, or 0 when a peer has shown it a loss | index: its last block |
- *                     is_forced: it had forgotten and has recovered
+ *                     is_forced: it had forgotten and has recovered | term: 1 while it waits
+ *                     for its peers
  *   of the receiver:  asker, hint: run and last block, as the sender remembers them | is_rejected:
  *                     the sender has not heard from it yet, and wants an answer | commit_term: 1 if
- *                     the sender has voted without hearing from it */
+ *                     the sender has voted without hearing from it | index_term: 1 if it has
+ *                     given up a dropped block without it */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/raft/witness_private.h"
@@ -20,12 +22,10 @@
 enum {
     SAVE_MS = 1000,
     ASK_MS = 50, /* after a start the server asks its peers so often */
-    /* It waits so long for a peer that is down, which may be starting too; for one that is away
-     * although no dial has failed, as that one may dial in; and, from the end of the handshakes,
-     * for one that has a link and does not answer. */
+    /* It waits so long for a peer that is down, which may be starting too. PEER_WAIT_MS is for one
+     * that is away although no dial has failed, as that one may dial in; and, from the end of the
+     * handshakes, for one that has a link and does not answer. */
     DOWN_WAIT_MS = 1000,
-    AWAY_WAIT_MS = 5000,
-    SILENT_WAIT_MS = 3000,
     /* Handshakes that never end hold it up no longer. */
     CONNECTING_WAIT_MS = 15000,
 };
@@ -55,8 +55,13 @@ static KnownPeer known_of(Witness *witness, uint64_t replica) {
     return peer;
 }
 
-bool witness_has_heard(Witness *witness, uint64_t replica) {
-    return known_of(witness, replica).is_heard;
+static PeerContact contact_of(const Replica *replica, const KnownPeer *peer) {
+    return replica_is_away(replica, peer->last.server << 32) ? PEER_UNHEARD : peer->contact;
+}
+
+PeerContact witness_contact(const Replica *replica, uint64_t member) {
+    const KnownPeer peer = known_of(replica->journal->store->witness, member);
+    return contact_of(replica, &peer);
 }
 
 Replica *witness_catalog(const Witness *witness) {
@@ -73,6 +78,8 @@ void witness_start(JournalStore *store, bool has_damage) {
     Witness *witness = store->witness;
     witness->start_block = log_last_block(store->log);
     witness->is_loss_known = has_damage;
+    if (store->report->torn_bytes && witness_catalog(witness))
+        atomic_count_set(&witness->has_dropped_block, true);
     if (store->journals[0].wire)
         witness_begin_run(witness);
     atomic_count_set(&witness->has_forgotten, has_damage);
@@ -99,6 +106,39 @@ void witness_check(Journal *journal) {
     (void)journal_want_checkpoint(journal); /* it also wakes the first worker for save_loss */
 }
 
+/* --- a dropped block: an unfinished write, or an acknowledged one that became corrupt --- */
+
+bool witness_has_dropped_block(const Witness *witness) {
+    return atomic_count_observe(&witness->has_dropped_block);
+}
+
+void witness_count_restarting(Witness *witness, int change) {
+    (void)atomic_count_add(&witness->restarting, (uint64_t)(int64_t)change);
+}
+
+void witness_give_up_block(const Replica *replica) {
+    Witness *witness = replica->journal->store->witness;
+    lock_take(&witness->lock);
+    for (size_t i = 0; i < witness->peers.len; i++)
+        if (contact_of(replica, &witness->peers.at[i]) != PEER_READY)
+            witness->peers.at[i].warning_ms = DROPPED_BLOCK_WAIT_MS;
+    atomic_count_publish(&witness->has_dropped_block, false);
+    lock_give(&witness->lock);
+}
+
+/* A warning lasts a while, as the peer may restart before its replicas have met their leaders. */
+static void tick_dropped_block(Witness *witness, const Replica *catalog) {
+    if (atomic_count_get(&witness->restarting) == 0)
+        atomic_count_publish(&witness->has_dropped_block, false);
+    lock_take(&witness->lock);
+    for (size_t i = 0; i < witness->peers.len; i++) {
+        KnownPeer *peer = &witness->peers.at[i];
+        if (peer->warning_ms && contact_of(catalog, peer) == PEER_READY)
+            peer->warning_ms -= SAVE_MS;
+    }
+    lock_give(&witness->lock);
+}
+
 /* --- messages --- */
 
 static bool has_recovered(const Witness *witness) {
@@ -116,11 +156,13 @@ ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
         .request = witness->run,
         .commit = atomic_count_observe(&witness->is_accused) ? 0 : witness->start_block,
         .commit_term = peer.was_missed,
+        .term = witness_is_waiting(witness),
+        .index_term = peer.warning_ms != 0,
         .index = log_last_block(store->log),
         .is_forced = has_recovered(witness),
         .asker = peer.last.run,
         .hint = peer.last.block,
-        .is_rejected = !peer.is_heard};
+        .is_rejected = peer.contact == PEER_UNHEARD};
 }
 
 uint64_t witness_blind_voters(const Witness *witness) {
@@ -134,8 +176,9 @@ static void follow_run(Witness *witness, KnownPeer *peer, const ConsensusMessage
     PeerBlock *last = &peer->last;
     bool is_new_run = last->run != message->request;
     bool has_lost = is_new_run && message->commit < last->block;
+    bool is_blind = (has_lost && message->commit_term) || message->index_term;
 
-    if (has_lost && message->commit_term && peer->blind_run != message->request) {
+    if (is_blind && peer->blind_run != message->request) {
         peer->blind_run = message->request;
         (void)atomic_count_add(&witness->blind_voters, 1);
     }
@@ -153,20 +196,20 @@ static bool remember(Journal *journal, const ConsensusMessage *message) {
     lock_take(&witness->lock);
     KnownPeer *peer = witness_peer(witness, message->from >> 32);
     const KnownPeer before = *peer;
+    const bool is_first = before.contact == PEER_UNHEARD;
     follow_run(witness, peer, message);
-    if (!peer->is_heard && peer->last.heard_in && witness->previous_run)
+    if (is_first && peer->last.heard_in && witness->previous_run)
         peer->was_missed |= peer->last.heard_in != witness->previous_run;
-    peer->is_heard = true;
+    peer->contact = message->term ? PEER_RECOVERING : PEER_READY;
     peer->has_answered |= !message->is_rejected;
     peer->last.heard_in = witness->run;
-    if (!before.is_heard || peer->last.run != before.last.run ||
-        peer->last.block != before.last.block) {
+    if (is_first || peer->last.run != before.last.run || peer->last.block != before.last.block) {
         peer->last.version++;
         witness->is_unsaved = true;
         witness_log_soon(journal, &peer->last);
     }
     lock_give(&witness->lock);
-    return !before.is_heard;
+    return is_first;
 }
 
 /* The last block that the store has of an earlier run. A run that the file lacks ended before the
@@ -214,15 +257,18 @@ static bool must_wait(Witness *witness, unsigned away, unsigned silent) {
         witness->connected_ms = 0;
         return true;
     }
-    return (silent && witness->connected_ms < SILENT_WAIT_MS) ||
-           (away && witness->waited_ms < (away <= down ? DOWN_WAIT_MS : AWAY_WAIT_MS));
+    return (silent && witness->connected_ms < PEER_WAIT_MS) ||
+           (away && witness->waited_ms < (away <= down ? DOWN_WAIT_MS : PEER_WAIT_MS));
 }
 
-static void end_wait(Witness *witness) {
+static void end_wait(Witness *witness, unsigned unheard) {
     bool votes = !atomic_count_observe(&witness->has_forgotten);
+    if (votes && unheard)
+        LOG_INFO("start continues without an answer from all peers", "missing=%u waited_ms=%u",
+                 unheard, witness->waited_ms);
     lock_take(&witness->lock);
     for (size_t i = 0; i < witness->peers.len; i++)
-        witness->peers.at[i].was_missed |= votes && !witness->peers.at[i].is_heard;
+        witness->peers.at[i].was_missed |= votes && witness->peers.at[i].contact == PEER_UNHEARD;
     lock_give(&witness->lock);
     atomic_count_publish(&witness->is_waiting, false);
 }
@@ -242,7 +288,7 @@ static void ask_peers(Witness *witness, Replica *catalog) {
     vec_done(&members);
     if (!unheard || witness->waited_ms >= CONNECTING_WAIT_MS ||
         !must_wait(witness, away, unheard - away))
-        end_wait(witness);
+        end_wait(witness, unheard);
     witness->waited_ms += ASK_MS;
     witness->connected_ms += ASK_MS;
 }
@@ -253,6 +299,8 @@ static void on_timer(Timer *timer) {
     Replica *catalog = witness_catalog(witness);
     if (catalog && witness_is_waiting(witness))
         ask_peers(witness, catalog);
+    else if (catalog)
+        tick_dropped_block(witness, catalog);
     if (!witness_is_waiting(witness))
         witness_save(witness, journal);
     timer_set(journal->home, timer,

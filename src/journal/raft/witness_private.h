@@ -1,4 +1,4 @@
-/* What replica_witness.c shares with witness_save.c and recent_start.c. */
+/* What replica_witness.c shares with witness_save.c and replica_restart.c. */
 #pragma once
 
 #include "io/lock.h"
@@ -7,10 +7,18 @@
 /* In the id of a run that the file may lack. */
 enum { RUN_UNSAVED = 1 };
 
+typedef enum PeerContact {
+    PEER_UNHEARD,
+    PEER_RECOVERING, /* it waits for its own peers */
+    PEER_READY,
+} PeerContact;
+
 typedef struct KnownPeer {
     PeerBlock last;
+    /* For so much more time in contact, it is told that a dropped block was given up without it. */
+    unsigned warning_ms;
     /* In this run. */
-    bool is_heard;
+    PeerContact contact;
     bool has_answered;  /* it has heard from this server too */
     bool was_missed;    /* this server has voted without its word, in this run or the last */
     uint64_t blind_run; /* its last run that counts in Witness.blind_voters */
@@ -28,6 +36,9 @@ struct Witness {
     AtomicCount has_forgotten, is_catalog_damaged, is_waiting, is_restoring;
     AtomicCount is_accused; /* a peer remembers more than the store has */
     AtomicCount blind_voters;
+    /* This start or an earlier one has, and the block is neither made up for nor given up. */
+    AtomicCount has_dropped_block;
+    AtomicCount restarting; /* replicas */
     Lock lock;
     VEC(KnownPeer) peers; /* under the lock */
     bool is_unsaved;      /* under the lock */
@@ -47,10 +58,18 @@ struct Witness {
     Status status;
 };
 
+/* In a set of servers. */
+static inline uint64_t server_bit(uint64_t server) {
+    return UINT64_C(1) << server % 64;
+}
+
 /* Under the lock. */
 KnownPeer *witness_peer(Witness *witness, uint64_t server);
-/* The server of that replica has spoken since this one started. */
-bool witness_has_heard(Witness *witness, uint64_t replica);
+/* With the server of that member; PEER_UNHEARD also while it is away. */
+PeerContact witness_contact(const Replica *replica, uint64_t member);
+bool witness_has_dropped_block(const Witness *witness);
+/* The replica has waited in vain. No other one waits any longer, and absent peers are warned. */
+void witness_give_up_block(const Replica *replica);
 /* NULL: the server is no member of a cluster. */
 Replica *witness_catalog(const Witness *witness);
 

@@ -36,6 +36,10 @@ bool witness_find_copy(Witness *witness) {
     if (!witness_catalog(witness) || witness_file_read(dir, &file) != OK)
         return false;
     take_peers(witness, &file.peers);
+    for (size_t i = 0; i < witness->peers.len; i++)
+        if (file.peers_to_warn & server_bit(witness->peers.at[i].last.server))
+            witness->peers.at[i].warning_ms = DROPPED_BLOCK_WAIT_MS;
+    atomic_count_set(&witness->has_dropped_block, file.has_dropped_block);
     for (size_t i = file.runs.len >= RUNS_MAX; i < file.runs.len; i++)
         vec_push(&witness->runs, file.runs.at[i]);
     witness->previous_run = file.runs.len ? file.runs.at[file.runs.len - 1].id : 0;
@@ -104,6 +108,11 @@ static bool prepare_file(Witness *witness) {
     /* Without syncs, each server would accuse the others after a power cut of all. */
     for (size_t i = 0; witness->store->syncs_always && i < witness->peers.len; i++)
         vec_push(&file->peers, witness->peers.at[i].last);
+    file->has_dropped_block = witness_has_dropped_block(witness);
+    file->peers_to_warn = 0;
+    for (size_t i = 0; i < witness->peers.len; i++)
+        if (witness->peers.at[i].warning_ms)
+            file->peers_to_warn |= server_bit(witness->peers.at[i].last.server);
     lock_give(&witness->lock);
     /* A store that has recovered from a loss no longer answers for its earlier runs. */
     vec_clear(&file->runs);
@@ -114,7 +123,9 @@ static bool prepare_file(Witness *witness) {
                                                                            : witness->unsynced_boot;
     witness->has_file = true;
     return is_unsaved || file->is_copy != before.is_copy || file->runs.len != before.runs.len ||
-           file->unsynced_boot != before.unsynced_boot;
+           file->unsynced_boot != before.unsynced_boot ||
+           file->has_dropped_block != before.has_dropped_block ||
+           file->peers_to_warn != before.peers_to_warn;
 }
 
 static void write_file(OffloadJob *job) {

@@ -10,9 +10,10 @@
 #include "store/format/path.h"
 
 enum { BIRTH_UNKNOWN = 0, BIRTH_OF_COPY = 1, HEAD_BYTES = 16, FILE_BYTES_MAX = 1024 * 1024 };
-#define MAGIC    LIT("HWWITNS2")
-#define MAGIC_V1 LIT("HWWITNS1")
-#define IS_INODE ((uint64_t)1 << 63)
+#define MAGIC     LIT("HWWITNS2")
+#define MAGIC_V1  LIT("HWWITNS1")
+#define IS_INODE  ((uint64_t)1 << 63)
+#define NO_SERVER UINT64_MAX
 
 static uint64_t inode_of(DiskFile *file) {
     uint64_t inode = disk_inode(file);
@@ -56,6 +57,16 @@ static bool parse_body(Slice body, WitnessFile *file) {
     return peer_blocks_parse(body, sizeof(PeerBlock), &file->peers);
 }
 
+static void take_dropped_block(WitnessFile *file) {
+    for (size_t i = file->peers.len; i-- > 0;) {
+        if (file->peers.at[i].server != NO_SERVER)
+            continue;
+        file->has_dropped_block = file->peers.at[i].run != 0;
+        file->peers_to_warn = file->peers.at[i].block;
+        vec_remove_ordered(&file->peers, i);
+    }
+}
+
 static Status parse(Slice bytes, const char *path, WitnessFile *out_file) {
     if (bytes.len < HEAD_BYTES + sizeof(uint64_t))
         return ERR_CORRUPT;
@@ -72,6 +83,7 @@ static Status parse(Slice bytes, const char *path, WitnessFile *out_file) {
         witness_file_done(&file);
         return ERR_CORRUPT;
     }
+    take_dropped_block(&file);
     *out_file = file;
     return OK;
 }
@@ -98,6 +110,10 @@ static Status write_content(DiskFile *to, uint64_t birth, const WitnessFile *fil
         buf_append_bytes(&bytes, &file->runs.at[i], sizeof(OwnRun));
     for (size_t i = 0; i < file->peers.len; i++)
         buf_append_bytes(&bytes, &file->peers.at[i], sizeof(PeerBlock));
+    const PeerBlock dropped = {
+        .server = NO_SERVER, .run = file->has_dropped_block, .block = file->peers_to_warn};
+    if (dropped.run || dropped.block)
+        buf_append_bytes(&bytes, &dropped, sizeof dropped);
     uint64_t checksum = hash_checksum(bytes.ptr, bytes.len);
     buf_append_bytes(&bytes, &checksum, sizeof checksum);
     Status status = disk_write(to, &(struct iovec){bytes.ptr, bytes.len}, 1, 0);

@@ -12,6 +12,9 @@
  *           40 n  PeerBlock
  *      end     8  XXH3-64 of the bytes before
  *
+ * A PeerBlock of server 2^64 - 1 has WitnessFile.has_dropped_block as its run, and peers_to_warn as
+ * its block. Release 0.2 takes it for a peer that it never meets.
+ *
  * "HWWITNS1" has the birth, and then the first three fields of each PeerBlock.
  *
  * All functions block. */
@@ -43,6 +46,8 @@ typedef struct WitnessFile {
     uint64_t unsynced_boot; /* disk_boot_id while the log may have unsynced writes; else 0 */
     OwnRuns runs;           /* the oldest first */
     PeerBlocks peers;
+    bool has_dropped_block; /* at a start, and not all replicas have caught up since */
+    uint64_t peers_to_warn; /* were absent when such a block was given up: bit (server % 64) */
 } WitnessFile;
 
 /* Appends to out the peers in bytes, which take each_bytes. False: bytes are left over. */

@@ -43,6 +43,8 @@ static void peers_come_back_and_a_copy_shows(void **state) {
     vec_push(&written.peers, ((PeerBlock){2, 77, 1000, 3, 44}));
     vec_push(&written.runs, ((OwnRun){44, 900}));
     written.unsynced_boot = 5;
+    written.has_dropped_block = true;
+    written.peers_to_warn = 4;
     assert_int_equal(witness_file_write(dir, &written), OK);
     assert_int_equal(witness_file_read(dir, &read), OK);
     assert_false(read.is_copy);
@@ -51,6 +53,8 @@ static void peers_come_back_and_a_copy_shows(void **state) {
     assert_int_equal(read.runs.len, 1);
     assert_memory_equal(read.runs.at, written.runs.at, sizeof(OwnRun));
     assert_int_equal(read.unsynced_boot, 5);
+    assert_true(read.has_dropped_block);
+    assert_int_equal(read.peers_to_warn, 4);
     witness_file_done(&read);
     witness_file_done(&written);
 
