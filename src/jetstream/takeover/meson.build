@@ -13,6 +13,7 @@ jetstream_sources += files(
   'nats_stream.c',
   'planned_archive.c',
   'standalone.c',
+  'standalone_txn.c',
   'takeover.c',
   'takeover_dir.c',
   'takeover_driver.c',

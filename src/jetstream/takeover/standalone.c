@@ -4,6 +4,7 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/store_summary.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/takeover/standalone_txn.h"
 #include "jetstream/takeover/takeover_world.h"
 #include "journal/raft/replica_renew.h"
 #include "journal/retire.h"
@@ -49,10 +50,6 @@ static void fill(Task *task) {
     if (!transfer->is_filling)
         return;
     if (!transfer->has_snapshot) {
-        if (!journal_apply_rest(&transfer->stream->group)) {
-            worker_run_next_turn(transfer->stream->js->home, task);
-            return;
-        }
         snapshot_reader_init(snapshot, transfer->stream, task, true);
         transfer->has_snapshot = true;
     }
@@ -159,6 +156,25 @@ static void transfer_done(Transfer *transfer) {
     buf_done(&transfer->config);
 }
 
+/* The outcome of a transaction may be in any stream, so all are applied before one is copied. */
+static Status apply_logs(Transfer *transfers, size_t count, TakeoverWorld *source) {
+    const LogOptions *log = &source->options.journal.log;
+    Map64 streams = {0};
+
+    for (Transfer *transfer = transfers; transfer < transfers + count; transfer++) {
+        if (!transfer->stream)
+            continue;
+        while (!journal_apply_rest(&transfer->stream->group))
+            takeover_turn_workers(source->all);
+        StandaloneStream *one = mem_alloc(sizeof *one);
+        *one = (StandaloneStream){transfer->stream, transfer->report};
+        map64_put(&streams, transfer->stream->group.id, one);
+    }
+    Status status = standalone_end_transactions(&streams, log->dir, log->cipher.key);
+    map64_done_with_values(&streams);
+    return status;
+}
+
 static Status copy_streams(Takeover *takeover, TakeoverWorld *source) {
     Transfer *transfers = mem_zalloc((takeover->streams.len + 1) * sizeof *transfers);
 
@@ -166,7 +182,9 @@ static Status copy_streams(Takeover *takeover, TakeoverWorld *source) {
     for (size_t i = 0; i < takeover->streams.len; i++)
         transfer_init(&transfers[i], &takeover->streams.at[i], source->all[0]);
     takeover->source_workers = source->all;
-    Status status = takeover_run(takeover);
+    Status status = apply_logs(transfers, takeover->streams.len, source);
+    if (status == OK)
+        status = takeover_run(takeover);
     offload_stop(source->offload);
     source->offload = NULL;
     for (size_t i = 0; i < takeover->streams.len; i++)

@@ -107,17 +107,12 @@ static Status run_on_threads(Run *run) {
     return OK;
 }
 
-static void turn_all(Worker **all) {
-    for (unsigned i = 0; i <= all[0]->count; i++)
-        worker_turn(all[i], false);
-}
-
 /* Only one set of workers in a process can have threads. */
 static void run_in_turns(Run *run, Worker **others) {
     takeover_driver_start(&run->driver);
     while (!run->is_over) {
-        turn_all(others);
-        turn_all(run->world.all);
+        takeover_turn_workers(others);
+        takeover_turn_workers(run->world.all);
     }
 }
 

@@ -63,3 +63,8 @@ void takeover_world_close(TakeoverWorld *world) {
             bus_free(world->all[i]->bus);
     workers_free(world->all);
 }
+
+void takeover_turn_workers(Worker **all) {
+    for (unsigned i = 0; i <= all[0]->count; i++)
+        worker_turn(all[i], false);
+}

@@ -19,3 +19,5 @@ MUST_CHECK Status takeover_world_open(TakeoverWorld *world, const Takeover *take
                                       const LocalArchives *archives);
 /* After the workers were joined. */
 void takeover_world_close(TakeoverWorld *world);
+/* One turn of each worker of a world that has no threads. */
+void takeover_turn_workers(Worker **all);

@@ -20,11 +20,6 @@
 #define QUEUE_NS ((uint64_t)3 * NS_PER_S)
 enum { ASKS_BEFORE_WARNING = 5 };
 
-typedef struct Fence {
-    uint64_t serial;
-    uint64_t committed_id; /* 0: that part was aborted */
-} Fence;
-
 typedef struct TxnState {
     Stream *stream;
     Map64 fences; /* group -> Fence. The stream's own is of its last part that has ended */
@@ -236,6 +231,16 @@ bool txn_state_was_committed(const Stream *stream, uint64_t id) {
 
 Slice txn_state_held_messages(const Stream *stream) {
     return buf_slice(&stream->txns->messages);
+}
+
+bool txn_state_held_chain(const Stream *stream, TxnChain *out_chain) {
+    if (stream->hold != HOLD_NONE)
+        read_held_chain(stream->txns, out_chain);
+    return stream->hold != HOLD_NONE;
+}
+
+Fence txn_state_fence(const Stream *stream, uint64_t group) {
+    return fence_of(stream, group);
 }
 
 /* ---- entries ---- */

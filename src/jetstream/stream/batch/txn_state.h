@@ -74,3 +74,12 @@ MUST_CHECK Status txn_state_load(Stream *stream, Slice bytes);
 
 /* The messages that an outcome has to bring along. Borrowed until the hold ends. */
 Slice txn_state_held_messages(const Stream *stream);
+/* Likewise borrowed. False: the stream is not held. */
+bool txn_state_held_chain(const Stream *stream, TxnChain *out_chain);
+
+typedef struct Fence {
+    uint64_t serial;
+    uint64_t committed_id; /* 0: that part was aborted */
+} Fence;
+/* That of the stream's own group is of its last part that has ended. Zeros: it has none. */
+Fence txn_state_fence(const Stream *stream, uint64_t group);
