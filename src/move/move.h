@@ -55,7 +55,8 @@ bool consumers_can_copy(const Move *move);
 bool consumers_copy(const Move *move);
 /* Of a restored stream: all of them can go on at the new side. */
 bool consumers_check(const Move *move);
-/* Of a restored stream: puts those back where they began that the snapshot has put before that. */
-bool consumers_find_starts(const Move *move);
+/* Of a restored stream: makes those that the snapshot has left out, and puts those back where they
+ * began that it has put before that. */
+bool consumers_complete(const Move *move);
 /* Those that a move has paused. */
 bool consumers_resume(const Move *move, Side *side);

@@ -183,32 +183,36 @@ bool consumers_copy(const Move *move) {
 
 /* A server makes these for a mirror or source of a work queue or interest stream, under a name that
  * another server would not use: nobody would acknowledge, and messages would stay for ever. */
+static bool check_one(const Move *move, const json_t *info) {
+    return !json_is_true(json_object_get(json_object_get(info, "config"), "sourcing")) ||
+           side_fail(move->from,
+                     "consumer %s feeds a mirror or source, which must be removed for the move",
+                     text_of(info, "name"));
+}
+
 bool consumers_check(const Move *move) {
     json_auto_t *infos = infos_of(move, move->to);
 
-    for (size_t i = 0; i < json_array_size(infos); i++) {
-        const json_t *info = json_array_get(infos, i), *config = json_object_get(info, "config");
-        if (json_is_true(json_object_get(config, "sourcing")))
-            return side_fail(
-                move->from,
-                "consumer %s feeds a mirror or source, which must be removed for the move",
-                text_of(info, "name"));
-    }
+    for (size_t i = 0; i < json_array_size(infos); i++)
+        if (!check_one(move, json_array_get(infos, i)))
+            return false;
     return infos != NULL;
 }
 
-bool consumers_find_starts(const Move *move) {
+bool consumers_complete(const Move *move) {
     json_auto_t *infos = infos_of(move, move->from);
 
     for (size_t i = 0; i < json_array_size(infos); i++) {
         const json_t *info = json_array_get(infos, i);
-        if (!is_durable(info) || !hides_its_start(info))
+        if (!is_durable(info))
             continue;
         json_auto_t *restored =
             side_call(move->to, NULL, "CONSUMER.INFO.%s.%s", move->name, text_of(info, "name"));
-        if (!restored && move->to->code != CODE_NO_CONSUMER)
+        if (!restored &&
+            (move->to->code != CODE_NO_CONSUMER || !check_one(move, info) || !copy_one(move, info)))
             return false;
-        if (restored && stream_seq_of(restored, "delivered") == 0 && !find_start(move, info))
+        if (restored && hides_its_start(info) && stream_seq_of(restored, "delivered") == 0 &&
+            !find_start(move, info))
             return false;
     }
     return infos != NULL;

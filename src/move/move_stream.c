@@ -126,6 +126,15 @@ static bool await_replicas(const Move *move) {
     }
 }
 
+/* The new side may have removed messages that the old one has yet to remove. */
+static bool may_have_fewer(const json_t *config, const json_t *from, const json_t *to) {
+    return (number_of(config, "max_age") > 0 &&
+            state_of(to, "first_seq") > state_of(from, "first_seq")) ||
+           strcmp(text_of(config, "retention"), "interest") == 0 || config_is_derived(config) ||
+           json_is_true(json_object_get(config, "allow_msg_ttl")) ||
+           json_is_true(json_object_get(config, "allow_msg_schedules"));
+}
+
 /* The last look before the commit. */
 static bool has_all(const Move *move) {
     json_auto_t *from = move_info(move, move->from);
@@ -133,8 +142,13 @@ static bool has_all(const Move *move) {
 
     if (!to)
         return false;
-    return !takes_publishes(move) || state_of(to, "last_seq") >= state_of(from, "last_seq") ||
-           side_fail(move->from, "it stored messages while it was copied");
+    if (takes_publishes(move) && state_of(to, "last_seq") < state_of(from, "last_seq"))
+        return side_fail(move->from, "it stored messages while it was copied");
+    if (!may_have_fewer(move->original, from, to) &&
+        state_of(to, "messages") < state_of(from, "messages"))
+        return side_fail(move->to, "only %lld of %lld messages have arrived",
+                         state_of(to, "messages"), state_of(from, "messages"));
+    return true;
 }
 
 static bool copy_fenced(const Move *move, bool is_mirrored) {
@@ -143,7 +157,7 @@ static bool copy_fenced(const Move *move, bool is_mirrored) {
     if (is_mirrored)
         (void)printf("%s: %s; it goes as a snapshot\n", move->name, buf_text(move->to->error));
     return discard(move) && copy_snapshot(move) && consumers_check(move) && await_replicas(move) &&
-           consumers_find_starts(move);
+           consumers_complete(move);
 }
 
 /* Keeps the error that led to it, and adds how it went. Returns false. */

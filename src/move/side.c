@@ -103,8 +103,11 @@ json_t *side_list(Side *side, const char *member, const char *verb, const char *
             json_object_clear(known);
             offset = 0;
             gaps++;
-        } else if (count == 0 || offset + count >= number_of(page, "total")) {
+        } else if (offset + count >= number_of(page, "total")) {
             return json_incref(all);
+        } else if (count == 0) {
+            side_fail(side, "%s: the list lacks names that it counts", verb);
+            return NULL;
         } else {
             offset += (count + 1) / 2;
         }

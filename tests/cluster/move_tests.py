@@ -353,3 +353,35 @@ def a_snapshot_of_many_chunks_goes_to_a_distant_server(context):
         wanted = everything(there, "S")
         move(context, old, types.SimpleNamespace(url=f"nats://127.0.0.1:{line.to(new.port)}"), "S")
         assert everything(here, "S") == wanted
+
+
+@test(only_ours=True)
+def a_move_does_not_succeed_without_what_a_snapshot_leaves_out(context):
+    with Server(genuine(context)) as old, Server(context.binary) as new:
+        with Wire(old.port) as there:
+            make(there, "ROTTEN", 1, retention="workqueue", max_age=86400 * 10**9)
+            store(there, "rotten", "to be damaged"), store(there, "rotten", "last")
+        old.stop()
+        with open(f"{old.dir}/store/jetstream/$G/streams/ROTTEN/msgs/1.blk", "r+b") as file:
+            file.seek(file.read().index(b"to be damaged"))
+            file.write(b"X")
+        old.start()
+        assert "serves it as before" in move(context, old, new, "ROTTEN", code=1)
+
+
+@test(only_ours=True)
+def a_consumer_that_the_snapshot_lacks_is_moved_too(context):
+    """A mock answers for the consumers of the old side, as for one that another server hosts."""
+    config = {"durable_name": "C", "ack_policy": "explicit"}
+    answer = {"total": 1, "consumers": ["C"], "name": "C", "config": config, "paused": True, "delivered": {"stream_seq": 1}}
+    with Server(context.binary, 'mappings { "$JS.API.CONSUMER.>": "mock.>" }\n') as old, Server(context.binary) as new:
+        with Wire(old.port) as mock, ThreadPoolExecutor() as pool:
+            mock.sub("mock.>")
+            make(mock, "S", 2)
+            said = pool.submit(move, context, old, new, "S")
+            while not said.done():
+                if request := mock.take(lambda op: getattr(op, "reply", None), timeout=0.1):
+                    mock.pub(request.reply, json.dumps(answer))
+        assert "moved" in said.result()
+        with Wire(new.port) as here:
+            assert ask(here, "CONSUMER.NAMES.S")["consumers"] == ["C"] and pull(here, "S") == 1
