@@ -30,6 +30,8 @@ PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same room, and 
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|atof|alloca|gets|usleep|sleep|system|strdup)\s*\("
 ATOMIC = r"\b(_Atomic|atomic_(?!count_)\w+|__atomic_\w+|pthread_\w+|volatile)\b"
 ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
+# These take an error for "absent". io/path_check.h has path_state, with three outcomes.
+FILE_PROBE = r"(?<![\w.>])(access|faccessat|stat|lstat|fstatat|opendir)\s*\(|(return|\w =) disk_(free_bytes|open)\([^;]*\) == OK;"
 FILE_LINES, FUNCTION_LINES = 1000, 70  # tests may hold longer tables
 FOLDER_FILES = 45  # .c files of the product
 
@@ -150,6 +152,8 @@ def check(path, upward):
             report(path, number, "banned call: " + re.search(BANNED, line)[1])
         if path.startswith("src/") and not path.startswith(ATOMIC_OK) and not path.endswith("_test.c") and re.search(ATOMIC, line):
             report(path, number, "atomics and threads live in src/io: " + re.search(ATOMIC, line)[1])
+        if path.startswith("src/") and not path.startswith("src/io/") and not path.endswith("_test.c") and re.search(FILE_PROBE, line):
+            report(path, number, "ask path_state whether a file is there: an error is not absence")
     for number, line in enumerate(lines, 1):
         if re.search(r"\b(TODO|FIXME|XXX|HACK)\b", line):
             report(path, number, "unfinished work is not committed")

@@ -24,6 +24,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/file_owner.h"
 #include "io/io_memory.h"
 #include "io/process.h"
 
@@ -108,6 +109,8 @@ Status disk_open(const char *path, int flags, DiskFile **out_file) {
         fd = open_retrying(path, os_flags & ~O_EXCL);
     if (fd < 0)
         return status_of_errno();
+    if (os_flags & O_CREAT)
+        file_owner_on_made(path);
 
     DiskFile *file = mem_alloc(sizeof *file);
     *file = (DiskFile){.fd = fd, .is_direct = is_direct};
@@ -418,8 +421,10 @@ Status disk_remove(const char *path) {
 }
 
 static Status make_dir(const char *path) {
-    if (mkdir(path, DIR_MODE) == 0)
+    if (mkdir(path, DIR_MODE) == 0) {
+        file_owner_on_made(path);
         return sync_parent(path);
+    }
     if (errno != EEXIST)
         return status_of_errno();
     struct stat info;
@@ -558,6 +563,7 @@ static Status write_new_file(const char *path, Slice bytes, unsigned mode) {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
     if (fd < 0)
         return status_of_errno();
+    file_owner_on_made(path);
     DiskFile file = {.fd = fd};
     struct iovec part = {(char *)bytes.ptr, bytes.len};
     Status status = disk_write(&file, &part, 1, 0);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "io/path_check.h"
 #include "move/side.h"
 
 enum {
@@ -110,10 +111,15 @@ static bool find_servers(Side *side, json_t *servers) {
 static void update(Side *side, json_t *server, const char *verb, int attempts) {
     const char *id = text_of(server, "id");
     json_auto_t *answer = id[0] ? ask(side, id, verb, attempts) : NULL;
+    json_t *data = json_object_get(answer, "data");
+    if (answer) { /* 0.2.0 takes a URL in backup_dir for a local folder */
+        buf_clear(side->error);
+        if (path_check_local(slice_of_text(text_of(data, "target")), side->error) != OK)
+            data = NULL;
+    }
     json_auto_t *failure =
         json_pack("{sbsis{sbss}}", "running", false, "exit_code", NOT_DONE, "report", "done", false,
                   "error", id[0] ? buf_text(side->error) : "the server is offline");
-    json_t *data = json_object_get(answer, "data");
     json_object_update(server, json_object_get(data, "target") ? data : failure);
 }
 
@@ -127,6 +133,10 @@ static void print_result(const char *name, const json_t *server) {
                      text_of(server, "target"), text_of(report, "time"),
                      (long long)number_of(report, "bytes_written"),
                      code ? "; DAMAGED: check-store says where" : "");
+    if (json_is_true(json_object_get(report, "same_file_system")))
+        (void)printf("%s: warning: the backup is on the same file system as the store, so one "
+                     "failed disk loses both\n",
+                     name);
 }
 
 static int back_up(Side *side, json_t *servers, bool is_json) {

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/path_check.h"
 #include "io/thread.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
@@ -48,7 +49,8 @@ void server_end_backup(Server *server) {
 /* Any name becomes one folder, and no two the same. */
 static void write_target(Buf *out, const Options *options) {
     const Slice name = options->server_name.len ? options->server_name : LIT("server");
-    buf_printf(out, "%.*s/", SLICE_ARG(options->jetstream.backup_dir));
+    path_write_absolute(out, options->jetstream.backup_dir);
+    buf_append_char(out, '/');
     for (size_t i = 0; i < name.len; i++) {
         const unsigned char c = (unsigned char)name.ptr[i];
         if (isalnum(c) || c == '-' || c == '_' || (c == '.' && i > 0))
@@ -60,11 +62,16 @@ static void write_target(Buf *out, const Options *options) {
 }
 
 /* NULL: it has begun. */
-static const char *begin(Server *server) {
+static const char *begin(Server *server, Buf *scratch) {
     if (server->is_late_store || !server->store)
         return "JetStream does not run on this server";
     if (server->options->jetstream.backup_dir.len == 0)
         return "the jetstream block has no backup_dir: add it and reload the server";
+    buf_append_lit(scratch, "backup_dir ");
+    if (path_check_local(server->options->jetstream.backup_dir, scratch) != OK) {
+        LOG_ERR("backup failed:", "%s", buf_text(scratch));
+        return buf_text(scratch);
+    }
     if (server->backup && !atomic_count_observe(&server->backup->is_over))
         return "a backup is running already";
     server_end_backup(server);
@@ -94,11 +101,13 @@ static void backupz_page(Page *page, void *cookie) {
 }
 
 static void backup_page(Page *page, void *cookie) {
-    const char *why = begin(cookie);
+    Buf scratch = {0};
+    const char *why = begin(cookie, &scratch);
     if (why)
         page_fail(page, 500, "%s", why);
     else
         backupz_page(page, cookie);
+    buf_done(&scratch);
 }
 
 void server_add_backup_pages(Server *server) {

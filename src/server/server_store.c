@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "io/path_check.h"
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "io/thread.h"
@@ -82,11 +83,6 @@ static Status open_patiently(Server *server, uint64_t patience_ns) {
     }
 }
 
-static bool is_there(const char *path) {
-    uint64_t available, total;
-    return disk_free_bytes(path, &available, &total) == OK;
-}
-
 static void use_store_dir(Server *server, Buf *path) {
     char *before = server->store_dir;
     server->jetstream_options.journal.log.dir = server->store_dir = slice_to_text(buf_slice(path));
@@ -102,7 +98,7 @@ static Status open_temporary(Server *server) {
     store_dir_of_port(shared, (uint16_t)server->options->port, &of_port);
     store_dir_of_process(shared, &of_process);
 
-    bool had_own = has_port && is_there(buf_text(&of_port));
+    bool had_own = has_port && path_state(buf_text(&of_port)) != PATH_ABSENT;
     if (had_own)
         use_store_dir(server, &of_port);
     Status status = open_patiently(server, has_port ? TEMPORARY_PATIENCE_NS : 0);

@@ -6,6 +6,7 @@
 #include "jetstream/takeover/takeover_dir.h"
 #include "server/server_private.h"
 #include "store/format/path.h"
+#include "store/tool/store_access.h"
 
 static void log_problems(const Takeover *takeover) {
     Buf problems = {0};
@@ -122,14 +123,25 @@ static void warn_of_streams_beside(const NatsStore *store) {
                     store->dir);
 }
 
+static void log_unlisted(const char *dir, Status status) {
+    Buf why = {0};
+    if (path_check(dir, PATH_READ, &why) == OK)
+        buf_printf(&why, "cannot list \"%s\": %s", dir, status_text(status));
+    FATAL("Can't look for streams of nats-server:", "%s", buf_text(&why));
+    buf_done(&why);
+}
+
 static Status look_for_streams(Server *server, const char *dir, const TakeoverFindings *found) {
     CLEANUP(path_free) char *imported = path_join(server->store_dir, TAKEOVER_IMPORTED);
     Takeover takeover;
-    Status status = takeover_begin(&takeover, found->has_import ? imported : dir);
+    const char *from = found->has_import ? imported : dir;
+    Status status = takeover_begin(&takeover, from);
     if (status == OK && found->has_store && !found->is_begun)
         warn_of_streams_beside(&takeover.store);
     else if (status == OK)
         status = take_over(server, &takeover, found);
+    else if (status != ERR_NOT_FOUND)
+        log_unlisted(from, status);
     else if (found->is_begun)
         FATAL("Can't take over the store of nats-server:",
               "its files have gone from \"%s\" before the takeover was finished. Put them back, or "
@@ -158,12 +170,21 @@ Status server_find_store(Server *server, const char *dir) {
     char reason[128];
     server->nats_dir = arena_copy(server->arena, slice_of_text(dir)).ptr;
     Status status = takeover_dir_find(dir, &server->store_dir, &server->takeover_findings);
-    if (status == ERR_BUSY) /* the holder of the lock takes over; opening waits for it */
+    const char *cause = server_os_error(reason);
+    Buf why = {0};
+    if (status == ERR_BUSY) { /* the holder of the lock takes over; opening waits for it */
         server->takeover_findings = (TakeoverFindings){.was_taken = true};
-    else if (status != OK)
-        FATAL("Can't start JetStream:", "store directory \"%s\": %s", server->store_dir,
-              server_os_error(reason));
-    return status == ERR_BUSY ? OK : status;
+        status = OK;
+    }
+    if (store_access_check(server->store_dir, PATH_WRITE, &why) != OK) {
+        status = ERR_IO;
+        cause = buf_text(&why);
+    }
+    if (status != OK)
+        LOG_AT(server->is_late_store ? LOG_ERROR : LOG_FATAL,
+               "Can't start JetStream:", "store directory \"%s\": %s", server->store_dir, cause);
+    buf_done(&why);
+    return status;
 }
 
 void server_start_takeover(Server *server) {

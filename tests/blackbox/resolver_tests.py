@@ -275,6 +275,16 @@ def a_peer_that_missed_a_delete_does_not_bring_the_account_back(context):
 
 
 @test()
+def an_account_stays_deleted_when_the_file_of_its_deletion_can_not_be_read(context):
+    world, account = with_folder(context), Key("A")
+    with world.server as server:
+        os.symlink("nowhere", f"{server.env['HW_ACCOUNTS']}/{account.public}.jwt.deleted")
+        answer_as_peer(world, [(account, issued(world, account, 9))])
+        until(lambda: jwt_of(world, account) or "was deleted here" in server.log_text(), "the verdict")
+        assert not jwt_of(world, account)
+
+
+@test()
 def of_the_jwts_of_several_peers_the_latest_stays(context):
     world, account = with_folder(context), Key("A")
     tokens = [issued(world, account, ago_s) for ago_s in (5, 1, 9, 3)]

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from replicas import administer, create_filled, messages_of, until_on, wipe
+from replicas import administer, create_filled, lead_from, messages_of, until_on, wipe
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import Server, until
@@ -192,3 +192,59 @@ def a_members_backup_becomes_the_store_of_a_single_server(context):
             assert messages_of(wire, "ONE") == messages_of(wire, "MEMORY") == messages
             assert ask(wire, "STREAM.INFO.ALL")["created"] == created
             assert store(wire, "ALL", "alone")["seq"] == ask(wire, "CONSUMER.INFO.ALL.c")["num_pending"] == 15
+
+
+@test(only_ours=True)
+def a_server_with_a_url_for_backup_dir_starts_and_fails_its_backups(context):
+    with healthy_cluster(context.binary, room='backup_dir: "s3://offsite/hw", ') as cluster:
+        assert "every backup will fail" in cluster["n1"].log_text()
+        said = back_up(context, cluster["n1"], code=2)
+        assert said.count("NOT backed up") == said.count("looks like a URL") == 3, said
+
+
+def transact(wire, *names):
+    """Returns the times of its messages."""
+    results = wire.api("HW.TXN", {"ops": [{"stream": name, "subject": name, "text": "part"} for name in names]})["results"]
+    return [ask(wire, f"STREAM.MSG.GET.{one['stream']}", {"seq": one["seq"]})["message"]["time"] for one in results]
+
+
+@test(only_ours=True)
+def a_standalone_restore_ends_a_transaction_or_names_it(context):
+    with filled_cluster(context) as (cluster, folder, messages):
+        names = "ALL", "ONE", "DECIDES"
+        with cluster["n3"].wire() as wire:
+            create_filled(wire, "DECIDES", 1, ["on:n3"])
+            create_filled(wire, "ELSEWHERE", 1, ["on:n2"])
+            lead_from(wire, "ALL", "n3")
+            cluster.until_healthy()
+            _, prepared, committed = transact(wire, *names)
+            _, decided_elsewhere = transact(wire, "ONE", "ELSEWHERE")
+        back_up(context, cluster["n3"])
+        for name, point, parts in ("prepared", prepared, []), ("committed", committed, ["part"]):
+            tool(context, "restore", f"{folder}/n3", f"{folder}/{name}/store", "--standalone", "--at", point)
+            with Server(context.binary, ACCOUNTS, directory=f"{folder}/{name}") as alone, Wire(alone.port) as wire:
+                assert [messages_of(wire, stream) for stream in names] == [messages + parts] * 3, name
+        said = tool(context, "restore", f"{folder}/n3", f"{folder}/unknown", "--standalone", "--at", decided_elsewhere, code=1)
+        assert "stream=ONE: it may lack its part of a transaction with stream ELSEWHERE" in said, said
+
+
+@test(only_ours=True)
+def a_standalone_restore_names_a_replica_that_is_behind_a_transaction(context):
+    """A member catches up on one stream after the other, and a restore may end between the two."""
+    with filled_cluster(context) as (cluster, folder, _):
+        n1, _, n3 = cluster
+        with n1.wire() as wire:
+            create_filled(wire, "DECIDES", 3)
+            lead_from(wire, "ALL", "n1"), lead_from(wire, "DECIDES", "n1")
+            until(lambda: n3.get("/jsz")["messages"] == 30, "the replicas")
+            n3.stop()
+            transact(wire, "ALL", "DECIDES")
+            point = now().isoformat()
+            store(wire, "ALL", "later"), store(wire, "DECIDES", "later")
+        n3.start()
+        until(lambda: n3.get("/jsz")["messages"] == 34, "the replicas")
+        tool(context, "backup", f"{n3.dir}/store", f"{folder}/n3")
+        words = [context.binary, "restore", f"{folder}/n3", f"{folder}/alone", "--standalone", "--at", point, "--json"]
+        done = subprocess.run(words, capture_output=True, text=True)
+        is_half = json.loads(done.stdout)["messages"] == 31
+        assert done.returncode == is_half and ("replica was behind" in done.stdout) == is_half, done

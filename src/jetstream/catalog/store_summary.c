@@ -200,19 +200,24 @@ static int by_name(const void *left, const void *right) {
     return order ? order : slice_compare(a->name, b->name);
 }
 
-static void read_catalog(Reading *reading, SummaryPoint point) {
+static Status read_catalog(Reading *reading, SummaryPoint point) {
     StoreSummary *summary = reading->summary;
     const ScanNumbers *segments = &reading->scan.segments;
     const LogPosition floor = read_checkpoint(reading, point.checkpoint);
     const Member *member;
     Slice key;
     void *stream;
+    Status status = OK;
 
-    for (size_t i = 0; i < segments->len; i++)
-        if (segments->at[i] >= log_position_segment(floor) &&
-            store_scan_read(&reading->scan, segments->at[i]) == OK &&
-            !read_segment(reading, floor, point.time_ns))
+    for (size_t i = 0; i < segments->len && status == OK; i++) {
+        if (segments->at[i] < log_position_segment(floor))
+            continue;
+        status = store_scan_read(&reading->scan, segments->at[i]);
+        if (status == OK && !read_segment(reading, floor, point.time_ns))
             break;
+        if (status == ERR_NOT_FOUND) /* a running server has recycled it */
+            status = OK;
+    }
     for (size_t at = 0; map_next(&reading->streams, &at, &key, &stream);)
         vec_push(&summary->streams, stream);
     sort_vec(&summary->streams, by_name);
@@ -222,6 +227,7 @@ static void read_catalog(Reading *reading, SummaryPoint point) {
     map_done(&reading->streams);
     map64_done(&reading->hidden);
     buf_done(&reading->snapshot);
+    return status;
 }
 
 Status store_summary_read(const char *dir, Slice key, const SummaryPoint *point,
@@ -239,11 +245,11 @@ Status store_summary_read(const char *dir, Slice key, const SummaryPoint *point,
     out_summary->is_locked =
         out_summary->cipher != CIPHER_NONE && (!key.len || store_scan_unlock(scan, key) != OK);
     if (!out_summary->is_locked)
-        read_catalog(&reading, point ? *point : (SummaryPoint){INT64_MAX, UINT64_MAX});
+        status = read_catalog(&reading, point ? *point : (SummaryPoint){INT64_MAX, UINT64_MAX});
     if (scan->mark.time_ns)
         out_summary->time_ns = scan->mark.time_ns;
     store_scan_done(scan);
-    return OK;
+    return status;
 }
 
 void store_summary_done(StoreSummary *summary) {

@@ -1,12 +1,13 @@
 #include "jetstream/takeover/nats_store.h"
 
+#include <errno.h>
+
 #include "base/buf.h"
 #include "base/sort.h"
 #include "io/disk.h"
+#include "io/path_check.h"
 #include "io/symlink.h"
 #include "store/format/path.h"
-
-enum { STREAM_DEPTH = 3 }; /* obs/<consumer>/o.dat */
 
 /* What lies in a folder. A link that leads nowhere counts as a file. */
 typedef struct Listing {
@@ -80,17 +81,34 @@ static const char *find_dangling(Arena *arena, const char *path, unsigned depth)
     return found;
 }
 
+static bool is_readable(const char *folder) {
+    Buf why = {0};
+    const Status status = path_check_tree(folder, NATS_STREAM_DEPTH, &why);
+    buf_done(&why);
+    return status == OK;
+}
+
 static void scan_stream(NatsStore *store, Slice account, const char *dir, Slice name) {
     if (name.ptr[0] == '.') /* it was being deleted when nats-server ended */
         return;
     NatsStreamDir stream = {account, name, join(store->arena, dir, name)};
     stream.bytes = block_bytes(store->arena, stream.path);
-    stream.dangling = find_dangling(store->arena, stream.path, STREAM_DEPTH);
+    stream.dangling = find_dangling(store->arena, stream.path, NATS_STREAM_DEPTH);
     if (!stream.dangling && stream.bytes == 0 &&
-        is_missing_or_empty(join(store->arena, stream.path, LIT("meta.inf"))))
+        is_missing_or_empty(join(store->arena, stream.path, LIT("meta.inf"))) &&
+        is_readable(stream.path))
         return; /* it was being made */
     store->bytes += stream.bytes;
     vec_push(&store->streams, stream);
+}
+
+/* Without its meta group, a member would pass for a single server whose replicas are current. */
+static void scan_meta(NatsStore *store, Slice account, const char *meta) {
+    const bool is_hidden = !is_readable(meta);
+    if (is_hidden)
+        vec_push(&store->streams, ((NatsStreamDir){account, LIT("*"), meta, 0, ERR_IO}));
+    if (is_hidden || !is_missing_or_empty(join(store->arena, meta, LIT("meta.inf"))))
+        store->meta = meta;
 }
 
 static void scan_account(NatsStore *store, Slice account) {
@@ -98,12 +116,11 @@ static void scan_account(NatsStore *store, Slice account) {
     const char *top = join(store->arena, store->dir, account);
     const char *dir = join(store->arena, top, LIT("streams"));
     const char *dangling = symlink_is_dangling(top) ? top : symlink_is_dangling(dir) ? dir : NULL;
-    const char *meta = join(store->arena, top, LIT("_js_/_meta_"));
-    if (size_of(join(store->arena, meta, LIT("meta.inf"))))
-        store->meta = meta;
     Status status = disk_list(dir, note, &listing);
     if (status != OK && (status != ERR_NOT_FOUND || dangling) && !is_of_file_system(account))
         vec_push(&store->streams, ((NatsStreamDir){account, LIT("*"), dir, 0, status, dangling}));
+    else if (!is_of_file_system(account))
+        scan_meta(store, account, join(store->arena, top, LIT("_js_/_meta_")));
     for (size_t i = 0; status == OK && i < listing.folders.len; i++)
         scan_stream(store, account, dir, listing.folders.at[i]);
     for (size_t i = 0; status == OK && i < listing.files.len; i++)
@@ -123,6 +140,8 @@ Status nats_store_scan(const char *dir, NatsStore *out_store) {
     store.dir = arena_copy(store.arena, slice_of_text(dir)).ptr;
     Listing listing = {.arena = store.arena};
     Status status = disk_list(dir, note, &listing);
+    if (status != OK && errno == ENOTDIR)
+        status = ERR_NOT_FOUND;
     for (size_t i = 0; status == OK && i < listing.folders.len; i++)
         scan_account(&store, listing.folders.at[i]);
     for (size_t i = 0; status == OK && i < listing.files.len; i++)

@@ -11,11 +11,13 @@
 #include "base/status.h"
 #include "base/vec.h"
 
+enum { NATS_STREAM_DEPTH = 3 }; /* obs/<consumer>/o.dat */
+
 typedef struct NatsStreamDir {
     Slice account, name; /* as the folders are called */
     const char *path;
     uint64_t bytes; /* of its blocks */
-    Status status;  /* not OK: why the account's streams cannot be listed; "*" stands for them */
+    Status status;  /* not OK: the account's streams or meta group cannot be read; name is "*" */
     /* NULL, or the path of a link that leads nowhere and hides a part of it. */
     const char *dangling;
 } NatsStreamDir;

@@ -4,10 +4,12 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/disk.h"
+#include "io/path_check.h"
 #include "jetstream/takeover/nats_block.h"
 #include "jetstream/takeover/nats_live.h"
 #include "proto/filestore_index.h"
 #include "proto/timefmt.h"
+#include "store/format/path.h"
 
 enum {
     META_BYTES_MAX = 4 * 1024 * 1024,
@@ -32,6 +34,7 @@ struct NatsStream {
     NatsKey key;      /* of meta.inf and index.db */
     StreamConfig *config;
     Buf meta, state, sources;
+    Buf obstacle;         /* names the first file that does not open */
     FilestoreIndex index; /* its sets are in the arena */
     bool is_indexed;      /* index is up to date; else: */
     NatsLive live_seqs;
@@ -66,7 +69,11 @@ __attribute__((format(printf, 2, 3))) static void note_problem(NatsStream *strea
     buf_append_char(&report->problems, '\n');
 }
 
-static const char *why(Status status) {
+static const char *why(NatsStream *stream, Status status) {
+    if (status == ERR_IO &&
+        (stream->obstacle.len ||
+         path_check_tree(stream->dir->path, NATS_STREAM_DEPTH, &stream->obstacle) != OK))
+        return buf_text(&stream->obstacle);
     return status == ERR_DENIED      ? "encrypted, and not with a key that is configured"
            : status == ERR_CORRUPT   ? "damaged"
            : status == ERR_NOT_FOUND ? "missing"
@@ -128,13 +135,15 @@ static Status read_meta(NatsStream *stream, Slice folder, Slice sum_of, const Na
 /* ---- the index ---- */
 
 /* Reads instead of mapping: with mmap, a bad sector or a shrinking file would end the process. */
-static Status read_index(const NatsStream *stream, Buf *to) {
+static Status read_index(NatsStream *stream, Buf *to) {
     DiskFile *file;
     Buf path = {0};
     uint64_t bytes = 0;
     buf_printf(&path, "%s/index.db", stream->msgs);
     Status status = disk_open(buf_text(&path), DISK_READ, &file);
     buf_done(&path);
+    if (status != OK && status != ERR_NOT_FOUND) /* the positions of sources depend on it */
+        note_problem(stream, "msgs/index.db: %s", why(stream, status));
     if (status != OK)
         return status;
     status = disk_size(file, &bytes);
@@ -205,7 +214,7 @@ static void find_live_seqs(NatsStream *stream) {
         Status status = nats_block_load(&stream->block, stream->msgs, number, stream->dir,
                                         stream->options, &bytes, &sum);
         if (status != OK) {
-            note_problem(stream, "msgs/%u.blk: %s", number, why(status));
+            note_problem(stream, "msgs/%u.blk: %s", number, why(stream, status));
             continue;
         }
         stream->blocks.at[kept++] = number;
@@ -221,7 +230,10 @@ static void find_live_seqs(NatsStream *stream) {
 
 static void note_consumer(void *cookie, const char *name, bool is_dir) {
     NatsStream *stream = cookie;
-    if (is_dir && name[0] != '.') /* a dot marks a consumer that was being deleted */
+    CLEANUP(path_free) char *folder = path_join(stream->dir->path, "obs");
+    CLEANUP(path_free) char *path = path_join(folder, name);
+    /* A dot marks a consumer that was being deleted. */
+    if ((is_dir || path_state(path) == PATH_UNKNOWN) && name[0] != '.')
         vec_push(&stream->consumers, arena_copy(stream->arena, slice_of_text(name)));
 }
 
@@ -250,7 +262,8 @@ static const char *folder_of(const NatsStream *stream, const char *name) {
 static Status list_blocks(NatsStream *stream) {
     static const char *const names[] = {"__new_msgs__", "msgs"};
     Status status = OK;
-    for (size_t i = 0; i < 2 && stream->blocks.len == 0; i++) {
+    for (size_t i = 0;
+         i < 2 && stream->blocks.len == 0 && (status == OK || status == ERR_NOT_FOUND); i++) {
         stream->msgs = folder_of(stream, names[i]);
         status = disk_list(stream->msgs, note_block, stream);
     }
@@ -283,9 +296,10 @@ Status nats_stream_open(const NatsStreamDir *dir, const CipherOptions *options, 
     if (status == OK && stream_config_parse_stored(buf_slice(&stream->meta), &stream->config) != OK)
         status = ERR_SYNTAX;
     if (status != OK) {
-        note_problem(stream, "%s: %s", dir->status == OK ? "meta.inf" : "streams", why(status));
+        note_problem(stream, "%s: %s", dir->status == OK ? "meta.inf" : "streams",
+                     why(stream, status));
     } else if ((status = list_files(stream)) != OK) {
-        note_problem(stream, "msgs: %s", why(status));
+        note_problem(stream, "msgs: %s", why(stream, status));
     }
     if (status != OK) {
         nats_stream_close(stream);
@@ -302,8 +316,8 @@ void nats_stream_close(NatsStream *stream) {
     if (!stream)
         return;
     nats_key_forget(&stream->key);
-    Buf *const buffers[] = {&stream->meta, &stream->state, &stream->sources, &stream->consumer_meta,
-                            &stream->consumer_state};
+    Buf *const buffers[] = {&stream->meta,          &stream->state,          &stream->sources,
+                            &stream->consumer_meta, &stream->consumer_state, &stream->obstacle};
     for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++)
         buf_done(buffers[i]);
     stream_config_free(stream->config);
@@ -404,7 +418,7 @@ static bool has_state(NatsStream *stream, Slice folder) {
     buf_printf(&file, "%.*so.dat", SLICE_ARG(folder));
     Status status = read_file(stream, buf_text(&file), STATE_BYTES_MAX, &stream->consumer_state);
     buf_done(&file);
-    return status == OK;
+    return status != ERR_NOT_FOUND;
 }
 
 /* False: it cannot be read. */
@@ -415,7 +429,7 @@ static bool give_consumer(NatsStream *stream, Slice name, ArchiveItem *item) {
     Status status = read_consumer(stream, name, buf_slice(&folder), &state);
     bool was_never_made = status == ERR_NOT_FOUND && !has_state(stream, buf_slice(&folder));
     if (status != OK && !was_never_made)
-        note_problem(stream, "%.*s: %s", SLICE_ARG(buf_slice(&folder)), why(status));
+        note_problem(stream, "%.*s: %s", SLICE_ARG(buf_slice(&folder)), why(stream, status));
     buf_done(&folder);
     if (status != OK)
         return false;
@@ -444,7 +458,7 @@ static bool open_block(NatsStream *stream) {
                                     stream->options, &bytes, &sum);
     stream->report->file_bytes += bytes;
     if (status != OK)
-        note_problem(stream, "msgs/%u.blk: %s", number, why(status));
+        note_problem(stream, "msgs/%u.blk: %s", number, why(stream, status));
     filestore_set_load(&stream->deleted, stream->live ? stream->live->deleted : (Slice){0});
     return status == OK;
 }
@@ -526,7 +540,7 @@ static bool read_sources(NatsStream *stream) {
         return false;
     Status status = read_file(stream, "sources.db", STATE_BYTES_MAX, &stream->sources);
     if (status != OK && status != ERR_NOT_FOUND)
-        note_problem(stream, "sources.db: %s", why(status));
+        note_problem(stream, "sources.db: %s", why(stream, status));
     return status == OK &&
            filestore_sources_seq(buf_slice(&stream->sources)) == stream->index.last_seq + 1;
 }

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/path_check.h"
 #include "jetstream/takeover/standalone.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
@@ -14,10 +15,10 @@
 static const char build_name[] = "takeover", whole_name[] = "takeover.whole",
                   mark_name[] = "TAKEOVER", begun_name[] = "TAKEOVER.begun";
 
+/* Also if an error hides it: using it then fails, and store_access_check says why. */
 static bool is_there(const char *dir, const char *name) {
     CLEANUP(path_free) char *path = path_join(dir, name);
-    uint64_t available, total;
-    return disk_free_bytes(path, &available, &total) == OK;
+    return path_state(path) != PATH_ABSENT;
 }
 
 typedef VEC(char *) Names;
@@ -84,20 +85,22 @@ static Status go_on(const char *dir) {
     return status;
 }
 
-static void read_mark(const char *dir, TakeoverFindings *findings) {
+static Status read_mark(const char *dir, TakeoverFindings *findings) {
     enum { MARK_BYTES_MAX = 64 * 1024 };
     static const JsonField rows[] = {JSON_ROW(TakeoverFindings, was_cluster, "cluster", JSON_BOOL)};
     static const JsonSchema schema = JSON_SCHEMA("TakeoverMark", rows);
     CLEANUP(path_free) char *path = path_join(dir, mark_name);
     char *text;
     size_t len;
-    if (disk_read_file(path, MARK_BYTES_MAX, &text, &len) != OK)
-        return;
+    Status status = disk_read_file(path, MARK_BYTES_MAX, &text, &len);
+    if (status != OK)
+        return status;
     Arena *arena = arena_new_small();
     if (json_read(slice_from(text, len), &schema, JSON_LOOSE, arena, findings, NULL) != OK)
         findings->was_cluster = false;
     arena_free(arena);
     mem_free(text);
+    return OK;
 }
 
 static Status look(const char *dir, TakeoverFindings *out_findings) {
@@ -115,8 +118,7 @@ static Status look(const char *dir, TakeoverFindings *out_findings) {
         (is_there(dir, "log") &&
          !is_there(dir,
                    "log/streams")); /* log/streams: an account of nats-server is called "log" */
-    read_mark(dir, out_findings);
-    return OK;
+    return out_findings->was_taken ? read_mark(dir, out_findings) : OK;
 }
 
 /* A rename cannot leave a volume, not even for another mount of the same device. */
@@ -149,7 +151,7 @@ Status takeover_dir_find(const char *dir, char **out_dir, TakeoverFindings *out_
     CLEANUP(path_free) char *beside = store_path_beside(dir);
     Status status = look(dir, out_findings);
     if (status == OK && beside && !out_findings->has_store && !out_findings->has_import &&
-        !store_path_has(dir)) {
+        !store_path_may_have(dir)) {
         status = make_beside(dir, beside);
         if (status == OK && is_there(beside, ".")) {
             dir = beside;

@@ -5,13 +5,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/disk.h"
+#include "io/file_owner.h"
 #include "jetstream/takeover/takeover_dir.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
 #include "server/command/store_command.h"
 #include "server/config/version.h"
 #include "store/format/path.h"
+#include "store/tool/store_access.h"
 #include "store/tool/store_path.h"
 
 typedef struct Import {
@@ -198,12 +199,11 @@ static const char *text_of(Status status, uint64_t needed, Buf *scratch) {
 /* "<dir>/jetstream" when it is there, or when dir is that of a configuration. */
 static char *store_of(const char *dir, bool is_target) {
     Buf path = {0};
-    uint64_t available, total;
     buf_printf(&path, "%s/jetstream", dir);
     Slice name = slice_of_text(dir);
     while (name.len > 1 && name.ptr[name.len - 1] == '/')
         name.len--;
-    bool is_there = disk_free_bytes(buf_text(&path), &available, &total) == OK;
+    bool is_there = path_state(buf_text(&path)) != PATH_ABSENT;
     if (!is_there && (!is_target || slice_ends_with(name, LIT("/jetstream")) ||
                       slice_equal(name, LIT("jetstream")))) {
         buf_clear(&path);
@@ -217,18 +217,20 @@ static char *store_of(const char *dir, bool is_target) {
 /* A store that is there already gets the streams, wherever a server would find it. */
 static char *target_of(const char *dir) {
     char *served = store_path_served(dir);
-    if (store_path_has(served))
+    if (store_path_may_have(served))
         return served;
     mem_free(served);
     return store_of(dir, true);
 }
 
 /* Which replica is the newest shows only when the members meet, so a member's files are copied. */
-static Status import_into(Takeover *takeover, Import *import, const char *to,
-                          uint64_t *out_needed) {
+static Status import_into(Takeover *takeover, Import *import, const char *to, uint64_t *out_needed,
+                          Buf *out_why) {
     TakeoverFindings found = {0};
     CLEANUP(path_free) char *dir = NULL;
     Status status = takeover_dir_find(to, &dir, &found);
+    if (store_access_check(dir, PATH_WRITE, out_why) != OK)
+        return ERR_IO;
     if (status != OK)
         return status;
     if (found.has_import && !import->is_standalone && takeover_dir_has_copy(takeover, dir)) {
@@ -248,14 +250,15 @@ static Status import_into(Takeover *takeover, Import *import, const char *to,
 static int take_over(Takeover *takeover, Import *import, const char *to) {
     uint64_t needed = 0;
     Buf scratch = {0};
-    Status status = import_into(takeover, import, to, &needed);
-    if (status == ERR_NOT_FOUND || status == ERR_IO)
+    Status status = import_into(takeover, import, to, &needed, &scratch);
+    if (!scratch.len && (status == ERR_NOT_FOUND || status == ERR_IO))
         return not_done(import, "the target directory cannot be written");
     if (status == ERR_CORRUPT)
         return refuse_whole(takeover, import);
     if (status == OK)
         return report(takeover, import);
-    int code = not_done(import, text_of(status, needed, &scratch));
+    int code =
+        not_done(import, scratch.len ? buf_text(&scratch) : text_of(status, needed, &scratch));
     buf_done(&scratch);
     return code;
 }
@@ -282,7 +285,11 @@ static int run(Import *import, Slice key) {
     Status status = takeover_begin(&takeover, from);
     takeover.options = &options;
     takeover.is_partial = import->is_partial;
-    if (status != OK) {
+    if (path_check_local(slice_of_text(import->from), &scratch) != OK ||
+        path_check_local(slice_of_text(import->to), &scratch) != OK ||
+        path_check(from, PATH_READ, &scratch) != OK) {
+        code = not_done(import, buf_text(&scratch));
+    } else if (status != OK) {
         code = not_done(import, text_of(status, 0, &scratch));
     } else if (import->is_dry) {
         takeover_look(&takeover);
@@ -307,6 +314,7 @@ int import_command_run(int argc, char **argv) {
     char *key;
     if (import.is_bad || !import.from)
         return usage();
+    file_owner_follow_folders();
     log_init(on_log, import.is_json ? LOG_ERROR : LOG_WARN);
     Status status = store_command_read_key(import.key_file, &key);
     int code = status == OK ? run(&import, slice_of_text(key))

@@ -37,7 +37,8 @@ static const char *read_target(const Plan *plan, Target *target) {
     Status status = store_summary_read(target->path, key, NULL, &target->summary);
     if (status == OK && summary->is_locked)
         return "it is encrypted: give its key in HOLDWATER_KEY or by --key-file";
-    status = backup_restore(target->path, NULL, &(RestorePoint){.key = key}, &target->newest);
+    if (status == OK || status == ERR_NOT_FOUND)
+        status = backup_restore(target->path, NULL, &(RestorePoint){.key = key}, &target->newest);
     if (status != OK)
         return target->newest.why ? target->newest.why : status_text(status);
     for (const Target *other = plan->targets.at; other < target; other++)
@@ -209,7 +210,7 @@ static void write_text(Buf *out, const Plan *plan) {
         store_summary_write_text(out, &target->summary);
         buf_append_lit(out, "its log has no gap since ");
         time_write(out, target->newest.begin_ns);
-        buf_append(out, target->planned.damaged_blocks
+        buf_append(out, target->planned.damaged_blocks || target->planned.is_mark_lost
                             ? LIT("\ndamaged: check-store says where\n\n")
                             : LIT("\n\n"));
     }
@@ -250,7 +251,8 @@ static int make_plan(Plan *plan, Buf *out) {
     store_summary_done(&plan->cluster);
     bool is_whole = !plan->obstacle && plan->lost_streams.len == 0;
     for (size_t i = 0; i < plan->targets.len; i++)
-        is_whole &= plan->targets.at[i].planned.damaged_blocks == 0;
+        is_whole &= plan->targets.at[i].planned.damaged_blocks == 0 &&
+                    !plan->targets.at[i].planned.is_mark_lost;
     return is_whole ? STORE_WHOLE : STORE_DAMAGED;
 }
 

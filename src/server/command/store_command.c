@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/disk.h"
+#include "io/file_owner.h"
 #include "jetstream/catalog/store_summary.h"
 #include "jetstream/takeover/takeover_dir.h"
 #include "proto/json.h"
@@ -20,6 +21,7 @@
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/tool/backup.h"
+#include "store/tool/store_access.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
 
@@ -86,7 +88,41 @@ static int not_done(const Words *words, Status status, const char *why) {
     return STORE_NOT_DONE;
 }
 
+/* These two report a refusal. */
+static bool is_local(const Words *words, const char *path) {
+    Buf why = {0};
+    const bool is_good = path_check_local(slice_of_text(path), &why) == OK;
+    if (!is_good)
+        (void)not_done(words, ERR_SYNTAX, buf_text(&why));
+    buf_done(&why);
+    return is_good;
+}
+
+static bool can_use(const Words *words, const char *dir, PathUse use) {
+    Buf why = {0};
+    const bool is_good = store_access_check(dir, use, &why) == OK;
+    if (!is_good)
+        (void)not_done(words, ERR_DENIED, buf_text(&why));
+    buf_done(&why);
+    return is_good;
+}
+
+static bool can_read_backup(const Words *words, const char *target) {
+    CLEANUP(path_free) char *dir = store_path_find(target);
+    return can_use(words, dir, PATH_READ);
+}
+
 /* --- backup, restore --- */
+
+static void write_destination(const Words *words, const char *member, const char *verb, Buf *out) {
+    Buf path = {0};
+    path_write_absolute(&path, slice_of_text(words->words[2]));
+    if (words->is_json)
+        json_add_text(out, member, buf_slice(&path));
+    else
+        buf_printf(out, "%s to %s\n", verb, buf_text(&path));
+    buf_done(&path);
+}
 
 static void write_standalone(const Words *words, const Takeover *takeover, Buf *out) {
     const TakeoverCounts counts = takeover_count(takeover);
@@ -212,6 +248,8 @@ static Status run_backup(const Words *words, const char *dir, BackupReport *out_
 static int backup(const Words *words, const char *dir) {
     BackupReport report;
     Buf out = {0}, about = {0};
+    if (!can_use(words, dir, PATH_READ) || !can_use(words, words->words[2], PATH_WRITE))
+        return STORE_NOT_DONE;
     Status status = run_backup(words, dir, &report, &about);
     if (status != OK)
         return not_backed_up(words, status, &report);
@@ -228,6 +266,11 @@ static int backup(const Words *words, const char *dir) {
                (unsigned long long)report.damaged_checkpoints);
     buf_append(&out, buf_slice(&about));
     buf_done(&about);
+    write_destination(words, "target", "backed up", &out);
+    if (path_is_on_same_file_system(dir, words->words[2]))
+        buf_append(&out, words->is_json ? LIT(",\"same_file_system\":true")
+                                        : LIT("warning: the backup is on the same file system as "
+                                              "the store, so one failed disk loses both\n"));
     if (words->is_repair)
         write_repairs(words, &report, &out);
     return finish(words, words->words[2],
@@ -274,6 +317,8 @@ static int not_restored(const Words *words, Status status, const RestoreReport *
 
 static int check(const Words *words, const char *dir) {
     int code;
+    if (!can_use(words, dir, PATH_READ))
+        return STORE_NOT_DONE;
     Status status = check_command_run(dir, words->key, words->is_json, &code);
     if (status == OK)
         return code;
@@ -284,6 +329,9 @@ static int plan(const Words *words) {
     Buf out = {0};
     if (words->count < 2 || words->at || words->seq || words->is_standalone)
         return usage();
+    for (int i = 1; i < words->count; i++)
+        if (!can_read_backup(words, words->words[i]))
+            return STORE_NOT_DONE;
     const RestorePlanRequest request = {words->words + 1, (size_t)words->count - 1, words->key,
                                         words->key_file, words->is_json};
     const int code = restore_plan_write(&request, &out);
@@ -318,6 +366,8 @@ static int restore(const Words *words) {
     Buf out = {0}, time = {0};
     if (words->count != 3 || !read_point(words, &point))
         return usage();
+    if (!can_read_backup(words, words->words[1]) || !can_use(words, words->words[2], PATH_WRITE))
+        return STORE_NOT_DONE;
     point.key = words->key;
     point.needs_key = words->is_standalone;
     Status status = backup_restore(words->words[1], words->words[2], &point, &report);
@@ -338,6 +388,7 @@ static int restore(const Words *words) {
                (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
                (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
     buf_done(&time);
+    write_destination(words, "directory", "restored", &out);
     write_reach(words, &point, &report, &out);
     if (report.is_mark_lost)
         buf_append(
@@ -413,6 +464,10 @@ static int decrypt_archive(const Words *words) {
 }
 
 static int run(const Words *words) {
+    for (int i = 1; i < words->count; i++)
+        if (!is_local(words, words->words[i]))
+            return STORE_NOT_DONE;
+    file_owner_follow_folders();
     if (strcmp(words->words[0], "decrypt-archive") == 0)
         return decrypt_archive(words);
     if (strcmp(words->words[0], "restore") == 0)
@@ -421,9 +476,10 @@ static int run(const Words *words) {
     if (words->count != (is_backup ? 3 : 2))
         return usage();
     char *dir = store_path_find(words->words[1]);
-    int code = restore_mark_is_set(dir) ? not_done(words, ERR_CORRUPT, BACKUP_UNFINISHED_RESTORE)
-               : is_backup              ? backup(words, dir)
-                                        : check(words, dir);
+    int code = restore_mark_find(dir) == OK
+                   ? not_done(words, ERR_CORRUPT, BACKUP_UNFINISHED_RESTORE)
+               : is_backup ? backup(words, dir)
+                           : check(words, dir);
     mem_free(dir);
     return code;
 }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/disk.h"
+#include "io/path_check.h"
 #include "proto/jwt.h"
 
 #define ENDING  LIT(".jwt")
@@ -70,11 +71,17 @@ int64_t account_folder_deleted_s(const char *dir, Slice key) {
     char *text = NULL;
     size_t len = 0;
     Jwt jwt;
-    bool is_there = make_path(dir, key, &path);
+    int64_t issued_s = 0;
+    bool is_key = make_path(dir, key, &path);
     buf_append_lit(&path, DELETED);
-    is_there = is_there && disk_read_file(buf_text(&path), JWT_BYTES_MAX, &text, &len) == OK &&
-               jwt_read(slice_trim(slice_from(text, len)), arena, NULL, &jwt) == OK;
-    int64_t issued_s = is_there ? jwt.issued_s : 0;
+    Status status =
+        is_key ? disk_read_file(buf_text(&path), JWT_BYTES_MAX, &text, &len) : ERR_NOT_FOUND;
+    if (status == OK && jwt_read(slice_trim(slice_from(text, len)), arena, NULL, &jwt) == OK)
+        issued_s = jwt.issued_s;
+    if (status != OK && is_key && path_state(buf_text(&path)) != PATH_ABSENT) {
+        LOG_WARNING("Account stays deleted:", "%s cannot be read", buf_text(&path));
+        issued_s = INT64_MAX;
+    }
     mem_free(text);
     buf_done(&path);
     arena_free(arena);

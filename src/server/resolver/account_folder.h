@@ -15,7 +15,8 @@ MUST_CHECK Status account_folder_each(const char *dir,
                                       void *cookie);
 /* Appends. ERR_NOT_FOUND. */
 MUST_CHECK Status account_folder_read(const char *dir, Slice key, Buf *out_text);
-/* When the account's softly deleted JWT was issued; 0: there is none. */
+/* When the account's softly deleted JWT was issued; 0: there is none; INT64_MAX: it cannot be
+ * read. */
 int64_t account_folder_deleted_s(const char *dir, Slice key);
 /* Durable when it returns. ERR_IO: the one before is still there. */
 MUST_CHECK Status account_folder_write(const char *dir, Slice key, Slice text);

@@ -21,7 +21,7 @@ Status restore_mark_clear(const char *dir) {
     return status == OK ? disk_sync_dir(dir) : status;
 }
 
-bool restore_mark_is_set(const char *dir) {
+Status restore_mark_find(const char *dir) {
     CLEANUP(path_free) char *path = path_join(dir, name);
-    return path_file_bytes(path, &(uint64_t){0}) == OK;
+    return path_file_bytes(path, &(uint64_t){0});
 }

@@ -411,12 +411,14 @@ static Status open_files(Log *log) {
     Status status = mailbox_open(&log->box);
     if (status != OK)
         return status;
-    if (restore_mark_is_set(log->dir)) {
+    status = restore_mark_find(log->dir);
+    if (status == OK) {
         LOG_ERR("store not opened: a restore did not finish; empty the directory and restore again",
                 "dir=%s", log->dir);
         return ERR_CORRUPT;
     }
-    status = disk_make_dirs(log->dir);
+    if (status == ERR_NOT_FOUND)
+        status = disk_make_dirs(log->dir);
     if (status != OK)
         return status;
     CLEANUP(path_free) char *lock = path_join(log->dir, "LOCK");

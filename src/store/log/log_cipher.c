@@ -44,12 +44,17 @@ static Status unwrap(Log *log) {
 Status log_cipher_open(Log *log) {
     const CipherOptions *options = &log->options.cipher;
     LogCipher *state = &log->cipher;
-    if (log->is_super_lost && key_file_read(log->dir, &log->super.key) != OK)
+    Status status = log->is_super_lost ? key_file_read(log->dir, &log->super.key) : OK;
+    if (status == ERR_IO || status == ERR_FULL) { /* a new key would replace the only copy */
+        LOG_ERR("store not opened: SUPER is lost, and KEY cannot be read", "dir=%s", log->dir);
+        return status;
+    }
+    if (status != OK)
         log->super.key = (WrappedKey){0};
     bool is_encrypted = log->super.key.kind != CIPHER_NONE;
     if (!is_encrypted && options->key.len == 0)
         return OK;
-    Status status = is_encrypted ? unwrap(log) : cipher_new(options->kind, &state->cipher);
+    status = is_encrypted ? unwrap(log) : cipher_new(options->kind, &state->cipher);
     if (status == OK && !cipher_is_allowed(options->kind))
         status = ERR_UNSUPPORTED;
     if (status == ERR_UNSUPPORTED)

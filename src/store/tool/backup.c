@@ -28,11 +28,12 @@ typedef struct Backup {
     StoreScan scan;
     const char *target;
     BackupReport *report;
-    uint64_t checkpoint; /* the newest when this attempt began; 0 = none */
-    LogProgress resume;  /* the last segment with blocks: earlier ones cannot grow */
-    BlockHead previous;  /* the last block that was seen; number 0: none */
-    uint64_t durable;    /* the newest block that is known to have been synced */
-    bool has_missed;     /* the store has recycled a listed segment before it was read */
+    uint64_t checkpoint;    /* the newest when this attempt began; 0 = none */
+    LogProgress resume;     /* the last segment with blocks: earlier ones cannot grow */
+    BlockHead previous;     /* the last block that was seen; number 0: none */
+    uint64_t durable;       /* the newest block that is known to have been synced */
+    bool has_missed;        /* the store has recycled a listed segment before it was read */
+    bool is_end_unreadable; /* of the log: it may hide acknowledged blocks */
     bool has_unknown_files;
     BackupOptions options;
 } Backup;
@@ -257,6 +258,8 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     const LogProgress before = {number, backup->report->segments, backup->report->damaged_blocks,
                                 backup->previous};
     uint64_t end = end_of_blocks(backup, is_last);
+    backup->is_end_unreadable =
+        store_scan_has_unreadable(&backup->scan, end, backup->scan.bytes_len);
     if (end == 0)
         return OK;
     backup->resume = before;
@@ -285,6 +288,8 @@ static Status copy_log(Backup *backup) {
     }
     if (backup->durable > report->last_block) /* the end is lost, not unfinished */
         report->damaged_blocks += backup->durable - report->last_block;
+    else
+        report->damaged_blocks += backup->is_end_unreadable;
     return OK;
 }
 
@@ -465,7 +470,7 @@ static Status check_target(Backup *backup) {
     bool is_half;
     Status status = super_read(backup->target, &super, &is_half);
     if (status == ERR_NOT_FOUND) /* the commands would take the backup for the store below it */
-        return store_path_has(inner) || store_path_has(beside)
+        return store_path_may_have(inner) || store_path_may_have(beside)
                    ? fail(backup, ERR_EXISTS, "the target is a store")
                    : OK;
     if (status == ERR_VERSION)
@@ -506,7 +511,8 @@ static Status run(Backup *backup) {
     DiskFile *lock;
     status = disk_lock(lock_path, &lock);
     if (status != OK)
-        return fail(backup, status, "another backup writes there");
+        return fail(backup, status,
+                    status == ERR_BUSY ? "another backup writes there" : "BACKUP.lock not locked");
     status = copy_all(backup);
     if (status == OK)
         status = write_super(backup);

@@ -121,10 +121,12 @@ Status backup_mark_write(const char *target, const BackupMark *mark) {
     return status;
 }
 
-static void add_marked(const char *target, KeptFiles *files) {
+/* A read error must not make the target forget what it has lost. */
+static Status add_marked(const char *target, KeptFiles *files) {
     BackupMark before;
-    if (backup_mark_read(target, &before) != OK)
-        return;
+    Status status = backup_mark_read(target, &before);
+    if (status != OK)
+        return status == ERR_NOT_FOUND || status == ERR_CORRUPT ? OK : status;
     for (size_t i = 0; i < before.kept.len; i++)
         vec_push(files, before.kept.at[i]);
     for (size_t i = 0; i < before.segments.len; i++)
@@ -132,12 +134,14 @@ static void add_marked(const char *target, KeptFiles *files) {
                                     .number = before.segments.at[i].number,
                                     .bytes = before.segments.at[i].bytes}));
     backup_mark_done(&before);
+    return OK;
 }
 
 Status backup_mark_list_kept(const char *target, BackupMark *mark) {
     KeptFiles all = {0};
-    add_marked(target, &all);
-    Status status = kept_files_list(target, &all);
+    Status status = add_marked(target, &all);
+    if (status == OK)
+        status = kept_files_list(target, &all);
     kept_files_merge(&all);
     for (size_t i = 0; i < all.len; i++)
         if (all.at[i].kind != KEPT_SEGMENT || !backup_mark_find(mark, all.at[i].number))

@@ -165,6 +165,24 @@ static void a_block_that_the_disk_does_not_give_is_counted(void **state) {
     }
 }
 
+/* While the server runs, nothing else tells that its last block was acknowledged. */
+static void an_unreadable_end_of_the_log_is_not_taken_for_unwritten(void **state) {
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    StoreCheck check;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    served = open_log("./store", &(unsigned){0});
+    write_block();
+    write_block();
+    assert_int_equal(back_up_over(1), 1);
+    failing_at = PAGE_BYTES;
+    assert_int_equal(store_check("./store", (Slice){0}, NULL, &check), OK);
+    failing_at = 0;
+    assert_false(store_check_is_whole(&check));
+    store_check_done(&check);
+    log_close(served);
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
 static void a_backup_keeps_a_block_that_the_disk_no_longer_gives(void **state) {
     enum { BLOCKS = 4 };
     for (uint64_t page = 1; page < BLOCKS; page++) {
@@ -362,6 +380,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
         cmocka_unit_test(a_block_that_the_disk_does_not_give_is_counted),
+        cmocka_unit_test(an_unreadable_end_of_the_log_is_not_taken_for_unwritten),
         cmocka_unit_test(a_backup_keeps_a_block_that_the_disk_no_longer_gives),
         cmocka_unit_test(a_file_that_does_not_open_is_not_taken_for_recycled),
         cmocka_unit_test(a_file_that_does_not_open_leaves_a_target_of_other_entries_refused),

@@ -391,6 +391,10 @@ static Status copy_segment(Restoring *restoring, const char *log, uint64_t numbe
     } else if (restoring->has_unfinished && number == restoring->run.last.segment) {
         bytes = slice_first(bytes, log_position_offset(restoring->run.end));
     }
+    /* The disk may have given these pages when the blocks were checked. */
+    if (restoring->report->damaged_blocks == 0)
+        restoring->report->damaged_blocks =
+            store_scan_has_unreadable(&restoring->scan, 0, bytes.len + last.len);
     if (bytes.len + last.len) {
         status = write_segment(path, bytes, buf_slice(&last));
         restoring->report->segments++;
@@ -435,19 +439,19 @@ static void count_name(void *cookie, const char *name, bool is_dir) {
 
 static Status check_dirs(Restoring *restoring) {
     CLEANUP(path_free) char *mark = path_join(restoring->scan.dir, "BACKUP");
-    DiskFile *file;
     size_t names = 0;
-    if (disk_open(mark, DISK_READ, &file) != OK)
-        return fail(restoring, ERR_NOT_FOUND, "no finished backup there");
-    disk_close(file);
+    Status status = path_file_bytes(mark, &(uint64_t){0});
+    if (status != OK)
+        return fail(restoring, status,
+                    status == ERR_NOT_FOUND ? "no finished backup there" : "BACKUP not read");
     if (restoring->scan.is_super_lost)
         return fail(restoring, ERR_CORRUPT,
                     "SUPER is damaged: copy the backup, and start a server on the copy to mend it");
     if (!restoring->dir)
         return OK;
-    if (restore_mark_is_set(restoring->dir))
+    if (restore_mark_find(restoring->dir) == OK)
         return fail(restoring, ERR_EXISTS, BACKUP_UNFINISHED_RESTORE);
-    Status status = disk_list(restoring->dir, count_name, &names);
+    status = disk_list(restoring->dir, count_name, &names);
     if (status != OK && status != ERR_NOT_FOUND)
         return status;
     return names ? fail(restoring, ERR_EXISTS, "the directory is not empty") : OK;
@@ -505,6 +509,8 @@ static Status run(Restoring *restoring) {
         return status;
     if (restoring->report->damaged_blocks == 0 && has_lost_blocks(restoring))
         restoring->report->damaged_blocks = 1;
+    restoring->report->is_mark_lost =
+        restoring->scan.mark_status != OK && restoring->scan.mark_status != ERR_NOT_FOUND;
     restoring->report->checkpoint = restoring->checkpoint;
     if (!restoring->dir)
         return OK;
@@ -528,8 +534,6 @@ static Status run(Restoring *restoring) {
         status = write_super(restoring);
     if (status == OK)
         status = restore_mark_clear(restoring->dir);
-    restoring->report->is_mark_lost =
-        restoring->scan.mark_status != OK && restoring->scan.mark_status != ERR_NOT_FOUND;
     restoring->report->last_block = restoring->has_run ? restoring->run.last_number : 0;
     return status;
 }

@@ -196,6 +196,8 @@ static Status check_segment(Walk *walk, uint64_t number, bool is_last) {
     bool may_be_empty = is_last || is_behind_mark(walk);
     if (at == 0 && !may_be_empty && super_sealed_at(&walk->scan.super, number) != 0)
         note(walk, number, 0, walk->scan.bytes_len, "nothing readable");
+    if (is_last && store_scan_has_unreadable(&walk->scan, at, walk->scan.bytes_len))
+        note(walk, number, at, 0, "the end of the log cannot be read");
     return OK;
 }
 

@@ -4,32 +4,29 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "io/disk.h"
+#include "io/path_check.h"
 #include "store/format/path.h"
-#include "store/format/restore_mark.h"
 
-static bool has_file(const char *dir, const char *name) {
+static PathState state_of(const char *dir, const char *name) {
     CLEANUP(path_free) char *path = path_join(dir, name);
-    DiskFile *file;
-    if (disk_open(path, DISK_READ, &file) != OK)
-        return false;
-    disk_close(file);
-    return true;
+    return path_state(path);
 }
 
-bool store_path_has(const char *dir) {
-    return has_file(dir, "SUPER.a") || has_file(dir, "SUPER.b") || has_file(dir, "log/1.log") ||
-           restore_mark_is_set(dir);
+/* A folder log alone may be another program's, and closed to this one. */
+bool store_path_may_have(const char *dir) {
+    return state_of(dir, "SUPER.a") != PATH_ABSENT || state_of(dir, "SUPER.b") != PATH_ABSENT ||
+           state_of(dir, "RESTORING") != PATH_ABSENT ||
+           state_of(dir, "log/1.log") == PATH_PRESENT ||
+           (state_of(dir, "WITNESS") != PATH_ABSENT && state_of(dir, "log") != PATH_ABSENT);
 }
 
 /* The directory above, if dir is a folder jetstream that does not exist; else NULL. */
 static char *above_absent_folder(const char *dir) {
     const Slice folder = LIT("/jetstream");
     Slice name = slice_of_text(dir);
-    uint64_t available, total;
     while (slice_ends_with(name, LIT("/")))
         name.len--;
-    if (!slice_ends_with(name, folder) || disk_free_bytes(dir, &available, &total) == OK)
+    if (!slice_ends_with(name, folder) || path_state(dir) != PATH_ABSENT)
         return NULL;
     return slice_to_text(slice_first(name, name.len - folder.len));
 }
@@ -50,7 +47,7 @@ char *store_path_beside(const char *dir) {
 /* NULL: dir has a store, or nothing lies beside it. */
 static char *find_beside(const char *dir) {
     char *beside = store_path_beside(dir);
-    if (beside && !store_path_has(dir) && store_path_has(beside))
+    if (beside && !store_path_may_have(dir) && store_path_may_have(beside))
         return beside;
     mem_free(beside);
     return NULL;
@@ -60,7 +57,7 @@ static char *find_within(const char *dir) {
     char *other = above_absent_folder(dir);
     if (other == NULL)
         other = path_join(dir, "jetstream");
-    if (!store_path_has(dir) && store_path_has(other))
+    if (!store_path_may_have(dir) && store_path_may_have(other))
         return other;
     path_free(other);
     return mem_copy(dir, strlen(dir));
@@ -69,7 +66,7 @@ static char *find_within(const char *dir) {
 char *store_path_find(const char *dir) {
     CLEANUP(path_free) char *inner = path_join(dir, "jetstream");
     char *found = find_within(dir);
-    if (store_path_has(found))
+    if (store_path_may_have(found))
         return found;
     char *beside = find_beside(inner);
     if (!beside)
@@ -81,7 +78,7 @@ char *store_path_find(const char *dir) {
 
 char *store_path_served(const char *dir) {
     char *inner = path_join(dir, "jetstream"), *found = find_within(dir);
-    const bool is_inner = store_path_has(inner) || !store_path_has(found);
+    const bool is_inner = store_path_may_have(inner) || !store_path_may_have(found);
     path_free(is_inner ? found : inner);
     return is_inner ? inner : found;
 }

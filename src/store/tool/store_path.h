@@ -4,8 +4,9 @@
 
 #include <stdbool.h>
 
-/* A store of ours lies in dir itself. */
-bool store_path_has(const char *dir);
+/* A store of ours lies in dir itself, or an error hides whether one does. The functions below then
+ * choose dir, and store_access_check names the error. */
+bool store_path_may_have(const char *dir);
 /* The store that dir names, or dir if there is none. A restore writes into the directory itself, so
  * a folder jetstream that does not exist names the store above it. Owned: mem_free. */
 char *store_path_find(const char *dir);

@@ -222,6 +222,13 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
     return status;
 }
 
+bool store_scan_has_unreadable(const StoreScan *scan, uint64_t from, uint64_t to) {
+    for (size_t i = 0; i < scan->unreadable.len; i++)
+        if (scan->unreadable.at[i] >= from && scan->unreadable.at[i] < to)
+            return true;
+    return false;
+}
+
 bool store_scan_next(const StoreScan *scan, uint64_t at, const BlockHead *previous,
                      ScanBlock *out_block) {
     const SegmentBytes segment = {slice_from(scan->bytes, scan->bytes_len), scan->segment,
@@ -403,8 +410,9 @@ Status store_scan_copy_folder(const StoreScan *scan, const char *name, const cha
     CLEANUP(path_free) char *to = path_join(to_dir, name);
     FolderCopy copy = {.from = from, .to = to};
     Status status = disk_make_dirs(to);
-    if (status == OK)
-        status = disk_list(from, on_folder_file, &copy);
+    if (status != OK)
+        return status;
+    status = disk_list(from, on_folder_file, &copy);
     if (status == ERR_NOT_FOUND)
         return OK;
     *out_bytes += copy.bytes;
