@@ -101,6 +101,33 @@ static void end_message(S3Parser *parser) {
     llhttp_reset(&parser->llhttp);
     parser->state = PARSER_IDLE;
     parser->framing_bytes = 0;
+    parser->version = 0;
+    parser->has_request_line = false;
+}
+
+/* Empty lines may come before it. llhttp also takes RTSP and ICE for the protocol. */
+static bool check_request_line(S3Parser *parser, char byte) {
+    static const uint64_t HTTP_1 = 0x485454502f312e; /* "HTTP/1." */
+    if (byte != '\r' && byte != '\n')
+        parser->version = parser->version << 8 | (uint8_t)byte;
+    parser->has_request_line = byte == '\n' && parser->version != 0;
+    return !parser->has_request_line || parser->version >> 8 == HTTP_1;
+}
+
+/* llhttp 8 accepts lines that a proxy may split differently: a CR without LF, an LF without CR
+ * between chunks, a header without a name, and a folded one. */
+static bool check_lines(S3Parser *parser, Slice bytes) {
+    for (size_t i = 0; i < bytes.len; i++) {
+        const char before = parser->last_byte, byte = bytes.ptr[i];
+        parser->last_byte = byte;
+        if (before == '\r' ? byte != '\n' : byte == '\n' && parser->state == PARSER_CHUNKED)
+            return false;
+        if (before == '\n' && (byte == ':' || byte == ' ' || byte == '\t'))
+            return false;
+        if (!parser->has_request_line && !check_request_line(parser, byte))
+            return false;
+    }
+    return true;
 }
 
 /* Runs llhttp up to its next pause. False: the input ended before that, or the parser has failed.
@@ -115,9 +142,11 @@ static bool run(S3Parser *parser, Slice *input) {
     }
     *input = slice_from_at(*input, used);
     parser->framing_bytes += used;
-    if (result == HPE_PAUSED)
+    const bool is_valid =
+        (result == HPE_OK || result == HPE_PAUSED) && check_lines(parser, slice_first(part, used));
+    if (is_valid && result == HPE_PAUSED)
         return true;
-    if (result != HPE_OK)
+    if (!is_valid)
         s3_parser_fail(parser, (S3Fault){S3_BadRequest, "The request is not valid HTTP/1."});
     else if (parser->framing_bytes == S3_HEAD_BYTES_MAX)
         s3_parser_fail(parser, (S3Fault){S3_RequestHeaderSectionTooLarge,

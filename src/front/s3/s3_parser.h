@@ -46,6 +46,9 @@ typedef struct S3Parser {
     VEC(S3ParsedField) fields;
     size_t framing_bytes; /* of this head, or since the last payload */
     Slice line_end;       /* what is still expected behind a chunk */
+    char last_byte;       /* of a head or of framing */
+    uint64_t version;     /* the last 8 bytes of the request line so far */
+    bool has_request_line;
     bool is_in_name;
     S3Fault refusal; /* by a callback */
 } S3Parser;
