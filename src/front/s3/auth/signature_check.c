@@ -52,8 +52,8 @@ static void write_query(Buf *out, const S3Request *request, const Signature *sig
                         Spelling spelling) {
     Slice rest = request->raw_query, value, name;
     size_t count = 0, most = 1;
-    for (size_t i = 0; i < rest.len; i++)
-        most += rest.ptr[i] == '&';
+    for (size_t i = 1; i < rest.len; i++)
+        most += rest.ptr[i] == '&' && rest.ptr[i - 1] != '&';
     ObjectPair *pairs = arena_alloc(request->arena, most * sizeof *pairs);
     while (slice_cut(&rest, '&', &value)) {
         if (value.len == 0)
@@ -90,7 +90,27 @@ static bool must_be_signed(Slice name) {
            (is_amz(name) && !slice_equal(name, LIT("x-amz-content-sha256")));
 }
 
-static S3Fault write_headers(Buf *out, const S3Request *request, const Signature *signature) {
+/* Signed headers that the request lacks. A proxy removes Expect and Transfer-Encoding, which are
+ * about one connection, and may remove a header that is empty. */
+typedef struct AbsentHeaders {
+    Slice expect; /* the value to assume */
+    bool has_expect;
+    Slice other; /* the name of one that is assumed to be empty */
+} AbsentHeaders;
+
+static Slice assume_value(AbsentHeaders *absent, Slice name) {
+    if (slice_equal(name, LIT("transfer-encoding")))
+        return LIT("chunked");
+    if (slice_equal(name, LIT("expect"))) {
+        absent->has_expect = true;
+        return absent->expect;
+    }
+    absent->other = name;
+    return LIT("");
+}
+
+static S3Fault write_headers(Buf *out, const S3Request *request, const Signature *signature,
+                             AbsentHeaders *absent) {
     const ObjectPairs headers = request->sent_headers;
     bool *is_signed = arena_zalloc(request->arena, (headers.len + 1) * sizeof *is_signed);
     Slice names = signature->signed_headers, name;
@@ -106,6 +126,8 @@ static S3Fault write_headers(Buf *out, const S3Request *request, const Signature
         if (at < headers.len) {
             is_signed[at] = true;
             write_with_single_spaces(out, headers.at[at].value);
+        } else {
+            buf_append(out, assume_value(absent, name));
         }
         buf_append_char(out, '\n');
     }
@@ -148,15 +170,12 @@ static bool matches_v4(const S3Request *request, const Signature *signature, con
     return matches;
 }
 
-S3Fault signature_check_v4(const S3Request *request, const Signature *signature,
-                           const SigningKey4 *key, SignedTexts *out_texts) {
-    if (signature->place == SIGNED_IN_FORM) {
-        buf_append(&out_texts->string_to_sign, signature->policy);
-        return verdict(signing_matches_v4(key, signature->policy, signature->value));
-    }
+static S3Fault check_request_v4(const S3Request *request, const Signature *signature,
+                                const SigningKey4 *key, AbsentHeaders *absent,
+                                SignedTexts *out_texts) {
     const Slice *hash = signature_payload_hash(request);
     Buf headers = {0};
-    S3Fault fault = write_headers(&headers, request, signature);
+    S3Fault fault = write_headers(&headers, request, signature, absent);
     /* Some presigners sign the hash that the request declares, and others never sign one. */
     if (!fault.error)
         fault = verdict(
@@ -165,6 +184,23 @@ S3Fault signature_check_v4(const S3Request *request, const Signature *signature,
              matches_v4(request, signature, key, buf_slice(&headers), LIT(UNSIGNED_PAYLOAD),
                         out_texts)));
     buf_done(&headers);
+    return fault;
+}
+
+S3Fault signature_check_v4(const S3Request *request, const Signature *signature,
+                           const SigningKey4 *key, SignedTexts *out_texts) {
+    if (signature->place == SIGNED_IN_FORM) {
+        buf_append(&out_texts->string_to_sign, signature->policy);
+        return verdict(signing_matches_v4(key, signature->policy, signature->value));
+    }
+    AbsentHeaders absent = {.expect = LIT("100-Continue")}; /* clients spell it in two ways */
+    S3Fault fault = check_request_v4(request, signature, key, &absent, out_texts);
+    if (fault.error && absent.has_expect) {
+        absent.expect = LIT("100-continue");
+        fault = check_request_v4(request, signature, key, &absent, out_texts);
+    }
+    if (fault.error && !fault.message && absent.other.len)
+        return (S3Fault){fault.error, "A signed header is missing from the request", absent.other};
     return fault;
 }
 
