@@ -21,8 +21,9 @@ struct FormData {
     Stage stage;
     bool has_reached_file;
     size_t bytes_beside_file; /* before it, and then behind it */
-    Buf text;                 /* the line or the field so far */
-    Slice name, filename;     /* of the part */
+    size_t inserted_bytes;
+    Buf text;             /* the line or the field so far */
+    Slice name, filename; /* of the part */
     VEC(ObjectPair) fields;
 };
 
@@ -118,18 +119,9 @@ static Slice take_text(FormData *form) {
 
 static S3Fault add_field(FormData *form) {
     const ObjectPair field = {form->name, take_text(form)};
-    for (size_t i = 0; i < form->fields.len; i++) {
-        ObjectPair *earlier = &form->fields.at[i];
-        if (!slice_equal(earlier->name, field.name))
-            continue;
-        if (slice_equal(field.name, LIT("key")))
+    for (size_t i = 0; slice_equal(field.name, LIT("key")) && i < form->fields.len; i++)
+        if (slice_equal(form->fields.at[i].name, field.name))
             return s3_fault(S3_InvalidArgument, "A form may have only one key.");
-        buf_append(&form->text, earlier->value);
-        buf_append_char(&form->text, ',');
-        buf_append(&form->text, field.value);
-        earlier->value = take_text(form);
-        return S3_NO_FAULT;
-    }
     vec_push(&form->fields, field);
     return S3_NO_FAULT;
 }
@@ -142,16 +134,37 @@ static Slice without_folders(Slice path) {
     return slice_from_at(path, start);
 }
 
-static void insert_filename(FormData *form, Slice filename, Slice *value) {
+/* Appends value to the text. False: the fields grow too long. */
+static bool insert_filename(FormData *form, Slice filename, Slice value) {
     const Slice variable = LIT("${filename}");
-    Slice rest = *value;
-    for (size_t at; (at = slice_find_slice(rest, variable)) < rest.len;) {
-        buf_append(&form->text, slice_first(rest, at));
+    for (size_t at; (at = slice_find_slice(value, variable)) < value.len;) {
+        form->inserted_bytes += filename.len;
+        if (form->inserted_bytes > FORM_INSERTED_BYTES_MAX)
+            return false;
+        buf_append(&form->text, slice_first(value, at));
         buf_append(&form->text, filename);
-        rest = slice_from_at(rest, at + variable.len);
+        value = slice_from_at(value, at + variable.len);
     }
-    buf_append(&form->text, rest);
-    *value = take_text(form);
+    buf_append(&form->text, value);
+    return true;
+}
+
+/* Gives the field its final value, and removes its repetitions. Fails as insert_filename does. */
+static bool finish_field(FormData *form, Slice filename, size_t index) {
+    ObjectPair *fields = form->fields.at;
+    size_t kept = index + 1;
+    bool fits = insert_filename(form, filename, fields[index].value);
+    for (size_t i = kept; i < form->fields.len && fits; i++) {
+        if (slice_equal(fields[i].name, fields[index].name)) {
+            buf_append_char(&form->text, ',');
+            fits = insert_filename(form, filename, fields[i].value);
+        } else {
+            fields[kept++] = fields[i];
+        }
+    }
+    form->fields.len = kept;
+    fields[index].value = take_text(form);
+    return fits;
 }
 
 static S3Fault one_file(void) {
@@ -171,7 +184,8 @@ static S3Fault begin_content(FormData *form) {
     if (filename.len > FORM_FILENAME_BYTES_MAX)
         return s3_fault(S3_InvalidArgument, "The name of the file is too long.");
     for (size_t i = 0; i < form->fields.len; i++)
-        insert_filename(form, filename, &form->fields.at[i].value);
+        if (!finish_field(form, filename, i))
+            return s3_fault(S3_MaxPostPreDataLengthExceededError, NULL);
     form->stage = IN_FILE;
     return S3_NO_FAULT;
 }

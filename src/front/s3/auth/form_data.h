@@ -8,6 +8,7 @@
 
 enum {
     FORM_BYTES_BEFORE_FILE_MAX = 20 * 1024, /* more: MaxPostPreDataLengthExceededError */
+    FORM_INSERTED_BYTES_MAX = 20 * 1024,    /* for all "${filename}"; more: the same */
     FORM_BYTES_AFTER_FILE_MAX = 64 * 1024,  /* more: MaxMessageLengthExceeded */
     FORM_FILENAME_BYTES_MAX = 1024,         /* more: InvalidArgument */
 };
