@@ -1,6 +1,7 @@
 /* Notes values that are probably not what their writer saw on the screen. They stay as they are. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/utf8.h"
 #include "server/config/directive.h"
 
@@ -31,6 +32,35 @@ static const char *oddity_of(Slice text) {
     return NULL;
 }
 
+/* $NAME, ${...} or $(...). A bcrypt hash has a digit in second place. */
+static bool looks_like_variable(Slice text) {
+    if ((slice_starts_with(text, LIT("${")) && slice_ends_with(text, LIT("}"))) ||
+        (slice_starts_with(text, LIT("$(")) && slice_ends_with(text, LIT(")"))))
+        return true;
+    for (size_t i = 1; i < text.len; i++) {
+        const char c = ascii_lower(text.ptr[i]);
+        if (!(c >= 'a' && c <= 'z') && c != '_' && !(i > 1 && c >= '0' && c <= '9'))
+            return false;
+    }
+    return text.len > 1 && text.ptr[0] == '$';
+}
+
+/* All of text, or the password or token of a URL; empty: it has none. */
+static Slice secret_in(Slice key, Slice text) {
+    static const char *const names[] = {"password",       "pass",   "token", "secret",
+                                        "encryption_key", "key",    "ek",    "prev_encryption_key",
+                                        "prev_key",       "prev_ek"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (slice_equal_ignoring_case(key, slice_of_text(names[i])))
+            return text;
+    const Slice rest = slice_from_at(text, slice_find_slice(text, LIT("://")) + LIT("://").len);
+    const Slice login = slice_first(rest, slice_find(rest, '@'));
+    const size_t colon = slice_find(login, ':');
+    if (login.len == rest.len)
+        return (Slice){0};
+    return colon < login.len ? slice_from_at(login, colon + 1) : login;
+}
+
 static void begin_note(Buf *out, const ConfValue *value, Slice key) {
     buf_printf(out, "%.*s:%u:%u: \"%.*s\" ", SLICE_ARG(value->file), value->line, value->column,
                SLICE_ARG(key));
@@ -47,6 +77,12 @@ static void note_value(Buf *out, const ConfValue *value, Slice key) {
         value->variable->is_environment) {
         begin_note(out, value, key);
         buf_printf(out, "is empty, since variable '%.*s' is\n", SLICE_ARG(value->variable->name));
+    }
+    if (value->type == CONF_STRING && looks_like_variable(secret_in(key, value->text))) {
+        begin_note(out, value, key);
+        buf_append_lit(out,
+                       "has a secret that looks like a variable, but is used as it is written: a "
+                       "variable is $NAME without quotes, and is the whole value\n");
     }
     if (replaced != NULL) {
         begin_note(out, value, key);

@@ -183,8 +183,27 @@ static void the_s3_port_is_no_more_open_than_that_of_clients(void **state) {
     options_free(options);
 }
 
+static void a_secret_that_looks_like_a_variable_is_noted(void **state) {
+    (void)state;
+#define NOTE "looks like a variable"
+    static const char *const cases[][2] = {
+        {"jetstream {}, s3 { port: 9000, keys: [{id: K, secret: \"$S3_SECRET\"}] }", NOTE},
+        {"authorization { user: a, Password: '${WORD}' }", NOTE},
+        {"authorization { token: \"$(TOKEN)\" }", NOTE},
+        {"accounts { A { users: [{user: a, pass: \"$word\"}] } }", NOTE},
+        {"jetstream { key: \"$THE_KEY_OF_THE_STORE\" }", NOTE},
+        {"leafnodes { remotes: [{urls: [\"nats://a:$WORD@127.0.0.1:7422\"]}] }", NOTE},
+    };
+#undef NOTE
+    expect_said(cases, sizeof cases / sizeof cases[0], true);
+    options_free(must_start("WORD: x, authorization { user: \"$a\", password: $WORD }"));
+    options_free(must_start("authorization { token: "
+                            "\"$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC\" }"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_secret_that_looks_like_a_variable_is_noted),
         cmocka_unit_test(a_long_list_of_account_names_is_read_whole),
         cmocka_unit_test(no_other_account_is_the_system_when_the_global_one_is_named_so),
         cmocka_unit_test(an_empty_list_of_pinned_accounts_shuts_nobody_out),
