@@ -42,6 +42,13 @@ export default {
     await user.sees(`S3: ${address}`);
   },
 
+  async "an S3 port that takes unsigned requests says so"({ start }) {
+    const users = "authorization { users: [{ user: app, password: app }] }, no_auth_user: app";
+    const { user } = await start({ conf: `${users}, s3 { port: -1 }` });
+    await user.visit("overview");
+    await user.reads(user.the("region", "S3 access"), /Unsigned S3 requests read and write/);
+  },
+
   async "a server without JetStream says so"({ start }) {
     const { user } = await start({ hasStore: false });
     await user.visit("overview");

@@ -33,10 +33,15 @@ const AuthUser *access_key_user(const Credentials *credentials, const AccessKey 
     return token_user(credentials) ? token_user(credentials) : open_user(credentials);
 }
 
-static KeyHolder by_password(const AuthUser *user) {
+static KeyHolder by_password(const Credentials *credentials, const AuthUser *user) {
     if (user->has_key || user->password.len == 0 || secret_is_hash(user->password))
         return unknown("the server has no plain password for it: add an entry to the keys of s3");
-    return (KeyHolder){.kind = KEY_SIGNS, .secret = user->password, .user = user};
+    return (KeyHolder){.kind = KEY_SIGNS,
+                       .secret = user->password,
+                       .user = user,
+                       .is_unprotected = user == credentials->top.no_auth_user &&
+                                         user != credentials->doors[AUTH_DOOR_S3].no_auth_user &&
+                                         slice_equal(user->name, user->password)};
 }
 
 KeyHolder access_key_find(const Credentials *credentials, Slice id) {
@@ -45,16 +50,18 @@ KeyHolder access_key_find(const Credentials *credentials, Slice id) {
         return (KeyHolder){.kind = KEY_SIGNS,
                            .secret = key->secret,
                            .user = key->jwt.len ? NULL : access_key_user(credentials, key),
-                           .jwt = key->jwt};
+                           .jwt = key->jwt,
+                           .is_of_s3 = true};
     if (credentials->trust)
         return unknown("with an operator it needs an entry in the keys of s3");
     const AuthUser *user = auth_find(credentials, id);
     if (user)
-        return by_password(user);
+        return by_password(credentials, user);
     if (token_user(credentials))
-        return by_password(token_user(credentials));
+        return by_password(credentials, token_user(credentials));
     if (is_open(credentials))
-        return (KeyHolder){.kind = KEY_OPEN, .user = open_user(credentials)};
+        return (KeyHolder){
+            .kind = KEY_OPEN, .user = open_user(credentials), .is_unprotected = true};
     return unknown("no such key or user");
 }
 
@@ -64,11 +71,14 @@ bool access_key_may_be_token(const Credentials *credentials) {
 
 KeyHolder access_key_find_anonymous(const Credentials *credentials) {
     if (is_open(credentials))
-        return (KeyHolder){.kind = KEY_OPEN, .user = open_user(credentials)};
+        return (KeyHolder){
+            .kind = KEY_OPEN, .user = open_user(credentials), .is_unprotected = true};
     const AuthUser *user = credentials->trust ? NULL : auth_anonymous(credentials, AUTH_S3);
     if (!user || user == open_user(credentials))
         return unknown("the request is not signed, and there is no no_auth_user");
-    return (KeyHolder){.kind = KEY_SIGNS, .user = user};
+    const bool is_of_s3 = user == credentials->doors[AUTH_DOOR_S3].no_auth_user;
+    return (KeyHolder){
+        .kind = KEY_SIGNS, .user = user, .is_of_s3 = is_of_s3, .is_unprotected = !is_of_s3};
 }
 
 static AuthVerdict deny(Buf *out_why, const char *why) {

@@ -18,6 +18,10 @@ typedef struct KeyHolder {
     Slice secret;
     const AuthUser *user; /* NULL: it has a JWT */
     Slice jwt;
+    bool is_of_s3; /* the s3 block names it, as a key or as its no_auth_user */
+    /* A web page could use it, which the s3 block has not asked for: it takes no secret, or it is
+     * the server's no_auth_user with its name for a password. */
+    bool is_unprotected;
     const char *why_unknown; /* for the log; static */
 } KeyHolder;
 

@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/arena_size.h"
 #include "base/mem.h"
 
 enum { ARENA_BLOCK_BYTES = 32 * 1024, ARENA_SMALL_BYTES = 192, ARENA_ALIGN = 16 };
@@ -82,4 +83,11 @@ void arena_reset(Arena *arena) {
         mem_free(newest);
     }
     arena->used = 0;
+}
+
+size_t arena_size(const Arena *arena) {
+    size_t bytes = 0;
+    for (const Block *block = arena->newest; block; block = block->older)
+        bytes += block->cap;
+    return bytes;
 }

@@ -95,6 +95,15 @@ uint64_t process_heap_bytes_max(void) {
     return bytes;
 }
 
+/* glibc reserves 64 MiB of addresses for the heap of each thread, which would use up a small limit
+ * on the address space before anything is allocated. */
+__attribute__((constructor)) static void fit_heaps_to_address_space(void) {
+    enum { GIB_BITS = 30, AMPLE_GIB = 64 };
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur >> GIB_BITS < AMPLE_GIB)
+        (void)mallopt(M_ARENA_MAX, 1 + (int)(limit.rlim_cur >> GIB_BITS));
+}
+
 uint64_t process_raise_file_limit(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)

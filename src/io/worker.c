@@ -85,7 +85,7 @@ fail:
 Status workers_new(unsigned count, Worker ***out_all) {
     ASSERT(count >= 1 && count <= LIMIT_WORKERS);
     ASSERT(!atomic_load(&is_running));
-    out_set_default_limit((size_t)(process_ram_bytes() / 4));
+    out_set_default_limit((size_t)(process_heap_bytes_max() / 4));
     Worker **all = mem_zalloc((count + 1) * sizeof(Worker *));
     for (unsigned i = 0; i <= count; i++) {
         all[i] = worker_new(all, i, count);

@@ -1,13 +1,22 @@
 /* The S3 port. */
 #include "base/log.h"
+#include "io/process.h"
+#include "jetstream/object/object_memory.h"
 #include "proto/url.h"
 #include "server/server_private.h"
+
+static void log_warning(const S3Options *options) {
+    if (options->warning)
+        LOG_WARNING(options->warning, "%s", "");
+}
 
 Status server_open_s3(Server *server) {
     const S3Options *options = &server->options->s3;
     char reason[128];
     Buf address = {0};
 
+    /* Also without a port: this server may lead buckets for others. */
+    object_memory_set_limit(process_heap_bytes_max());
     if (options->port == 0)
         return OK;
     Status status = s3_port_open(server->main, options, &server->s3);
@@ -23,12 +32,15 @@ Status server_open_s3(Server *server) {
     LOG_INFO("Listening for S3 requests on", "%s://%s", options->tls.is_set ? "https" : "http",
              buf_text(&address));
     buf_done(&address);
+    log_warning(options);
     return OK;
 }
 
 void server_configure_s3(Server *server, const Reloaded *reloaded) {
-    if (server->s3)
-        s3_port_configure(server->s3, &server->options->s3);
+    if (!server->s3)
+        return;
+    s3_port_configure(server->s3, &server->options->s3);
+    log_warning(&server->options->s3);
 }
 
 void server_close_s3_listener(Server *server) {

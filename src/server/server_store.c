@@ -46,7 +46,7 @@ static void derive_storage(Server *server) {
 
 static void derive_memory(JetStreamOptions *js) {
     if (js->max_memory < 0)
-        js->max_memory = (int64_t)(process_ram_bytes() / 4 * 3);
+        js->max_memory = (int64_t)(process_heap_bytes_max() / 4 * 3);
 }
 
 void server_refresh_jetstream(Server *server, const Options *now) {

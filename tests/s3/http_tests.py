@@ -400,6 +400,7 @@ def a_stalled_body_and_a_reader_that_takes_nothing_are_cut_off(context):
                 )
 
             until(is_closed, "the close of the reader")
+            member.until_logged("S3 responses are cut off")
             assert len(reader.file.read()) < 32 * MIB
 
 

@@ -7,6 +7,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from admission_tests import PATIENT
 from deployments import ACCOUNTS, MIB, USER, Skip
 from run import test
 from server import HANG_S
@@ -46,7 +47,7 @@ def many_writers_stalled_readers_and_large_documents_share_the_memory(context):
     def body_of(number):
         return b"".join(b"%4d%4d" % (number, chunk) + noise for chunk in range(24))
 
-    with context.start(conf=f"{ACCOUNTS}no_auth_user: {USER}\nworkers: 2\n") as servers:
+    with context.start(conf=f"{ACCOUNTS}no_auth_user: {USER}\nworkers: 2\n", s3=PATIENT) as servers:
         server, s3 = servers[0], servers.client()
         if re.search(rb"__[at]san_init", Path(context.binary).read_bytes()):
             raise Skip("a sanitizer has memory of its own")

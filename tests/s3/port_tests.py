@@ -188,11 +188,14 @@ def connections_count_for_the_server_and_for_their_account(context):
             until_open(1)
             reload(member, "max_connections: 2", "max_connections: 9")
             reload(member, "jetstream: enabled,", "jetstream: enabled, limits { max_connections: 1 },")
+            assert not is_refused()  # an idle connection does not count for the account
+            assert ask(first, "PUT", "/files").status == 200
+            begin_put(first, "/files/slow")
             assert is_refused()
             with Wire(member.client_port, None) as late:
                 late.send(b'CONNECT {"user":"%s","pass":"%s"}\r\n' % (USER.encode(), PASSWORD.encode()))
                 assert "maximum account active connections exceeded" in str(late.until_closed())
-            assert ask(first).status == 200
+            assert finish_put(first).status == 200
         until(lambda: not is_refused(), "room in the account")
         until_open(0)
         with connect(member) as idle:

@@ -36,6 +36,7 @@ def make_bucket(servers, bucket, replicas=None, **config):
         "subjects": [f"$O.{bucket}.C.>", f"$O.{bucket}.M.>"],
         "num_replicas": replicas or len(servers),
         "allow_rollup_hdrs": True,
+        "allow_direct": True,
         "discard": "new",
     }
     with servers.wire() as wire:

@@ -181,7 +181,7 @@ def each_request_needs_its_permission(context):
         "  SYS {", "  PLAIN { users: [{user: plain, password: secret}] }\n  SYS {"
     )
     with context.start(conf=conf) as servers:
-        create(servers, "ours")
+        servers.client().create_bucket(Bucket="ours")
         at = servers.leader("ours") + 1
         assert servers.request("PUT", "/ours/kept", b"x", at=at).status == 200
         for name, (_, permitted) in rights.items():

@@ -27,6 +27,7 @@ export interface Pages {
       host: string;
       port: number;
       tls_required?: boolean;
+      warning?: string;
       requests: number;
       client_errors: number;
       server_errors: number;

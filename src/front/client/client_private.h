@@ -121,7 +121,8 @@ typedef struct ClientsMain {
     uint64_t open;
     uint64_t rate_began_ns, handshakes; /* handshakes in the current second */
     VEC(uint64_t) open_by_account;
-    ClosedClient **ring; /* ring_cap slots once used */
+    VEC(uint64_t) anonymous_by_account; /* of those, request clients without a login */
+    ClosedClient **ring;                /* ring_cap slots once used */
     size_t ring_cap;
     uint64_t ring_end; /* how many have come into the ring */
     void (*done)(void *cookie);
@@ -340,6 +341,7 @@ typedef enum AccountEvent { ACCOUNT_JOIN, ACCOUNT_LEAVE, ACCOUNT_ASK } AccountEv
 /* Tells the main worker, which counts the connections of accounts. ACCOUNT_ASK, after ACCOUNT_JOIN:
  * client_on_account_verdict comes, or request_client_on_verdict. */
 void clients_post_account(Clients *clients, uint64_t cid, size_t account, AccountEvent event);
+void clients_post_request_client(const RequestClient *client, AccountEvent event);
 bool clients_account_is_limited(const Clients *clients, size_t account);
 
 /* On the main worker, which has new options. */

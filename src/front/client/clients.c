@@ -70,6 +70,7 @@ Status clients_new(Worker *home, HashChecks *checks, const ClientOptions *option
 static void main_free(Clients *clients) {
     clients_forget_closed(clients);
     vec_done(&clients->main->open_by_account);
+    vec_done(&clients->main->anonymous_by_account);
     mem_free(clients->main->open_by_worker);
     mem_free(clients->main);
 }

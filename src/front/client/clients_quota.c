@@ -14,6 +14,13 @@ static uint64_t *open_of(Clients *main, size_t account) {
     return &own->open_by_account.at[account];
 }
 
+static uint64_t *anonymous_of(Clients *main, size_t account) {
+    ClientsMain *own = main->main;
+    while (own->anonymous_by_account.len <= account)
+        vec_push(&own->anonymous_by_account, 0);
+    return &own->anonymous_by_account.at[account];
+}
+
 bool clients_account_is_limited(const Clients *clients, size_t account) {
     const ClientOptions *options = clients->options;
     return account < options->account_limit_count &&
@@ -38,7 +45,7 @@ static ConnectionRoom room_of(const Clients *main, size_t account) {
 typedef struct AccountMail {
     Mail mail; /* first */
     AccountEvent event;
-    bool is_admitted;
+    bool is_anonymous, is_admitted;
     uint64_t cid;
     size_t account;
     Worker *from;
@@ -61,7 +68,9 @@ static void event_arrives(Worker *here, Mail *mail) {
     uint64_t *open = open_of(main, news->account);
 
     if (news->event == ACCOUNT_ASK) {
-        news->is_admitted = *open <= room_of(main, news->account).to_admit;
+        /* For each other request without a login, one place stays free. */
+        const uint64_t spare = news->is_anonymous ? *anonymous_of(main, news->account) - 1 : 0;
+        news->is_admitted = *open + spare <= room_of(main, news->account).to_admit;
         if (news->is_admitted)
             connection_counts_set(here->cluster, name_of(main, news->account), CONNECTION_CLIENT,
                                   *open);
@@ -69,19 +78,34 @@ static void event_arrives(Worker *here, Mail *mail) {
         worker_post(here, news->from, &news->mail);
         return;
     }
-    *open += news->event == ACCOUNT_JOIN ? 1 : (uint64_t)-1;
+    const uint64_t change = news->event == ACCOUNT_JOIN ? 1 : (uint64_t)-1;
+    *open += change;
+    if (news->is_anonymous)
+        *anonymous_of(main, news->account) += change;
     if (here->cluster)
         connection_counts_lower(here->cluster, name_of(main, news->account), CONNECTION_CLIENT,
                                 *open);
     mem_free(news);
 }
 
-void clients_post_account(Clients *clients, uint64_t cid, size_t account, AccountEvent event) {
-    Worker *home = clients->home;
+static void post_event(Worker *home, AccountMail content) {
     AccountMail *news = mem_alloc(sizeof *news);
-    *news = (AccountMail){
-        .mail.arrive = event_arrives, .event = event, .cid = cid, .account = account, .from = home};
+    *news = content;
+    news->mail.arrive = event_arrives;
+    news->from = home;
     worker_post(home, home->all[home->count], &news->mail);
+}
+
+void clients_post_account(Clients *clients, uint64_t cid, size_t account, AccountEvent event) {
+    post_event(clients->home, (AccountMail){.event = event, .cid = cid, .account = account});
+}
+
+void clients_post_request_client(const RequestClient *client, AccountEvent event) {
+    post_event(client->clients->home,
+               (AccountMail){.event = event,
+                             .is_anonymous = client->place == PLACE_ANONYMOUS,
+                             .cid = client->cid,
+                             .account = account_index(client->account)});
 }
 
 /* ---- too many ---- */
@@ -105,7 +129,7 @@ static void list_clients(Gather *gather, Worker *here) {
     }
     const RequestClient *each;
     for (size_t i = 0; (each = request_clients_next(here->clients, &i));)
-        if (each->reason == CLOSE_NONE && each->account &&
+        if (each->reason == CLOSE_NONE && each->place != PLACE_NONE &&
             account_index(each->account) == trim->account)
             vec_push(&trim->cids, each->cid);
 }

@@ -21,26 +21,38 @@ void request_client_abandon(Clients *clients) {
     closed_client_send_gone(clients);
 }
 
+uint64_t request_clients_max(const Clients *clients) {
+    return clients->options->max_connections;
+}
+
 static void leave_account(RequestClient *client) {
-    if (!client->account)
+    if (client->place == PLACE_NONE)
         return;
     const size_t account = account_index(client->account);
     client->clients->by_account[account].open--;
-    clients_post_account(client->clients, client->cid, account, ACCOUNT_LEAVE);
-    client->account = NULL;
+    clients_post_request_client(client, ACCOUNT_LEAVE);
+    client->place = PLACE_NONE;
 }
 
-static void join_account(RequestClient *client, size_t account) {
+static void join_account(RequestClient *client, size_t account, AccountPlace place) {
     Clients *clients = client->clients;
     const bool is_limited = clients_account_is_limited(clients, account);
 
+    if (!client->account || account_index(client->account) != account)
+        clients->by_account[account].total++;
     client->account = bus_account(clients->home->bus, account);
+    client->place = place;
     client->admission = is_limited ? ADMISSION_PENDING : ADMISSION_GRANTED;
     clients->by_account[account].open++;
-    clients->by_account[account].total++;
-    clients_post_account(clients, client->cid, account, ACCOUNT_JOIN);
+    clients_post_request_client(client, ACCOUNT_JOIN);
     if (is_limited)
-        clients_post_account(clients, client->cid, account, ACCOUNT_ASK);
+        clients_post_request_client(client, ACCOUNT_ASK);
+}
+
+void request_client_on_idle(RequestClient *client) {
+    if (client->account &&
+        clients_account_is_limited(client->clients, account_index(client->account)))
+        leave_account(client);
 }
 
 void request_client_done(RequestClient *client, const char *reason) {
@@ -54,14 +66,15 @@ void request_client_done(RequestClient *client, const char *reason) {
     buf_done(&client->user);
 }
 
-Admission request_client_admit(RequestClient *client, const AuthUser *user) {
+Admission request_client_admit(RequestClient *client, const AuthUser *user, bool has_login) {
+    const AccountPlace place = has_login ? PLACE_LOGIN : PLACE_ANONYMOUS;
     const bool is_token = user->name.len == 0 && user->password.len > 0;
 
     buf_clear(&client->user);
     buf_append(&client->user, is_token ? LIT("[REDACTED]") : user->name);
-    if (!client->account || account_index(client->account) != user->account) {
+    if (client->place != place || account_index(client->account) != user->account) {
         leave_account(client);
-        join_account(client, user->account);
+        join_account(client, user->account, place);
     }
     if (client->admission == ADMISSION_REFUSED)
         leave_account(client);
@@ -69,7 +82,7 @@ Admission request_client_admit(RequestClient *client, const AuthUser *user) {
 }
 
 void request_client_on_verdict(RequestClient *client, size_t account, bool is_admitted) {
-    if (!client->account || account_index(client->account) != account ||
+    if (client->place == PLACE_NONE || account_index(client->account) != account ||
         client->admission != ADMISSION_PENDING)
         return;
     client->admission = is_admitted ? ADMISSION_GRANTED : ADMISSION_REFUSED;

@@ -21,6 +21,9 @@ typedef struct RequestClientOps {
 
 typedef enum Admission { ADMISSION_GRANTED, ADMISSION_PENDING, ADMISSION_REFUSED } Admission;
 
+/* How it counts among the connections of its account. */
+typedef enum AccountPlace { PLACE_NONE, PLACE_LOGIN, PLACE_ANONYMOUS } AccountPlace;
+
 struct RequestClient {
     const RequestClientOps *ops;
     Clients *clients;
@@ -28,7 +31,8 @@ struct RequestClient {
     struct Account *account; /* of the last login; NULL before the first */
     Buf user;                /* the same */
     Admission admission;     /* to account */
-    CloseReason reason;      /* why the server closes it; CLOSE_NONE: it has not been told to */
+    AccountPlace place;
+    CloseReason reason; /* why the server closes it; CLOSE_NONE: it has not been told to */
 };
 
 /* On the main worker: counts a new connection, and gives it a number and a worker. That worker
@@ -40,8 +44,13 @@ void request_client_abandon(Clients *clients);
 /* The connection has closed. reason: static, for /connz. */
 void request_client_done(RequestClient *client, const char *reason);
 
-/* From now on it counts for the user's account, unless that has its max_connections. */
-Admission request_client_admit(RequestClient *client, const AuthUser *user);
+/* From now on it counts for the user's account, unless that has its max_connections. Clients
+ * without a login get half of the places that others leave free. */
+Admission request_client_admit(RequestClient *client, const AuthUser *user, bool has_login);
+/* Between requests it does not count for an account that has a limit. */
+void request_client_on_idle(RequestClient *client);
+/* The server's max_connections. */
+uint64_t request_clients_max(const Clients *clients);
 /* Tells the system account of a failed login. */
 void request_client_report_refusal(const RequestClient *client, Slice claimed_user);
 /* Asks the resolver for an unknown account. False: there is none. */

@@ -1,5 +1,6 @@
 # The S3 port: HTTP, XML and signatures. src/jetstream/object stores and reads.
 s3_sources = files(
+  's3_admission.c',
   's3_connection.c',
   's3_dispatch.c',
   's3_error.c',

@@ -21,6 +21,8 @@
 enum {
     /* Of output: above it, s3_send says false and the next request waits. */
     CONGESTED_BYTES = OBJECT_NARROW_BYTES / 2,
+    /* With more output left at its end, a request keeps its admission until all has gone. */
+    SENDING_BYTES_MIN = 8 * 1024,
     /* A body with a length is read in pieces of this size, which the operation can keep without a
      * copy. A slow client's piece is handed on incomplete after PIECE_WAIT_NS. */
     PIECE_BYTES = OBJECT_NARROW_BYTES,
@@ -52,7 +54,7 @@ bool connection_can_continue(const Connection *connection) {
     const S3Parser *parser = &connection->parser;
     if (connection->is_last || parser->state == PARSER_FAILED || parser->state == PARSER_CHUNKED)
         return false;
-    return parser->payload_left <= DISCARD_BYTES_MAX &&
+    return s3_usage_may_stay(&connection->base) && parser->payload_left <= DISCARD_BYTES_MAX &&
            !current_exchange(connection)->expects_continue;
 }
 
@@ -79,6 +81,7 @@ static void begin_request(Connection *connection) {
     connection->base.traffic.requests++;
     connection->base.last_activity_ns = clock_wall_ns();
     worker_spend(home, REQUEST_COST);
+    s3_usage_enter(&connection->base, USAGE_WAITING, false);
 
     S3Head head;
     S3Fault refusal = s3_parser_end_head(&connection->parser, arena, &head);
@@ -109,6 +112,21 @@ static void log_request(const Exchange *exchange, const char *operation) {
     buf_done(&path);
 }
 
+static void end_admission(S3Connection *connection) {
+    Conn *conn = &connection->conn;
+    const S3Usage *usage = &connection->usage;
+    const bool is_sending =
+        usage->state == USAGE_ADMITTED &&
+        (conn->pending_bytes > SENDING_BYTES_MIN || usage->shared_bytes > OBJECT_NARROW_BYTES) &&
+        conn->pending_bytes > 0;
+    s3_usage_enter(connection, is_sending ? USAGE_SENDING : USAGE_WAITING, usage->has_login);
+    if (is_sending) { /* on_drained then comes when no output is left */
+        conn->congested_bytes = 1;
+        conn->is_congested = true;
+    }
+    s3_service_on_idle(connection);
+}
+
 static void end_request(Connection *connection) {
     Exchange *exchange = current_exchange(connection);
     S3Request *request = &exchange->request;
@@ -122,8 +140,9 @@ static void end_request(Connection *connection) {
     if (log_wants(LOG_DEBUG_LEVEL))
         log_request(exchange, operation);
     connection->base.request = NULL;
+    end_admission(&connection->base);
     buf_done(&exchange->collected);
-    object_memory_give(POOL_DOCUMENTS, exchange->document_bytes);
+    object_memory_give(exchange->document_pool, exchange->document_bytes);
     buf_done(&exchange->headers);
     buf_done(&exchange->lasting_headers);
     buf_done(&exchange->error_xml);
@@ -192,7 +211,8 @@ static bool take_body(Connection *connection, Slice *input) {
     if (exchange && parser->state == PARSER_BODY) {
         const size_t piece_left = (size_t)least_nonzero(
             parser->payload_left, PIECE_BYTES - exchange->body_bytes % PIECE_BYTES);
-        if (len < piece_left && home->now_ns < exchange->body_ns + PIECE_WAIT_NS) {
+        if (len < piece_left && connection->base.usage.state == USAGE_ADMITTED &&
+            home->now_ns < exchange->body_ns + PIECE_WAIT_NS) {
             conn_want(&connection->base.conn, piece_left);
             return false;
         }
@@ -275,11 +295,15 @@ static uint64_t input_deadline(const Connection *connection) {
     const uint64_t stall_ns = (uint64_t)options->stall_timeout_ns;
     if (exchange && exchange->body != BODY_READING)
         return 0;
+    if (exchange && connection->base.usage.state == USAGE_WAITING) /* no login yet */
+        return exchange->start_ns + stall_ns;
     if (exchange)
         return (input_ns > exchange->body_ns ? input_ns : exchange->body_ns) + stall_ns;
     if (s3_parser_is_in_body(&connection->parser)) {
-        const uint64_t silent_ns = (input_ns > since_ns ? input_ns : since_ns) + LINGER_NS;
-        return least_nonzero(since_ns + stall_ns, connection->is_last ? silent_ns : 0);
+        const uint64_t heard_ns = input_ns > since_ns ? input_ns : since_ns;
+        if (connection->awaits_refused_body)
+            return heard_ns + stall_ns;
+        return least_nonzero(since_ns + stall_ns, connection->is_last ? heard_ns + LINGER_NS : 0);
     }
     if (connection->parser.state == PARSER_HEAD || connection->base.traffic.requests == 0)
         return since_ns + (uint64_t)options->head_timeout_ns;
@@ -319,6 +343,7 @@ static void step(Connection *connection) {
         conn_unread(conn, (Slice){0});
     }
     await_events(connection);
+    s3_usage_update(&connection->base, conn->kept.cap);
 }
 
 static void on_task(Task *task) {
@@ -369,6 +394,8 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     }
     connection->base.traffic.in_bytes += len - input.len;
     await_events(connection);
+    s3_usage_update(&connection->base,
+                    input.len > 0 && conn->kept.cap > input.len ? conn->kept.cap : input.len);
     return len - input.len;
 }
 
@@ -381,6 +408,10 @@ static void on_input_end(Conn *conn) {
 static void on_drained(Conn *conn) {
     Connection *connection = CONTAINER_OF(conn, Connection, base.conn);
     Exchange *exchange = current_exchange(connection);
+    if (connection->base.usage.state == USAGE_SENDING) {
+        conn->congested_bytes = CONGESTED_BYTES;
+        s3_usage_enter(&connection->base, USAGE_WAITING, connection->base.usage.has_login);
+    }
     if (exchange && exchange->awaits_drain && exchange->response == RESPONSE_STREAMING) {
         const S3RequestOps *ops = exchange->request.ops;
         exchange->awaits_drain = false;
@@ -391,8 +422,8 @@ static void on_drained(Conn *conn) {
 }
 
 static void on_handshake(Conn *conn, const char *why) {
-    if (why == NULL)
-        return;
+    if (why == NULL) /* it holds less memory now */
+        return connection_wake(CONTAINER_OF(conn, Connection, base.conn));
     char ip[46] = "";
     uint16_t port = 0;
     if (conn_peer(conn, ip, &port) != OK)
@@ -405,6 +436,9 @@ static void on_closed(Conn *conn, ConnEnd end) {
     Connection *connection = CONTAINER_OF(conn, Connection, base.conn);
     if (connection->base.request)
         end_request(connection);
+    if (end == CONN_END_PENDING_BYTES || end == CONN_END_WRITE_DEADLINE)
+        object_overload_report(OVERLOAD_SLOW_READER);
+    s3_usage_enter(&connection->base, USAGE_NONE, false);
     s3_service_on_closed(connection->base.service, &connection->base, end);
     s3_login_free(connection->base.login);
     s3_parser_done(&connection->parser);
@@ -440,7 +474,9 @@ S3Connection *s3_connection_open(S3Service *service, int fd, ConnCodec *codec) {
     s3_parser_init(&connection->parser);
     timer_init(&connection->timer, on_timer);
     task_init(&connection->task, on_task);
+    s3_usage_enter(&connection->base, USAGE_WAITING, false);
     await_events(connection);
+    s3_usage_update(&connection->base, 0);
     return &connection->base;
 }
 

@@ -2,7 +2,7 @@
  * and frees itself when it has closed. */
 #pragma once
 
-#include "front/s3/s3_request.h"
+#include "front/s3/s3_admission.h"
 #include "io/conn.h"
 
 typedef struct S3Service S3Service;
@@ -20,6 +20,7 @@ typedef struct S3Connection {
     uint64_t id;                        /* the service's, for /connz */
     int64_t start_ns, last_activity_ns; /* wall clock */
     S3Traffic traffic;
+    S3Usage usage;
     S3Request *request;    /* NULL: it is idle, or a head is arriving */
     struct S3Login *login; /* auth/s3_login.h; NULL before the first request */
 } S3Connection;

@@ -3,6 +3,7 @@
 
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_parser.h"
+#include "jetstream/object/object_memory.h"
 
 enum { S3_REQUEST_ID_LEN = 16 };
 
@@ -40,7 +41,8 @@ typedef struct Exchange {
     /* For s3_read_xml: these come instead of the operation's on_body and on_body_end. */
     const S3RequestOps *collector;
     Buf collected;
-    size_t document_bytes; /* of POOL_DOCUMENTS; they stand for the parsed document too */
+    ObjectPool document_pool;
+    size_t document_bytes; /* of that; they stand for the parsed document too */
     void (*on_xml)(S3Request *request, const struct XmlElement *root);
 
     ResponseState response;
@@ -62,6 +64,9 @@ typedef struct Connection {
     S3Fault refusal;   /* of s3_connection_refuse */
     bool is_last;      /* it closes after the request that has begun */
     bool has_input_ended;
+    /* Its client is to try again, and learns that only if it can send the rest of its body at its
+     * own pace. */
+    bool awaits_refused_body;
 } Connection;
 
 static inline Exchange *exchange_of(S3Request *request) {

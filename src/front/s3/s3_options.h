@@ -20,6 +20,9 @@ typedef struct S3Options {
     int64_t idle_timeout_ns;  /* between two requests */
     int64_t stall_timeout_ns; /* for a body that does not come, or a response that is not read */
     TlsOptions tls;           /* a worker's copy has only is_set, verify, map and context */
+    /* The client port's logins need TLS that this port lacks: only keys and no_auth_user count. */
+    bool refuses_client_logins;
+    const char *warning; /* NULL, or what is surprising about who may use the port; static */
     /* console_hosts: more names that a server without logins answers to. */
     const Slice *hosts;
     size_t host_count;

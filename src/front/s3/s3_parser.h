@@ -57,6 +57,11 @@ typedef struct S3Parser {
 void s3_parser_init(S3Parser *parser);
 void s3_parser_done(S3Parser *parser);
 
+/* The memory that it has allocated. */
+static inline size_t s3_parser_size(const S3Parser *parser) {
+    return parser->text.cap + parser->fields.cap * sizeof(S3ParsedField);
+}
+
 static inline bool s3_parser_is_in_body(const S3Parser *parser) {
     return parser->state == PARSER_BODY || parser->state == PARSER_CHUNKED;
 }

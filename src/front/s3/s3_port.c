@@ -115,14 +115,9 @@ void s3_port_start(S3Port *port) {
     vec_done(&port->waiting);
 }
 
-static void replace_options(S3Service *service, const S3Options *copy) {
-    s3_options_unref(service->options);
-    service->options = copy;
-}
-
 static void options_arrive(Worker *here, Mail *mail) {
     OptionsMail *news = CONTAINER_OF(mail, OptionsMail, mail);
-    replace_options(news->service, news->options);
+    s3_service_configure(news->service, news->options);
     mem_free(news);
 }
 
@@ -130,7 +125,7 @@ void s3_port_configure(S3Port *port, const S3Options *options) {
     ASSERT_HOME(port);
     Worker *main = port->home;
 
-    replace_options(&port->services[main->index], s3_options_copy(options));
+    s3_service_configure(&port->services[main->index], s3_options_copy(options));
     for (unsigned i = 0; i < main->count; i++) {
         OptionsMail *news = mem_alloc(sizeof *news);
         *news =

@@ -101,6 +101,9 @@ static void emit_head(Exchange *exchange, const uint64_t *length) {
     Buf *out = &exchange->headers;
     const size_t added = out->len;
     connection->is_last = !connection_can_continue(connection);
+    connection->awaits_refused_body = exchange->status == s3_error_status(S3_SlowDown) &&
+                                      !exchange->expects_continue &&
+                                      s3_usage_may_stay(&connection->base);
     connection->base.last_activity_ns = clock_wall_ns();
     connection->base.traffic.responses++;
     exchange->expects_continue = false;
@@ -181,7 +184,8 @@ void s3_respond(S3Request *request, unsigned status) {
 
 void s3_respond_xml(S3Request *request, Slice xml) {
     Exchange *exchange = exchange_of(request);
-    if (!exchange_is_open(exchange))
+    if (!exchange_is_open(exchange) ||
+        (request->method == S3_GET && !s3_reserve(request, 2 * xml.len)))
         return;
     exchange->status = 200;
     emit_xml(exchange, xml);
@@ -207,6 +211,7 @@ bool s3_send(S3Request *request, ObjectChunk bytes) {
     if (exchange->response != RESPONSE_STREAMING)
         return false;
     request->connection->traffic.out_bytes += bytes.bytes.len;
+    request->connection->usage.shared_bytes = bytes.owner ? shared_len(bytes.owner) : 0;
     if (bytes.owner)
         conn_append_shared(conn, bytes.owner, bytes.bytes);
     else

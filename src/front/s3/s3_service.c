@@ -1,9 +1,11 @@
 #include "front/s3/s3_service.h"
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "front/client/request_client.h"
 #include "front/s3/auth/s3_login.h"
 #include "front/s3/s3_connection.h"
+#include "io/process.h"
 #include "tls/tls_names.h"
 
 /* Refused connections that wait for their 503. Any more are closed without one. */
@@ -61,8 +63,31 @@ static const RequestClientOps CLIENT_OPS = {
     .describe = describe, .close = close_now, .close_when_idle = close_when_idle, .resume = resume};
 
 void s3_service_init(S3Service *service, Worker *home, const S3Options *options) {
-    *service = (S3Service){.home = home, .options = options};
+    *service =
+        (S3Service){.home = home, .options = options, .files_max = process_raise_file_limit()};
     list_init(&service->connections);
+    list_init(&service->waiting.connections);
+    list_init(&service->waiting_anonymous.connections);
+}
+
+void s3_service_configure(S3Service *service, const S3Options *options) {
+    s3_options_unref(service->options);
+    service->options = options;
+    LIST_FOR_EACH(link, &service->connections) {
+        S3Connection *connection = CONTAINER_OF(link, S3Connection, link);
+        if (!connection->request) /* its account may have a limit now */
+            s3_service_on_idle(connection);
+    }
+}
+
+void s3_service_on_idle(S3Connection *connection) {
+    if (connection->id != 0)
+        request_client_on_idle(&client_of(connection)->client);
+}
+
+uint64_t s3_service_connections_max(const S3Service *service) {
+    const Clients *clients = service->home->clients; /* none while the server starts */
+    return least_nonzero(clients ? request_clients_max(clients) : 0, service->files_max);
 }
 
 /* Takes fd. NULL: the system has refused. */
@@ -157,7 +182,10 @@ S3Admission s3_service_admit(S3Connection *connection, const AuthUser *user) {
         (void)tls_session(connection->conn.codec, &own->tls);
     if (tls && (!own->tls.version || !tls_peer_is_pinned(connection->conn.codec, tls)))
         return S3_NOT_PINNED;
-    const Admission admission = request_client_admit(&own->client, user);
+    if (tls && connection->service->options->tls.verify && !tls_peer(connection->conn.codec))
+        return S3_NOT_PINNED;
+    const Admission admission =
+        request_client_admit(&own->client, user, connection->usage.has_login);
     if (admission == ADMISSION_REFUSED) {
         own->client.reason = CLOSE_MAX_ACCOUNT_CONNECTIONS;
         return S3_ACCOUNT_IS_FULL;

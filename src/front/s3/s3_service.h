@@ -5,17 +5,18 @@
 #pragma once
 
 #include "auth/auth.h"
+#include "front/s3/s3_admission.h"
 #include "front/s3/s3_options.h"
 #include "front/s3/s3_stats.h"
 #include "io/conn.h"
-
-typedef struct S3Connection S3Connection;
 
 typedef struct S3Service {
     Worker *home;             /* its bus and its jetstream serve the requests */
     const S3Options *options; /* the newest; a request takes a reference */
     S3Stats stats;            /* its bytes are those of closed connections */
     List connections;
+    S3Waiting waiting, waiting_anonymous;
+    uint64_t files_max; /* of the process; 0: unknown */
     bool is_closed;
 } S3Service;
 
@@ -25,6 +26,10 @@ typedef struct S3Service {
  * the connection closed before a response. Bytes are taken from the connection's traffic. */
 void s3_service_count(S3Service *service, const char *operation, unsigned status,
                       uint64_t duration_ns);
+/* It has no request, so it leaves its place in the account to others. */
+void s3_service_on_idle(S3Connection *connection);
+/* How many connections of all kinds the server can have. */
+uint64_t s3_service_connections_max(const S3Service *service);
 /* After its request has ended, before it is freed. */
 void s3_service_on_closed(S3Service *service, S3Connection *connection, ConnEnd end);
 
@@ -42,9 +47,9 @@ typedef enum S3Admission {
     S3_ADMITTED,
     S3_ADMISSION_PENDING, /* s3_login_resume follows; then ask again */
     S3_ACCOUNT_IS_FULL,   /* it has its max_connections */
-    S3_NOT_PINNED,        /* since a reload it lacks TLS, or its certificate is not pinned */
+    S3_NOT_PINNED,        /* since a reload it lacks TLS, or a certificate that is accepted */
 } S3Admission;
-/* The last step of each login. From now on the connection counts for the user's account, and
+/* The last step of each login. Until it is idle the connection counts for the user's account, and
  * monitoring shows that user. */
 S3Admission s3_service_admit(S3Connection *connection, const AuthUser *user);
 
@@ -52,6 +57,8 @@ S3Admission s3_service_admit(S3Connection *connection, const AuthUser *user);
 
 /* Takes options, a copy. */
 void s3_service_init(S3Service *service, Worker *home, const S3Options *options);
+/* The same after a reload. */
+void s3_service_configure(S3Service *service, const S3Options *options);
 /* Both take fd. id: from request_client_place. */
 void s3_service_accept(S3Service *service, int fd, uint64_t id);
 /* Answers 503 with that static message. */

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "io/clock.h"
+#include "jetstream/object/object_memory.h"
 #include "monitor/metrics_text.h"
 #include "proto/json_members.h"
 
@@ -123,6 +124,25 @@ static void write_durations(const S3Stats *stats, Slice common, Buf *room, Buf *
     }
 }
 
+static void write_admission(Slice common, Buf *room, Buf *out) {
+    static const char name[] = "holdwater_s3_refused_total";
+
+    metric_one(out, "holdwater_s3_reserved_bytes", METRIC_GAUGE,
+               "Memory that admitted S3 requests have reserved", common,
+               object_memory_taken(POOL_REQUESTS));
+    metric_one(out, "holdwater_s3_reservable_bytes", METRIC_GAUGE,
+               "Memory that S3 requests may reserve in all", common,
+               object_memory_size(POOL_REQUESTS));
+    metric_family(out, name, METRIC_COUNTER,
+                  "S3 requests and connections that were refused or closed to bound memory");
+    for (ObjectOverload kind = 0; kind < OBJECT_OVERLOADS; kind++) {
+        buf_clear(room);
+        buf_append(room, common);
+        metric_label(room, "kind", slice_of_text(object_overload_name(kind)));
+        metric_u64(out, name, buf_slice(room), object_overload_count(kind));
+    }
+}
+
 void s3_stats_write_metrics(const S3Stats *stats, Slice labels, Buf *out) {
     Buf room = {0};
 
@@ -132,6 +152,7 @@ void s3_stats_write_metrics(const S3Stats *stats, Slice labels, Buf *out) {
                "Bytes of S3 requests, with their heads", labels, stats->in_bytes);
     metric_one(out, "holdwater_s3_sent_bytes_total", METRIC_COUNTER,
                "Bytes of S3 responses, with their heads", labels, stats->out_bytes);
+    write_admission(labels, &room, out);
     if (stats->operations.len > 0) {
         write_requests(stats, labels, &room, out);
         write_durations(stats, labels, &room, out);

@@ -4,6 +4,12 @@
 #include "front/s3/s3_xml.h"
 #include "jetstream/object/object_memory.h"
 
+/* The shortest element is "<a/>". A response may repeat the texts, escaped. */
+static size_t parsed_bytes_max(size_t len) {
+    enum { NODE_BYTES = 80 };
+    return 3 * len + NODE_BYTES * (len / 4 < S3_XML_NODES_MAX ? len / 4 : S3_XML_NODES_MAX);
+}
+
 static void refuse_length(S3Request *request) {
     s3_fail(request, S3_MaxMessageLengthExceeded, "The XML is longer than 4 MiB.");
 }
@@ -15,11 +21,11 @@ static bool on_body(S3Request *request, ObjectChunk chunk) {
 
     if (len > S3_XML_BYTES_MAX) {
         refuse_length(request);
-    } else if (counted && object_memory_is_short(POOL_DOCUMENTS)) {
-        s3_fail(request, S3_SlowDown, "The server is receiving too many large XML bodies.");
-    } else {
+    } else if (counted && object_memory_is_short(exchange->document_pool)) {
+        s3_slow_down(request);
+    } else if (s3_reserve(request, 3 * len)) { /* the buffer doubles, and more input waits */
         buf_append(&exchange->collected, chunk.bytes);
-        object_memory_take(POOL_DOCUMENTS, counted);
+        object_memory_take(exchange->document_pool, counted);
         exchange->document_bytes += counted;
     }
     return true;
@@ -32,7 +38,7 @@ static void on_body_end(S3Request *request) {
     Digests digests;
     worker_spend(request->home, document.len);
     digests_of(document.len ? document : LIT(""), s3_body_digests(request), &digests);
-    if (!s3_body_verify(request, &digests))
+    if (!s3_body_verify(request, &digests) || !s3_reserve(request, parsed_bytes_max(document.len)))
         return;
     if (document.len > 0 && xml_parse(document, request->arena, &root) != OK)
         return s3_fail(request, S3_MalformedXML, NULL);
@@ -44,6 +50,8 @@ void s3_read_xml(S3Request *request, void (*then)(S3Request *, const XmlElement 
     static const S3RequestOps COLLECTOR = {.on_body = on_body, .on_body_end = on_body_end};
     if (request->has_length && request->length > S3_XML_BYTES_MAX)
         return refuse_length(request);
+    exchange_of(request)->document_pool =
+        request->connection->usage.has_login ? POOL_DOCUMENTS : POOL_ANONYMOUS_DOCUMENTS;
     exchange_of(request)->collector = &COLLECTOR;
     exchange_of(request)->on_xml = then;
     s3_read_body(request);

@@ -70,6 +70,12 @@ static bool demand(const ObjectAccess *access, Slice subject) {
     return false;
 }
 
+bool object_read_needs_direct(const ObjectAccess *access) {
+    return port_rights(access->user) &&
+           !extensions_may_publish(access->user, request_subject(access, "STREAM.MSG.GET", "")) &&
+           !extensions_may_publish(access->user, request_subject(access, "CONSUMER.CREATE", ".>"));
+}
+
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name) {
     if (!port_rights(access->user))
         return true;
@@ -83,7 +89,7 @@ bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice na
                demand(access, request_subject(access, "STREAM.MSG.GET", ""));
     case MAY_WRITE:
         return demand(access, object_description_subject(turn, access->bucket, name)) &&
-               demand(access, object_chunk_subject(turn, access->bucket, LIT(">")));
+               demand(access, object_chunk_subject(turn, access->bucket, LIT("*")));
     case MAY_CREATE_BUCKET:
         return demand(access, request_subject(access, "STREAM.CREATE", ""));
     case MAY_DELETE_BUCKET:

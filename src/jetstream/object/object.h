@@ -52,7 +52,7 @@ typedef struct ObjectAccess {
 } ObjectAccess;
 
 typedef enum ObjectRight {
-    MAY_READ, /* and list */
+    MAY_READ, /* and list. The call also needs object_call_guard_read */
     MAY_WRITE,
     MAY_CREATE_BUCKET,
     MAY_DELETE_BUCKET,
@@ -62,6 +62,8 @@ typedef enum ObjectRight {
 
 /* name: of the object, for MAY_WRITE. */
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
+/* The user has no other way to read the bucket than DIRECT.GET. */
+bool object_read_needs_direct(const ObjectAccess *access);
 
 /* The results of these four lie in arena. */
 Slice object_new_nuid(Worker *worker, Arena *arena);

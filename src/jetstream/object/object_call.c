@@ -4,7 +4,9 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/object/call_admission.h"
 #include "jetstream/object/object_fence.h"
+#include "jetstream/object/object_memory.h"
 #include "jetstream/object/object_service.h"
 #include "proto/bucket.h"
 
@@ -60,6 +62,8 @@ OpenCall *open_call_new(JetStream *js, const Account *account, const ObjectVerb 
     *open = (OpenCall){.origin = js->home, .account = account_index(account), .verb = verb};
     link_init(&open->link);
     kept_message_init(&open->request, stream, request);
+    open->memory_bytes = call_memory_bytes(verb, request);
+    object_memory_take(POOL_CALLS, open->memory_bytes);
     return open;
 }
 
@@ -69,6 +73,7 @@ void open_call_free(OpenCall *open) {
     list_remove(&open->link);
     kept_message_done(&open->request);
     kept_message_done(&open->attempt.answer);
+    object_memory_give(POOL_CALLS, open->memory_bytes);
     mem_free(open);
 }
 
@@ -222,6 +227,17 @@ static bool is_inconclusive(ObjectStatus status) {
            status == OBJECT_READ_ONLY || status == OBJECT_UNSUPPORTED;
 }
 
+static void on_guard_answered(ObjectCalls *calls, OpenCall *open) {
+    const ObjectResult result = call_check_direct(&open->attempt.answer.message);
+
+    open->verb = open->guarded_verb;
+    open->guarded_verb = NULL;
+    if (result.status == OBJECT_OK)
+        try_soon(calls, open);
+    else
+        finish(open, result, &(ObjectMessage){0});
+}
+
 static void on_returned(Worker *here, Mail *mail) {
     OpenCall *open = CONTAINER_OF(mail, OpenCall, mail);
     const Attempt *attempt = &open->attempt;
@@ -234,6 +250,8 @@ static void on_returned(Worker *here, Mail *mail) {
         on_unanswered(here->jetstream->objects, open);
     else if (open->history.may_have_stored && is_inconclusive(attempt->status))
         give_up(here->jetstream->objects, open);
+    else if (attempt->status == OBJECT_OK && open->guarded_verb)
+        on_guard_answered(here->jetstream->objects, open);
     else
         finish(open, (ObjectResult){attempt->status, attempt->answer.text},
                &attempt->answer.message);

@@ -45,7 +45,8 @@ typedef struct OpenCall {
     size_t account;
     const ObjectVerb *verb;
     KeptMessage request;
-    struct Lane *asker; /* NULL, or it came from another server, which calls it asker_id */
+    size_t memory_bytes; /* of POOL_CALLS */
+    struct Lane *asker;  /* NULL, or it came from another server, which calls it asker_id */
     uint64_t asker_id;
     Attempt attempt;
     WriteHistory history;
@@ -53,6 +54,9 @@ typedef struct OpenCall {
     unsigned missed_deadlines;
 
     /* Only the origin touches the rest. */
+    /* NULL, or the verb that follows if the bucket has allow_direct (call_admission.h). */
+    const ObjectVerb *guarded_verb;
+
     ObjectCall *waiter; /* may be NULL */
     WriteId id;         /* for history, once the cluster's level allows it */
     bool is_cancelled;

@@ -9,6 +9,7 @@
 #include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/object/call_admission.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
 
@@ -289,6 +290,13 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
             open, ATTEMPT_ANSWERED,
             (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's leader needs a newer release")},
             NULL);
+        object_remote_answer(open);
+        return;
+    }
+    const ObjectResult refusal = call_check_memory(verb, open->memory_bytes);
+    if (refusal.status) {
+        open_call_note(open, ATTEMPT_ANSWERED, refusal, NULL);
+        kept_message_done(&open->request); /* the answer may have to wait for the link */
         object_remote_answer(open);
         return;
     }

@@ -217,6 +217,59 @@ static int64_t timeout_or(int64_t timeout_ns, int64_t default_s) {
     return timeout_ns ? timeout_ns : default_s * NS_PER_S;
 }
 
+static bool clients_need_tls(const Options *options) {
+    return options->tls.is_set && !options->allow_non_tls;
+}
+
+static bool clients_need_certificates(const Options *options) {
+    const TlsOptions *tls = &options->tls;
+    return tls->map || (clients_need_tls(options) && (tls->verify || tls->pinned_count > 0));
+}
+
+static bool has_own_logins(const S3Options *s3) {
+    return s3->key_count > 0 || s3->no_auth_user.len > 0;
+}
+
+/* A block with logins of its own has chosen plain HTTP, perhaps behind a proxy. That still does not
+ * spare other users their certificates. */
+static bool refuses_client_logins(const Options *options) {
+    return !options->s3.tls.is_set &&
+           (clients_need_certificates(options) ||
+            (clients_need_tls(options) && !has_own_logins(&options->s3)));
+}
+
+static bool inherits_no_auth_user(const Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+
+    for (size_t i = 0; i < auth->users.len; i++) {
+        const UserOptions *user = &auth->users.at[i];
+        if (slice_equal(user->name, options->no_auth_user) && user->connections &&
+            !(user->connections & AUTH_S3))
+            return false;
+    }
+    return options->no_auth_user.len > 0 && options->s3.no_auth_user.len == 0 &&
+           !options->s3.tls.map;
+}
+
+static const char *warning_of(const Options *options) {
+    const S3Options *s3 = &options->s3;
+    const TlsOptions *tls = &options->tls;
+
+    if (s3->refuses_client_logins)
+        return has_own_logins(s3) ? NULL
+                                  : "The S3 port refuses all requests, because the client port "
+                                    "requires TLS. Give the s3 block tls or keys.";
+    if (inherits_no_auth_user(options))
+        return "Unsigned S3 requests read and write with all rights of the server's no_auth_user, "
+               "even if there are keys. To limit them, name a no_auth_user in the s3 block.";
+    if (clients_need_certificates(options) &&
+        (!s3->tls.verify || (tls->map && !s3->tls.map) ||
+         (tls->pinned_count > 0 && s3->tls.pinned_count == 0)))
+        return "The S3 port admits clients without the certificate that the client port requires. "
+               "Give the tls of the s3 block the same verify, verify_and_map and pinned_certs.";
+    return NULL;
+}
+
 void options_resolve_s3(Options *options) {
     S3Options *s3 = &options->s3;
 
@@ -230,6 +283,8 @@ void options_resolve_s3(Options *options) {
     s3->stall_timeout_ns = timeout_or(s3->stall_timeout_ns, STALL_TIMEOUT_S);
     s3->hosts = options->console_hosts.at;
     s3->host_count = options->console_hosts.count;
+    s3->refuses_client_logins = refuses_client_logins(options);
+    s3->warning = warning_of(options);
 }
 
 Status options_check_s3(const Options *options, Buf *out_error) {

@@ -80,6 +80,8 @@ static void write_s3(Buf *out, Varz *varz) {
     json_add_u64(out, "port", facts->s3_port);
     json_add_text_unless_empty(out, "domain", options->domain);
     json_add_text_unless_empty(out, "no_auth_user", options->no_auth_user);
+    if (options->warning)
+        json_add_text(out, "warning", slice_of_text(options->warning));
     if (options->replicas > 0)
         json_add_u64(out, "replicas", (uint64_t)options->replicas);
     json_add_true_if(out, "tls_required", options->tls.is_set);

@@ -102,6 +102,12 @@ export function Overview() {
         {name} · {varz.hw_release} ({varz.hw_build}) · up {varz.uptime} · CPU {count(varz.cpu)}%
       </Heading>
       {isCurrent && <Health sample={sample} />}
+      {varz.s3?.warning && (
+        <section class="notice warn" aria-label="S3 access">
+          <b>S3 access</b>
+          <div>{varz.s3.warning}</div>
+        </section>
+      )}
       <div class="grid">
         <Charts samples={all}>{store && <Disk store={store} />}</Charts>
       </div>

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "front/http/http_host.h"
 #include "front/s3/auth/auth_private.h"
+#include "front/s3/auth/send_only.h"
 #include "front/s3/auth/signature.h"
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_service.h"
@@ -26,6 +27,7 @@ typedef struct Attempt {
     S3LoginDone *done;
     Signature signature;
     KeyKind kind;
+    bool is_unprotected; /* as in KeyHolder */
     bool has_asked_for_account;
 } Attempt;
 
@@ -38,6 +40,7 @@ struct S3Login {
     uint64_t credentials_id;
     const AuthUser *user; /* NULL; one with a JWT; or copy */
     const void *user_source;
+    bool is_send_only;
     AuthUser copy;
     ChunkSigning signing; /* its key is derived from secret_source for scope */
     const char *secret_source;
@@ -69,15 +72,23 @@ static Permissions *permissions_of(Port *port) {
 }
 
 static bool is_unrestricted(Port *port) {
-    return permissions_of(port) == NULL;
+    return permissions_of(port) == NULL && !CONTAINER_OF(port, S3Login, port)->is_send_only;
 }
 
 static Grant grant(Port *port, Slice pattern) {
-    return grant_of_rules(&permissions_options(permissions_of(port))->publish, pattern);
+    static const SubjectRules NO_RULES = {0};
+    const SubjectRules *rules =
+        permissions_of(port) ? &permissions_options(permissions_of(port))->publish : &NO_RULES;
+    const Grant granted = grant_of_rules(rules, pattern);
+    if (granted >= GRANT_ALLOWED && CONTAINER_OF(port, S3Login, port)->is_send_only &&
+        !send_only_may_request(rules, pattern))
+        return GRANT_UNLISTED;
+    return granted;
 }
 
 static bool may_subscribe(Port *port, Slice subject) {
-    return permissions_may_subscribe(permissions_of(port), subject, (Slice){0});
+    return permissions_of(port) &&
+           permissions_may_subscribe(permissions_of(port), subject, (Slice){0});
 }
 
 /* Names the subject that the user's permissions lack. */
@@ -91,6 +102,9 @@ static void on_refused(Port *port, Slice subject) {
     json_go_quote(&line, login->user->name);
     buf_append_lit(&line, ", Subject ");
     json_go_quote(&line, subject);
+    if (login->is_send_only)
+        buf_append_lit(&line,
+                       " (the user cannot subscribe, so it reads only what an allow rule names)");
     LOG_ERR(buf_text(&line), "%s", "");
     buf_done(&line);
 }
@@ -189,7 +203,7 @@ static Step find_certified(const S3Login *login, KeyHolder *holder) {
         return refuse(login, s3_fault(S3_AccessDenied, "The client certificate names no user."),
                       "no user is called as its certificate");
     if (user->password.len == 0)
-        *holder = (KeyHolder){.kind = KEY_OPEN, .user = user};
+        *holder = (KeyHolder){.kind = KEY_OPEN, .user = user, .is_unprotected = true};
     if (holder->kind != KEY_UNKNOWN && holder->user != user)
         return refuse(login,
                       s3_fault(S3_AccessDenied, "The client certificate names another user."),
@@ -205,6 +219,12 @@ static Step find_holder(const S3Login *login, KeyHolder *out_holder) {
     if (request->options->tls.map && auth_goes_by_name(credentials, &(AuthClaim){0}) &&
         find_certified(login, out_holder) == STEP_REFUSED)
         return STEP_REFUSED;
+    if (request->options->refuses_client_logins && !out_holder->is_of_s3)
+        return refuse(
+            login,
+            s3_fault(S3_AccessDenied, "The client port requires TLS, so this port takes only the "
+                                      "keys and the no_auth_user of the s3 block."),
+            "the client port requires TLS, and the s3 block has neither tls nor this key");
     if (out_holder->kind != KEY_UNKNOWN)
         return STEP_DONE;
     const S3Error error =
@@ -234,8 +254,8 @@ static Step check_host(const S3Login *login) {
         return STEP_DONE;
     return refuse(login,
                   s3_fault(S3_AccessDenied,
-                           "A server without logins does not answer to this host name. Use its IP "
-                           "address or localhost, or add the name to console_hosts."),
+                           "Without a secret key, the server does not answer to this host name. "
+                           "Use its IP address or localhost, or add the name to console_hosts."),
                   "the host name is not in console_hosts");
 }
 
@@ -289,6 +309,7 @@ static Step take_user(S3Login *login, const KeyHolder *holder) {
     if (verdict == AUTH_GRANTED) {
         login->user = user->token ? user : copy_user(login, user);
         login->user_source = source;
+        login->is_send_only = user_is_send_only(user);
     } else if (verdict == AUTH_ASK_ACCOUNT && !attempt->has_asked_for_account &&
                s3_service_find_account(attempt->request->connection, account)) {
         attempt->has_asked_for_account = true;
@@ -332,8 +353,16 @@ static Step decide(S3Login *login) {
     }
     Step step = find_holder(login, &holder);
     login->attempt.kind = holder.kind;
-    if (step == STEP_DONE)
-        step = holder.kind == KEY_OPEN ? check_host(login) : check_signature(login, holder.secret);
+    login->attempt.is_unprotected = holder.is_unprotected;
+    if (step == STEP_DONE && holder.kind == KEY_SIGNS)
+        step = check_signature(login, holder.secret);
+    if (step == STEP_DONE && holder.is_unprotected)
+        step = check_host(login);
+    /* Where there are no logins, no room has to be kept for them. */
+    const bool has_login =
+        holder.kind == KEY_OPEN || login->attempt.signature.version != SIGNATURE_NONE;
+    if (step == STEP_DONE && !s3_admit(login->attempt.request, has_login))
+        step = STEP_REFUSED;
     if (step == STEP_DONE)
         step = take_user(login, &holder);
     return step == STEP_DONE ? join_account(login) : step;
@@ -439,6 +468,6 @@ Account *s3_login_anonymous_account(const S3Request *request) {
 
 bool s3_login_needs_cors_rule(const S3Request *request) {
     const Slice *origin = s3_find_pair(request->sent_headers, LIT("origin"));
-    return origin && request->access.user && request->connection->login->attempt.kind == KEY_OPEN &&
+    return origin && request->access.user && request->connection->login->attempt.is_unprotected &&
            !http_origin_is_own(*origin, request->host, is_secure(request));
 }

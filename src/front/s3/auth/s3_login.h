@@ -32,9 +32,9 @@ Slice s3_login_key_id(const S3Request *request);
 Account *s3_login_claimed_account(const S3Request *request);
 /* That of requests without a signature; NULL: they are refused. */
 Account *s3_login_anonymous_account(const S3Request *request);
-/* True: the server has checked no secret, and the request comes from a web page of another origin.
+/* True: no secret protects the login, and the request comes from a web page of another origin.
  * It must be refused unless a CORS rule of the bucket allows it. */
 bool s3_login_needs_cors_rule(const S3Request *request);
 #define S3_FOREIGN_ORIGIN                                                                          \
-    "This server has no logins, so it refuses web pages of other origins unless a CORS rule of "   \
+    "Without a secret key, web pages of other origins are refused unless a CORS rule of "          \
     "the bucket allows them."

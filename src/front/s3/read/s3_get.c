@@ -1,5 +1,6 @@
 /* GetObject and HeadObject. */
 #include "front/s3/read/s3_read.h"
+#include "front/s3/s3_admission.h"
 
 typedef struct Get {
     S3Request *request;
@@ -97,8 +98,11 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     } else if (!resolve(get, info, &range)) {
         fail_range(get, info);
         close_object(get);
-    } else {
+    } else if (s3_reserve_download(get->request, info,
+                                   get->request->method == S3_HEAD ? 0 : range.length)) {
         respond(get, info, range);
+    } else {
+        close_object(get);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "jetstream/object/bucket/list_walk.h"
+#include "jetstream/object/call_admission.h"
 #include "proto/bucket.h"
 
 enum {
@@ -98,6 +99,8 @@ bool bucket_read(BucketOp *op, ObjectRight right) {
     if (!is_permitted(op, right))
         return false;
     bucket_peek(op);
+    if (right == MAY_READ)
+        object_call_guard_read(&op->call, op->access);
     return true;
 }
 

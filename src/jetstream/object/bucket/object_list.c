@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/object/bucket/list_walk.h"
+#include "jetstream/object/call_admission.h"
 #include "jetstream/object/read/object_reader.h"
 
 struct ObjectList {
@@ -77,6 +78,7 @@ ObjectList *object_list_open(const ObjectAccess *access, const ListQuery *query,
                          .arena = arena_new_small()};
     list_query_write(&body, query);
     object_call_send(&list->call, access, &LIST_VERB, &(ObjectMessage){.body = buf_slice(&body)});
+    object_call_guard_read(&list->call, access);
     buf_done(&body);
     return list;
 }

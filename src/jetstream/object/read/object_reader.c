@@ -6,6 +6,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/object/call_admission.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/read/read_verbs.h"
 #include "jetstream/stream/object/object_pins.h"
@@ -294,6 +295,7 @@ static void send_open(ObjectReader *reader, Slice name) {
     packed_write_u64(&body, reader->range.length);
     ask(reader, &OBJECT_OPEN_VERB, &body,
         reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length);
+    object_call_guard_read(&reader->call, &reader->access);
 }
 
 /* The name becomes a token of the subjects whose permissions are checked. */

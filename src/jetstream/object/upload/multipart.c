@@ -1,6 +1,7 @@
 #include "jetstream/object/upload/multipart.h"
 
 #include "base/mem.h"
+#include "jetstream/object/call_admission.h"
 #include "jetstream/object/upload/upload_call.h"
 
 /* False: the answer is not understood. Arrays go into the turn's arena. */
@@ -117,14 +118,16 @@ static bool read_parts(Multipart *multipart, Slice body, MultipartAnswer *out_an
 
 Multipart *multipart_list_parts(const ObjectAccess *access, UploadName name, uint64_t after,
                                 uint64_t max, MultipartDone *done, void *cookie) {
-    if (!object_is_permitted(access, MAY_WRITE, name.key) &&
-        !object_is_permitted(access, MAY_READ, name.key))
+    const bool may_write = object_is_permitted(access, MAY_WRITE, name.key);
+    if (!may_write && !object_is_permitted(access, MAY_READ, name.key))
         return NULL;
     Multipart *multipart = multipart_new(access, read_parts, done, cookie);
     upload_call_begin(&multipart->call, name);
     packed_write_u64(&multipart->call.request, after);
     packed_write_u64(&multipart->call.request, max);
     upload_call_send(&multipart->call, access, &UPLOAD_PARTS_VERB);
+    if (!may_write)
+        object_call_guard_read(&multipart->call.call, access);
     return multipart;
 }
 
@@ -157,5 +160,6 @@ Multipart *multipart_list(const ObjectAccess *access, MultipartDone *done, void 
         return NULL;
     Multipart *multipart = multipart_new(access, read_uploads, done, cookie);
     ask_for_uploads(multipart, 0);
+    object_call_guard_read(&multipart->call.call, access);
     return multipart;
 }
