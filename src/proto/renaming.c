@@ -48,6 +48,19 @@ static uint64_t rank_of(Slice probe, Slice wanted) {
     return 0;
 }
 
+/* The way back is written as a destination, where a literal token of the remote name, such as "$1",
+ * would be a reference: the importer could then reach subjects that were not exported. */
+static Status check_way_back(const Transform *back, Slice sent, Slice arrived, Buf *error) {
+    Buf returned = {0};
+    bool is_same =
+        transform_apply(back, arrived, NULL, &returned) && slice_equal(buf_slice(&returned), sent);
+    buf_done(&returned);
+    if (!is_same && error)
+        buf_append_lit(error, "invalid mapping destination: a token of the imported subject "
+                              "looks like a reference to a wildcard");
+    return is_same ? OK : ERR_SYNTAX;
+}
+
 /* Sends a probe with numbered stars through the transform, and reads from where they arrive what
  * the local pattern and the way back are. */
 static Status invert(Renaming *renaming, Buf *error) {
@@ -74,6 +87,9 @@ static Status invert(Renaming *renaming, Buf *error) {
     } else {
         status = transform_new(buf_slice(&local->pattern), buf_slice(&back), true, error,
                                &remote->transform);
+        if (status == OK)
+            status =
+                check_way_back(remote->transform, buf_slice(&sent), buf_slice(&arrived), error);
     }
     buf_done(&sent);
     buf_done(&arrived);

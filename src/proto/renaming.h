@@ -9,7 +9,7 @@
 
 typedef struct Renaming Renaming;
 
-/* Neither is empty. Copies. ERR_SYNTAX: out_error (may be NULL) gets the text of transform_new. */
+/* Neither is empty. Copies. ERR_SYNTAX: out_error (may be NULL) gets the reason. */
 MUST_CHECK Status renaming_new(Slice remote, Slice local, Buf *out_error, Renaming **out_renaming);
 /* NULL-safe. */
 void renaming_free(Renaming *renaming);

@@ -22,6 +22,7 @@ static void a_subject_is_renamed_both_ways(void **state) {
         {">", "p.>", "p.>", "a.*", "p.a.*"},
         {"a.*.x", "*.x", "*.x", "a.1.x", "1.x"},
         {"a.*.x", "b.*", "b.*", "a.1.x", "b.1"},
+        {"$1.*", "b.*", "b.*", "$1.x", "b.x"},
         {"*.*.*", "$2.$3.$1", "*.*.*", "1.2.3", "2.3.1"},
         {"$JS.*.*.>", "b.{{ wildcard(2) }}.$1.>", "b.*.*.>", "$JS.*.2.>", "b.2.*.>"},
     };
@@ -43,8 +44,17 @@ static void a_subject_is_renamed_both_ways(void **state) {
 
 static void names_without_a_way_back_are_refused(void **state) {
     static const char *const cases[][2] = {
-        {"a.*", "b"},     {"a.>", "b.*"},           {"a.*", "b.$2"},
-        {"*.*", "$1.$1"}, {"*", "{{random(3)}}.*"}, {"a.*", "$1.$1"},
+        {"a.*", "b"},
+        {"a.>", "b.*"},
+        {"a.*", "b.$2"},
+        {"*.*", "$1.$1"},
+        {"*", "{{random(3)}}.*"},
+        {"a.*", "$1.$1"},
+        {"a.*.$1", "b.*"},
+        {"a.*.$0", "b.*"},
+        {"a.*.$-1", "*"},
+        {"$2.*.*", "$2.$1"},
+        {"a.*.{{wildcard(1)}}", "b.*"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         Renaming *renaming;
