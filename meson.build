@@ -39,6 +39,14 @@ if get_option('buildtype') == 'release'
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', language: 'c')
 endif
 
+if get_option('fuzz') # a fuzzer is guided only by code that counts its branches
+  add_project_arguments(
+    '-fsanitize=fuzzer-no-link',
+    '-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'fuzz/uninstrumented.txt',
+    language: 'c',
+  )
+endif
+
 # Profile-guided builds (tools/build-trained). Threads share the counters, and code that the training does not reach
 # is compiled as without a profile, not for size.
 profile_args = {

@@ -10,21 +10,28 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void read_signed(Slice claims, Arena *arena) {
     static const uint8_t seed[NKEY_BYTES] = {1};
-    char key[NKEY_TEXT_LEN + 1];
+    char issuer[NKEY_TEXT_LEN + 1], subject[NKEY_TEXT_LEN + 1];
     Buf text = {0}, token = {0}, why = {0};
     UserClaims user = {0};
     AccountClaims account = {0};
     OperatorClaims operators = {0};
     PermissionsOptions filled;
 
-    Status status = nkey_public_of_seed(NKEY_ACCOUNT, seed, key);
-    assert(status == OK);
-    static const char *const types[] = {"user", "account", "operator"};
-    for (size_t i = 0; i < 3; i++) {
+    static const struct {
+        const char *type;
+        NkeyKind issuer, subject;
+    } kinds[] = {{"user", NKEY_ACCOUNT, NKEY_USER},
+                 {"account", NKEY_OPERATOR, NKEY_ACCOUNT},
+                 {"operator", NKEY_OPERATOR, NKEY_OPERATOR}};
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        Status status = nkey_public_of_seed(kinds[i].issuer, seed, issuer);
+        assert(status == OK);
+        status = nkey_public_of_seed(kinds[i].subject, seed, subject);
+        assert(status == OK);
         buf_clear(&text);
         buf_clear(&token);
         buf_printf(&text, "{\"iss\":\"%s\",\"sub\":\"%s\",\"nats\":{\"version\":2,\"type\":\"%s\",",
-                   key, key, types[i]);
+                   issuer, subject, kinds[i].type);
         buf_append(&text, claims);
         buf_append_lit(&text, "}}");
         status = jwt_write(&token, buf_slice(&text), seed);

@@ -67,7 +67,7 @@ foreach name : fuzz_names
     name,
     name + '.c',
     dependencies: [jetstream_dep, client_dep, s3_dep, redis_codec_dep],
-    c_args: ['-fsanitize=fuzzer-no-link', '-Wno-missing-prototypes'],
+    c_args: '-Wno-missing-prototypes',
     link_args: ['-fsanitize=fuzzer'],
     build_by_default: false,
   )
