@@ -36,6 +36,12 @@ def run(options, suite, results, logs, *words):
     return list(rows(results))
 
 
+def listed(options, suite, words):
+    """The tests that these words choose."""
+    command = [sys.executable, os.path.join(options.conformance, "harness.py"), "list", suite, *words]
+    return subprocess.check_output(command, env=dict(os.environ, LAB=options.lab), text=True).splitlines()
+
+
 def judge(options, suite, folder):
     """(name, outcome, why) of each test that counts."""
     counted = {name for name, outcome, flags in rows(os.path.join(options.conformance, "baseline", suite + ".tsv")) if outcome == "pass" and not flags}
@@ -47,8 +53,10 @@ def judge(options, suite, folder):
         with open(words[1], "w") as file:
             file.writelines(name + "\n" for name in only)
     done = [(name, outcome) for name, outcome, _ in run(options, suite, results, logs, *words) if name in counted]
-    if not words:  # such as those behind a panic
-        done += [(name, "missing") for name in sorted(counted - {name for name, _ in done})]
+    due = counted & set(listed(options, suite, words)) if words else counted
+    done += [(name, "missing") for name in sorted(due - {name for name, _ in done})]  # such as those behind a panic
+    if not done:
+        yield "all tests", "failed", "none has run"
     for name, outcome in done:
         option = outcome != "pass" and missing_option(name, logs)
         if outcome == "pass":
@@ -56,7 +64,7 @@ def judge(options, suite, folder):
         elif option:
             yield name, "skipped", f"{option} is not supported yet"
         else:
-            yield name, "failed", said(name, logs)
+            yield name, "failed", said(name, logs) or outcome
 
 
 def said(name, logs):

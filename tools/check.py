@@ -2,77 +2,96 @@
 """Installs what is missing, builds and runs the tests: ./check.
 
   ./check                 one build, then: {basic}
-  ./check --all           all steps, with more seeds and on the binary of ./run; CI runs this
-  ./check STEP ...        only these
+  ./check --all           those, then more tools are installed and the other steps run; CI runs this
+  ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
   ./check --suites        --all, with the client projects' whole suites instead of an eighth
+  ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
+  ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
+                          (600) or until SEARCH_SEEDS have run; not part of --all
 
 Steps: {steps}.
 
-A test that fails is run again when nothing else runs, and told either way. One that passes then is
-counted as passed, but depends on how busy the machine is: mend it. What the failed ones said is in
+A failure is final. Only a timeout or a test of an outside suite is repeated, once, and the summary
+names it. CHECK_SEED=N uses the seed that an earlier run printed. The output of failed tests is in
 build/failed. The last line is "N passed, N failed, N skipped"."""
 
-import contextlib
+import os
+import random
 import shutil
 import subprocess
 import sys
 import threading
 import time
 import traceback
-from collections import deque
 from collections.abc import Iterator
 
-from checking import changes
+from checking import changes, steps
 from checking.build import builds
 from checking.command import ROOT, end_all
-from checking.steps import BASIC, COMPUTING, WAITING, Context, Step, suites
-from checking.tally import KEPT, Tally
+from checking.kinds import Context
+from checking.steps import BASIC, STEPS
+from checking.tally import KEPT, Tally, say
 
-STEPS = {**COMPUTING, **WAITING}
-
-
-def take_steps(own: deque[str], other: deque[str]) -> Iterator[str]:
-    """The steps of a lane in their order, then those that the other lane would reach last."""
-    for take in (own.popleft, other.pop):
-        with contextlib.suppress(IndexError):
-            while True:
-                yield take()
+# Each queue, and how many of its steps run at a time.
+QUEUES = ((steps.WITH_SERVERS, 2), (steps.TEST_PROGRAMS, 1), (steps.COMPUTING, 1))
+SEED_MAX = 1_000_000
 
 
-def run_steps(context: Context, steps: dict[str, Step], names: Iterator[str]) -> None:
+def install(what: str) -> bool:
+    return subprocess.run([ROOT / "tools/install", what]).returncode == 0
+
+
+def run_step(context: Context, name: str) -> None:
+    began = time.monotonic()
+    try:
+        STEPS[name](context)
+    except Exception:
+        context.tally.fail(name, "the step itself", traceback.format_exc())
+    spent = f"{time.monotonic() - began:.0f} s, {context.tally.cpu_s[name]:.0f} s of CPU"
+    say(f"== {name}: {context.tally.summary(name)} ({spent})")
+
+
+def run_side_by_side(context: Context, names: list[str]) -> None:
+    """Further tools are installed only after the plain steps, which must pass without them."""
+    ended = {name: threading.Event() for name in (*names, "install")}
+    has_tools = False
+
+    def work(queue: Iterator[str]) -> None:
+        for name in queue:
+            try:
+                if name in steps.NEED_NO_MORE_TOOLS or (ended["install"].wait() and has_tools):
+                    run_step(context, name)
+            finally:
+                ended[name].set()
+
+    for members, width in QUEUES:
+        queue = iter([name for name in members if name in names])
+        for _ in range(width):
+            threading.Thread(target=work, args=(queue,), daemon=True).start()
+    for name in set(names) & set(BASIC):
+        ended[name].wait()
+    if waiting := [name for name in names if name not in steps.NEED_NO_MORE_TOOLS]:
+        has_tools = install("all")
+        if not has_tools:
+            context.tally.fail("install", "tools/install all", f"not run: {' '.join(waiting)}")
+    ended["install"].set()
     for name in names:
-        began = time.monotonic()
-        try:
-            steps[name](context)
-        except Exception:
-            context.tally.fail(name, "the step itself", traceback.format_exc())
-        print(f"== {name}: {time.monotonic() - began:.0f} s", flush=True)
+        ended[name].wait()
 
 
-def run_side_by_side(context: Context, steps: dict[str, Step]) -> None:
-    computing = deque(name for name in steps if name in COMPUTING)
-    waiting = deque(name for name in steps if name not in COMPUTING)
-    lanes = take_steps(computing, waiting), take_steps(waiting, computing)
-    threads = [threading.Thread(target=run_steps, args=(context, steps, lane)) for lane in lanes]
-    for thread in threads:
-        thread.daemon = True
-        thread.start()
-    for thread in threads:
-        thread.join()
-
-
-def finish(tally: Tally) -> int:
-    """Runs again what failed, and says how all of it ended."""
-    good, bad = tally.run_again()
-    if bad:
-        print("Failed:", *(failure.title for failure in bad), sep="\n  ")
-    if good:
-        print("FAILED, THEN PASSED ALONE. To be mended: a test waits for events, never for time.")
-        print(*(f"  {failure.title}" for failure in good), sep="\n")
-    passed = tally.passed + len(good)
-    print(f"{passed} passed, {len(bad)} failed, {tally.skipped} skipped")
-    return 1 if bad or not passed else 0
+def choose(context: Context, words: list[str]) -> list[str]:
+    names = [name for name in STEPS if name in words or name.partition("-")[0] in words]
+    if "--changed" in words:
+        names += changes.select(context)
+    elif "--all" in words or words == ["--suites"]:
+        names += [name for name in STEPS if name not in steps.ON_REQUEST]
+    if "--suites" in words:
+        names = [name for name in names if name != "quick"] + ["suites"]
+    if "genuine" not in names and any(word.startswith("--") for word in words):
+        context.parts["genuine"] = changes.genuine_files(changes.files())
+        names += ["genuine"] if context.parts["genuine"] else []
+    return names if words else list(BASIC)
 
 
 def main() -> int:
@@ -84,26 +103,21 @@ def main() -> int:
             print(f"\nnot a step: {unknown[0]}", file=sys.stderr)
             return 2
         return 0
-    needs = "test" if set(words) <= set(BASIC) else "all"
-    if subprocess.run([ROOT / "tools/install", needs]).returncode:
+    began = time.monotonic()
+    if not install("test"):
         return 1
     shutil.rmtree(KEPT, ignore_errors=True)
-    tally, began = Tally(), time.monotonic()
-    context = Context(tally, builds(tally), is_brief=not words or "--changed" in words)
-    steps = {name: step for name, step in STEPS.items() if name in (words or BASIC)}
-    if "--changed" in words:
-        steps = changes.select(context)
-    if "--suites" in words:
-        steps = {name: s for name, s in (steps or STEPS).items() if name != "quick"}
-        steps["suites"] = suites
+    tally = Tally(allows_any_skip={"--all", "--suites"}.isdisjoint(words))
+    seed = int(os.environ.get("CHECK_SEED") or random.randrange(1, SEED_MAX))
+    context = Context(tally, builds(tally), seed)
+    say(f"CHECK_SEED={seed}")
     try:
-        run_side_by_side(context, steps or STEPS)
+        run_side_by_side(context, choose(context, words))
         spent = ", ".join(f"{name} {cpu_s:.0f}" for name, cpu_s in tally.cpu_s.items())
-        print(f"{time.monotonic() - began:.0f} s in all; seconds of CPU: {spent}", flush=True)
-        code = finish(tally)
+        say(f"{time.monotonic() - began:.0f} s in all, CHECK_SEED={seed}; seconds of CPU: {spent}")
+        return tally.finish()
     finally:
         end_all()
-    return code
 
 
 if __name__ == "__main__":

@@ -41,7 +41,10 @@ TESTS = []
 
 
 def add(name, call, file="", **traits):
-    TESTS.append(Test(name, call, file, traits))
+    """file: the module of a test that load() finds."""
+    is_borrowed = file.endswith("_tests") and sys.modules.get("run") is not sys.modules["__main__"]
+    if not is_borrowed:  # another runner has imported that module for its helpers
+        TESTS.append(Test(name, call, file, traits))
 
 
 def name_of(function):
@@ -67,6 +70,8 @@ def run(options, wanted=lambda test: True):
     waiting = [test for test in TESTS if wanted(test) and results.is_chosen(options, test.name, test.file)]
     waiting.sort(key=lambda test: not test.traits.get("heavy"))
     told, running, times = results.Results(options.results), {}, []
+    for name in set(options.only) - {test.name for test in waiting}:
+        told.failed(name, "there is no such test")
     while waiting or running:
         while waiting and len(running) < max(1, options.jobs):
             attempt = Attempt(waiting.pop(0), options)

@@ -17,6 +17,7 @@ from page import ROOT, blocks
 
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 RELEASES = ["bookworm", "trixie"]
+CLONE = "git clone /holdwater.bundle holdwater\ncd holdwater"
 INTERPRETERS = {"python": "python3 -c", "js": "node --input-type=module -e"}
 
 # What a person does with a command that does not return: leaves it in another terminal.
@@ -99,7 +100,7 @@ def fresh_system(base, root):
 
 
 def readme_script(has_check):
-    lines = ["git clone /holdwater.bundle holdwater", "cd holdwater"]
+    lines = [CLONE]
     for language, code in blocks(ROOT / "README.md"):
         if language != "sh":
             lines.append(f"{INTERPRETERS[language]} {shlex.quote(code)}")
@@ -127,6 +128,7 @@ def main():
     parser.add_argument("--release", choices=RELEASES, help="only this one")
     parser.add_argument("--base", type=Path, help="keep what debootstrap makes here, or reuse it")
     parser.add_argument("--check", action="store_true", help="run the README's ./check too")
+    parser.add_argument("--only-check", action="store_true", help="nothing but ./check in a fresh clone")
     options = parser.parse_args()
     passed, builders = 0, []
     with tempfile.TemporaryDirectory() as name:
@@ -138,6 +140,10 @@ def main():
                 run("debootstrap", "--variant=minbase", tools, release, base)
             root = fresh_system(base, folder / release)
             run("git", "-C", ROOT, "bundle", "create", root / "holdwater.bundle", "HEAD")
+            if options.only_check:
+                inside(root, f"{CLONE}\n./check\n")
+                passed += 1
+                continue
             inside(root, readme_script(options.check))
             builders.append(root)
             for builder in builders:

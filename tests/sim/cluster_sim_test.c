@@ -1,6 +1,6 @@
 /* Whole clusters under one seed: see README.md.
  *
- *     cluster_sim_test scenarios | mutations
+ *     cluster_sim_test scenarios [seeds of each] | mutations
  *     cluster_sim_test [scenario] first [count [step]]  one seed alone tells what it does */
 #include <ctype.h>
 #include <inttypes.h>
@@ -25,11 +25,11 @@ static const ClusterScenario *const scenario_lists[] = {
 
 /* Returns how many failed. */
 static unsigned run_seeds(const ClusterScenario *scenario, uint64_t first, uint64_t count,
-                          uint64_t step) {
+                          uint64_t step, bool is_telling) {
     char problem[PROBLEM_BYTES];
     unsigned failed = 0;
     for (uint64_t seed = first; seed < first + count * step; seed += step) {
-        if (cluster_seed(scenario->run, seed, count == 1, problem, sizeof problem))
+        if (cluster_seed(scenario->run, seed, is_telling, problem, sizeof problem))
             continue;
         (void)fprintf(stderr, "cluster_sim_test %s %" PRIu64 ": %s\n", scenario->name, seed,
                       problem);
@@ -47,11 +47,11 @@ static const ClusterScenario *find_scenario(const char *name) {
     exit(EXIT_FAILURE);
 }
 
-static bool do_scenarios_hold(void) {
+static bool do_scenarios_hold(uint64_t seeds) {
     unsigned failed = 0;
     for (const ClusterScenario *const *list = scenario_lists; *list; list++)
         for (const ClusterScenario *one = *list; one->name; one++)
-            failed += run_seeds(one, 1, SCENARIO_SEEDS, 1);
+            failed += run_seeds(one, 1, seeds, 1, false);
     return failed == 0;
 }
 
@@ -82,14 +82,14 @@ static bool are_mutations_caught(void) {
 
 int main(int argc, char **argv) {
     if (argc == 1 || strcmp(argv[1], "scenarios") == 0)
-        return !do_scenarios_hold();
+        return !do_scenarios_hold(argc > 2 ? strtoull(argv[2], NULL, 10) : SCENARIO_SEEDS);
     if (strcmp(argv[1], "mutations") == 0)
         return !are_mutations_caught();
     const ClusterScenario *scenario = isdigit(argv[1][0]) ? &random_run : find_scenario(*++argv);
     uint64_t numbers[] = {1, 1, 1};
     for (unsigned i = 0; i < 3 && argv[i + 1]; i++)
         numbers[i] = strtoull(argv[i + 1], NULL, 10);
-    unsigned failed = run_seeds(scenario, numbers[0], numbers[1], numbers[2]);
+    unsigned failed = run_seeds(scenario, numbers[0], numbers[1], numbers[2], numbers[1] == 1);
     (void)printf("%" PRIu64 " seeds, %u failed\n", numbers[1], failed);
     return failed != 0;
 }

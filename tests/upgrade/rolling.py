@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """Upgrades a cluster of an earlier release server by server under load: publishes, watchers, objects
 and transactions. In each mix of releases every server leads once. The level is pinned at first, and
-one server goes back; then the pin is lifted, and the earlier release is refused. It needs the earlier
-binary, so it runs before a release.
+one server goes back; then the pin is lifted, and the earlier release is refused.
 
-  rolling.py --earlier PATH [--level OF_THE_EARLIER_ONE] --binary PATH"""
+  rolling.py --earlier PATH --level OF_THE_EARLIER_ONE --binary PATH"""
 
 import argparse
 import os
@@ -13,6 +12,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from rig import ask, healthy_cluster, store  # isort: skip
+import runner
 from dedup_tests import blobs_of
 from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from load import Load
@@ -20,6 +20,7 @@ from replicas import configure, create_filled, lead_from, messages_of, until_on,
 from server import HANG_S
 
 ALARMS = ("damaged", "differ", "not understood", "Invalid frame", "store is a copy", "store is older")
+TRANSACTION_LEVEL = 8  # and deduplication
 FLOOD = 5000  # more entries than lie between two digests
 
 
@@ -99,12 +100,7 @@ def refuse_earlier(cluster, earlier, level):
     cluster.until_healthy()
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--earlier", required=True, type=os.path.abspath)
-    parser.add_argument("--level", type=int, default=6)
-    parser.add_argument("--binary", required=True, type=os.path.abspath)
-    options = parser.parse_args()
+def upgrade(options):
     with healthy_cluster(options.earlier) as cluster, Load(cluster) as load:
         with cluster["n1"].wire() as wire:
             messages = create_filled(wire, "S", 3)
@@ -116,8 +112,12 @@ def main():
             roll_up_alike(cluster)
             load.check()
             print(f"{member.name} is upgraded; {len(messages)} messages are there", flush=True)
-        load.until(lambda: all(member.name in (load.refusal or "") for member in cluster), lambda: load.refusal)
-        assert load.transfers == 0 and not any(blobs_of(member)[0] for member in cluster)
+        until_level(cluster, options.level)
+        if options.level < TRANSACTION_LEVEL:
+            load.until(lambda: all(member.name in (load.refusal or "") for member in cluster), lambda: load.refusal)
+            assert load.transfers == 0 and not any(blobs_of(member)[0] for member in cluster)
+        else:
+            load.until(lambda before=load.transfers: load.transfers > before, "transactions")
         for binary, level in (options.earlier, None), (options.binary, options.level):
             restart(cluster, cluster["n2"], binary, level, messages)
             load.check()
@@ -128,10 +128,18 @@ def main():
         with cluster["n2"].wire() as wire:
             assert messages_of(wire, "S") == messages
         print(f"{load.revision} revisions, {load.objects} objects, {load.transfers} transactions", flush=True)
-        alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line for alarm in ALARMS)]
+        alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line.replace("damaged_bytes=0", "") for alarm in ALARMS)]
         assert not alarms, "\n".join(alarms)
-    print("1 passed, 0 failed, 0 skipped")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--earlier", required=True, type=os.path.abspath)
+    parser.add_argument("--level", required=True, type=int)
+    parser.add_argument("--binary", required=True, type=os.path.abspath)
+    runner.add("a cluster is upgraded server by server", upgrade)
+    return runner.run(runner.parse(parser, jobs=1))
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -3,8 +3,9 @@ tests that would notice."""
 
 import re
 
-from checking.command import run
-from checking.steps import COMPUTING, WAITING, Context, Step
+from checking.command import ROOT, run
+from checking.kinds import Context
+from checking.steps import STEPS
 
 # Every rule that fits a file counts. Of runners: which files of tests, by parts of their names; ""
 # means all.
@@ -79,6 +80,8 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"(examples|tests/examples|docs/guide)/.*", {"examples": ""}),
     (r"tests/examples.py", {"outside": ""}),
     (r"tests/suites.py", {"quick": ""}),
+    (r"tests/upgrade/(rolling|load)\.py", {"rolling": ""}),
+    (r"tools/check(\.py|ing/.*)|tests/(planted/.*|lib/(runner|processes)\.py)", {"planted": ""}),
     (r"fuzz/.*", {"fuzz": ""}),
 ]
 
@@ -105,12 +108,20 @@ def tests_of(changed: list[str]) -> dict[str, set[str]]:
     return wanted
 
 
-def select(context: Context) -> dict[str, Step]:
+def genuine_files(changed: list[str]) -> list[str]:
+    """The changed files of cluster tests that have a test for nats-server too."""
+    paths = [
+        path for path in ROOT.glob("tests/cluster/*_tests.py") if "@test()" in path.read_text()
+    ]
+    return sorted(path.stem for path in paths if str(path.relative_to(ROOT)) in changed)
+
+
+def select(context: Context) -> list[str]:
     """Steps that the change can have broken; context is told of the tests within them."""
     context.changed = files()
     wanted = tests_of(context.changed)
     context.parts = {step: sorted(parts) for step, parts in wanted.items() if "" not in parts}
-    steps = {name: step for name, step in {**COMPUTING, **WAITING}.items() if name in wanted}
+    steps = [name for name in STEPS if name in wanted]
     print(f"{len(context.changed)} files have changed:", flush=True)
     for name in steps:
         print(f"  {name} {' '.join(context.parts.get(name, []))}", flush=True)

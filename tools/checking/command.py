@@ -1,5 +1,6 @@
 """Runs commands, several at a time, and ends what they leave behind."""
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -15,11 +16,14 @@ DEPS = ROOT / ".deps"
 PYTHON = str(DEPS / "venv/bin/python")
 ENV = {
     **os.environ,
-    "PATH": f"{DEPS / 'venv/bin'}:{os.environ['PATH']}",
+    "PATH": f"{DEPS / 'venv/bin'}:{os.environ['PATH']}:/usr/sbin:/sbin",
     "PYTHONDONTWRITEBYTECODE": "1",
 }
 # Ends what hangs. No slow machine reaches it.
 LIMIT_S = 3 * 3600
+# Nice values. Tests with real servers have time limits and come first, then the builds that they
+# wait for. What only computes fills the rest.
+NICE_BUILD, NICE_COMPUTE = 5, 15
 
 _running: set[int] = set()
 _lock = threading.Lock()
@@ -44,12 +48,12 @@ def _kill(group: int) -> None:
         pass
 
 
-def run(command: Sequence[str], env: Mapping[str, str] | None = None) -> Done:
+def run(command: Sequence[str], env: Mapping[str, str] | None = None, nice: int = 0) -> Done:
     """From the project's folder, in a process group of its own, of which nothing survives."""
     began = time.monotonic()
     with tempfile.TemporaryFile() as output:
         child = subprocess.Popen(
-            command,
+            ["nice", f"-n{nice}", *command],
             cwd=ROOT,
             env={**ENV, **(env or {})},
             stdin=subprocess.DEVNULL,
@@ -57,9 +61,13 @@ def run(command: Sequence[str], env: Mapping[str, str] | None = None) -> Done:
             stderr=subprocess.STDOUT,
             start_new_session=True,
         )
+        if nice:
+            with contextlib.suppress(OSError):  # where Linux shares the CPU between sessions first
+                Path(f"/proc/{child.pid}/autogroup").write_text(str(nice))
         with _lock:
             _running.add(child.pid)
         timer = threading.Timer(LIMIT_S, _kill, [child.pid])
+        timer.daemon = True
         timer.start()
         _, status, usage = os.wait4(child.pid, 0)
         timer.cancel()

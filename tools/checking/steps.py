@@ -1,130 +1,34 @@
-"""The steps of ./check. Each tells the tally what became of its tests, and how a failed one is run
-again."""
+"""The steps of ./check. Each tells the tally what became of its tests."""
 
+import contextlib
 import json
 import os
 import platform
-import re
 import shlex
 import sys
 import sysconfig
 import tempfile
+import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
 from pathlib import Path
 
-from checking.build import SANITIZE, SERVER, Build, Builds, llvm
-from checking.command import DEPS, PYTHON, ROOT, run
-from checking.tally import Tally, repeat
+from checking.build import LAYER, PREVIOUS_LEVEL, SANITIZE, Build, llvm
+from checking.command import DEPS, PYTHON, ROOT
+from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
+from checking.tally import say
 
-JOBS = os.cpu_count() or 1
+GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
 SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "20000"))
-FUZZ_SECONDS = int(os.environ.get("FUZZ_SECONDS", "8"))
+SEARCH_BATCH = 20
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits, where five minutes must do
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
-TOTALS = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", re.M)
-
-
-@dataclass
-class Context:
-    tally: Tally
-    builds: Builds
-    is_brief: bool  # one build, and few seeds
-    changed: list[str] = field(default_factory=list)  # files that count; empty: all
-    parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
-
-    def server(self) -> str | None:
-        """The binary under test; None if it does not build."""
-        return (self.builds.plain if self.is_brief else self.builds.release).server()
-
-
-# ---- kinds of tests ----
-
-
-def command(
-    context: Context, step: str, name: str, words: Sequence[str], env: Mapping[str, str] = {}
-) -> bool:
-    """One test, which is one command."""
-    done = run(words, env)
-    context.tally.spend(step, done.cpu_s)
-    if done.code:
-        context.tally.fail(step, name, done.output, repeat(words, env))
-    else:
-        context.tally.count(1)
-    return done.code == 0
-
-
-def commands(
-    context: Context, step: str, named: Mapping[str, Sequence[str]], env: Mapping[str, str] = {}
-) -> None:
-    """As many at a time as there are cores."""
-    with ThreadPoolExecutor(JOBS) as pool:
-        good = list(pool.map(lambda name: command(context, step, name, named[name], env), named))
-    print(f"{step}: {sum(good)} of {len(good)} commands passed", flush=True)
-
-
-def rounds(context: Context, step: str, name: str, words: Sequence[str]) -> None:
-    """A runner that only tells its totals: it fails as a whole."""
-    done = run(words)
-    context.tally.spend(step, done.cpu_s)
-    totals = TOTALS.findall(done.output)
-    if done.code or not totals:
-        context.tally.fail(step, name, done.output, repeat(words))
-        return
-    context.tally.count(int(totals[-1][0]))
-    print(f"{step}, {name}: {totals[-1][0]} passed", flush=True)
-
-
-def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, str] = {}) -> None:
-    """One of tests/ that keeps what became of each test (tests/lib/results.py)."""
-    tally = context.tally
-    words = [*words, *(f"--file={part}" for part in context.parts.get(step, []))]
-    with tempfile.NamedTemporaryFile("r", suffix=".jsonl") as file:
-        done = run([*words, "--results", file.name], env)
-        results = [json.loads(line) for line in file]
-    tally.spend(step, done.cpu_s)
-    counts = {"passed": 0, "failed": 0, "skipped": 0}
-    for result in results:
-        kind = result["outcome"]
-        result["outcome"] = {"timeout": "failed", "repeated": "passed"}.get(kind, kind)
-        counts[result["outcome"]] += 1
-        if result["outcome"] == "failed":
-            name = result["name"]
-            tally.fail(step, name, result["text"], repeat([*words, "--only", name], env))
-    if done.code and not counts["failed"]:
-        tally.fail(step, "the run", done.output, repeat(words, env))
-    tally.count(counts["passed"], counts["skipped"])
-    print(f"{step}: " + ", ".join(f"{n} {what}" for what, n in counts.items()), flush=True)
-
-
-def meson(
-    context: Context, step: str, build: Build, options: Sequence[str], env: Mapping[str, str] = {}
-) -> None:
-    words = ["meson", "test", "-C", build.name, "--no-rebuild", "--logbase", f"{step}-log"]
-    log = build.folder / "meson-logs" / f"{step}-log.json"
-    log.unlink(missing_ok=True)
-    done = run([*words, *options], env)
-    context.tally.spend(step, done.cpu_s)
-    good = skipped = 0
-    tests = [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []
-    for test in tests:
-        name = test["name"].split(" / ")[-1]
-        good += test["result"] == "OK"
-        skipped += test["result"] == "SKIP"
-        if test["result"] not in ("OK", "SKIP"):
-            output = f"{test['result']}\n{test.get('stdout', '')}\n{test.get('stderr', '')}"
-            again = [*words[:-1], f"{step}-again-log", "--print-errorlogs", name]
-            context.tally.fail(step, name, output, repeat(again, env))
-    if not tests:
-        context.tally.fail(step, "meson test", done.output)
-    context.tally.count(good, skipped)
-    print(f"{step}: {good} of {len(tests)} programs passed", flush=True)
-
-
-# ---- the steps ----
+# Inputs for each fuzz target, two or three seconds of CPU. A count does not shrink on a busy
+# machine, as a time would.
+FUZZ_RUNS = 40_000
+SLOW_FUZZ_RUNS = {"jwt": 1000, "log_recovery": 1000}
 
 
 def tidy(context: Context) -> None:
@@ -224,12 +128,10 @@ def arm64(context: Context) -> None:
 
 
 def _make_tests(context: Context) -> bool:
-    """A brief run builds only the test programs; any other builds everything."""
+    """The server first: other steps wait for it."""
     build = context.builds.plain
-    if not context.is_brief:
-        return build.make()
     mutations = ["tests/sim/mutation_sim_test"] if context.changed else []
-    return build.make(SERVER, *mutations, *build.tests(lambda suites: True))
+    return bool(build.server()) and build.make(*mutations, *build.tests(lambda suites: True))
 
 
 def unit(context: Context) -> None:
@@ -251,11 +153,14 @@ def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[
 
 
 def sim(context: Context) -> None:
+    if _make_tests(context):
+        meson(context, "sim", context.builds.plain, ["--suite", "sim"])
+
+
+def sim_seeds(context: Context) -> None:
+    """More seeds than each program runs by itself, and the mutations."""
     build = context.builds.plain
-    if not _make_tests(context):
-        return
-    meson(context, "sim", build, ["--suite", "sim"])
-    if context.is_brief:  # the few hundred seeds of each program must do
+    if not (_make_tests(context) and build.make()):
         return
     half = SIM_SEEDS // 2
     seeds = _seeds(
@@ -273,12 +178,47 @@ def sim(context: Context) -> None:
         "mutations": [str(build.folder / "tests/sim/mutation_sim_test")],
         "mutations of clusters": [str(build.folder / "tests/sim/cluster_sim_test"), "mutations"],
     }
-    commands(context, "sim", {**mutations, **seeds})
+    commands(context, "sim-seeds", {**mutations, **seeds})
+
+
+def search(context: Context) -> None:
+    """Fresh seeds of the cluster simulation, in a row, until the time is over or one fails."""
+    build, program = context.builds.plain, "tests/sim/cluster_sim_test"
+    if not build.make(program):
+        return
+    end = time.monotonic() + float(os.environ.get("SEARCH_SECONDS", "600"))
+    first, most = context.seed * 1_000_000, int(os.environ.get("SEARCH_SEEDS", "1000000"))
+    batches = iter(range(first, first + most, SEARCH_BATCH))
+    done: list[int] = []
+
+    def work(_: int) -> None:
+        for seed in batches:
+            words = [str(build.folder / program), str(seed), str(SEARCH_BATCH)]
+            command(context, "search", f"{SEARCH_BATCH} seeds from {seed}", words)
+            done.append(seed)
+            if context.tally.failures or time.monotonic() > end:
+                return
+
+    with ThreadPoolExecutor(JOBS) as pool:
+        list(pool.map(work, range(JOBS)))
+    count = len(done) * SEARCH_BATCH
+    say(f"search: ran {count} seeds, from {first} to {first + count - 1}")
+
+
+def _server(context: Context, step: str) -> str | None:
+    """The binary under test; None if it does not build."""
+    is_brief = step in (*BASIC, "genuine") or context.changed
+    return (context.builds.plain if is_brief else context.builds.release).server()
+
+
+def _layer(context: Context) -> str:
+    context.builds.plain.server()
+    return f"--layer={context.builds.plain.folder / LAYER}"
 
 
 def _server_step(context: Context, step: str, *words: str) -> None:
     """A runner that is given the binary last."""
-    binary = context.server()
+    binary = _server(context, step)
     if binary:
         runner(context, step, [PYTHON, *words, binary])
 
@@ -286,7 +226,7 @@ def _server_step(context: Context, step: str, *words: str) -> None:
 def _as_genuine(path: str) -> str:
     """The binary under its other name."""
     link = Path(path).with_name("nats-server")
-    if not link.is_symlink():
+    with contextlib.suppress(FileExistsError):
         link.symlink_to(Path(path).name)
     return str(link)
 
@@ -296,21 +236,20 @@ def blackbox(context: Context) -> None:
 
 
 def console(context: Context) -> None:
-    binary = context.server()
+    binary = _server(context, "console")
     if binary:
         runner(context, "console", ["node", "console/tests/run.js", "--binary", binary])
 
 
 def oracle(context: Context) -> None:
-    binary = context.server()
+    binary = _server(context, "oracle")
     if binary:
         words = [PYTHON, "tests/oracle/oracle.py", "--jobs", "6", "--ours", _as_genuine(binary)]
         runner(context, "oracle", words)
 
 
 def interop(context: Context) -> None:
-    genuine = str(Path(PYTHON).with_name("nats-server"))
-    _server_step(context, "interop", "tests/interop/leafnodes.py", "--genuine", genuine, "--ours")
+    _server_step(context, "interop", "tests/interop/leafnodes.py", "--genuine", GENUINE, "--ours")
 
 
 def logins(context: Context) -> None:
@@ -319,24 +258,39 @@ def logins(context: Context) -> None:
 
 
 def cluster(context: Context) -> None:
-    genuine = str(Path(PYTHON).with_name("nats-server"))
-    build = context.builds.plain
-    if build.make("tests/faults/libfaults.so"):
-        layer = str(build.folder / "tests/faults/libfaults.so")
-        words = ["tests/cluster/run.py", "--genuine", genuine, "--layer", layer]
-        _server_step(context, "cluster", *words, "--ours")
+    words = ["tests/cluster/run.py", "--kind=ours", "--genuine", GENUINE, _layer(context)]
+    _server_step(context, "cluster", *words, "--ours")
+
+
+def genuine(context: Context) -> None:
+    """The cluster tests on nats-server: it tests the tests."""
+    words = ["tests/cluster/run.py", "--kind=genuine", "--genuine", GENUINE, _layer(context)]
+    _server_step(context, "genuine", *words, "--ours")
 
 
 def s3(context: Context) -> None:
     """The S3 port with real tools, and copy-redis."""
-    build = context.builds.plain
-    if build.make("tests/faults/libfaults.so"):
-        layer = str(build.folder / "tests/faults/libfaults.so")
-        _server_step(context, "s3", "tests/s3/run.py", "--layer", layer, "--binary")
+    _server_step(context, "s3", "tests/s3/run.py", _layer(context), "--binary")
+
+
+def _previous(context: Context, step: str) -> str | None:
+    if not context.builds.previous.is_possible():
+        context.tally.skip(step, "previous release", "not in the git history")
+        return None
+    # Ours first: both share cargo's folder, which goes by the times of files.
+    return _server(context, step) and context.builds.previous.server()
 
 
 def operations(context: Context) -> None:
-    _server_step(context, "operations", "tests/cluster/operations.py", "--binary")
+    previous = _previous(context, "operations")
+    words = ["tests/cluster/operations.py", *(["--previous", previous] if previous else [])]
+    _server_step(context, "operations", *words, "--binary")
+
+
+def rolling(context: Context) -> None:
+    if previous := _previous(context, "rolling"):
+        words = ["tests/upgrade/rolling.py", "--earlier", previous, f"--level={PREVIOUS_LEVEL}"]
+        _server_step(context, "rolling", *words, "--binary")
 
 
 def _rounds(context: Context, variable: str, usual: int) -> str:
@@ -344,7 +298,7 @@ def _rounds(context: Context, variable: str, usual: int) -> str:
 
 
 def crash(context: Context) -> None:
-    binary = context.server()
+    binary = _server(context, "crash")
     if not binary:
         return
     kills = [PYTHON, "tests/crash/crash.py", "--binary", binary, "--rounds"]
@@ -372,31 +326,23 @@ def upgrade(context: Context) -> None:
 
 
 def faults(context: Context) -> None:
-    build = context.builds.plain
-    if build.make("tests/faults/libfaults.so"):
-        layer = str(build.folder / "tests/faults/libfaults.so")
-        words = ["tests/faults/faults.py", "--layer", layer, "--rounds"]
-        count = _rounds(context, "FAULT_ROUNDS", 15)
-        _server_step(context, "faults", *words, count, "--binary")
+    words = ["tests/faults/faults.py", _layer(context), f"--seed={context.seed}", "--rounds"]
+    _server_step(context, "faults", *words, _rounds(context, "FAULT_ROUNDS", 15), "--binary")
 
 
 def chaos(context: Context) -> None:
     """A few faults once; with CHAOS_ROUNDS all of them, so many times."""
-    build = context.builds.plain
-    if build.make("tests/faults/libfaults.so"):
-        layer = str(build.folder / "tests/faults/libfaults.so")
-        count = os.environ.get("CHAOS_ROUNDS")
-        few = ["kill", "power cut and pause", "failing disk", "rolling restart"]
-        words = ["tests/chaos/chaos.py", *(["--rounds", count] if count else few)]
-        _server_step(context, "chaos", *words, "--layer", layer, "--binary")
+    count = os.environ.get("CHAOS_ROUNDS")
+    few = ["kill", "power cut and pause", "failing disk", "rolling restart"]
+    words = ["tests/chaos/chaos.py", *(["--rounds", count] if count else few)]
+    _server_step(context, "chaos", *words, _layer(context), "--binary")
 
 
 def _shared(context: Context, step: str, folder: str) -> Path | None:
     path = SHARED / folder
     if path.is_dir():
         return path
-    print(f"{step}: {folder} is not beside this checkout, skipped")
-    context.tally.count(0, 1)
+    context.tally.skip(step, folder, "not beside this checkout")
     return None
 
 
@@ -414,7 +360,7 @@ def outside(context: Context) -> None:
 
 def _client_suites(context: Context, step: str, *more: str) -> None:
     folder = _shared(context, step, "conformance")
-    binary = context.server() if folder else None
+    binary = _server(context, step) if folder else None
     if binary:
         words = [PYTHON, "tests/suites.py", "--binary", _as_genuine(binary)]
         labs = ["--conformance", str(folder), "--lab", str(DEPS / "conformance")]
@@ -429,83 +375,108 @@ def suites(context: Context) -> None:
     _client_suites(context, "suites")
 
 
-def _sanitized(
-    context: Context, step: str, build: Build, options: Sequence[str], s3_files: str
-) -> None:
-    binary = ["--binary", str(build.folder / SERVER)]
-    meson(context, step, build, options, SANITIZE)
-    words = [PYTHON, "tests/blackbox/run.py", "--tolerant", *binary]
-    runner(context, f"{step} blackbox", words, SANITIZE)
-    files = [f"--file={name}_tests" for name in s3_files.split()]
-    words = [PYTHON, "tests/s3/run.py", "--servers=1", *files, *binary]
-    runner(context, f"{step} s3", words, SANITIZE)
-
-
 def asan(context: Context) -> None:
     build = context.builds.asan
-    sims = [f"tests/sim/{name}_sim_test" for name in ASAN_SEEDS]
-    units = build.tests(lambda suites: "sim" not in suites)
-    if not build.make(SERVER, *units, *sims):
+    if build.server() and build.make(*build.tests(lambda suites: "sim" not in suites)):
+        meson(context, "asan", build, ["--no-suite", "sim"], SANITIZE)
+
+
+def asan_sim(context: Context) -> None:
+    build = context.builds.asan
+    if not build.make(*(f"tests/sim/{name}_sim_test" for name in (*ASAN_SEEDS, "cluster"))):
         return
+    scenarios = [str(build.folder / "tests/sim/cluster_sim_test"), "scenarios", "1"]
     seeds = _seeds(build, {name: [(1, count)] for name, count in ASAN_SEEDS.items()})
     no_leaks = SANITIZE["ASAN_OPTIONS"].replace("detect_leaks=1", "detect_leaks=0")
-    commands(context, "asan", seeds, {**SANITIZE, "ASAN_OPTIONS": no_leaks})
-    _sanitized(context, "asan", build, ["--no-suite", "sim"], ASAN_S3_FILES)
+    env = {**SANITIZE, "ASAN_OPTIONS": no_leaks}
+    commands(context, "asan-sim", {"cluster scenarios": scenarios, **seeds}, env)
 
 
 def tsan(context: Context) -> None:
     build = context.builds.tsan
-    if build.make(SERVER, *build.tests(lambda suites: "threads" in suites)):
-        _sanitized(context, "tsan", build, ["--suite", "threads"], "write read")
+    if build.server() and build.make(*build.tests(lambda suites: "threads" in suites)):
+        meson(context, "tsan", build, ["--suite", "threads"], SANITIZE)
 
 
-def _fuzzer(build: Build, name: str) -> list[str]:
-    corpus, fresh = ROOT / "fuzz/corpus" / name, build.folder / f"corpus-{name}"
-    fresh.mkdir(exist_ok=True)
-    limits = [f"-max_total_time={FUZZ_SECONDS}", "-max_len=65536", "-rss_limit_mb=2048"]
-    words = [str(build.folder / "fuzz" / name), *limits, "-timeout=600"]
-    known = [str(corpus)] if corpus.is_dir() else []
-    return [*words, f"-artifact_prefix={build.folder}/", str(fresh), *known]
+def _sanitized_servers(context: Context, step: str, build: Build, s3_files: str) -> None:
+    binary = build.server()
+    if not binary:
+        return
+    lines = (ROOT / "tests/sanitized.txt").read_text().splitlines()
+    files = [f"--file={name}_tests" for name in s3_files.split()]
+
+    def listed(ending: str) -> list[str]:
+        return [f"--only={line}" for line in lines if line.endswith(ending)]
+
+    for words in (
+        ["tests/cluster/run.py", "--jobs=3", *listed("(ours)"), "--ours"],
+        ["tests/s3/run.py", "--jobs=2", *listed("(3)"), "--binary"],
+        ["tests/s3/run.py", "--jobs=3", "--servers=1", *files, "--binary"],
+        ["tests/blackbox/run.py", "--jobs=4", "--tolerant", "--binary"],
+    ):
+        runner(context, step, [PYTHON, *words, binary], SANITIZE)
+
+
+def asan_servers(context: Context) -> None:
+    _sanitized_servers(context, "asan-servers", context.builds.asan, ASAN_S3_FILES)
+
+
+def tsan_servers(context: Context) -> None:
+    _sanitized_servers(context, "tsan-servers", context.builds.tsan, "write read")
+
+
+def run_fuzzers(context: Context, programs: Sequence[Path]) -> None:
+    """Each begins with its corpus. An input that fails is kept beside the program."""
+    seconds = os.environ.get("FUZZ_SECONDS")
+    options = [f"-seed={context.seed}", "-max_len=65536", "-rss_limit_mb=2048", "-timeout=600"]
+    with tempfile.TemporaryDirectory() as folder:
+        named = {}
+        for program in programs:
+            runs = SLOW_FUZZ_RUNS.get(program.name.removesuffix("_fuzz"), FUZZ_RUNS)
+            limit = f"-max_total_time={seconds}" if seconds else f"-runs={runs}"
+            corpora = [tempfile.mkdtemp(dir=folder), f"fuzz/corpus/{program.name}"]
+            kept = f"-artifact_prefix={program}-"
+            named[program.name] = [str(program), limit, kept, *options, *corpora]
+        commands(context, "fuzz", named, SANITIZE)
 
 
 def fuzz(context: Context) -> None:
     build = context.builds.asan
     if build.make("fuzzers"):
-        names = sorted(path.stem for path in (ROOT / "fuzz").glob("*_fuzz.c"))
-        commands(context, "fuzz", {name: _fuzzer(build, name) for name in names}, SANITIZE)
+        sources = sorted((ROOT / "fuzz").glob("*_fuzz.c"))
+        run_fuzzers(context, [build.folder / "fuzz" / source.stem for source in sources])
+
+
+def planted(context: Context) -> None:
+    """Does ./check fail when it should?"""
+    build = context.builds.asan
+    if build.make("fuzzers"):
+        words = ["tests/planted/run.py", "--fuzz-build", str(build.folder)]
+        _server_step(context, "planted", *words, "--binary")
 
 
 Step = Callable[[Context], None]
+
+
+def _by_name(*steps: Step) -> dict[str, Step]:
+    return {step.__name__.replace("_", "-"): step for step in steps}
+
+
+# Three queues run side by side, each in its order. The steps of a plain ./check come first, then
+# those that need no further tools, so that the cores have work while these are installed.
+WITH_SERVERS = _by_name(
+    *(cluster, blackbox, upgrade, examples),
+    *(genuine, oracle, crash, faults, interop, operations, rolling, chaos),
+    *(s3, quick, suites, asan_servers, tsan_servers, outside, console, logins, planted),
+)
+TEST_PROGRAMS = _by_name(unit, sim, asan, tsan, asan_sim)
+COMPUTING = _by_name(tidy, sim_seeds, search, format, lint, alerts, analyse, arm64, fuzz)
+STEPS = {**TEST_PROGRAMS, **WITH_SERVERS, **COMPUTING}
+
 BASIC = ("unit", "sim", "blackbox", "cluster", "upgrade", "examples")  # of a plain ./check
-# Those that mostly wait and those that mostly compute run side by side, each in this order.
-# The lane that ends first takes steps from the end of the other.
-WAITING: dict[str, Step] = {
-    "quick": quick,
-    "crash": crash,
-    "faults": faults,
-    "oracle": oracle,
-    "interop": interop,
-    "logins": logins,
-    "cluster": cluster,
-    "s3": s3,
-    "operations": operations,
-    "chaos": chaos,
-    "examples": examples,
-    "outside": outside,
-    "upgrade": upgrade,
-    "blackbox": blackbox,
-    "console": console,
-}
-COMPUTING: dict[str, Step] = {
-    "tidy": tidy,
-    "format": format,
-    "lint": lint,
-    "alerts": alerts,
-    "analyse": analyse,
-    "arm64": arm64,
-    "unit": unit,
-    "sim": sim,
-    "asan": asan,
-    "tsan": tsan,
-    "fuzz": fuzz,
-}
+NEED_NO_MORE_TOOLS = (
+    *BASIC,
+    *("genuine", "oracle", "crash", "faults", "interop", "operations", "rolling", "chaos"),
+    *("tidy", "sim-seeds", "search"),
+)
+ON_REQUEST = ("genuine", "suites", "search")  # not part of --all

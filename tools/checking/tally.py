@@ -1,98 +1,108 @@
-"""What passed, what failed, and what passed only when nothing else ran."""
+"""What passed, failed or was skipped, and the verdict."""
 
 import re
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
-from checking.command import ROOT, run
+from checking.command import ROOT
 
 KEPT = ROOT / "build" / "failed"
-# More than so many failures are no matter of a busy machine: the others are not run again.
-AGAIN_MAX = 20
+# So many timeouts are no matter of a busy machine: none is repeated.
+REPEATS_MAX = 20
 TAIL_LINES = 150
 
-
-@dataclass
-class Outcome:
-    """Of a test that ran again."""
-
-    is_good: bool
-    output: str
+# The skips that --all accepts, as patterns of "step: test: reason".
+ALLOWED_SKIPS = (
+    # It is about a build without Rust.
+    r"cluster: without the engine .*: it was built with the engine",
+    # These suites are not part of the repository.
+    r"(quick|suites|outside): \w+: not beside this checkout",
+    # A shallow clone or a tarball cannot build the previous release.
+    r"(rolling|operations): previous release: not in the git history",
+    # These tests run in other steps, without a sanitizer.
+    r"[at]san-servers: .*: .*(sanitizer|--layer).*",
+)
 
 
 @dataclass
 class Failure:
     step: str
     name: str
-    output: str
-    again: Callable[[], Outcome] | None  # None: it would end no other way
+    repeat: Callable[[], bool] | None  # runs it again, and says whether it passed
 
     @property
     def title(self) -> str:
         return f"{self.step}: {self.name}"
 
 
-def repeat(words: Sequence[str], env: Mapping[str, str] | None = None) -> Callable[[], Outcome]:
-    """Runs that command when it is called."""
-
-    def again() -> Outcome:
-        done = run(words, env)
-        return Outcome(done.code == 0, done.output)
-
-    return again
-
-
 @dataclass
 class Tally:
-    passed: int = 0
-    skipped: int = 0
+    allows_any_skip: bool = True
+    kept: Path = KEPT
+    passed: Counter[str] = field(default_factory=Counter)  # by step, as are the next two
+    skipped: Counter[str] = field(default_factory=Counter)
+    cpu_s: dict[str, float] = field(default_factory=lambda: defaultdict(float))
     failures: list[Failure] = field(default_factory=list)
-    cpu_s: dict[str, float] = field(default_factory=dict)  # by step
+    repeated: list[str] = field(default_factory=list)  # passed at the second attempt
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def count(self, passed: int, skipped: int = 0) -> None:
+    def count(self, step: str, passed: int = 1) -> None:
         with self._lock:
-            self.passed += passed
-            self.skipped += skipped
+            self.passed[step] += passed
+
+    def count_repeated(self, step: str, name: str) -> None:
+        self.count(step)
+        self.repeated.append(f"{step}: {name}")
 
     def spend(self, step: str, cpu_s: float) -> None:
         with self._lock:
-            self.cpu_s[step] = self.cpu_s.get(step, 0) + cpu_s
+            self.cpu_s[step] += cpu_s
+
+    def skip(self, step: str, name: str, why: str) -> None:
+        line = f"{step}: {name}: {why}"
+        if self.allows_any_skip or any(re.fullmatch(allowed, line) for allowed in ALLOWED_SKIPS):
+            say(f"skipped {line}")
+            with self._lock:
+                self.skipped[step] += 1
+        else:
+            self.fail(step, name, f"skipped, but not listed in tools/checking/tally.py: {why}")
 
     def fail(
-        self, step: str, name: str, output: str, again: Callable[[], Outcome] | None = None
+        self, step: str, name: str, output: str, repeat: Callable[[], bool] | None = None
     ) -> None:
-        failure = Failure(step, name, output, again)
-        with self._lock:
-            self.failures.append(failure)
-        print(f"FAILED {failure.title}\n{_tail(output)}\n", end="", flush=True)
-        _keep(failure, "first", output)
+        """repeat: only for a timeout, or a test of an outside suite."""
+        failure = Failure(step, name, repeat)
+        self.failures.append(failure)
+        self.show(f"{failure.title} (first attempt)" if repeat else failure.title, output)
 
-    def run_again(self) -> tuple[list[Failure], list[Failure]]:
-        """Each failure alone: those that passed then, and those that did not."""
-        good: list[Failure] = []
-        bad: list[Failure] = []
-        for failure in self.failures:
-            if failure.again is None or len(self.failures) > AGAIN_MAX:
-                bad.append(failure)
-                continue
-            outcome = failure.again()
-            if outcome.is_good:
-                print(f"failed, then passed alone: {failure.title}", flush=True)
-                good.append(failure)
-            else:
-                print(f"failed, then failed alone: {failure.title}\n{_tail(outcome.output)}")
-                _keep(failure, "alone", outcome.output)
-                bad.append(failure)
-        return good, bad
+    def show(self, title: str, output: str) -> None:
+        say(f"FAILED {title}", *output.splitlines()[-TAIL_LINES:])
+        self.kept.mkdir(parents=True, exist_ok=True)
+        (self.kept / re.sub(r"[^A-Za-z0-9.-]+", "_", title)[:200]).write_text(output)
+
+    def summary(self, step: str) -> str:
+        failed = sum(failure.step == step for failure in self.failures)
+        return f"passed {self.passed[step]}, failed {failed}, skipped {self.skipped[step]}"
+
+    def finish(self) -> int:
+        """Repeats what may be repeated, prints the totals, and returns the exit code."""
+        repeats = [(failure, failure.repeat) for failure in self.failures if failure.repeat]
+        for failure, repeat in repeats if len(repeats) <= REPEATS_MAX else ():
+            if repeat():
+                self.failures.remove(failure)
+                self.count_repeated(failure.step, failure.name)
+        if self.repeated:
+            say("Passed only when repeated:", *(f"  {title}" for title in self.repeated))
+        if self.failures:
+            say("Failed:", *(f"  {failure.title}" for failure in self.failures))
+        passed = self.passed.total()
+        say(f"{passed} passed, {len(self.failures)} failed, {self.skipped.total()} skipped")
+        return 1 if self.failures or not passed else 0
 
 
-def _tail(text: str) -> str:
-    return "\n".join(text.splitlines()[-TAIL_LINES:])
-
-
-def _keep(failure: Failure, when: str, output: str) -> None:
-    KEPT.mkdir(parents=True, exist_ok=True)
-    name = re.sub(r"[^A-Za-z0-9.-]+", "_", failure.title)[:150]
-    (KEPT / f"{name}.{when}").write_text(output)
+def say(*lines: str) -> None:
+    """In one piece, whatever other threads print."""
+    print("".join(f"{line}\n" for line in lines), end="", flush=True)

@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""Plants faults under the code of ./check, and looks at its verdict. Most of them strike only once,
+so that a check which repeated the test would pass.
+
+  run.py --binary PATH --fuzz-build FOLDER [WORD ...]"""
+
+import argparse
+import contextlib
+import io
+import json
+import os
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tools")]
+import runner
+from checking import kinds, steps
+from checking.build import builds
+from checking.tally import Tally
+
+# Before its second start, a stream loses its acknowledged messages.
+FORGETFUL_SERVER = """#!/bin/sh
+echo >>{folder}/starts
+if [ "$(wc -l <{folder}/starts)" = 2 ]; then
+    {python} {folder}/purge.py "$(dirname "$2")"
+fi
+exec {binary} "$@"
+"""
+PURGE = """
+with Server(BINARY, directory=sys.argv[1]) as server, Wire(server.port) as wire:
+    assert wire.api("STREAM.PURGE.P1")["purged"]
+"""
+PRELUDE = """
+import os, signal, subprocess, sys, threading
+sys.path.insert(0, {lib!r})
+from server import Server, until
+from wire import Wire
+BINARY = {binary!r}
+"""
+ONE_TEST = """
+import argparse, runner
+def planted(_):
+    if not os.path.exists(__file__ + ".ran"):
+        open(__file__ + ".ran", "w").close()
+        {body}
+runner.add("planted", planted)
+runner.add("sound", lambda _: None)
+sys.exit(runner.run(runner.parse(argparse.ArgumentParser(), jobs=1)))
+"""
+# It takes a valid HPUB, which the corpus has, and a subject that only coverage leads to.
+FAULTY_PARSER = """
+#define nats_parse sound_parse
+#include "proto/nats_parser.c"
+#undef nats_parse
+NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, size_t *out_used);
+NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, size_t *out_used) {
+    NatsParse parse = sound_parse(parser, data, len, op, out_used);
+    uint32_t word = 0;
+    if (parse == NATS_PARSE_OP && op->header.len && op->subject.len >= sizeof word)
+        memcpy(&word, op->subject.ptr, sizeof word);
+    if (word == 0x7e5a517b)
+        for (volatile char *at = data;; at++)
+            (void)*at;
+    return parse;
+}
+"""
+
+
+def test(function):
+    def call(options):
+        with tempfile.TemporaryDirectory() as folder:
+            function(options, Path(folder))
+
+    runner.add(runner.name_of(function), call)
+
+
+def verdict(folder, step):
+    """The exit code and output of a ./check --all with this step, and one other test that passes."""
+    tally = Tally(allows_any_skip=False, kept=folder / "failed")
+    tally.count("other")
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        step(kinds.Context(tally, builds(tally), seed=1))
+        return tally.finish(), output.getvalue()
+
+
+def assert_fails(ending, text):
+    code, output = ending
+    assert code == 1 and text in output and " 1 failed" in output.splitlines()[-1], output
+
+
+def write_program(options, path, text):
+    path.write_text(PRELUDE.format(lib=str(ROOT / "tests/lib"), binary=options.binary) + text)
+
+
+def verdict_of_test(options, folder, body):
+    write_program(options, folder / "run.py", ONE_TEST.format(body=body))
+    return verdict(folder, lambda context: kinds.runner(context, "step", [sys.executable, str(folder / "run.py")]))
+
+
+@test
+def a_loss_fails(options, folder):
+    write_program(options, folder / "purge.py", PURGE)
+    paths = {"folder": folder, "python": sys.executable, "binary": options.binary}
+    server = folder / "server"
+    server.write_text(FORGETFUL_SERVER.format(**{name: shlex.quote(str(path)) for name, path in paths.items()}))
+    server.chmod(0o700)
+    words = ["env", f"TMPDIR={folder}", sys.executable, "tests/crash/crash.py", "--binary", str(server), "--rounds=1"]
+    assert_fails(verdict(folder, lambda context: kinds.rounds(context, "crash", "kills", words)), "round 0: Failure P1")
+
+
+@test
+def a_crash_fails_though_the_test_starts_the_server_again(options, folder):
+    body = "with Server(BINARY) as server: os.kill(server.process.pid, signal.SIGKILL); server.process.wait(); server.start()"
+    assert_fails(verdict_of_test(options, folder, body), "ended with -9")
+
+
+@test
+def a_crash_ends_any_wait_and_shows_the_log(options, folder):
+    start = f"Server(BINARY, directory={str(folder)!r}).start()"
+    body = f"os.kill({start}.process.pid, signal.SIGKILL); threading.Event().wait()"
+    assert_fails(verdict_of_test(options, folder, body), "[INF] Starting")
+
+
+@test
+def a_wait_in_vain_fails(options, folder):
+    assert_fails(verdict_of_test(options, folder, "until(lambda: False, 'a message', seconds=0)"), "waited in vain")
+
+
+@test
+def a_skip_that_is_not_listed_fails(options, folder):
+    assert_fails(verdict_of_test(options, folder, "raise runner.Skip('no tool')"), "not listed")
+
+
+@test
+def a_timeout_is_repeated_and_named(options, folder):
+    code, output = verdict_of_test(options, folder, "raise TimeoutError")
+    assert code == 0 and "Passed only when repeated:\n  step: planted\n" in output, output
+
+
+def build_faulty_fuzzer(build, folder):
+    """With the flags of the real parser, so that it is instrumented only if that is."""
+    (folder / "parser.c").write_text(FAULTY_PARSER)
+    entries = json.loads((build / "compile_commands.json").read_text())
+    words = shlex.split(next(entry["command"] for entry in entries if entry["file"].endswith("/nats_parser.c")))
+    subprocess.run([*words[: words.index("-MD")], "-c", folder / "parser.c", "-o", folder / "parser.o"], cwd=build, check=True)
+    words = shlex.split(subprocess.check_output(["ninja", "-t", "commands", "-s", "fuzz/nats_parser_fuzz"], cwd=build, text=True))
+    at, program = words.index("-o") + 1, folder / "nats_parser_fuzz"
+    subprocess.run([*words[:at], program, folder / "parser.o", *words[at + 1 :]], cwd=build, check=True)
+    return program
+
+
+@test
+def a_parser_fault_fails_in_a_fuzzer_and_in_a_command_whose_output_is_ignored(options, folder):
+    program = build_faulty_fuzzer(options.fuzz_build, folder)
+    os.environ["FUZZ_SECONDS"] = str(int(runner.HANG_S))  # it ends at the fault
+    assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program])), "heap-buffer-overflow")
+    words = [str(program), str(next(folder.glob("*-crash-*")))]
+    assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "heap-buffer-overflow")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binary", required=True, type=os.path.abspath)
+    parser.add_argument("--fuzz-build", required=True, type=Path)
+    return runner.run(runner.parse(parser, jobs=3))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,123 @@
+"""The kinds of programs that steps run, and how their results reach the tally."""
+
+import json
+import os
+import re
+import shlex
+import tempfile
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from functools import partial
+
+from checking.build import Build, Builds
+from checking.command import NICE_COMPUTE, Done, run
+from checking.tally import Tally, say
+
+JOBS = os.cpu_count() or 1
+TOTALS = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
+OUTSIDE_SUITES = ("quick", "suites", "outside")
+
+
+@dataclass
+class Context:
+    tally: Tally
+    builds: Builds
+    seed: int  # of all tests that have no fixed ones
+    changed: list[str] = field(default_factory=list)  # files that count; empty: all
+    parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
+
+
+def command(
+    context: Context, step: str, name: str, words: Sequence[str], env: Mapping[str, str] = {}
+) -> bool:
+    """One test, which is one command that only computes."""
+    done = run(words, env, NICE_COMPUTE)
+    context.tally.spend(step, done.cpu_s)
+    if done.code:
+        context.tally.fail(step, name, done.output)
+    else:
+        context.tally.count(step)
+    return done.code == 0
+
+
+def commands(
+    context: Context, step: str, named: Mapping[str, Sequence[str]], env: Mapping[str, str] = {}
+) -> None:
+    """As many at a time as there are cores."""
+    with ThreadPoolExecutor(JOBS) as pool:
+        list(pool.map(lambda name: command(context, step, name, named[name], env), named))
+
+
+def rounds(context: Context, step: str, name: str, words: Sequence[str]) -> None:
+    """A runner that takes a seed and only prints its totals: it fails as a whole."""
+    words = [*words, f"--seed={context.seed}"]
+    done = run(words)
+    context.tally.spend(step, done.cpu_s)
+    totals = TOTALS.findall(done.output)
+    if done.code or not totals:
+        context.tally.fail(step, name, f"{done.output}\n{shlex.join(words)}")
+    else:
+        context.tally.count(step, int(totals[-1][0]))
+
+
+def _results(words: Sequence[str], env: Mapping[str, str]) -> tuple[Done, list[dict[str, str]]]:
+    with tempfile.NamedTemporaryFile("r", suffix=".jsonl") as file:
+        done = run([*words, "--results", file.name], env)
+        return done, [json.loads(line) for line in file]
+
+
+def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, str] = {}) -> None:
+    """One of tests/ that keeps what became of each test (tests/lib/results.py)."""
+    tally = context.tally
+    words = [*words, *(f"--file={part}" for part in context.parts.get(step, []))]
+
+    def repeat(name: str) -> bool:
+        same = [word for word in words if not word.startswith("--only=")]
+        again, results = _results([*same, "--only", name], env)
+        has_passed = again.code == 0 and {result["outcome"] for result in results} == {"passed"}
+        if not has_passed:
+            tally.show(f"{step}: {name}", again.output)
+        return has_passed
+
+    done, results = _results(words, env)
+    tally.spend(step, done.cpu_s)
+    has_failure = False
+    for result in results:
+        name, outcome, text = result["name"], result["outcome"], result["text"]
+        if outcome == "passed":
+            tally.count(step)
+        elif outcome == "repeated":
+            tally.count_repeated(step, name)
+        elif outcome == "skipped":
+            tally.skip(step, name, text)
+        else:
+            has_failure = True
+            may_repeat = outcome == "timeout" or step in OUTSIDE_SUITES
+            tally.fail(step, name, text, partial(repeat, name) if may_repeat else None)
+    # A repeat that passes must not hide the tests that a broken runner never reached.
+    if not results or (done.code and not (has_failure and TOTALS.match(done.tail(1)))):
+        tally.fail(step, "the run", done.output)
+    say(*(f"   {step}, {line}" for line in re.findall(r"^slowest: .*", done.output, re.M)))
+
+
+def meson(
+    context: Context, step: str, build: Build, options: Sequence[str], env: Mapping[str, str] = {}
+) -> None:
+    words = ["meson", "test", "-C", build.name, "--no-rebuild", "--logbase", f"{step}-log"]
+    log = build.folder / "meson-logs" / f"{step}-log.json"
+    log.unlink(missing_ok=True)
+    done = run([*words, *options], env)
+    context.tally.spend(step, done.cpu_s)
+    tests = [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []
+    for test in tests:
+        name = test["name"].split(" / ")[-1]
+        output = f"{test['result']}\n{test.get('stdout', '')}\n{test.get('stderr', '')}"
+        if test["result"] == "OK":
+            context.tally.count(step)
+        elif test["result"] == "SKIP":
+            context.tally.skip(step, name, output)
+        else:
+            context.tally.fail(step, name, output)
+    if not tests or (done.code and all(test["result"] in ("OK", "SKIP") for test in tests)):
+        context.tally.fail(step, "meson test", done.output)
