@@ -210,5 +210,5 @@ Status store_needs_check(const char *dir, Slice key, const StoreVisitor *visit, 
             status = look(&needs, check);
         needs_done(&needs);
     }
-    return status == ERR_AGAIN ? OK : status;
+    return status;
 }

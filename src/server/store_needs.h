@@ -6,7 +6,8 @@
 
 /* Adds what dir lacks to check. dir is a store, also one in use, or a backup's target. visit->state
  * gets the checkpoint's states. Sets check->is_locked if they are encrypted and key is empty.
- * Errors as store_check. Reads the positions of all messages, and a block of each segment. */
+ * Errors as store_check; ERR_AGAIN: each checkpoint was replaced while it was read. Reads the
+ * positions of all messages, and a block of each segment. */
 MUST_CHECK Status store_needs_check(const char *dir, Slice key, const StoreVisitor *visit,
                                     StoreCheck *check);
 /* Of the payload of the catalog's entries 8 and 50, {"group":N,...}. 0: it names none. */

@@ -322,6 +322,8 @@ static int check(const Words *words, const char *dir) {
     Status status = check_command_run(dir, words->key, words->is_json, &code);
     if (status == OK)
         return code;
+    if (status == ERR_AGAIN)
+        return not_done(words, status, "the store changes too fast: check a backup of it");
     return not_done(words, status, status == ERR_DENIED ? "the key is not the store's" : NULL);
 }
 
