@@ -250,3 +250,14 @@ def a_small_leader_refuses_what_larger_servers_pass_on(context):
 
         until(is_overrun, "a refusal by the leader")
         assert until(lambda: servers.request("GET", "/b12/k", at=1).body == data)
+
+
+@test(servers=(1,))
+def memory_streams_leave_less_room_for_transfers(context):
+    with capped(context) as (servers, _), servers.wire() as wire:
+        assert "error" not in wire.api("STREAM.CREATE.M", {"name": "M", "storage": "memory"})
+        before = metric(servers[0], "reservable_bytes")
+        for _ in range(30):
+            assert b"error" not in wire.request("M", NOISE).data
+        assert servers.request("PUT", "/b12").status == 200
+        assert metric(servers[0], "reservable_bytes") <= before - 10 * len(NOISE)

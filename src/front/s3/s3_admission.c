@@ -6,6 +6,7 @@
 #include "io/atomic_count.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/write/chunk_writer.h"
+#include "jetstream/stream/usage.h"
 #include "tls/tls_codec.h"
 
 /* Estimates for what cannot be measured. A transfer has more in flight only out of other pools. */
@@ -212,6 +213,8 @@ bool s3_admit(S3Request *request, bool has_login) {
     if (connection->usage.state == USAGE_ADMITTED)
         return true;
     s3_usage_enter(connection, USAGE_ADMITTED, has_login);
+    if (request->home->jetstream)
+        object_memory_note_streams(usage_of_server(request->home->jetstream, STORAGE_MEMORY));
     const bool has_room = has_login ? is_within(POOL_CALLS, SHARE_ALL)
                                     : is_within(POOL_CALLS, SHARE_UPLOAD) &&
                                           is_within_half(connection, &anonymous_requests);

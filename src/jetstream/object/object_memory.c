@@ -41,15 +41,22 @@ static const struct {
                               "S3 responses are cut off because their clients do not read them:"},
 };
 
-static AtomicCount limit = {UINT64_MAX}, taken[OBJECT_POOLS];
+static AtomicCount limit = {UINT64_MAX}, of_streams, taken[OBJECT_POOLS];
 static AtomicCount overloads[OBJECT_OVERLOADS], reported_interval[OBJECT_OVERLOADS];
 
 void object_memory_set_limit(uint64_t bytes) {
     atomic_count_set(&limit, bytes);
 }
 
+void object_memory_note_streams(uint64_t bytes) {
+    atomic_count_set(&of_streams, bytes);
+}
+
 uint64_t object_memory_size(ObjectPool pool) {
-    return least_nonzero(atomic_count_get(&limit) / SIZES[pool].divisor, SIZES[pool].bytes_max);
+    const uint64_t all = atomic_count_get(&limit);
+    const uint64_t left = all - smaller(atomic_count_get(&of_streams), all - all / 16);
+
+    return least_nonzero(left / SIZES[pool].divisor, SIZES[pool].bytes_max);
 }
 
 uint64_t object_memory_taken(ObjectPool pool) {

@@ -117,6 +117,10 @@ uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, St
     return held(js, row_at(account, tier), storage);
 }
 
+uint64_t usage_of_server(const JetStream *js, Storage storage) {
+    return held(js, OF_SERVER, storage);
+}
+
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
                          uint64_t bytes) {
     for (unsigned i = 0; i < js->home->count; i++) {

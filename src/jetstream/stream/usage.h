@@ -26,6 +26,8 @@ void usage_complete(Stream *stream, const Record *record);
 
 /* What an account holds on this server in streams with `tier` replicas; tier 0: in all. */
 uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, Storage storage);
+/* The same of all accounts. */
+uint64_t usage_of_server(const JetStream *js, Storage storage);
 /* On worker 0: what it holds on the other servers of the cluster. */
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
                          uint64_t bytes);
