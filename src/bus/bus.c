@@ -40,6 +40,8 @@ Bus *bus_new(Worker *home, const Slice *account_names, size_t account_count) {
     for (size_t i = 0; i < account_count; i++)
         bus_add_account(bus, account_names[i]);
     exchange_init(bus);
+    bus->generations.current = GENERATION_FIRST;
+    list_init(&bus->generations.syncs);
     congestion_init(bus);
     watches_init(bus);
     imports_init(bus);

@@ -57,6 +57,7 @@ typedef struct Message {
     uint32_t via;    /* VIA_* */
     /* With VIA_PEER or VIA_HUB: the other server sent it after this time of our clock_mono_ns. */
     uint64_t sent_after_ns;
+    uint64_t generation; /* generation.h; 0: it is published on this worker now */
 } Message;
 
 /* The message if it has an owner, else a copy in *room that has one. NULL: it has neither owner nor

@@ -7,6 +7,7 @@
 #include "bus/congestion.h"
 #include "bus/denials.h"
 #include "bus/exchange.h"
+#include "bus/generation.h"
 #include "bus/import_private.h"
 #include "bus/interest.h"
 
@@ -40,6 +41,7 @@ struct Bus {
     Busy busy;
     BusStats stats;
     Exchange exchange;
+    Generations generations;
     Congestion congestion;
     List due_watches;
     Task watch_task;

@@ -42,7 +42,7 @@ typedef struct MessageItem {
     bool is_trace_only;
     uint8_t via;
     uint32_t origin, deliveries, requester;
-    uint64_t sent_after_ns;
+    uint64_t sent_after_ns, generation;
     const char *headers, *payload;
     uint32_t to_len, subject_len, reply_len, headers_len, payload_len, picks_size;
     char text[]; /* to, subject, reply, picks (length of 2 bytes and name each), headers, payload */
@@ -282,6 +282,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->deliveries = deliveries;
     item->requester = requester;
     item->sent_after_ns = message->sent_after_ns;
+    item->generation = message_generation(message, &bus->generations.current);
     item->trace = message->trace;
     if (message->trace) {
         trace_hold(message->trace);
@@ -412,6 +413,7 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
         .origin = item->origin,
         .via = item->via,
         .sent_after_ns = item->sent_after_ns,
+        .generation = item->generation,
     };
     if (item->trace)
         message.trace = trace_part_new(bus->home, item->trace, from, item->is_trace_only);

@@ -262,6 +262,7 @@ static __attribute__((noinline)) bool pass_response(Account *account, Slice to,
     Message next = crossed(&crossing, message, to, target);
     next.via = VIA_SERVICE; /* only this server has it, whichever way it came */
     next.origin = 0;
+    next.generation = 0;
     if (next.trace && !cross_with_trace(&crossing, false, to, target, &next))
         return false;
     import->refs++;

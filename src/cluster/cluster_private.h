@@ -121,7 +121,8 @@ typedef struct LinkSetup {
     Slice peer_cluster; /* see link_kind_for */
     uint64_t peer_jetstream_id;
     uint16_t port;
-    bool takes_congestion, takes_reroutes, takes_withdrawals, takes_raft_lanes, is_dialled;
+    bool takes_congestion, takes_reroutes, takes_withdrawals, takes_generations, takes_raft_lanes;
+    bool is_dialled;
     bool checks_extensions;
     Compression offered;    /* by this side: in the handshake, or since a reload */
     CompressionMode agreed; /* for this side */

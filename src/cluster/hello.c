@@ -21,6 +21,7 @@ static const JsonField hello_fields[] = {
     FLAG(congestion),
     FLAG(reroutes),
     FLAG(withdrawals),
+    FLAG(generations),
     FLAG(raft_lanes),
     FLAG(checks_extensions),
     TEXT(compression),

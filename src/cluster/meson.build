@@ -16,6 +16,7 @@ cluster_sources = files(
   'link_pace.c',
   'members.c',
   'peer_congestion.c',
+  'peer_generation.c',
   'peer_interest.c',
   'peer_message.c',
   'peer_port.c',

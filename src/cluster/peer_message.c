@@ -168,6 +168,10 @@ static void forward(Port *port, const Forwarding *forwarding) {
     PeerPort *peer = peer_of(port);
     if (peer->lane == NULL)
         return;
+    const uint64_t generation =
+        message_generation(forwarding->message, peer->lane->ports->generation);
+    if (__builtin_expect(generation != peer->lane->generation_out, 0))
+        peer_tell_generation(peer->lane, generation);
     if (__builtin_expect(peer->is_walking, 0) && forwarding->message->reply.len)
         peer_tell_of_inbox(peer, forwarding->message->reply);
     if (__builtin_expect(forwarding->message->trace == NULL, 1)) {
@@ -226,6 +230,7 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner, un
         .owner = owner,
         .from = &peer->port,
         .sent_after_ns = link_sent_after_ns(peer->lane->link),
+        .generation = peer->lane->generation_in,
     };
     if (frame->queues.len > 3 * QUEUES_AT_HAND) /* a name takes 3 bytes at least */
         names = arena_alloc(peer->port.home->turn, frame->queues.len / 3 * sizeof *names);

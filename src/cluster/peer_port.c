@@ -24,6 +24,7 @@ PeerPorts *peer_ports_new(Cluster *cluster, Worker *home, const PeerFacts *facts
     task_init(&ports->remove_task, run_remove);
     task_init(&ports->announce_task, run_announce);
     peer_ports_add_accounts(ports);
+    peer_generations_init(ports);
     cluster_handle(cluster, FRAME_BUS_FIRST, FRAME_BUS_LAST, &handler);
     return ports;
 }
@@ -144,6 +145,8 @@ static void on_up(void *cookie, PeerLink *link) {
     PeerLane *lane = mem_zalloc(sizeof *lane);
     lane->ports = ports;
     lane->link = link;
+    lane->serial = ++ports->last_serial;
+    lane->generation_in = lane->generation_out = GENERATION_FIRST;
     lane->counts = link_counts(link);
     lane->kind = peer_cluster(link_peer(link)).len ? LINK_GATEWAY : LINK_ROUTE;
     lane->relays = lane->has_relayed = ports->relays[peer_index(link_peer(link))];
@@ -255,6 +258,7 @@ static void run_remove(Task *task) {
 static void lane_free(PeerLane *lane) {
     task_cancel(&lane->tell_task);
     vec_done(&lane->telling);
+    vec_done(&lane->askers);
     mem_free(lane->at);
     mem_free(lane);
 }
@@ -268,12 +272,14 @@ static void on_down(void *cookie, PeerLink *link) {
     for (size_t i = 0; i < lane->count; i++)
         if (lane->at[i])
             leave(lane->at[i]);
+    peer_end_syncs(lane);
     lane_free(lane);
 }
 
 void peer_ports_free(PeerPorts *ports) {
     if (ports == NULL)
         return;
+    generation_set_links(ports->home->bus, (GenerationLinks){0});
     task_cancel(&ports->remove_task);
     task_cancel(&ports->announce_task);
     for (size_t i = 0; i < CLUSTER_PEERS_MAX * CLUSTER_LANES; i++) {
@@ -343,6 +349,11 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         break;
     case FRAME_CONGESTION:
         is_good = take_congestion(lane, body);
+        break;
+    case FRAME_GENERATION:
+    case FRAME_SYNC:
+    case FRAME_SYNCED:
+        is_good = peer_on_generation(lane, type, body);
         break;
     case FRAME_ACCOUNT:
         is_good = account_frame_read(body, &account) == OK;

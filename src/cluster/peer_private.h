@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "bus/generation.h"
 #include "cluster/peer_port.h"
 #include "proto/bus_frame.h"
 
@@ -15,6 +16,10 @@ enum {
     FRAME_CONGESTION,
     FRAME_REROUTED,   /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
     FRAME_WITHDRAWAL, /* as FRAME_INTEREST, without members: peer_withdrawal.c */
+    /* Each has one u64, a generation (peer_generation.c): */
+    FRAME_GENERATION, /* that of the messages that follow */
+    FRAME_SYNC,       /* the receiver raises its workers to it */
+    FRAME_SYNCED,     /* the answer, in order: the highest of its workers */
 };
 
 enum {
@@ -65,6 +70,9 @@ struct PeerLane {
     Task tell_task;
     bool relays;      /* the other server has no JetStream: it gets our interest in the API */
     bool has_relayed; /* it may have been sent that interest */
+    uint64_t serial;  /* counts the lanes of this worker, from 1 */
+    uint64_t generation_in, generation_out; /* of the last message in each direction */
+    VEC(GenerationAsker) askers;            /* wait for FRAME_SYNCED; a silent link closes */
 };
 
 /* An account on its home. */
@@ -88,6 +96,8 @@ struct PeerPorts {
     VEC(PeerPort *) gone;           /* ports with subscriptions in left */
     Task remove_task, announce_task;
     size_t announced; /* accounts that were announced to peers */
+    uint64_t last_serial;
+    const uint64_t *generation; /* bus_generation */
 };
 
 /* NULL: everything may cross. Those of the cluster block do not apply to gateways. */
@@ -121,6 +131,15 @@ void peer_tell_of_inbox(PeerPort *peer, Slice reply);
 Sub *peer_find_sub(PeerPort *peer, const InterestFrame *frame);
 /* The peer's interest has changed. */
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame);
+
+/* peer_generation.c */
+void peer_generations_init(PeerPorts *ports);
+/* Before a message whose generation is not generation_out. */
+void peer_tell_generation(PeerLane *lane, uint64_t generation);
+/* False: the frame is not valid. */
+bool peer_on_generation(PeerLane *lane, FrameType type, Slice body);
+/* The link has closed, so nobody waits for its answers. */
+void peer_end_syncs(PeerLane *lane);
 
 /* peer_withdrawal.c */
 void peer_on_withdrawal(PeerPort *peer, const InterestFrame *frame);

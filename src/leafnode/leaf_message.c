@@ -2,6 +2,7 @@
 #include "auth/grant.h"
 #include "bus/exchange.h"
 #include "bus/extensions.h"
+#include "bus/generation.h"
 #include "bus/trace_report.h"
 #include "leafnode/leaf_private.h"
 #include "proto/json.h"
@@ -348,6 +349,7 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
         .copy = size >= LEAF_SHARED_PAYLOAD_BYTES ? &copy : NULL,
         .from = &leaf->port,
         .sent_after_ns = leaf->sent_after_ns,
+        .generation = leaf->port.ops->kind == PORT_HUB ? GENERATION_FIRST : 0,
     };
     leaf->arriving = op->subject;
     /* Answers and the messages of consumers keep the headers that they were stored with. */

@@ -474,6 +474,10 @@ bool link_checks_extensions(const PeerLink *link) {
     return true;
 }
 
+bool link_takes_generations(const PeerLink *link) {
+    return true;
+}
+
 bool link_takes_withdrawals(const PeerLink *link) {
     return true;
 }

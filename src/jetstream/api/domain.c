@@ -8,7 +8,7 @@
 typedef struct Republish {
     Mail mail;
     uint32_t account, via;
-    uint64_t sent_after_ns;
+    uint64_t sent_after_ns, generation;
     bool is_ours; /* this server says so if nobody wants it */
     Slice subject, reply, headers, payload;
     char bytes[];
@@ -22,7 +22,8 @@ static void republish_arrived(Worker *here, Mail *mail) {
                        .headers = again->headers,
                        .payload = again->payload,
                        .via = again->via,
-                       .sent_after_ns = again->sent_after_ns};
+                       .sent_after_ns = again->sent_after_ns,
+                       .generation = again->via ? again->generation : 0};
 
     bool is_wanted = bus_publish(account, again->subject, &message, NULL) > 0 ||
                      (again->via && bus_has_interest(account, again->subject));
@@ -45,6 +46,7 @@ static void republish(ApiPort *port, Slice subject, const Message *message, bool
                          .account = port->index,
                          .via = message->via & VIA_SERVICE ? 0 : message->via,
                          .sent_after_ns = message->sent_after_ns,
+                         .generation = message->generation,
                          .is_ours = is_ours};
     Slice *const to[] = {&again->subject, &again->reply, &again->headers, &again->payload};
     char *at = again->bytes;
