@@ -84,6 +84,14 @@ static void write_desired(Buf *out, const Stream *stream, const Assignment *chan
     buf_append_char(out, '}');
 }
 
+static bool lacks_majority(const GroupView *view) {
+    size_t offline = 0;
+
+    for (size_t i = 0; i < view->count; i++)
+        offline += view->peers[i].is_offline && !view->peers[i].is_learner;
+    return 2 * offline >= view->voters;
+}
+
 /* Names so many replicas at most. */
 static void write_members(Buf *out, const Stream *stream, size_t replicas) {
     const JetStream *js = stream->js;
@@ -96,13 +104,16 @@ static void write_members(Buf *out, const Stream *stream, size_t replicas) {
         json_add_text(out, "leader", js->options->server_name);
         return;
     }
+    /* It resigns within a few ticks. A client that saw its name would publish, and get no reply. */
+    if (stream->is_started && lacks_majority(&view))
+        view.leader = (Slice){0};
     if (replicas == 1) {
         json_add_text_unless_empty(out, "leader", view.leader);
         return;
     }
     stream_add_group_name(out, "raft_group", stream);
     json_add_text_unless_empty(out, "leader", view.leader);
-    if (stream->is_started)
+    if (stream->is_started && view.leader.len)
         json_add_time(out, "leader_since", stream->led_ns);
     json_add_bool(out, "system_account", true);
     json_add_text(out, "traffic_account", account_name(js->system));
