@@ -113,7 +113,8 @@ struct Journal {
     struct Outbox *outbox; /* messages of this turn */
     bool has_damage;       /* the log, at the start */
     JournalTicks ticks;
-    unsigned fetches; /* of entries, with the reader */
+    bool has_slow_disk; /* journal_set_slow_disk */
+    unsigned fetches;   /* of entries, with the reader */
     List queued_fetches;
 };
 

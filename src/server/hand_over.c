@@ -7,7 +7,8 @@
 #include "journal/raft/replica.h"
 
 #define LOOK_NS ((uint64_t)15 * NS_PER_MS)
-/* Groups that are still led here by then elect when the server is gone. */
+/* After so long without progress, the groups that are still led here elect when the server is gone.
+ */
 #define HAND_OVER_NS_MAX ((uint64_t)3 * NS_PER_S)
 /* The other servers forget an announcement after 2.5 s. */
 #define ANNOUNCE_NS ((uint64_t)1 * NS_PER_S)
@@ -22,10 +23,19 @@ static void visit(Gather *gather, Worker *here) {
     hand_over->under_way += here->jetstream->ending_sets;
 }
 
+static uint64_t deadline_ns(const Worker *main) {
+    uint64_t rtt_ns = main->cluster ? cluster_rtt_max_ns(main->cluster) : 0;
+    return main->now_ns + HAND_OVER_NS_MAX + ELECTION_ROUND_TRIPS * rtt_ns;
+}
+
 static void finish(Gather *gather) {
     HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
     Worker *main = gather->main;
 
+    if (hand_over->under_way < hand_over->fewest) {
+        hand_over->fewest = hand_over->under_way;
+        hand_over->until_ns = deadline_ns(main);
+    }
     hand_over->is_running = hand_over->under_way > 0 && main->now_ns < hand_over->until_ns;
     hand_over->under_way = 0;
     if (hand_over->is_running)
@@ -55,8 +65,6 @@ static void on_announce_timer(Timer *timer) {
 }
 
 void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cookie), void *cookie) {
-    uint64_t rtt_ns = main->cluster ? cluster_rtt_max_ns(main->cluster) : 0;
-
     if (hand_over->announcer)
         timer_cancel(main, &hand_over->announce_timer);
     hand_over->announcer = done ? NULL : main;
@@ -66,7 +74,7 @@ void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cooki
     }
     hand_over->done = done;
     hand_over->cookie = cookie;
-    hand_over->until_ns = main->now_ns + HAND_OVER_NS_MAX + ELECTION_ROUND_TRIPS * rtt_ns;
+    hand_over->fewest = SIZE_MAX;
     if (hand_over->is_running)
         return;
     hand_over->is_running = true;

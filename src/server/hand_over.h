@@ -10,6 +10,7 @@ typedef struct HandOver { /* zero at first; private */
     Timer timer;
     bool is_running;
     size_t under_way;
+    size_t fewest; /* of all looks so far */
     uint64_t until_ns;
     void (*done)(void *cookie);
     void *cookie;

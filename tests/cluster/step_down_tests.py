@@ -23,8 +23,10 @@ WAIT_S = 1  # a publish waits so long for the next leader
 
 
 @contextlib.contextmanager
-def cluster_with_imports(context):
-    with Cluster(context.binary, jetstream=True, conf=CONF) as cluster:
+def cluster_with_imports(context, jetstream=""):
+    cluster = Cluster(context.binary, jetstream=True, conf=CONF)
+    cluster.room += jetstream
+    with cluster:
         cluster.until_healthy()
         yield cluster
 
@@ -42,7 +44,7 @@ def during_step_downs(cluster, stream, publish):
                 heard += wire.flush()
 
 
-def check_each_is_stored_in_order(context, subject, **login):
+def check_each_is_stored_in_order(context, subject, jetstream="", **login):
     def publish(began):
         inboxes = [[wire.new_inbox() for _ in range(BURST)] for wire in wires]
         for at in range(BURST):
@@ -58,7 +60,7 @@ def check_each_is_stored_in_order(context, subject, **login):
                 wires[wires.index(wire)] = stack.enter_context(cluster["n1"].wire(**login))  # that one waits no more
             stored.extend(seqs)
 
-    with cluster_with_imports(context) as cluster, contextlib.ExitStack() as stack:
+    with cluster_with_imports(context, jetstream) as cluster, contextlib.ExitStack() as stack:
         own, stored = stack.enter_context(cluster["n1"].wire()), []
         configure(own, "CREATE", "S", 3)
         wires = [stack.enter_context(member.wire(**login)) for member in cluster for _ in range(CLIENTS_PER_SERVER)]
@@ -69,6 +71,11 @@ def check_each_is_stored_in_order(context, subject, **login):
 @test(only_ours=True)
 def step_downs_store_each_publish_of_a_client(context):
     check_each_is_stored_in_order(context, "S")
+
+
+@test(only_ours=True)
+def step_downs_store_each_publish_of_a_client_at_level_9(context):
+    check_each_is_stored_in_order(context, "S", ", max_cluster_level: 9")
 
 
 @test(only_ours=True)

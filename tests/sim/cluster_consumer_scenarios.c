@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/handoff.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedule/schedules.h"
@@ -108,7 +109,7 @@ static void leader_is_paused_in_a_step_down(void) {
     watch_until_settled(SETTLE_MS);
     (void)client_step_down(a, book);
     for (const Stream *led = server_stream(a, book->name); led->group.replica->takes; world_step(1))
-        if (led->js->step_downs.len)
+        if (handoff_state(led) == HANDOFF_SEALED)
             world.servers[b].is_paused = world.servers[c].is_paused = true;
     for (unsigned lane = 0; lane < CLUSTER_LANES; lane++) { /* the call to stand is lost */
         link_sim_break_lane(a, b, lane);

@@ -28,6 +28,7 @@ extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[], clus
     cluster_clock_scenarios[], cluster_read_scenarios[], cluster_disk_scenarios[],
     cluster_pair_scenarios[], cluster_erase_scenarios[], cluster_stale_scenarios[];
 extern const ClusterScenario cluster_dedup_scenarios[];
+extern const ClusterScenario cluster_handoff_scenarios[];
 extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_scenarios[],
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];

@@ -80,6 +80,7 @@ if has_clusters
     'cluster_damage.c',
     'cluster_erase_scenarios.c',
     'cluster_faults.c',
+    'cluster_handoff_scenarios.c',
     'cluster_host_scenarios.c',
     'cluster_last_copy_scenarios.c',
     'cluster_ledger.c',

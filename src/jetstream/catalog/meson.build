@@ -44,6 +44,7 @@ jetstream_sources += files(
   'meta/census.c',
   'meta/cluster_level.c',
   'meta/cluster_usage.c',
+  'meta/disk_watch.c',
   'meta/founding.c',
   'meta/lone_member.c',
   'meta/members.c',
@@ -76,6 +77,7 @@ jetstream_sources += files(
 )
 jetstream_tests += files(
   'meta/census_test.c',
+  'meta/disk_watch_test.c',
   'meta/founding_test.c',
   'meta/membership_step_test.c',
   'meta/placement_test.c',

@@ -290,6 +290,7 @@ void stream_retire(Stream *stream) {
         stream_stop(stream);
     hosting_end(stream);
     stream_serve(stream, false);
+    stream_orphan_subscriptions(stream, true); /* a successor has some too */
     stream_parts_abandon(stream);
     txn_state_stop(stream);
     stream_hide(stream);

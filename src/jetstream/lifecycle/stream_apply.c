@@ -14,6 +14,7 @@
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/handoff.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/puback.h"
@@ -491,9 +492,11 @@ static void tell_lead(Stream *stream) {
 
 static void begin_lead(Stream *stream) {
     const bool *is_enabled = stream->js->options->account_is_enabled;
+    handoff_before_lead(stream);
     stream_subscribe_in_steps(stream);
     stream_start(stream);
     stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
+    handoff_after_lead(stream);
     tell_lead(stream);
 }
 

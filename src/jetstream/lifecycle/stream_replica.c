@@ -5,6 +5,7 @@
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/handoff.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_group.h"
@@ -70,6 +71,13 @@ static uint64_t digest(const JournalGroup *group) {
     return state->damaged || stream->unseen ? 0 : hash_checksum(facts, sizeof facts) | 1;
 }
 
+static void on_told(JournalGroup *group, uint64_t from, const Record *record) {
+    if (record->type == HANDOFF_RECORD)
+        handoff_on_told((Stream *)group, from, record->payload);
+    else
+        stream_repair_on_told(group, from, record);
+}
+
 const FillOps stream_fill_ops = {
     .open = stream_fill_open,
     .read = stream_fill_read,
@@ -80,5 +88,5 @@ const FillOps stream_fill_ops = {
     .begin = begin,
     .write = stream_fill_write,
     .digest = digest,
-    .told = stream_repair_on_told,
+    .told = on_told,
 };

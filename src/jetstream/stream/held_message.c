@@ -12,17 +12,23 @@ static size_t message_bytes(const Message *message) {
 
 void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message) {
     const Intake *intake = &stream->parts->intake;
-    if (totals->count >= intake->max || totals->bytes >= intake->bytes_max) {
+    if (totals->count >= intake->max || totals->bytes >= intake->bytes_max)
         puback_too_many(stream, message->reply);
-        return;
-    }
+    else
+        held_message_keep(totals, list, message);
+}
+
+void held_message_keep(HeldTotals *totals, List *list, const Message *message) {
     HeldMessage *held = mem_alloc(sizeof *held + message_bytes(message));
     char *to = held->text;
     held->message = (Message){.subject = bytes_keep(&to, message->subject),
                               .reply = bytes_keep(&to, message->reply),
                               .headers = bytes_keep(&to, message->headers),
                               .payload = bytes_keep(&to, message->payload),
-                              .trace = message->trace};
+                              .trace = message->trace,
+                              .via = message->via,
+                              .sent_after_ns = message->sent_after_ns,
+                              .generation = message->generation};
     if (message->trace)
         trace_hold(message->trace);
     list_push_back(list, &held->link);

@@ -17,6 +17,8 @@ typedef struct HeldTotals {
 /* Appends a copy to list. Beyond the stream's in-flight limits it replies 10167 with status 429
  * instead. */
 void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message);
+/* The same without a limit. */
+void held_message_keep(HeldTotals *totals, List *list, const Message *message);
 /* Takes it out of its list too. */
 void held_message_free(HeldTotals *totals, HeldMessage *held);
 

@@ -13,6 +13,7 @@ jetstream_sources += files(
   'expected_search.c',
   'expired.c',
   'first_subjects.c',
+  'handoff.c',
   'held_message.c',
   'pub_headers.c',
   'puback.c',

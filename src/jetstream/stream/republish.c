@@ -104,7 +104,7 @@ void republish_arm(Stream *stream) {
 }
 
 void republish_hand_over(Stream *stream) {
-    if (!has_news(stream) || stream_reach(stream) == REACH_CLUSTER)
+    if (!has_news(stream))
         return;
     stream->parts->republish.sent = position(stream);
     stream_log_expiry(stream);

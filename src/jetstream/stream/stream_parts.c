@@ -6,6 +6,7 @@
 #include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/handoff.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
@@ -89,6 +90,7 @@ void stream_parts_stop(Stream *stream) {
     republish_stop(stream);
     update_race_stop(stream);
     publish_queue_close(stream);
+    handoff_free(stream);
     object_states_stop(stream);
     timer_cancel(stream->group.home, &stream->parts->expiry.timer);
 }

@@ -57,9 +57,13 @@ typedef struct Intake {
     uint64_t step_ns;                /* clock_mono_ns of the last one */
     Transform *transform;
     struct PublishQueue *queue; /* NULL: no publish has been costly */
+    struct Handoff *handoff;    /* NULL: no step-down is under way */
     uint64_t bytes;             /* of messages in flight */
     uint64_t max, bytes_max;
-    uint64_t lead_ns;  /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
+    uint64_t lead_ns; /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
+    /* After a handoff, lead_ns is when it heard of the seal. It also takes the publishes from this
+     * generation on that were sent after it subscribed. 0: there was no handoff. */
+    uint64_t first_generation, standby_ns;
     bool is_congested; /* somebody was told so */
     uint8_t reach;     /* a SubReach: less than the cluster after stream_withdraw */
     bool is_checking; /* a publish that has no entry yet: an answer now is not backed by a commit */

@@ -5,6 +5,7 @@
 #include "bus/trace.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
+#include "jetstream/stream/handoff.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/puback_current.h"
 #include "jetstream/stream/publish_queue.h"
@@ -118,9 +119,10 @@ static bool pauses_publishers(const Stream *stream) {
 
 bool stream_is_congested(Stream *stream) {
     Intake *intake = &stream->parts->intake;
-    if (!pauses_publishers(stream) ||
-        !(has_in_flight(stream, STREAM_CONGESTED_SHARE) || holds_up_log(stream) ||
-          (intake->queue && !publish_queue_is_empty(intake->queue))))
+    const bool is_behind = pauses_publishers(stream) &&
+                           (has_in_flight(stream, STREAM_CONGESTED_SHARE) || holds_up_log(stream) ||
+                            (intake->queue && !publish_queue_is_empty(intake->queue)));
+    if (!is_behind && !(intake->handoff && handoff_is_congested(stream)))
         return false;
     intake->is_congested = true;
     return true;
@@ -137,6 +139,8 @@ void stream_end_congestion(Stream *stream) {
         publish_queue_go_on(intake->queue);
         return;
     }
+    if (intake->handoff && handoff_is_congested(stream))
+        return;
     intake->is_congested = false;
     if (intake->taking) /* else the subscriptions go, which has the same effect */
         bus_port_drained(&intake->taking->port);
@@ -249,10 +253,13 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
 
 /* A server sends a publish to all that want its subject. If it did so before this lead began, the
  * leader of that time may have stored it. Of the leaders that had begun, only the last can commit.
- */
+ * A leader that stepped down has said which ones it left to this one (handoff.h). */
 static bool precedes_lead(const Stream *stream, const Message *message) {
-    return (message->via & (VIA_PEER | VIA_HUB)) &&
-           message->sent_after_ns < stream->parts->intake.lead_ns;
+    const Intake *intake = &stream->parts->intake;
+    if (!(message->via & (VIA_PEER | VIA_HUB)) || message->sent_after_ns >= intake->lead_ns)
+        return false;
+    return !intake->first_generation || message->generation < intake->first_generation ||
+           message->sent_after_ns < intake->standby_ns;
 }
 
 void stream_take_publish(Stream *stream, const Message *message) {
@@ -276,6 +283,9 @@ void stream_take_publish(Stream *stream, const Message *message) {
 
 void stream_on_publish(Stream *stream, const Message *message) {
     if (precedes_lead(stream, message))
+        return;
+    if (__builtin_expect(stream->parts->intake.handoff != NULL, 0) &&
+        handoff_takes(stream, message))
         return;
     if (__builtin_expect(stream->parts->intake.queue != NULL, 0))
         publish_queue_take(stream, message);

@@ -105,6 +105,7 @@ static void begin_first_set(Stream *stream) {
         /* The new subscriptions cause pings on the links of this account. A publish may also come
          * from the hub of another account, by a service import. */
         intake->lead_ns = clock_mono_ns();
+        intake->first_generation = 0;
         jetstream_ping_hubs(stream->js, intake->lead_ns);
     }
     intake->taking = sub_set_new(stream, REACH_CLUSTER);

@@ -309,6 +309,12 @@ Status journal_transfer(Journal *journal, JournalGroup *group, uint64_t to) {
     return status;
 }
 
+void journal_resign(JournalGroup *group) {
+    Replica *replica = ready_replica(group);
+    if (replica)
+        (void)replica_called(replica, consensus_resign(replica->engine));
+}
+
 bool journal_is_transferring(const JournalGroup *group) {
     return group->replica && group->replica->is_leading && !group->replica->takes;
 }

@@ -74,6 +74,8 @@ size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size
 MUST_CHECK Status journal_change_member(Journal *journal, JournalGroup *group, EntryKind kind,
                                         uint64_t replica);
 MUST_CHECK Status journal_transfer(Journal *journal, JournalGroup *group, uint64_t to);
+/* A leader becomes a follower at once, without a successor. Harmless on any other replica. */
+void journal_resign(JournalGroup *group);
 /* The engine has yet to give the transfer up. It counts ticks, which stop with the process. */
 bool journal_is_transferring(const JournalGroup *group);
 
@@ -82,8 +84,10 @@ bool journal_is_transferring(const JournalGroup *group);
  * The catalog's replica stands as ever. The group need not be replicated yet. */
 void journal_set_reluctant(JournalGroup *group, bool is_reluctant);
 
-/* The disk seems to hang. Only an entry shows whether those of the others work, so an idle leader
- * appends an empty one; it resigns if they are faster. On any other replica this does nothing. */
+/* All replicas of this worker stand for election as late as reluctant ones. Quiet ones stay so. */
+void journal_set_slow_disk(Journal *journal, bool is_slow);
+/* Has the disk show how fast it is (LogStats): the replica writes its term and vote again. It does
+ * nothing while it has other writes under way, has no leader, or is being filled. */
 void journal_probe_disk(JournalGroup *group);
 
 /* A linearizable read: it must see all that was acknowledged before it. */

@@ -420,12 +420,6 @@ static void make_up_ticks(Replica *replica) {
     }
 }
 
-static void resign(Replica *replica) {
-    replica_log(replica, LOG_WARN, "replica gives up the lead: its disk is slower than the others",
-                "dir=%s", replica->journal->store->dir);
-    (void)replica_called(replica, consensus_resign(replica->engine));
-}
-
 static void tick(Replica *replica) {
     replica->is_tick_due = false;
     replica_pace_on_tick(replica);
@@ -445,8 +439,6 @@ static void tick(Replica *replica) {
         stand(replica);
     if (can_go_on(replica))
         make_up_ticks(replica);
-    if (can_go_on(replica) && replica_is_outrun(replica))
-        resign(replica);
     if (can_go_on(replica) && replica_quiet_on_tick(replica) && !replica_awaits_votes(replica))
         (void)replica_called(replica, consensus_tick(replica->engine));
 }

@@ -131,8 +131,6 @@ typedef struct ReplicaContact {
 } ReplicaContact;
 
 typedef struct ReplicaSlowDisk {
-    uint64_t commit;       /* leader: the engine's, which it waits to have on disk itself, */
-    unsigned outrun_ticks; /* for so long */
     uint64_t candidacy_term, backoff_ticks;
 } ReplicaSlowDisk;
 
@@ -460,8 +458,6 @@ bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message);
 bool replica_notice_is_urgent(const Replica *replica, uint64_t to);
 
 /* replica_slow_disk.c */
-/* With each tick. True: it leads, and its group would do better without it. */
-bool replica_is_outrun(Replica *replica);
 /* It sends that CONSENSUS_VOTE. */
 void replica_note_candidacy(Replica *replica, const ConsensusMessage *request);
 /* With each tick. True: the engine gets none, so that its election goes on. */

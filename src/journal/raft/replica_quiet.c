@@ -288,8 +288,8 @@ static bool tick_follower(Replica *replica) {
 }
 
 bool replica_lets_others_stand(const Replica *replica) {
-    return replica->group->is_reluctant && replica->group->id != 0 &&
-           replica->quiet.silent_ticks < RELUCTANT_TICKS;
+    return (replica->group->is_reluctant || replica->journal->has_slow_disk) &&
+           replica->group->id != 0 && replica->quiet.silent_ticks < RELUCTANT_TICKS;
 }
 
 /* A follower that is awake calls its leader, and tells the news in its reply to a heartbeat. */

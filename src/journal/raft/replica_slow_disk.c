@@ -1,10 +1,9 @@
 /* What a replica does about a disk that is slow, or hangs without an error. Raft does not notice
- * one, as heartbeats and their replies need no write. */
+ * one, as heartbeats and their replies need no write. The server decides whether its leaders
+ * should go (jetstream/catalog/meta/disk_watch.h). */
 #include "journal/raft/replica_private.h"
 
 enum {
-    /* A leader resigns when the others have had an entry on disk for so long, and it has not. */
-    OUTRUN_TICKS = 40,
     /* Each election in a row that fails lets the next candidate wait so much longer for votes, */
     BACKOFF_TICKS = 10,
     BACKOFF_TICKS_MAX = 100,
@@ -12,27 +11,20 @@ enum {
     UNWRITTEN_APPENDS_MAX = 256,
 };
 
-/* The engine counts an entry as committed when a majority has it. The leader applies and answers
- * it only when it has it too. If all disks are slow, no other leader would be faster. */
-bool replica_is_outrun(Replica *replica) {
-    ReplicaSlowDisk *slow = &replica->slow_disk;
-    ConsensusView view = {0};
-
-    if (replica->is_leading && replica->committed < slow->commit)
-        return ++slow->outrun_ticks >= OUTRUN_TICKS;
-    if (replica->is_leading && replica->syncs.len)
-        consensus_view(replica->engine, &view);
-    slow->commit = view.commit;
-    slow->outrun_ticks = 0;
-    return false;
+void journal_set_slow_disk(Journal *journal, bool is_slow) {
+    journal->has_slow_disk = is_slow;
 }
 
 void journal_probe_disk(JournalGroup *group) {
     Replica *replica = group->replica;
 
-    if (replica && replica_takes(replica) && group->index_applied == group->index_last &&
-        !journal_is_paused(group))
-        (void)replica_append_barrier(replica);
+    /* The engine knows a leader only while the replica is open and undamaged. */
+    if (replica && replica->leader && replica->is_noted && !replica->fills.receiver &&
+        !replica->has_failed && replica->written == replica->returned)
+        replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOTE,
+                                                   .term = replica->noted.term,
+                                                   .vote = replica->noted.vote,
+                                                   .commit = replica->noted.commit});
 }
 
 /* No leader has written in the terms between its last entry and this election. */

@@ -173,6 +173,7 @@ void log_submit(Log *log, WriteBatch *batch) {
     ASSERT(batch->len > 0 && batch->len % 8 == 0);
     batch->log = log;
     batch->mail.arrive = on_batch;
+    log_count_submit(log);
     (void)atomic_count_add(&log->submitted_bytes, batch->len);
     mailbox_post(log->box, &batch->mail);
 }

@@ -149,6 +149,7 @@ static void mark_unsure(const Commit *commit) {
 
 static void give_back(Log *log, Commit *commit, Status status) {
     Mail *mail = commit->first;
+    log_count_return(log);
     while (mail) {
         Mail *next = mail->next;
         WriteBatch *batch = (WriteBatch *)mail;

@@ -76,6 +76,7 @@ typedef enum LogFailure {
 
 typedef struct LogCounts {
     AtomicCount commits, records, bytes, sync_ns, sync_buckets[LOG_SYNC_BUCKETS + 1];
+    AtomicCount busy_ns, busy_since_ns; /* the second counts while batches are submitted */
 } LogCounts;
 
 struct Log {
@@ -147,6 +148,9 @@ struct Log {
 MUST_CHECK Status log_sync_file(Log *log, DiskFile *file);
 MUST_CHECK Status log_write_durably(Log *log, const struct iovec *part);
 void log_count_commit(Log *log, const BlockHead *head, uint64_t bytes);
+/* Before submitted_bytes rises, and before it falls. */
+void log_count_submit(Log *log);
+void log_count_return(Log *log);
 
 /* Where a new block may go: rolls to the next segment when need does not fit. ERR_FULL: no space
  * for one; ERR_IO: the log has failed. */

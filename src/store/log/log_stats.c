@@ -1,5 +1,6 @@
 #include "store/log/log_stats.h"
 
+#include "base/arith.h"
 #include "io/clock.h"
 #include "store/log/log_private.h"
 
@@ -15,6 +16,21 @@ void log_count_commit(Log *log, const BlockHead *head, uint64_t bytes) {
     (void)atomic_count_add(&log->counts.commits, 1);
     (void)atomic_count_add(&log->counts.records, head->record_count);
     (void)atomic_count_add(&log->counts.bytes, bytes);
+}
+
+static uint64_t busy_for_ns(const Log *log, uint64_t now_ns) {
+    return minus_or_zero(now_ns, atomic_count_get(&log->counts.busy_since_ns));
+}
+
+void log_count_submit(Log *log) {
+    if (log_submitted_bytes(log) == 0)
+        atomic_count_set(&log->counts.busy_since_ns, clock_mono_ns());
+}
+
+void log_count_return(Log *log) {
+    const uint64_t now_ns = clock_mono_ns();
+    (void)atomic_count_add(&log->counts.busy_ns, busy_for_ns(log, now_ns));
+    atomic_count_set(&log->counts.busy_since_ns, now_ns);
 }
 
 static void count_sync(Log *log, uint64_t began_ns) {
@@ -42,10 +58,13 @@ Status log_write_durably(Log *log, const struct iovec *part) {
 
 void log_stats(const Log *log, LogStats *out_stats) {
     const LogCounts *counts = &log->counts;
-    *out_stats = (LogStats){.commits = atomic_count_get(&counts->commits),
-                            .records = atomic_count_get(&counts->records),
-                            .bytes = atomic_count_get(&counts->bytes),
-                            .sync_ns = atomic_count_get(&counts->sync_ns)};
+    *out_stats =
+        (LogStats){.commits = atomic_count_get(&counts->commits),
+                   .records = atomic_count_get(&counts->records),
+                   .bytes = atomic_count_get(&counts->bytes),
+                   .sync_ns = atomic_count_get(&counts->sync_ns),
+                   .busy_ns = atomic_count_get(&counts->busy_ns),
+                   .pending_ns = log_submitted_bytes(log) ? busy_for_ns(log, clock_mono_ns()) : 0};
     for (size_t i = 0; i <= LOG_SYNC_BUCKETS; i++)
         out_stats->sync_buckets[i] = atomic_count_get(&counts->sync_buckets[i]);
 }

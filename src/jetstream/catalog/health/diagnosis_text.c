@@ -17,8 +17,8 @@ static const struct {
                           "have no JetStream for the account"},
     [FAULT_CORRUPT] = {"needs_repair", "has restored or corrupt data",
                        "have restored or corrupt data"},
-    [FAULT_DISK] = {"disk", "has a full, failed or hanging disk",
-                    "have full, failed or hanging disks"},
+    [FAULT_DISK] = {"disk", "has a full, failed, slow or hanging disk",
+                    "have full, failed, slow or hanging disks"},
     [FAULT_CATCHING_UP] = {"catching_up", "is catching up", "are catching up"},
     [FAULT_NO_LEADER] = {"no_leader", "does not hear the leader", "do not hear the leader"},
 };

@@ -26,6 +26,7 @@ static void on_timer(Timer *timer) {
     Worker *home = cluster->catalog->js->home;
 
     promise_judge(cluster);
+    unfit_tick(cluster->catalog, &cluster->disk);
     neighbours_tell_report(cluster);
     if (cluster->catalog->members) {
         members_await_reports(cluster->catalog->members, home->now_ns);
@@ -40,7 +41,6 @@ static void on_timer(Timer *timer) {
         super_cluster_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);
-    unfit_tick(cluster->catalog, &cluster->disk);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
         promise_consider_founding(cluster);

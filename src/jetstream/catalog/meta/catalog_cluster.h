@@ -30,7 +30,7 @@ struct CatalogCluster {
     size_t count;
     uint64_t alone_since_ns, newest_ns; /* when the last of them came */
     uint64_t store;
-    DiskWatch disk;
+    OwnDisk disk;
     uint64_t single_id; /* JetStreamIdentity.id of a single server, and of the cluster it founds */
     StoreFate store_fate;
     Buf trouble;          /* catalog_write_join_trouble at the last tick */

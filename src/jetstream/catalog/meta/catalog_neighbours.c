@@ -13,7 +13,7 @@
 
 /* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
  * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64); from level 8 on
- * the number of other clusters (u32). */
+ * the number of other clusters (u32); from level 10 on a MemberDisk. */
 typedef struct __attribute__((packed)) ReportHead {
     uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
@@ -83,6 +83,8 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     buf_append_bytes(&body, &status, sizeof status);
     buf_append_bytes(&body, &catalog->group.index_applied, sizeof(uint64_t));
     bytes_append_u32(&body, own.other_clusters);
+    const MemberDisk disk = unfit_disk_report(&cluster->disk);
+    buf_append_bytes(&body, &disk, sizeof disk);
     join_announce(cluster);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                   buf_slice(&body));
@@ -259,7 +261,8 @@ static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *f
         return;
     report->index_applied = bytes_get_u64(tail.ptr);
     tail = slice_from_at(tail, sizeof report->index_applied);
-    (void)bytes_cut_u32(&tail, &facts->other_clusters);
+    if (bytes_cut_u32(&tail, &facts->other_clusters) && tail.len >= sizeof report->disk)
+        memcpy(&report->disk, tail.ptr, sizeof report->disk);
 }
 
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {

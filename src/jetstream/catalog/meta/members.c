@@ -212,6 +212,7 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
     if (!member)
         return NULL;
     member->status = report->status;
+    member->disk = report->disk;
     member_share_level(member);
     forget_report(member);
     member->cluster = slice_to_text(report->cluster);

@@ -36,6 +36,12 @@ typedef struct __attribute__((packed)) MemberStatus {
     uint64_t term, last_term, last_index;
 } MemberStatus;
 
+/* What a server says of its disk (disk_watch.h); on the wire, little-endian. */
+typedef struct __attribute__((packed)) MemberDisk {
+    uint32_t write_ms; /* at least 1; 0: its release does not say */
+    uint8_t state;     /* DiskState */
+} MemberDisk;
+
 /* Valid until the next one is added. */
 typedef struct Member {
     RemoteServer *server; /* owned; outlives the membership, as workers may point to it */
@@ -52,6 +58,7 @@ typedef struct Member {
 
     /* Of its last report. */
     MemberStatus status;
+    MemberDisk disk;
     char *cluster; /* owned like the tags */
     char **tags;
     Slice *tag_slices;
@@ -139,6 +146,7 @@ typedef struct MemberReport {
     uint64_t index_last, index_applied; /* of its replica of the meta group */
     uint64_t store, max_file, max_memory;
     MemberStatus status;
+    MemberDisk disk;
 } MemberReport;
 /* NULL: that store is no member. */
 const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns);

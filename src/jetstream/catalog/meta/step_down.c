@@ -5,7 +5,10 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/barrier.h"
+#include "jetstream/stream/handoff.h"
+#include "jetstream/stream/republish.h"
 #include "jetstream/stream/stream_subscriptions.h"
+#include "jetstream/stream/stream_write.h"
 
 #define POLL_NS      ((uint64_t)10 * NS_PER_MS)
 #define HAND_OVER_NS ((uint64_t)2 * NS_PER_S)
@@ -13,6 +16,19 @@
 /* Leader transfers that one worker of a leaving server runs at a time; its other groups serve until
  * their turn. */
 enum { STEP_DOWNS_AT_ONCE = 256 };
+/* The same for a server with a slow disk, which begins more only once a second. */
+enum { SLOW_DISK_STEP_DOWNS_AT_ONCE = 1024 };
+
+typedef enum StepDownState {
+    STEP_HANDING_OFF,  /* stream/handoff.h */
+    STEP_REPUBLISHING, /* the last publishes are applied, so that the successor repeats none */
+    STEP_WITHDRAWING,  /* in place of these two, without a handoff */
+    STEP_DRAINING,     /* the group is paused from here on */
+    STEP_TRANSFERRING,
+} StepDownState;
+
+/* Because of its disk, a leader goes even if its group does not drain. */
+typedef enum StepDownCause { CAUSE_PLANNED, CAUSE_SLOW_DISK, CAUSE_HANGING_DISK } StepDownCause;
 
 /* In JetStream.step_downs. */
 typedef struct StepDown {
@@ -21,7 +37,8 @@ typedef struct StepDown {
     JetStream *js;
     uint32_t group;
     uint64_t from, to, until_ns;
-    bool has_paused, is_drained;
+    StepDownState state;
+    StepDownCause cause;
     bool may_choose_again; /* once, and only if the request named no server */
     bool is_withdrawing;   /* those beyond the stream's reach may not know it yet */
 } StepDown;
@@ -38,21 +55,37 @@ static JournalGroup *find_group(const StepDown *down) {
     return stream && journal_replica(&stream->group) == down->from ? &stream->group : NULL;
 }
 
-static void on_drained(JournalGroup *group, void *cookie) {
+static Stream *stream_of(JournalGroup *group) {
+    return group->id ? CONTAINER_OF(group, Stream, group) : NULL;
+}
+
+static void transfer(JournalGroup *group, void *cookie) {
     StepDown *down = cookie;
-    down->is_drained = true;
+
+    if (down->state == STEP_TRANSFERRING) /* it has not waited for the disk */
+        return;
+    down->state = STEP_TRANSFERRING;
+    if (group->id && handoff_state(stream_of(group)) == HANDOFF_SEALED)
+        handoff_confirm_seal(stream_of(group));
     bool has_begun = journal_transfer(down->js->journal, group, down->to) == OK;
     down->until_ns = has_begun ? hand_over_end_ns(down->js) : 0;
 }
 
-/* While a stream hands over its lead, the servers of publishers hold their publishes. The stream
- * itself could not pass them on: a newer leader may have got the same publish. So the pause begins
- * only when its last subscription is gone. */
+/* A slow disk has the write that is under way to finish, and then the next. */
+static void begin_wait_for_disk(StepDown *down, StepDownState state) {
+    down->state = state;
+    down->until_ns =
+        hand_over_end_ns(down->js) + (down->cause == CAUSE_SLOW_DISK ? HAND_OVER_NS : 0);
+}
+
+static bool gives_up_on_disk(const StepDown *down) {
+    return down->cause == CAUSE_HANGING_DISK ||
+           (down->cause == CAUSE_SLOW_DISK && down->js->home->now_ns >= down->until_ns);
+}
+
 static void pause_group(StepDown *down, JournalGroup *group) {
-    if (group->id && !stream_unsubscribe_in_steps(CONTAINER_OF(group, Stream, group)))
-        return;
-    down->has_paused = true;
-    journal_pause(down->js->journal, group, on_drained, down);
+    begin_wait_for_disk(down, STEP_DRAINING);
+    journal_pause(down->js->journal, group, transfer, down);
 }
 
 static bool is_better(const PeerView *peer, const PeerView *than) {
@@ -80,19 +113,47 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
     return best && !(must_be_willing && best->is_reluctant) ? best->replica : 0;
 }
 
-static void replace_offline_target(StepDown *down, JournalGroup *group) {
-    const RemoteServer *target = jetstream_server(down->js, replica_server(down->to));
-    if (!down->may_choose_again || !target ||
-        remote_server_is_online(target, down->js->home->now_ns))
-        return;
-    uint64_t other = choose(down->js, group, 0, group->is_reluctant);
-    if (!other || other == down->to)
-        return;
-    down->to = other;
-    down->may_choose_again = false;
-    if (down->is_drained)
-        on_drained(group, down);
+/* The same among the faster servers. 0: they are no majority, so each commit would wait for a slow
+ * disk under any leader. Any leader is better than one whose disk hangs. */
+static uint64_t choose_faster(JetStream *js, const JournalGroup *group, const SlowDisk *disk) {
+    const PeerView *best = NULL;
+    size_t faster = 0;
+    GroupView view;
+
+    if (!group_view_take(js, group, &view) || view.count == 0)
+        return 0;
+    size_t first = rand_u64(&js->home->rand) % view.count;
+    for (size_t i = 0; i < view.count; i++) {
+        PeerView *peer = &view.peers[(first + i) % view.count];
+        size_t at = 0;
+        while (at < disk->faster_count && disk->faster[at] != replica_server(peer->replica))
+            at++;
+        if (at == disk->faster_count || peer->is_learner || peer->is_offline)
+            continue;
+        faster++;
+        peer->is_reluctant |= peer->is_unfit;
+        if (!best || is_better(peer, best))
+            best = peer;
+    }
+    return best && 2 * faster > view.voters && (disk->is_hanging || !best->is_reluctant)
+               ? best->replica
+               : 0;
 }
+
+static bool is_successor_offline(const StepDown *down) {
+    const RemoteServer *server = jetstream_server(down->js, replica_server(down->to));
+    return server && !remote_server_is_online(server, down->js->home->now_ns);
+}
+
+/* 0: the successor is online, or stays the choice. */
+static uint64_t choose_again(const StepDown *down, const JournalGroup *group) {
+    if (!down->may_choose_again || journal_leader(group) != down->from ||
+        !is_successor_offline(down))
+        return 0;
+    return choose(down->js, group, 0, group->is_reluctant);
+}
+
+/* ---- below RECOVERY_LEVEL: the stream unsubscribes, and the servers of publishers wait ---- */
 
 /* A stream whose lead has ended meanwhile has its whole reach again. */
 static void end_withdrawing(JetStream *js, uint32_t group, SubReach reach, uint64_t pause_ns) {
@@ -138,31 +199,65 @@ static void withdraw(StepDown *down, Stream *stream, SubReach reach) {
         tell_of_withdrawal(&down->withdrawal, WAIT_READY);
 }
 
-static void on_timer(Timer *timer) {
-    StepDown *down = CONTAINER_OF(timer, StepDown, timer);
-    JournalGroup *group = find_group(down);
-    Worker *home = down->js->home;
-    Stream *stream = map64_get(&down->js->streams, down->group);
-    bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
-
-    if (stream && stream_is_subscribing(stream) && !down->has_paused) /* its steps do not count */
+/* The pause begins only when the last subscription is gone: the stream cannot pass a publish on. */
+static void continue_withdrawal(StepDown *down, Stream *stream) {
+    if (stream_is_subscribing(stream)) /* its steps do not count */
         down->until_ns = hand_over_end_ns(down->js);
-    if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
-        timer_set(home, timer, home->now_ns + POLL_NS);
-        replace_offline_target(down, group);
-        if (down->has_paused || down->is_withdrawing || journal_is_paused(group))
-            return;
-        if (stream && stream_reach(stream) != REACH_WORKER)
-            withdraw(down, stream, stream_reach(stream) + 1);
-        else
-            pause_group(down, group);
+    if (down->is_withdrawing || journal_is_paused(&stream->group))
+        return;
+    if (stream_reach(stream) != REACH_WORKER)
+        withdraw(down, stream, stream_reach(stream) + 1);
+    else if (stream_unsubscribe_in_steps(stream))
+        pause_group(down, &stream->group);
+}
+
+/* ---- the steps ---- */
+
+static void continue_handoff(StepDown *down, Stream *stream) {
+    const HandoffState state = handoff_state(stream);
+
+    if (state == HANDOFF_NONE || !stream->is_started || is_successor_offline(down)) {
+        down->until_ns = 0;
         return;
     }
+    if (state != HANDOFF_SEALED) { /* the handoff limits its own time */
+        down->until_ns = hand_over_end_ns(down->js);
+        return;
+    }
+    if (down->state == STEP_HANDING_OFF)
+        begin_wait_for_disk(down, STEP_REPUBLISHING);
+    if (journal_is_paused(&stream->group) ||
+        (stream->config->has_republish && stream_in_flight_bytes(stream) &&
+         !gives_up_on_disk(down)))
+        return;
+    republish_hand_over(stream);
+    pause_group(down, &stream->group);
+}
+
+/* False: its time is over. */
+static bool advance(StepDown *down, JournalGroup *group) {
+    if (down->state == STEP_HANDING_OFF || down->state == STEP_REPUBLISHING)
+        continue_handoff(down, stream_of(group));
+    else if (down->state == STEP_WITHDRAWING)
+        continue_withdrawal(down, stream_of(group));
+    if (down->state == STEP_DRAINING && gives_up_on_disk(down))
+        transfer(group, down);
+    return down->js->home->now_ns < down->until_ns || journal_is_transferring(group);
+}
+
+/* The group goes on, as leader or follower. */
+static void finish(StepDown *down) {
+    JournalGroup *group = find_group(down);
+    Stream *stream = map64_get(&down->js->streams, down->group);
+    const bool has_paused = down->state == STEP_DRAINING || down->state == STEP_TRANSFERRING;
+
     map64_remove(&down->js->step_downs, down->group);
     if (stream) /* also with another replica than the one that began */
         stream_end_withdrawal(stream);
-    if (group && down->has_paused && journal_is_paused(group))
+    if (group && has_paused && journal_is_paused(group))
         journal_resume(down->js->journal, group);
+    if (stream)
+        handoff_cancel(stream);
     if (group && stream && stream_is_served(stream)) {
         stream_subscribe_in_steps(stream);
         stream_subscribe(stream);
@@ -171,38 +266,82 @@ static void on_timer(Timer *timer) {
     mem_free(down);
 }
 
-static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_preferred) {
-    if (to == 0)
+static Status begin(JetStream *js, JournalGroup *group, StepDown draft);
+
+static void on_timer(Timer *timer) {
+    StepDown *down = CONTAINER_OF(timer, StepDown, timer);
+    JetStream *js = down->js;
+    JournalGroup *group = find_group(down);
+
+    if (!group || (journal_leader(group) != 0 && journal_leader(group) != down->from)) {
+        finish(down);
+        return;
+    }
+    const uint64_t other = choose_again(down, group);
+    if (other) {
+        if (journal_is_transferring(group)) /* a transfer to the leader itself ends it */
+            (void)(journal_transfer(js->journal, group, down->from) == OK);
+        finish(down);
+        (void)(begin(js, group, (StepDown){.to = other}) == OK);
+    } else if (advance(down, group)) {
+        timer_set(js->home, timer, js->home->now_ns + POLL_NS);
+    } else {
+        if (down->cause == CAUSE_HANGING_DISK) /* the successor may lack what only that disk has */
+            journal_resign(group);
+        finish(down);
+    }
+}
+
+/* draft has to, cause and may_choose_again. */
+static Status begin(JetStream *js, JournalGroup *group, StepDown draft) {
+    Stream *stream = stream_of(group);
+
+    if (draft.to == 0)
         return ERR_NOT_FOUND;
-    if (journal_is_paused(group) || map64_get(&js->step_downs, group->id))
+    if (journal_is_paused(group) || map64_get(&js->step_downs, group->id) ||
+        (stream && handoff_state(stream) != HANDOFF_NONE))
         return ERR_BUSY;
     StepDown *down = mem_alloc(sizeof *down);
-    *down = (StepDown){.js = js,
-                       .group = group->id,
-                       .from = journal_replica(group),
-                       .to = to,
-                       .may_choose_again = !is_preferred,
-                       .until_ns = hand_over_end_ns(js)};
+    *down = draft;
+    down->js = js;
+    down->group = group->id;
+    down->from = journal_replica(group);
+    down->until_ns = hand_over_end_ns(js);
     map64_put(&js->step_downs, group->id, down);
     link_init(&down->withdrawal.link);
     timer_init(&down->timer, on_timer);
     timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
-    if (group->id == 0)
+    if (!stream) {
         pause_group(down, group);
-    else
-        withdraw(down, CONTAINER_OF(group, Stream, group), REACH_SERVER);
+    } else if (stream_is_served(stream) && jetstream_is_clustered(js) &&
+               jetstream_has_level(js, RECOVERY_LEVEL)) {
+        down->state = STEP_HANDING_OFF;
+        handoff_begin(stream, down->to);
+    } else {
+        down->state = STEP_WITHDRAWING;
+        withdraw(down, stream, REACH_SERVER);
+    }
     return OK;
 }
 
 Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
-    return begin(js, group, choose(js, group, preferred, false), preferred != 0);
+    return begin(
+        js, group,
+        (StepDown){.to = choose(js, group, preferred, false), .may_choose_again = !preferred});
+}
+
+/* ---- all groups of a worker ---- */
+
+static bool is_leading(const JournalGroup *group) {
+    return journal_replica(group) && journal_leader(group) == journal_replica(group);
 }
 
 /* If the transfer fails, the followers hold an election once this server is gone. */
 static void step_down_if_leading(JetStream *js, JournalGroup *group, bool if_reluctant) {
-    if ((group->is_reluctant || !if_reluctant) && journal_replica(group) &&
-        journal_leader(group) == journal_replica(group))
-        (void)(begin(js, group, choose(js, group, 0, if_reluctant), false) == OK);
+    if ((group->is_reluctant || !if_reluctant) && is_leading(group))
+        (void)(begin(js, group,
+                     (StepDown){.to = choose(js, group, 0, if_reluctant),
+                                .may_choose_again = true}) == OK);
 }
 
 static void step_down_each(JetStream *js, bool if_reluctant) {
@@ -217,12 +356,43 @@ static void step_down_each(JetStream *js, bool if_reluctant) {
 }
 
 size_t step_down_all(JetStream *js) {
+    size_t waiting = 0;
+    uint64_t group;
+    void *stream;
+
     step_down_each(js, false);
-    return js->step_downs.len;
+    for (size_t at = 0; js->step_downs.len >= STEP_DOWNS_AT_ONCE &&
+                        map64_next(&js->streams, &at, &group, &stream);)
+        waiting += is_leading(&((Stream *)stream)->group) && !map64_get(&js->step_downs, group);
+    return js->step_downs.len + waiting;
 }
 
 void step_down_reluctant(JetStream *js) {
     step_down_each(js, true);
+}
+
+static void leave_slow_disk(JetStream *js, JournalGroup *group, const SlowDisk *disk) {
+    const StepDownCause cause = disk->is_hanging ? CAUSE_HANGING_DISK : CAUSE_SLOW_DISK;
+    const uint64_t to = is_leading(group) ? choose_faster(js, group, disk) : 0;
+    StepDown *under_way = map64_get(&js->step_downs, group->id);
+
+    if (!to)
+        return;
+    if (under_way)
+        under_way->cause = cause;
+    else if (js->step_downs.len < SLOW_DISK_STEP_DOWNS_AT_ONCE &&
+             begin(js, group, (StepDown){.to = to, .cause = cause}) == ERR_BUSY && disk->is_hanging)
+        journal_resign(group); /* what keeps it busy waits for the disk too */
+}
+
+void step_down_for_disk(JetStream *js, const SlowDisk *disk) {
+    uint64_t group;
+    void *stream;
+
+    if (js->catalog)
+        leave_slow_disk(js, catalog_group(js->catalog), disk);
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
+        leave_slow_disk(js, &((Stream *)stream)->group, disk);
 }
 
 void step_down_announce(const JetStream *js) {

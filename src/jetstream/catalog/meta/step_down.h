@@ -2,6 +2,7 @@
  * meanwhile, and go on here if the transfer fails. */
 #pragma once
 
+#include "base/limits.h"
 #include "jetstream/call/jetstream_root.h"
 
 /* preferred: the server that shall lead, or 0. ERR_NOT_FOUND: no other replica is there. ERR_BUSY:
@@ -9,11 +10,20 @@
 MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred);
 
 /* The server leaves, or is unfit: steps down from the next groups that this worker leads and
- * another server can take. Returns how many step-downs are under way; call it again until that is
- * 0. */
+ * another server can take. Returns how many step-downs are under way or wait for their turn;
+ * call it again until that is 0. */
 size_t step_down_all(JetStream *js);
 /* The same for the groups that are reluctant here (journal_set_reluctant), and not elsewhere. */
 void step_down_reluctant(JetStream *js);
+
+typedef struct SlowDisk {
+    bool is_hanging;                    /* nobody waits for its writes, which get no reply then */
+    uint32_t faster[CLUSTER_PEERS_MAX]; /* the servers with much faster disks */
+    size_t faster_count;
+} SlowDisk;
+/* The same for the groups in which the faster servers are a majority. */
+void step_down_for_disk(JetStream *js, const SlowDisk *disk);
+
 /* On the catalog's worker: the server is about to leave, so the others count it as unfit
  * (unfit.h) for a few seconds. */
 void step_down_announce(const JetStream *js);

@@ -2,14 +2,18 @@
 
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/usage.h"
 #include "journal/raft/replica.h"
+#include "store/log/log_stats.h"
 
-enum { HANGING_TICKS = 3 };
+/* An older release reports only a disk that hangs. Its writes are taken to need so long, so that
+ * only a very slow leader gives way to it. */
+enum { UNREPORTED_WRITE_MS = 400 };
 
 static void step_down_from_all(Worker *here, Mail *mail) {
     (void)step_down_all(here->jetstream);
@@ -77,25 +81,124 @@ static bool lacks_an_account(const Catalog *catalog) {
     return false;
 }
 
-static bool is_hanging(DiskWatch *disk, const Log *log) {
-    uint64_t block = log_last_block(log);
-    bool is_stalled = block == disk->last_block && log_submitted_bytes(log) > 0;
+/* ---- a slow disk ---- */
 
-    disk->last_block = block;
-    disk->stalled_ticks = is_stalled ? disk->stalled_ticks + 1 : 0;
-    return disk->stalled_ticks >= HANGING_TICKS;
+typedef struct PeerDisks {
+    uint32_t servers[CLUSTER_PEERS_MAX];
+    uint64_t write_ms[CLUSTER_PEERS_MAX];
+    size_t count;
+    bool are_all_good;
+} PeerDisks;
+
+typedef struct DiskNews {
+    Mail mail; /* first */
+    bool is_slow;
+    SlowDisk disk;
+} DiskNews;
+
+MemberDisk unfit_disk_report(const OwnDisk *disk) {
+    const uint64_t ms = disk->watch.write_ms ? disk->watch.write_ms : 1;
+    return (MemberDisk){ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX, (uint8_t)disk->watch.state};
 }
 
-void unfit_tick(Catalog *catalog, DiskWatch *disk) {
+static void list_peer_disks(const Catalog *catalog, PeerDisks *out) {
+    const uint64_t now_ns = catalog->js->home->now_ns;
+    const Member *member;
+
+    out->count = 0;
+    out->are_all_good = true;
+    for (size_t i = 0;
+         out->count < CLUSTER_PEERS_MAX && (member = members_at(catalog->members, i)) != NULL;
+         i++) {
+        const RemoteServer *server = member->server;
+        const uint32_t write_ms = member->disk.write_ms;
+        if (server->number == members_own_number(catalog->members) || member_is_gone(member) ||
+            !remote_server_is_online(server, now_ns) ||
+            (!write_ms && now_ns < atomic_count_get(&server->unfit_until_ns)))
+            continue;
+        out->servers[out->count] = server->number;
+        out->write_ms[out->count++] = write_ms ? write_ms : UNREPORTED_WRITE_MS;
+        out->are_all_good &= member->disk.state == DISK_GOOD;
+    }
+}
+
+static DiskSample take_sample(OwnDisk *disk, const Log *log) {
+    LogStats stats;
+
+    log_stats(log, &stats);
+    const DiskSample sample = {.writes = stats.commits - disk->commits,
+                               .writes_ms = stats.busy_ns / NS_PER_MS - disk->busy_ms,
+                               .pending_ms = stats.pending_ns / NS_PER_MS};
+    disk->commits += sample.writes;
+    disk->busy_ms += sample.writes_ms;
+    return sample;
+}
+
+static void take_disk_news(Worker *here, Mail *mail) {
+    const DiskNews *news = (DiskNews *)mail;
+    JetStream *js = here->jetstream;
+
+    journal_set_slow_disk(js->journal, news->is_slow);
+    if (news->is_slow)
+        step_down_for_disk(js, &news->disk);
+    mem_free(mail);
+}
+
+static void tell_disk_news(Worker *home, const DiskWatch *watch, const PeerDisks *peers) {
+    DiskNews news = {.mail.arrive = take_disk_news,
+                     .is_slow = watch->state == DISK_SLOW,
+                     .disk.is_hanging = watch->write_ms >= DISK_HANGING_MS};
+
+    for (size_t i = 0; i < peers->count; i++)
+        if (disk_is_outrun_by(watch, peers->write_ms[i]))
+            news.disk.faster[news.disk.faster_count++] = peers->servers[i];
+    for (unsigned i = 0; i < home->count; i++) {
+        DiskNews *copy = mem_alloc(sizeof *copy);
+        *copy = news;
+        worker_post(home, home->all[i], &copy->mail);
+    }
+}
+
+/* While any disk is in doubt, all servers write. So each has a recent time to report, also without
+ * clients. */
+static void watch_disk(Catalog *catalog, OwnDisk *disk) {
+    const JetStream *js = catalog->js;
+    const char *dir = js->options->journal.log.dir;
+    const bool was_slow = disk->watch.state == DISK_SLOW;
+    PeerDisks peers;
+
+    list_peer_disks(catalog, &peers);
+    disk->watch = disk_watch_tick(disk->watch, take_sample(disk, journal_log(js->journal)),
+                                  peers.write_ms, peers.count);
+    const bool is_slow = disk->watch.state == DISK_SLOW;
+    if (is_slow && !was_slow)
+        LOG_WARNING("the disk is much slower than those of other servers, or hangs: this server "
+                    "hands over its leaderships",
+                    "dir=%s write_ms=%llu next=\"no data is lost; check or replace the disk\"", dir,
+                    (unsigned long long)disk->watch.write_ms);
+    else if (was_slow && !is_slow)
+        LOG_INFO("the disk keeps up with the other servers again: this server may lead",
+                 "dir=%s write_ms=%llu", dir, (unsigned long long)disk->watch.write_ms);
+    if (is_slow || was_slow)
+        tell_disk_news(js->home, &disk->watch, &peers);
+    if (disk->watch.state != DISK_GOOD || !peers.are_all_good)
+        journal_probe_disk(&catalog->group);
+}
+
+void unfit_tick(Catalog *catalog, OwnDisk *disk) {
     const JetStream *js = catalog->js;
 
     if (!catalog->members)
         return;
     journal_set_reluctant(&catalog->group, lacks_an_account(catalog));
     note_room(js);
+    watch_disk(catalog, disk);
     bool refuses_writes = journal_health(js->journal) != OK;
-    if (is_hanging(disk, journal_log(js->journal)) || refuses_writes)
+    bool delays_writes = disk->watch.state == DISK_SLOW || disk_is_hanging(&disk->watch);
+    if (refuses_writes || delays_writes)
         js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
+    if (delays_writes)
+        members_note_unfit(catalog->members, js->options->server_name, js->home->now_ns);
     if (refuses_writes) {
         tell_workers(js->home, step_down_from_all);
     } else if (catalog->group.is_reluctant || js->lacks_room[STORAGE_FILE] ||

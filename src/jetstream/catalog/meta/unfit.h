@@ -1,6 +1,6 @@
 /* A server whose disk is full or has failed is unfit to lead: it would refuse writes that the other
  * replicas can take. It says so to the other servers, and steps down in favour of fit ones. One
- * whose disk hangs only says so: its replicas resign when the others are faster.
+ * whose disk is slow or hangs (disk_watch.h) says so too, and steps down in favour of faster ones.
  *
  * A server on which an account has streams and no JetStream steps down from those, and from the
  * catalog. A server over max_file_store or max_memory_store steps down from the streams of that
@@ -10,14 +10,18 @@
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"
+#include "jetstream/catalog/meta/disk_watch.h"
+#include "jetstream/catalog/meta/members.h"
 
-typedef struct DiskWatch {
-    uint64_t last_block;
-    unsigned stalled_ticks; /* for so long writes have waited, and none has ended */
-} DiskWatch;
+typedef struct OwnDisk {
+    DiskWatch watch;
+    uint64_t commits, busy_ms; /* of the log, at the last tick */
+} OwnDisk;
+
+MemberDisk unfit_disk_report(const OwnDisk *disk);
 
 /* On a worker whose JetStream.cut_off has changed. O(streams). */
 void unfit_note_reluctance(JetStream *js);
 
 /* Each second, on the catalog's worker. */
-void unfit_tick(Catalog *catalog, DiskWatch *disk);
+void unfit_tick(Catalog *catalog, OwnDisk *disk);
