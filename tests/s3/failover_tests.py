@@ -186,6 +186,9 @@ def a_retry_is_recognised_by_its_id_and_nothing_else_is(context):
         commits = {key: (*request[:3], request[3] | {next(names): str(uuid.uuid4())}) for key, request in commits.items()}
         for request in commits.values():
             succeed(servers, *request, at=at)
+        abort = ("DELETE", begin_upload(servers, "aborted", at), b"", {next(names): str(uuid.uuid4())})
+        succeed(servers, *abort)
+        assert servers.request(*abort[:2]).code == "NoSuchUpload"
         overwritten = set(commits) - {"lock", "large"}
         for key in overwritten:
             succeed(servers, "PUT", f"/one/{key}", b"newest")
@@ -196,7 +199,7 @@ def a_retry_is_recognised_by_its_id_and_nothing_else_is(context):
             for member in servers:
                 member.start()
             servers.until_ready()
-            for request in commits.values():
+            for request in *commits.values(), abort:
                 succeed(servers, *request, at=at + 1)
             assert {succeed(servers, "GET", f"/one/{key}").body for key in overwritten} == {b"newest"}
         assert b"tagged" not in succeed(servers, "GET", "/one/tags?tagging").body

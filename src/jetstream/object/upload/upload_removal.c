@@ -12,21 +12,31 @@ static void purge_next(UploadRequest *request, ObjectResult result) {
         removal->then(request, result);
         return;
     }
+    /* No Complete can succeed any more, and a repeated abort still finds the upload. */
+    if (removal->next == SUBJECT_HEAD && write_id_is_set(removal->abort_id)) {
+        const WriteReceipt receipt = {.id = removal->abort_id};
+        const TxnOp check = {.subject = upload_subject(session->stream, session->id, SUBJECT_HEAD)};
+        removal->abort_id = (WriteId){0};
+        object_store_commit(upload_request_step(request, purge_next), request->call,
+                            session->stream, &check, 1, &receipt);
+        return;
+    }
     const Slice filter = upload_subject(session->stream, session->id, removal->next++);
     object_store_purge(upload_request_step(request, purge_next), request->call, session->stream,
                        filter, 0);
 }
 
-static void begin(UploadRequest *request, bool keeps_line, RequestThen *then) {
+static void begin(UploadRequest *request, UploadRemoval removal) {
     UploadSession *session = request->session;
     upload_line_release(session);
     session->state = SESSION_REMOVING;
-    session->removal = (UploadRemoval){.keeps_line = keeps_line, .then = then};
+    session->removal = removal;
     purge_next(request, (ObjectResult){OBJECT_OK});
 }
 
 void upload_remove(UploadRequest *request, RequestThen *then) {
-    begin(request, request->session->head.stage == UPLOAD_COMPLETED, then);
+    begin(request, (UploadRemoval){.keeps_line = request->session->head.stage == UPLOAD_COMPLETED,
+                                   .then = then});
 }
 
 /* ---- abort ---- */
@@ -41,8 +51,14 @@ static void on_aborted(UploadRequest *request, ObjectResult result) {
 }
 
 static void attempt_abort(UploadRequest *request) {
-    if (request->session->state == SESSION_COMPLETED || upload_request_may_write(request))
+    const UploadSession *session = request->session;
+    const WriteId id = object_call_history(request->call)->id;
+    if (session->state == SESSION_ABSENT && write_receipts_find(session->stream, id))
+        upload_request_answer(request, UPLOAD_DONE, (Slice){0});
+    else if (session->state == SESSION_COMPLETED)
         upload_remove(request, on_aborted);
+    else if (upload_request_may_write(request))
+        begin(request, (UploadRemoval){.abort_id = id, .then = on_aborted});
 }
 
 static void run_abort(ApiCall *call, Stream *stream, const ObjectMessage *message) {
@@ -71,7 +87,7 @@ static void attempt_expire(UploadRequest *request) {
     if (session->state == SESSION_COMPLETED ||
         (session->state != SESSION_ABSENT && (!claimant || claimant == CLAIM_INHERITED) &&
          upload_is_abandoned(session->stream, session->id)))
-        begin(request, true, on_expired);
+        begin(request, (UploadRemoval){.keeps_line = true, .then = on_expired});
     else
         upload_request_answer(request, UPLOAD_DONE, (Slice){0});
 }

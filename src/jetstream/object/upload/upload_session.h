@@ -34,6 +34,7 @@ typedef void RequestThen(UploadRequest *request, ObjectResult result);
 typedef struct UploadRemoval {
     UploadSubject next;
     bool keeps_line;
+    WriteId abort_id; /* of a receipt that is yet to be stored, or zeroed */
     RequestThen *then;
 } UploadRemoval;
 

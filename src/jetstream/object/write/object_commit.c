@@ -130,12 +130,16 @@ static void add_markers(const Commit *commit, TxnOps *ops) {
         vec_push(ops, delete_if_present(commit, &commit->forms[i - 1]));
 }
 
+static Slice chunk_subject(const Commit *commit) {
+    return object_chunk_subject(turn_arena(commit), object_store_bucket(commit->stream),
+                                commit->wanted.info->nuid);
+}
+
 /* A purge that is in flight removes the last chunk too, and so fails the transaction. */
 static ObjectResult add_object(const Commit *commit, TxnOps *ops) {
     const ObjectCommit *wanted = &commit->wanted;
     const ObjectInfo *info = wanted->info;
-    const Slice subject =
-        object_chunk_subject(turn_arena(commit), object_store_bucket(commit->stream), info->nuid);
+    const Slice subject = chunk_subject(commit);
     const TxnOp description = describe(commit, &commit->forms[0], info);
     const ObjectResult result = object_limits_check(
         commit->stream, info->size, info->chunks, 0,
@@ -201,11 +205,6 @@ static ObjectStatus judge(const Form *form, ObjectCondition condition) {
 
 static bool has_object(const Commit *commit) {
     return commit->forms[0].state != FORM_ABSENT || commit->forms[1].state != FORM_ABSENT;
-}
-
-static Slice chunk_subject(const Commit *commit) {
-    return object_chunk_subject(turn_arena(commit), object_store_bucket(commit->stream),
-                                commit->wanted.info->nuid);
 }
 
 /* The first chunks may have overtaken the check. */
