@@ -181,8 +181,7 @@ static bool may_repeat(const OpenCall *open) {
 
     if (!open->history.may_have_stored)
         return true;
-    return kind == VERB_COMMITS ? open_call_is_fenced(open)
-                                : kind != VERB_WRITES && kind != VERB_CHUNKS;
+    return kind == VERB_COMMITS ? open_call_is_fenced(open) : kind != VERB_CHUNKS;
 }
 
 /* The leader lives, and has sent its clock. */

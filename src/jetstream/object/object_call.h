@@ -30,14 +30,13 @@ typedef struct ObjectMessage {
 } ObjectMessage;
 
 typedef enum VerbKind {
-    VERB_WRITES,     /* goes to the next leader only if it is known to have proposed nothing
-                        (object_store.h); else it ends with OBJECT_OUTCOME_UNKNOWN. Mirrors and
-                        sealed buckets refuse it */
-    VERB_REPEATABLE, /* goes to the next leader in any case */
-    VERB_COMMITS,    /* as VERB_WRITES, but repeatable if it has an id: it looks for its receipt */
-    VERB_CHUNKS,     /* as VERB_WRITES, without a fence: no client sees what it stores */
-    VERB_UPKEEP,     /* as VERB_REPEATABLE, without a fence: it does no harm if it is late */
-    VERB_READS,      /* repeatable, and sees every write that was acknowledged before it */
+    VERB_CHUNKS,        /* goes to the next leader only if it is known to have proposed nothing
+                           (object_store.h); else it ends with OBJECT_OUTCOME_UNKNOWN. Mirrors and
+                           sealed buckets refuse it. It has no fence, as no client sees its effect */
+    VERB_COMMITS,       /* likewise, but fenced and repeatable if it has an id for its receipt */
+    VERB_REPEATABLE,    /* goes to the next leader in any case */
+    VERB_UPKEEP,        /* as VERB_REPEATABLE, without a fence: it does no harm if it is late */
+    VERB_READS,         /* repeatable, and sees every write that was acknowledged before it */
     VERB_READS_REPLICA, /* runs on a replica of this server if there is one; after OBJECT_NOT_DONE
                            from that, on the leader */
     VERB_CATALOG,       /* repeatable. Runs on worker 0 of the meta leader, with stream NULL;

@@ -79,11 +79,11 @@ typedef struct ObjectCalls {
 } ObjectCalls;
 
 static inline bool verb_needs_fence(const ObjectVerb *verb) {
-    return verb->kind == VERB_WRITES || verb->kind == VERB_REPEATABLE || verb->kind == VERB_COMMITS;
+    return verb->kind == VERB_REPEATABLE || verb->kind == VERB_COMMITS;
 }
 
 static inline bool verb_needs_writable_bucket(const ObjectVerb *verb) {
-    return verb->kind == VERB_WRITES || verb->kind == VERB_COMMITS || verb->kind == VERB_CHUNKS;
+    return verb->kind == VERB_COMMITS || verb->kind == VERB_CHUNKS;
 }
 
 static inline bool verb_may_write(const ObjectVerb *verb) {

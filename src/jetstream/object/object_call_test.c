@@ -74,7 +74,7 @@ static void run_hold(ApiCall *call, Stream *stream, const ObjectMessage *request
     held_call = call;
 }
 
-static const ObjectVerb writes = {LIT("write"), VERB_WRITES, run_write},
+static const ObjectVerb writes = {LIT("write"), VERB_COMMITS, run_write},
                         loads = {LIT("load"), VERB_READS, run_load},
                         purges = {LIT("purge"), VERB_REPEATABLE, run_purge},
                         echoes = {LIT("echo"), VERB_READS_REPLICA, run_echo},
@@ -582,11 +582,9 @@ static void a_detached_call_is_delivered(void **state) {
 
 /* The other server's clock is far from this one's. */
 static void send_fenced(void) {
-    static const ObjectVerb commits = {LIT("commit"), VERB_COMMITS, run_write};
-
     world.options.max_cluster_level = RECOVERY_LEVEL;
     other_clock = (LeaderClock){.led_ns = 7, .now_ns = 1000, .receipts_end = 5};
-    send_from(0, &last, "far", &commits, (ObjectMessage){0});
+    send_from(0, &last, "far", &writes, (ObjectMessage){0});
     pass_ms(50, true);
     assert_int_equal(last_frame.fence.deadline_ns, 0);
     answer_from("o", last_frame.id, ATTEMPT_EXPIRED, false);
