@@ -34,6 +34,7 @@ SEED, ROUNDS = int(os.environ.get("S3_CRASH_SEED", 1)), int(os.environ.get("S3_C
 KEYS = [f"key-{number}" for number in range(6)]
 SIZES = (0, 20, 5000, 5000, 100_000, 131_072, 200_000, 3 * MIB)
 SOURCE = Content.of(("source", 5 * MIB))
+NOT_DONE = ("SlowDown", "ServiceUnavailable")  # the second comes from a server that is starting
 NUMBERINGS = ((1,), (1, 2), (1, 2), (1, 2, 3), (1, 3), (2, 3))
 
 
@@ -90,7 +91,7 @@ class Workloads:
     def insist(self, rand, *request):
         def answer():
             response = self.attempt(rand, *request)
-            return not is_unsure(response) and response.code != "SlowDown" and response
+            return not is_unsure(response) and response.code not in NOT_DONE and response
 
         return until(answer, request[:2])
 
@@ -101,7 +102,7 @@ class Workloads:
             assert response.status in (200, 204), response
             write.acknowledge()
         elif not is_unsure(response):
-            assert response.code in ("SlowDown", *refusals), (request[:2], response)
+            assert response.code in (*NOT_DONE, *refusals), (request[:2], response)
             write.refuse()
         elif response:
             write.answer()
