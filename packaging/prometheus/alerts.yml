@@ -57,6 +57,15 @@ groups:
           description: /clusterz on any server names the cause and the next step.
           runbook: docs/operations/recovery.md
 
+      - alert: HoldwaterStreamsHeld
+        expr: max by (job) (holdwater_cluster_streams_held) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} streams wait for a transaction and take no writes"
+          description: /clusterz on any server names the cause and the next step.
+          runbook: docs/operations/recovery.md
+
       - alert: HoldwaterStreamsUnderReplicated
         expr: sum by (job) (holdwater_cluster_streams_under_replicated) > 0
         for: 10m

@@ -134,6 +134,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'holdwater_cluster_streams_held{job="hw", instance="n1"}'
+        values: 0x4 2x4 0x4
+    alert_rule_test:
+      - { alertname: HoldwaterStreamsHeld, eval_time: 5m }
+      - alertname: HoldwaterStreamsHeld
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw }
+            exp_annotations:
+              summary: 2 streams wait for a transaction and take no writes
+              description: /clusterz on any server names the cause and the next step.
+              runbook: docs/operations/recovery.md
+      - { alertname: HoldwaterStreamsHeld, eval_time: 12m }
+
+  - interval: 1m
+    input_series:
       - series: 'gnatsd_healthz_status{job="hw", instance="n1"}'
         values: 0x4 1x11 0x20
       - series: 'holdwater_build_info{job="hw", instance="n1"}'

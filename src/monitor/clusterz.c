@@ -1,6 +1,7 @@
 /* /clusterz: the servers of the cluster, and the streams that are not healthy. */
 #include "base/mem.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
+#include "jetstream/catalog/health/settled_check.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
@@ -10,6 +11,7 @@ enum { STREAMS_DEFAULT = 1024 };
 
 typedef struct Clusterz {
     Gather gather;
+    SettledCheck settled;
     Page *page;
     const MonitorFacts *facts;
     Buf account, stream;
@@ -58,6 +60,8 @@ static void write_stream(Buf *out, const Diagnosis *diagnosis, const StreamDiagn
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');
+    if (stream->awaited_stream)
+        json_add_text(out, "awaited_stream", stream->awaited_stream->name);
     diagnosis_write_cause(&text, stream);
     json_add_text(out, "cause", buf_slice(&text));
     buf_clear(&text);
@@ -78,19 +82,22 @@ static void write_clusters(Buf *out, const Diagnosis *diagnosis) {
     }
 }
 
-static Slice status_of(const Diagnosis *diagnosis) {
+static Slice status_of(const Diagnosis *diagnosis, Slice unsettled) {
     if (diagnosis->meta != META_HAS_LEADER || diagnosis->counts[CONDITION_OFFLINE] ||
-        diagnosis->counts[CONDITION_NO_QUORUM])
+        diagnosis->counts[CONDITION_NO_QUORUM] || diagnosis->counts[CONDITION_HELD])
         return LIT("outage");
-    return diagnosis_is_degraded(diagnosis) ? LIT("degraded") : LIT("ok");
+    return diagnosis_is_degraded(diagnosis) || unsettled.len ? LIT("degraded") : LIT("ok");
 }
 
-static void write_cluster(Buf *out, const Diagnosis *diagnosis) {
+/* unsettled: SettledCheck.reason */
+static void write_cluster(Buf *out, const Diagnosis *diagnosis, Slice unsettled) {
     Buf summary = {0};
 
     diagnosis_write_summary(&summary, diagnosis);
+    if (!diagnosis_is_degraded(diagnosis))
+        buf_append(&summary, unsettled);
     buf_append_lit(out, ",\"cluster\":{");
-    json_add_text(out, "status", status_of(diagnosis));
+    json_add_text(out, "status", status_of(diagnosis, unsettled));
     json_add_text_unless_empty(out, "summary", buf_slice(&summary));
     json_add_text_unless_empty(out, "meta_leader", diagnosis->meta_leader);
     for (StreamCondition condition = 0; condition < CONDITION_HEALTHY; condition++)
@@ -119,13 +126,19 @@ static void finish(Gather *gather) {
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
     if (all->diagnosis)
-        write_cluster(out, all->diagnosis);
+        write_cluster(out, all->diagnosis, buf_slice(&all->settled.reason));
     buf_append_char(out, '}');
     page_finish(all->page);
     diagnosis_free(all->diagnosis);
+    buf_done(&all->settled.reason);
     buf_done(&all->account);
     buf_done(&all->stream);
     mem_free(all);
+}
+
+static void on_checked(SettledCheck *check) {
+    Clusterz *all = CONTAINER_OF(check, Clusterz, settled);
+    gather_start(&all->gather, all->page->home);
 }
 
 void clusterz_page(Page *page, void *cookie) {
@@ -143,8 +156,10 @@ void clusterz_page(Page *page, void *cookie) {
         buf_append(&all->account, text);
     if (page_text(page, LIT("stream"), &text))
         buf_append(&all->stream, text);
+    all->settled = (SettledCheck){
+        .account = buf_slice(&all->account), .stream = buf_slice(&all->stream), .done = on_checked};
     if (monitor_is_recovering(all->facts)) /* the workers do not run yet */
         finish(&all->gather);
     else
-        gather_start(&all->gather, page->home);
+        settled_check_start(&all->settled, page->home);
 }

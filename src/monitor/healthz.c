@@ -3,6 +3,7 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
+#include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/consumer/hosting.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
@@ -16,7 +17,7 @@
 enum { NAMES_MAX = 16 };
 
 typedef enum Probe {
-    PROBE_CLUSTER,   /* the next server may be taken away (catalog/health/health.h) */
+    PROBE_CLUSTER,   /* the cluster can count on this server (catalog/health/health.h) */
     PROBE_READINESS, /* js-server-only: clients can use it, if only to read and to purge */
     PROBE_LIVENESS,  /* js-enabled-only: it has no fault that a restart could repair */
 } Probe;
@@ -28,7 +29,8 @@ typedef struct Healthz {
     bool details;
     Probe probe;
     Health health;
-    Buf diagnosis; /* of the whole cluster; it does not decide the status */
+    SettledCheck settled; /* js-settled: it runs first */
+    Buf diagnosis;        /* of the whole cluster; it does not decide the status */
     Buf account, stream, consumer;
     Buf waiting; /* streams that are not ready: "<account> <stream>\n" */
     bool has_stream, has_consumer;
@@ -212,6 +214,7 @@ static void healthz_free(Healthz *all) {
     buf_done(&all->consumer);
     buf_done(&all->waiting);
     health_done(&all->health);
+    buf_done(&all->settled.reason);
     buf_done(&all->diagnosis);
     mem_free(all);
 }
@@ -266,6 +269,9 @@ static void finish(Gather *gather) {
     } else if (all->health.stream_count) {
         write_not_current(&text, &all->health.streams[0]);
         write_trouble(all, 503, NULL, "unavailable", buf_slice(&text));
+    } else if (all->settled.reason.len) {
+        buf_printf(&text, "Take no server away: %s", buf_text(&all->settled.reason));
+        write_trouble(all, 503, "JETSTREAM", "unavailable", buf_slice(&text));
     } else if (account.len && bus_account_by_name(all->page->home->all[0]->bus, account) == NULL) {
         buf_printf(&text, "JetStream account \"%.*s\" not found", SLICE_ARG(account));
         write_trouble(all, 404, "ACCOUNT", "unavailable", buf_slice(&text));
@@ -289,6 +295,11 @@ static void finish(Gather *gather) {
     healthz_free(all);
 }
 
+static void on_checked(SettledCheck *check) {
+    Healthz *all = CONTAINER_OF(check, Healthz, settled);
+    gather_start(&all->gather, all->page->home);
+}
+
 static void fail(Page *page, unsigned status, const char *type, bool details, const char *text) {
     page->status = status;
     buf_append_lit(&page->body, "{\"status\":\"error\"");
@@ -305,9 +316,10 @@ static void refuse(Page *page, bool details, const char *text) {
 }
 
 void healthz_page(Page *page, void *cookie) {
-    enum { ENABLED_ONLY, ENABLED, SERVER_ONLY, META_ONLY, FLAGS };
+    enum { ENABLED_ONLY, ENABLED, SERVER_ONLY, META_ONLY, SETTLED, FLAGS };
     static const Slice flags[FLAGS] = {LIT("js-enabled-only"), LIT("js-enabled"),
-                                       LIT("js-server-only"), LIT("js-meta-only")};
+                                       LIT("js-server-only"), LIT("js-meta-only"),
+                                       LIT("js-settled")};
     const MonitorFacts *facts = cookie;
     bool values[FLAGS] = {false}, details = false;
     Slice account = {0}, stream = {0}, consumer = {0};
@@ -324,6 +336,11 @@ void healthz_page(Page *page, void *cookie) {
         return refuse(page, details, "\"account\" must not be empty when checking stream health");
     if (stream.len == 0 && consumer.len)
         return refuse(page, details, "\"stream\" must not be empty when checking consumer health");
+    if (values[SETTLED] &&
+        (values[ENABLED_ONLY] || values[ENABLED] || values[SERVER_ONLY] || values[META_ONLY]))
+        return refuse(page, details, "\"js-settled\" excludes the other \"js-\" parameters");
+    if (values[SETTLED] && facts->jetstream == NULL)
+        return refuse(page, details, "\"js-settled\" needs a server with JetStream");
     /* A lame duck is not ready, but alive: a liveness probe must not restart it before its clients
      * have left. */
     if (facts->is_lame_duck && !values[ENABLED_ONLY] && !values[ENABLED])
@@ -351,11 +368,14 @@ void healthz_page(Page *page, void *cookie) {
         buf_append(&all->consumer, consumer);
         all->health = (Health){.account = buf_slice(&all->account),
                                .stream = buf_slice(&all->stream),
-                               .is_meta_only = values[META_ONLY]};
+                               .scope = values[META_ONLY] ? HEALTH_META : HEALTH_SERVER};
+        all->settled = (SettledCheck){
+            .account = all->health.account, .stream = all->health.stream, .done = on_checked};
     }
-    if (monitor_is_recovering(facts)) {
+    if (monitor_is_recovering(facts))
         answer_recovering(all);
-        return;
-    }
-    gather_start(&all->gather, page->home);
+    else if (values[SETTLED])
+        settled_check_start(&all->settled, page->home);
+    else
+        gather_start(&all->gather, page->home);
 }

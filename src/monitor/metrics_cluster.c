@@ -1,6 +1,7 @@
 #include "monitor/metrics_cluster.h"
 
 #include "jetstream/catalog/health/diagnosis_text.h"
+#include "jetstream/catalog/health/group_health.h"
 #include "jetstream/lifecycle/stream.h"
 #include "monitor/metrics_text.h"
 
@@ -21,7 +22,7 @@ static void add_stream(ReplicationStats *stats, const GroupView *view) {
     stats->replicas++;
     stats->leaders += group_view_leads(view);
     stats->leaderless += view->leader.len == 0;
-    stats->not_current += group_view_trouble(view) != NULL;
+    stats->not_current += group_health_of_replica(&view->status) != GROUP_SETTLED;
 }
 
 void replication_stats_add(ReplicationStats *stats, const JetStream *js) {
@@ -100,6 +101,8 @@ static void write_degraded_streams(const Diagnosis *diagnosis, Slice common, Buf
         metric_label(&labels, "stream_name", stream->name);
         metric_label(&labels, "stream_cluster", stream->cluster);
         metric_label(&labels, "state", slice_of_text(stream_condition_name(stream->condition)));
+        if (stream->awaited_stream)
+            metric_label(&labels, "awaited_stream", stream->awaited_stream->name);
         metric_u64(out, name, buf_slice(&labels), 1);
     }
     buf_done(&labels);
@@ -135,6 +138,9 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
          diagnosis->counts[CONDITION_OFFLINE]},
         {"holdwater_cluster_streams_without_quorum", "Streams of the cluster that have no leader",
          diagnosis->counts[CONDITION_NO_QUORUM]},
+        {"holdwater_cluster_streams_held",
+         "Streams of the cluster that wait for the outcome of a transaction",
+         diagnosis->counts[CONDITION_HELD]},
         {"holdwater_cluster_lag_max_entries",
          "Largest lag of a replica here, or of a follower of one", stats->lag_max},
     };

@@ -8,6 +8,7 @@
 #include "io/dial.h"
 #include "io/process.h"
 #include "io/service_manager.h"
+#include "jetstream/catalog/health/settled_check.h"
 #include "server/http_client.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
@@ -214,6 +215,10 @@ static void stop(Server *server) {
     server_end_backup(server);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
+    if (server->all != NULL && server->store != NULL) { /* pages that wait for other servers */
+        settled_checks_end(server->all[0]->jetstream->catalog);
+        workers_drain(server->all);
+    }
     server_close_listeners(server, CLOSE_AT_SHUTDOWN);
     signals_close(server->signals);
     offload_stop(server->offload); /* before the owners of its jobs are freed */

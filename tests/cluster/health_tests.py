@@ -1,10 +1,16 @@
-"""/healthz answers 200 only when the next server may be taken away."""
+"""/healthz answers 200 only when the cluster can count on the server, and with js-settled only when
+a server may be taken away."""
+
+import signal
+import socket
 
 from deployment import Deployment
 from replicas import administer, configure, create_filled, messages_of, until_on, wipe
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
+
+SETTLED = "?js-settled=true"
 
 
 def replace_all_and_count(deployment, replicas):
@@ -86,3 +92,57 @@ def a_removal_is_not_over_when_its_server_dies_during_the_handover(context):
         cluster.until_whole()
         administer(n1, "SERVER.REMOVE", {"peer": "n3"})
         cluster.until_healthy()
+
+
+def until_settled(*members):
+    for member in members:
+        until(lambda m=member: m.health(SETTLED) == (200, {"status": "ok"}), lambda m=member: m.health(SETTLED))
+
+
+def refuses_beside_an_absent_server(context, **options):
+    with healthy_cluster(context.binary, **options) as cluster, cluster["n1"].wire() as wire:
+        n1, n2, n3 = cluster
+        create_filled(wire, "S", 3)
+        until_settled(*cluster)
+        assert n1.health(SETTLED + "&js-server-only=true")[0] == 400
+
+        n3.signal(signal.SIGSTOP)  # the others take seconds to notice
+        try:
+            assert n1.health(SETTLED)[0] == 503
+            with socket.create_connection(("127.0.0.1", n2.get("/varz")["http_port"])) as waiting:
+                waiting.sendall(b"GET /clusterz HTTP/1.0\r\n\r\n")
+                n2.get("/varz")
+                assert n2.stop() == 0
+        finally:
+            n3.kill()
+        n2.start()
+        until(lambda: n2.health()[0] == 200, n2.health)
+        assert n2.health(SETTLED)[0] == 503
+        until_unhealthy(n2, "n3 is offline", SETTLED)
+        n3.start()
+        until_settled(*cluster)
+
+
+@test(only_ours=True)
+def no_server_may_go_while_another_is_silent_or_down(context):
+    refuses_beside_an_absent_server(context)
+
+
+@test(only_ours=True)
+def no_server_may_go_while_another_is_silent_or_down_at_level_9(context):
+    refuses_beside_an_absent_server(context, room="max_cluster_level: 9")
+
+
+@test(only_ours=True)
+def no_server_may_go_until_a_removal_has_ended(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, n2, _ = cluster
+        create_filled(wire, "S", 1, ["on:n3"])  # it has nowhere to go
+        until_settled(n2)
+        administer(n1, "SERVER.REMOVE", {"peer": "n3"})
+        assert n2.health(SETTLED)[0] == 503
+        assert n2.get("/clusterz")["cluster"]["status"] != "ok"
+        until(lambda: "is removing a server" in n2.get("/clusterz")["cluster"]["summary"], lambda: n2.get("/clusterz"))
+        configure(wire, "UPDATE", "S", 1)
+        until_settled(n2)
+        assert n2.get("/jsz")["meta_cluster"]["hw_voters"] == ["n1", "n2"]

@@ -5,7 +5,8 @@ unless the operator gave it up, and no publish may get two answers.
 
   operations.py --binary PATH [--previous PATH] [--first SEED] [--seeds N] [--jobs N]
 
-Ten seeds in a row cover each form of routes with each kind of login."""
+Ten seeds in a row cover each form of routes with each kind of login. Seeds that divide by three
+wait for plain /healthz, as a startup probe does; the others add js-settled, as the manual says."""
 
 import argparse
 import os
@@ -26,9 +27,19 @@ SERVERS_MIN, SERVERS_MAX = 3, 6
 
 
 class Operator:
-    def __init__(self, deployment, writers, binary, chance, steps):
+    def __init__(self, deployment, writers, binary, chance, steps, uses_plain_probe):
         self.deployment, self.writers, self.binary = deployment, writers, binary
         self.chance, self.steps, self.hosts = chance, steps, deployment.hosts
+        self.uses_plain_probe = uses_plain_probe
+
+    def wait_for(self, host):
+        def passes():
+            status, page = host.health("" if self.uses_plain_probe else "?js-settled=true")
+            if "PEER.REMOVE.R1" in page.get("error", ""):
+                self.release_only_replica()
+            return status == 200
+
+        until(passes, lambda: (host.name, host.health("?js-settled=true")))
 
     def create_streams(self):
         """Those for which there are enough servers."""
@@ -56,7 +67,7 @@ class Operator:
             host.program = self.binary
             host.start()
         for host in hosts:
-            host.until_healthy()
+            self.wait_for(host)
 
     def restart(self, host):
         self.stop(host, "restart" if host.program == self.binary else "upgrade")
@@ -89,6 +100,11 @@ class Operator:
         if len(self.hosts) == SERVERS_MIN:
             return self.grow(host)
         host = self.chance.choice([host for host in self.hosts if host.name != "n1"])  # it may be the seed
+        if len(self.hosts) == 5 and not self.uses_plain_probe:  # it would lack a replica for good
+            with host.wire() as wire:
+                configure(wire, "UPDATE", "R5", 3, allow_direct=True)
+            for each in self.hosts:
+                self.wait_for(each)
         self.hosts.remove(host)
         if self.chance.random() < 0.5:
             self.steps.append(f"remove {host.name}")
@@ -101,7 +117,7 @@ class Operator:
             self.deployment.until_whole()
             self.remove(host)
         for host in self.hosts:
-            host.until_healthy()
+            self.wait_for(host)
         return None
 
     def remove(self, host):
@@ -144,7 +160,7 @@ class Operator:
     def work(self):
         self.create_streams()
         for host in self.hosts:
-            host.until_healthy()
+            self.wait_for(host)
             host.back_up()
         tasks = [self.restart, self.restart_all, self.replace, self.replace, self.replace_all]
         tasks += [self.grow, self.shrink, self.restore, self.restore_all]
@@ -152,7 +168,7 @@ class Operator:
             self.chance.choice(tasks)(self.chance.choice(self.hosts))
         self.release_only_replica()
         for host in self.hosts:
-            host.until_healthy()
+            self.wait_for(host)
             assert self.writers.audit(host) > 0
 
 
@@ -172,7 +188,7 @@ def run_seed(options, seed):
         deployment = Deployment(options.previous if is_upgrade else options.binary, size, login, route_form)
         chance.shuffle(deployment.hosts)
         with deployment, Writers(deployment, []) as writers:
-            Operator(deployment, writers, options.binary, chance, steps).work()
+            Operator(deployment, writers, options.binary, chance, steps, seed % 3 == 0).work()
     except Exception as error:
         error.add_note("; ".join(steps))
         raise

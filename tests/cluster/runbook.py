@@ -81,7 +81,8 @@ class Runbook:
         until(lambda: text in str(pages()), pages)
 
     def until_over(self):
-        self.cluster.until_healthy()
+        for member in self.cluster.running():
+            until(lambda m=member: m.health("?js-settled=true")[0] == 200, lambda m=member: m.health("?js-settled=true"))
         n1 = self.cluster["n1"]
         until(lambda: n1.get("/clusterz")["cluster"]["status"] == "ok", lambda: n1.get("/clusterz"))
 

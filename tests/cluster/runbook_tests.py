@@ -33,10 +33,10 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         wipe(n3)
         runbook.until_symptom("n3 is offline")
         n3.start()
-        runbook.run("Replace a disk")
         until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong"), "the way out")
         answer = runbook.run("Offline stream")
         assert "success" in answer and "error" not in answer, answer
+        runbook.run("Replace a disk")
         runbook.until_over()
         assert store(wire, "ORDERS", "new")["seq"] == 1
 

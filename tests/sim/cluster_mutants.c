@@ -262,7 +262,8 @@ bool mutant_journal_is_behind(const JournalGroup *group, uint32_t leader_server)
 
 WRAP(health_visit);
 void mutant_health_visit(Health *health, const JetStream *js) {
-    health->is_meta_only |= cluster_mutation == HEALTHY_WITHOUT_REPLICAS;
+    if (cluster_mutation == HEALTHY_WITHOUT_REPLICAS)
+        health->scope = HEALTH_META;
     real_health_visit(health, js);
 }
 

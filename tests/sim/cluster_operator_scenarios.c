@@ -204,8 +204,8 @@ static void deciding_stream_loses_its_store(void) {
     char subject[64], body[32];
     world_begin(3);
     watch_until_settled(SETTLE_MS);
-    Book *held = cluster_make_book(BOOK_BUCKET, 3), *deciding = cluster_make_book(BOOK_BUCKET, 1);
-    const unsigned lost = watch_leader_of(deciding), up = (lost + 1) % world.count;
+    Book *held = cluster_make_book(BOOK_BUCKET, 1), *deciding = cluster_make_book(BOOK_BUCKET, 1);
+    const unsigned lost = watch_leader_of(deciding), up = watch_leader_of(held);
     transfer_faults.loses_outcomes = true;
     (void)transfer_send(up, (Book *[]){held, deciding}, 2);
     world_run(FAILOVER_MS);

@@ -2,7 +2,7 @@
 import type { StreamInfo } from "@nats-io/jetstream";
 import { Cell } from "../lib/cell";
 
-export const STATES = ["offline", "no_quorum", "under_replicated"] as const;
+export const STATES = ["offline", "no_quorum", "held", "under_replicated"] as const;
 
 export interface Trouble {
   state: (typeof STATES)[number];
@@ -78,4 +78,4 @@ export function troubleOf(name: string, info?: StreamInfo, account?: string): Tr
 
 /** Without a leader, the figures of a stream are missing or out of date. */
 export const isDown = (trouble?: Trouble): boolean =>
-  trouble !== undefined && trouble.state !== "under_replicated";
+  trouble?.state === "offline" || trouble?.state === "no_quorum";

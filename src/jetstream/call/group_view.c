@@ -103,20 +103,6 @@ void group_view_narrow(GroupView *view, Slice first, size_t count) {
     view->count = kept;
 }
 
-const char *group_view_trouble(const GroupView *view) {
-    bool is_voter = false;
-
-    for (size_t i = 0; i < view->count; i++)
-        is_voter = is_voter || (view->peers[i].is_self && !view->peers[i].is_learner);
-    if (view->status.is_damaged)
-        return "replica is damaged";
-    if (!view->status.leader)
-        return "group has no leader";
-    if (!view->status.keeps_up)
-        return "replica is catching up";
-    return is_voter ? NULL : "replica has no vote yet";
-}
-
 void json_add_peer_id(Buf *out, const char *member, Slice server_name) {
     char id[SERVER_ID_LEN + 1];
 

@@ -41,9 +41,6 @@ static inline bool group_view_leads(const GroupView *view) {
     return view->status.role == CONSENSUS_LEADER;
 }
 
-/* Why the group cannot count on this replica yet, as static text; NULL: it can. */
-const char *group_view_trouble(const GroupView *view);
-
 /* The member "replicas"; nothing when the list would be empty. */
 void group_view_write_peers(Buf *out, const GroupView *view, bool with_self);
 

@@ -34,6 +34,12 @@ typedef struct JetStreamUsage {
     uint64_t groups, streams_led, consumers_led; /* in sums only; groups: replicated ones */
 } JetStreamUsage;
 
+/* What the catalog last told the workers about a stream's replicas. */
+typedef struct StreamReplication {
+    uint32_t replicas;     /* in its config */
+    uint32_t rescue_epoch; /* of its Assignment */
+} StreamReplication;
+
 typedef struct StreamRef { /* directory entry; owned by the directory of its worker */
     Account *account;
     uint32_t group;
@@ -46,6 +52,8 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     uint64_t stale_listing_ns; /* mono; 0, or when it last created one without a leader */
     Map64 *remote_pulls;       /* remote_pulls.h; NULL: none */
     List lead_waits; /* they end when the stream has a new leader, or its only server is back */
+    StreamReplication replication;
+    bool has_warned_of_mix; /* extension/txn_cluster.c */
     uint16_t name_len;
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;
@@ -58,7 +66,9 @@ struct JetStream {
     Map directory;             /* key -> StreamRef */
     Map64 streams;             /* group -> Stream, those at home here */
     Map64 rosters;             /* the same group -> Roster (stream/roster.h) */
+    Map64 overdue_holds;       /* the same group -> Stream, those that are held for seconds */
     Map64 discarded;           /* lifecycle/stream_discard.c */
+    int64_t restored_ns;       /* wall: when this member started from a backup; 0: it did not */
     Catalog *catalog;          /* on worker 0 */
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */

@@ -48,6 +48,7 @@ typedef struct Broadcast {
     uint64_t term;    /* config: the term that the catalog is confirmed for; 0: R1 */
     uint64_t replica; /* added, for the home: its replica, when there are others */
     Assignment assignment;
+    StreamReplication replication;
     Removal removal; /* removed, discarded: for the home */
     size_t name_len;
     char name[];
@@ -65,6 +66,7 @@ static Broadcast *new_broadcast(BroadcastKind kind, const Asset *asset) {
         asset->account ? (uint32_t)account_index(asset->account) : JETSTREAM_SYSTEM_ACCOUNT;
     broadcast->group = asset->group;
     broadcast->created_ns = asset->created_ns;
+    broadcast->replication = asset_replication(asset);
     broadcast->name_len = name.len;
     memcpy(broadcast->name, name.ptr, name.len);
     return broadcast;
@@ -339,6 +341,7 @@ static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
     jetstream_add_ref(js, account, name, broadcast->group, broadcast->remote);
     StreamRef *ref = jetstream_find(js, account, name);
     ref->is_unled = !broadcast->is_led;
+    ref->replication = broadcast->replication;
     if (!broadcast->config)
         return;
     Stream *stream =
@@ -397,7 +400,9 @@ static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
 
     ASSERT(stream != NULL);
     jetstream_add_ref(js, account, name, broadcast->group, broadcast->remote);
-    jetstream_find(js, account, name)->stream = stream;
+    StreamRef *ref = jetstream_find(js, account, name);
+    ref->stream = stream;
+    ref->replication = broadcast->replication;
     stream->created_ns = broadcast->created_ns;
     stream_reveal(stream);
     if (!js->options->archives) {
@@ -430,8 +435,10 @@ static void on_discarded(JetStream *js, const Broadcast *broadcast) {
 
 static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) {
     StreamRef *ref = jetstream_find(js, account, slice_from(broadcast->name, broadcast->name_len));
-    if (ref)
-        jetstream_lead_ref(js, ref, broadcast->remote, broadcast->is_led);
+    if (!ref)
+        return;
+    ref->replication = broadcast->replication;
+    jetstream_lead_ref(js, ref, broadcast->remote, broadcast->is_led);
 }
 
 static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {

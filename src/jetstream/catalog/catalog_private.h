@@ -30,6 +30,7 @@ typedef enum CatalogMessageType {
     CATALOG_USAGE = 22,         /* cluster_usage.c */
     CATALOG_RESTORE = 23,       /* restore_report.h */
     CATALOG_SUMMARY = 30,       /* server_summary.h */
+    CATALOG_ASK_SETTLED = 31,   /* settled_check.h */
     CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
     CATALOG_RESTORE_POINT = 41, /* restore_points.h */
 } CatalogMessageType;
@@ -71,7 +72,6 @@ typedef struct Asset {
     Link unsettled;                 /* in catalog->unsettled */
     uint64_t proposed_ns;           /* its next assignment is on its way since then; 0: none */
     struct ReplicaReports *reports; /* repair.c; may be NULL */
-    bool has_lost_own_replica;      /* this server has, during that change */
     /* While it is hidden (restore_report.h). */
     bool is_being_read;   /* this server takes its archive */
     ApiCall *verdict;     /* it has taken all: the call that waits; may be NULL */
@@ -85,6 +85,10 @@ static inline Slice asset_key(const Asset *asset) {
 }
 static inline Slice asset_account(const Asset *asset) {
     return slice_from(asset->key, asset->account_len);
+}
+static inline StreamReplication asset_replication(const Asset *asset) {
+    return (StreamReplication){(uint32_t)asset->config->num_replicas,
+                               asset->assignment.rescue_epoch};
 }
 
 /* The state of this server's replica of the meta group (meta_members.h). */

@@ -22,9 +22,10 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
         JetStream *js = first->all[i]->jetstream;
         jetstream_add_ref(js, bus_account(js->home->bus, account_index(asset->account)),
                           asset->config->name, asset->group, catalog_remote_of(catalog, asset));
-        jetstream_find(js, bus_account(js->home->bus, account_index(asset->account)),
-                       asset->config->name)
-            ->is_unled = !catalog_is_led(catalog, asset);
+        StreamRef *ref = jetstream_find(
+            js, bus_account(js->home->bus, account_index(asset->account)), asset->config->name);
+        ref->is_unled = !catalog_is_led(catalog, asset);
+        ref->replication = asset_replication(asset);
     }
     if (!catalog_is_here(catalog, asset))
         return;

@@ -31,9 +31,12 @@ jetstream_sources += files(
   'health/diagnosis.c',
   'health/diagnosis_log.c',
   'health/diagnosis_text.c',
+  'health/group_facts.c',
+  'health/group_health.c',
   'health/health.c',
   'health/leader_advisory.c',
   'health/server_summary.c',
+  'health/settled_check.c',
   'meta/barrier.c',
   'meta/catalog_assign.c',
   'meta/catalog_cluster.c',
@@ -76,6 +79,7 @@ jetstream_sources += files(
   'route/stream_route.c',
 )
 jetstream_tests += files(
+  'health/group_health_test.c',
   'meta/census_test.c',
   'meta/disk_watch_test.c',
   'meta/founding_test.c',

@@ -170,16 +170,28 @@ static void on_end(RemoteAsk *ask) {
     survey_free(survey);
 }
 
-/* About the streams that server leads. */
-static void write_question(const Survey *survey, const RemoteServer *server, Buf *out,
-                           size_t *out_groups) {
-    Slice account = account_name(survey->call->account);
-    uint8_t kind = (uint8_t)survey->kind;
+static void write_question_head(Buf *out, uint8_t kind, Slice account) {
     uint16_t account_len = (uint16_t)account.len;
 
     buf_append_bytes(out, &kind, sizeof kind);
     buf_append_bytes(out, &account_len, sizeof account_len);
     buf_append(out, account);
+}
+
+void survey_ping(RemoteAsk *ask, Catalog *catalog, const RemoteServer *server) {
+    const Account *global = bus_account(catalog->js->home->bus, 0); /* every server has it */
+    Buf head = {0};
+
+    write_question_head(&head, SURVEY_STREAMS, account_name(global));
+    const Slice question = buf_slice(&head);
+    remote_ask_start(ask, catalog, &server, &question, 1);
+    buf_done(&head);
+}
+
+/* About the streams that server leads. */
+static void write_question(const Survey *survey, const RemoteServer *server, Buf *out,
+                           size_t *out_groups) {
+    write_question_head(out, (uint8_t)survey->kind, account_name(survey->call->account));
     *out_groups = 0;
     for (size_t i = 0; i < survey->item_count; i++) {
         if (survey->items[i].remote != server)

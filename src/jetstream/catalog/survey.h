@@ -39,3 +39,6 @@ void survey_start(Survey *survey);
 
 /* Answers the question of another server. */
 void survey_on_question(Catalog *catalog, Slice server, Slice question);
+
+/* Asks for no stream at all. A server of any release answers that, with an empty answer. */
+void survey_ping(RemoteAsk *ask, Catalog *catalog, const RemoteServer *server);

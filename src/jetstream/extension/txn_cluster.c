@@ -6,6 +6,7 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/extension/txn_step.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_decide.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "journal/raft/replica.h"
@@ -120,20 +121,60 @@ static uint32_t group_of(const ApiCall *call, Slice name) {
     return catalog_group_of(call->js->catalog, account_name(call->account), name);
 }
 
-/* All transactions take streams in the same order, so none waits for another in a circle. False:
+/* Zero: the stream is so new that only the catalog knows it. */
+static StreamReplication replication_of(const ApiCall *call, Slice name) {
+    const StreamRef *ref = jetstream_find(call->js, call->account, name);
+    return ref ? ref->replication : (StreamReplication){0};
+}
+
+/* A stream waits only for those of a higher rank, so the loss of a single replica holds no stream
+ * that has three. Older releases go by the group alone. */
+static uint64_t rank_of(const ApiCall *call, const TxnStream *stream) {
+    const uint64_t replicas = jetstream_has_level(call->js, RECOVERY_LEVEL)
+                                  ? replication_of(call, stream->name).replicas
+                                  : 0;
+    return replicas << 32 | stream->group;
+}
+
+/* All transactions take streams in the same order, so none waits for another in a circle. While a
+ * stream is scaled, two may disagree; the questions of their held streams then abort them. False:
  * the chain is full. */
-static bool add_stream(TxnChain *chain, Slice name, uint32_t group) {
-    size_t at = 0;
-    while (at < chain->count && chain->streams[at].group < group)
-        at++;
-    if (at < chain->count && chain->streams[at].group == group)
-        return true;
+static bool add_stream(const ApiCall *call, TxnChain *chain, Slice name, uint32_t group) {
+    for (size_t i = 0; i < chain->count; i++)
+        if (chain->streams[i].group == group)
+            return true;
     if (chain->count == TXN_STREAMS_MAX)
         return false;
-    for (size_t i = chain->count++; i > at; i--)
-        chain->streams[i] = chain->streams[i - 1];
-    chain->streams[at] = (TxnStream){.name = name, .group = group};
+    const TxnStream added = {
+        .name = name, .group = group, .rescue_epoch = replication_of(call, name).rescue_epoch};
+    size_t at = chain->count++;
+    for (; at > 0 && rank_of(call, &chain->streams[at - 1]) > rank_of(call, &added); at--)
+        chain->streams[at] = chain->streams[at - 1];
+    chain->streams[at] = added;
     return true;
+}
+
+/* Once for each stream with one replica, on each worker. */
+static void warn_of_mixed_replicas(const ApiCall *call, const TxnChain *chain) {
+    Slice replicated = {0};
+
+    for (size_t i = 0; i < chain->count; i++)
+        if (replication_of(call, chain->streams[i].name).replicas > 1)
+            replicated = chain->streams[i].name;
+    for (size_t i = 0; i < chain->count && replicated.len; i++) {
+        StreamRef *ref = jetstream_find(call->js, call->account, chain->streams[i].name);
+        if (!ref || ref->replication.replicas != 1 || ref->has_warned_of_mix)
+            continue;
+        ref->has_warned_of_mix = true;
+        LOG_WARNING("transaction mixes a stream with one replica and a replicated one",
+                    "account=%.*s stream=%.*s replicated_stream=%.*s: nothing is lost, but losing "
+                    "one server can leave such transactions stored in part%s. Give both streams "
+                    "the same number of replicas",
+                    SLICE_ARG(account_name(call->account)), SLICE_ARG(stream_ref_name(ref)),
+                    SLICE_ARG(replicated),
+                    jetstream_has_level(call->js, RECOVERY_LEVEL) ? ""
+                                                                  : ", and stop writes to both");
+    }
 }
 
 static void refuse_for_level(ApiCall *call) {
@@ -168,11 +209,13 @@ bool txn_cluster_begin(ApiCall *call, const TxnRequest *request, size_t *out_unk
             *out_unknown = i;
             return false;
         }
-        if (!add_stream(&step.chain, request->streams[i], group)) {
+        if (!add_stream(call, &step.chain, request->streams[i], group)) {
             txn_refuse_invalid(call, i, "too many streams");
             return true;
         }
     }
+    if (step.chain.count > 1)
+        warn_of_mixed_replicas(call, &step.chain);
     for (size_t i = 0; i < step.chain.count; i++)
         txn_step_write_operations(&operations, request, step.chain.streams[i].name);
     step.operations = buf_slice(&operations);
@@ -466,10 +509,21 @@ static void after_operations(ApiCall *call, TxnStep *step, const TxnResult *resu
     buf_done(&results);
 }
 
+/* The stream that is asked has lost entries since the transaction began, perhaps its commit: it was
+ * rescued or began empty, or its only store was restored. A serial is the time of its part. */
+static bool may_have_forgotten(const Stream *stream, const TxnChain *chain) {
+    if (!stream->is_replicated)
+        return chain->streams[chain->asker].serial < (uint64_t)stream->js->restored_ns;
+    return stream->assigned &&
+           stream->assigned->assignment.rescue_epoch != chain->streams[chain->at].rescue_epoch;
+}
+
 void txn_on_applied(Stream *stream, ApiCall *call, const Record *record, const TxnResult *result) {
     TxnStep step;
 
     read_step(call, &step);
+    const bool is_in_doubt = step.phase == PHASE_ASK && result->outcome == TXN_ABORTED &&
+                             may_have_forgotten(stream, &step.chain);
     step.time_ns = record->time_ns;
     step.chain.streams[step.chain.at].index = record->index;
     if (!call->js->api || (step.phase == PHASE_ASK && result->outcome == TXN_OPEN)) {
@@ -477,7 +531,7 @@ void txn_on_applied(Stream *stream, ApiCall *call, const Record *record, const T
     } else if (step.phase == PHASE_WRITE) {
         after_operations(call, &step, result);
     } else if (step.phase == PHASE_ASK) {
-        answer_asker(call, &step, result->outcome);
+        answer_asker(call, &step, is_in_doubt ? TXN_UNKNOWN : result->outcome);
     } else if (result->is_repeat) {
         pass_finished(stream, call, &step);
     } else {

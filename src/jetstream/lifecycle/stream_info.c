@@ -3,6 +3,7 @@
 #include "jetstream/blob/stream_blob.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "proto/json_members.h"
 
@@ -28,6 +29,7 @@ void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *option
         buf_append(out, options->alternates);
     }
     piece_sweep_info_write(out, stream);
+    txn_state_info_write(out, stream);
     json_add_time(out, "ts", clock_wall_ns());
     if (options->chunks)
         buf_printf(out, ",\"hw_chunks\":{\"messages\":%zu,\"bytes\":%llu}", stream->blob_uses.len,

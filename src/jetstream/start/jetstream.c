@@ -303,6 +303,7 @@ static void free_on_worker(Worker *worker) {
     }
     map_done(&js->directory);
     map64_done(&js->streams);
+    map64_done(&js->overdue_holds);
     map64_done(&js->servers);
     map64_done(&js->server_clusters);
     usage_table_free(js->held);

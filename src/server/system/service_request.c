@@ -5,7 +5,7 @@
 /* What a request may say, and the parameters of pages that it stands for. */
 typedef struct ServiceBody {
     bool auth, subscriptions, subscriptions_detail, streams, config, direct_consumer, details,
-        include_unused, js_enabled, js_enabled_only, js_server_only, js_meta_only, raft,
+        include_unused, js_enabled, js_enabled_only, js_server_only, js_meta_only, js_settled, raft,
         leader_only, stream_leader_only, exact_match;
     int64_t offset, limit, state;
     uint64_t cid;
@@ -32,6 +32,7 @@ static const JsonField body_fields[] = {
     BOOL_FIELD(js_enabled_only, "js-enabled-only"),
     BOOL_FIELD(js_server_only, "js-server-only"),
     BOOL_FIELD(js_meta_only, "js-meta-only"),
+    BOOL_FIELD(js_settled, "js-settled"),
     BOOL_FIELD(raft, "raft"),
     BOOL_FIELD(leader_only, "leader_only"),
     BOOL_FIELD(stream_leader_only, "stream_leader_only"),
@@ -102,6 +103,7 @@ static void write_query(Buf *query, const ServiceBody *body) {
     put_bool(query, "js-enabled-only", body->js_enabled_only);
     put_bool(query, "js-server-only", body->js_server_only);
     put_bool(query, "js-meta-only", body->js_meta_only);
+    put_bool(query, "js-settled", body->js_settled);
     put_bool(query, "leader-only", body->leader_only);
     put_bool(query, "stream-leader-only", body->stream_leader_only);
     put_text(query, "group", body->group);

@@ -4,7 +4,12 @@ import { href } from "../../lib/route";
 import { diagnosis, isDown, type Trouble } from "../../server/cluster";
 import { Badge, Prose } from "../../ui/parts";
 
-const LABELS = { offline: "offline", no_quorum: "no quorum", under_replicated: "under-replicated" };
+const LABELS = {
+  offline: "offline",
+  no_quorum: "no quorum",
+  held: "held",
+  under_replicated: "under-replicated",
+};
 
 function labelOf({ state, waits_for }: Trouble): string {
   return [LABELS[state], waits_for.map(({ name }) => name).join(", ")].filter(Boolean).join(": ");

@@ -4,9 +4,6 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/meta_members.h"
 
-/* A new stream has so long to elect its first leader. */
-#define FIRST_ELECTION_NS ((int64_t)3 * NS_PER_S)
-
 /* A member, also one that is gone: streams may wait for its store. */
 typedef struct Holder {
     Slice name, cluster;
@@ -88,7 +85,8 @@ static void inspect_servers(Inspection *all) {
         holder->fault = fault_of_member(catalog, member);
         if (catalog_is_online(catalog, member->server->number))
             holder->summary = server_summary_of(catalog, holder->name);
-        if (replicas && (holder->fault || !holder->summary.is_fresh || holder->summary.faults.len))
+        if (replicas && (holder->fault || !holder->summary.is_fresh || holder->summary.faults.len ||
+                         holder->summary.holds.len))
             all->has_suspect = true;
         if (!member_is_gone(member))
             list_server(diagnosis, holder, replicas);
@@ -203,8 +201,8 @@ static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
                               .created_ns = asset->created_ns,
                               .replicas = (unsigned)asset->config->num_replicas,
                               .awaited.at = awaited};
-    bool is_starting = asset->created_ns <= all->now_ns + FIRST_ELECTION_NS &&
-                       asset->created_ns > all->now_ns - FIRST_ELECTION_NS;
+    bool is_starting = asset->created_ns <= all->now_ns + QUORUM_LOST_NS &&
+                       asset->created_ns > all->now_ns - QUORUM_LOST_NS;
     size_t present = 0;
 
     for (size_t i = 0; i < assignment->count; i++) {
@@ -220,7 +218,10 @@ static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
         else
             add_awaited(&stream.awaited, (Awaited){holder->name, fault});
     }
-    if ((leader && stream.current >= stream.replicas) || (is_starting && assignment->epoch == 0))
+    if (leader && server_summary_hold(&leader->summary, asset->group))
+        stream.condition = CONDITION_HELD;
+    else if ((leader && stream.current >= stream.replicas) ||
+             (is_starting && assignment->epoch == 0))
         stream.condition = CONDITION_HEALTHY;
     else if (leader)
         stream.condition = CONDITION_UNDER_REPLICATED;
@@ -231,7 +232,7 @@ static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
     return stream;
 }
 
-static void list_stream(Inspection *all, const Asset *asset) {
+static StreamDiagnosis describe_stream(const Inspection *all, const Asset *asset) {
     Diagnosis *diagnosis = all->diagnosis;
     Awaited *awaited = arena_alloc(diagnosis->arena, ASSIGNED_MAX * sizeof *awaited);
     StreamDiagnosis stream = inspect_stream(all, asset, awaited);
@@ -241,7 +242,28 @@ static void list_stream(Inspection *all, const Asset *asset) {
     stream.account = arena_copy(diagnosis->arena, asset_account(asset));
     stream.name = arena_copy(diagnosis->arena, asset->config->name);
     sort_array(awaited, stream.awaited.count, by_server);
-    diagnosis->streams[diagnosis->stream_count++] = stream;
+    return stream;
+}
+
+static const StreamDiagnosis *describe_awaited_stream(const Inspection *all, const Asset *held) {
+    const GroupHold *hold = server_summary_hold(&leader_of(all, held)->summary, held->group);
+    const Asset *asset = map64_get(&all->catalog->by_group, hold->next);
+
+    if (!asset)
+        asset = map64_get(&all->catalog->by_group, hold->deciding);
+    if (!asset)
+        return NULL;
+    StreamDiagnosis *stream = arena_alloc(all->diagnosis->arena, sizeof *stream);
+    *stream = describe_stream(all, asset);
+    return stream;
+}
+
+static void list_stream(Inspection *all, const Asset *asset) {
+    StreamDiagnosis stream = describe_stream(all, asset);
+
+    if (stream.condition == CONDITION_HELD)
+        stream.awaited_stream = describe_awaited_stream(all, asset);
+    all->diagnosis->streams[all->diagnosis->stream_count++] = stream;
 }
 
 static int by_condition(const void *a, const void *b) {
@@ -273,6 +295,7 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
         if (stream.condition == CONDITION_HEALTHY)
             continue;
         diagnosis->under_replicated_led_here +=
+            stream.current < stream.replicas &&
             slice_equal(stream.leader, all->catalog->js->options->server_name);
         if (diagnosis->counts[stream.condition]++ < query->streams_max)
             vec_push(&found[stream.condition], asset);

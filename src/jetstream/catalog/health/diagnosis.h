@@ -2,17 +2,21 @@
  * computes it from its catalog and the summaries of the servers, without a leader. The log,
  * /healthz, /clusterz, /metrics and the console all show this one view.
  *
- * Whether a server passes its health check is another question: health.h.
+ * It explains faults. That it finds none does not make a group settled: group_health.h.
  *
  * Taken on the catalog's worker; any thread may read and free it afterwards. */
 #pragma once
 
 #include "jetstream/catalog/health/server_summary.h"
 
+/* A shorter time without a leader is an election, and no loss of quorum. */
+#define QUORUM_LOST_NS ((int64_t)3 * NS_PER_S)
+
 /* The worst first. */
 typedef enum StreamCondition {
-    CONDITION_OFFLINE,          /* no server can serve it */
-    CONDITION_NO_QUORUM,        /* it has no leader, and refuses writes */
+    CONDITION_OFFLINE,   /* no server can serve it */
+    CONDITION_NO_QUORUM, /* it has no leader, and refuses writes */
+    CONDITION_HELD,      /* it takes no writes until it learns the outcome of a transaction */
     CONDITION_UNDER_REPLICATED, /* fewer replicas are current than its config asks for */
     CONDITION_HEALTHY,
 } StreamCondition;
@@ -35,6 +39,8 @@ typedef struct StreamDiagnosis {
     StreamCondition condition;
     unsigned replicas, current; /* in its config; of those, without a fault */
     AwaitedList awaited;
+    /* Of a held stream: the one that it waits for. NULL: that one is deleted. */
+    const struct StreamDiagnosis *awaited_stream;
 } StreamDiagnosis;
 
 typedef struct ServerDiagnosis {

@@ -28,6 +28,7 @@ static const struct {
 } conditions[CONDITION_HEALTHY] = {
     [CONDITION_OFFLINE] = {"offline", "is offline", "are offline"},
     [CONDITION_NO_QUORUM] = {"no_quorum", "has NO quorum, stalled", "have NO quorum, stalled"},
+    [CONDITION_HELD] = {"held", "takes no writes", "take no writes"},
     [CONDITION_UNDER_REPLICATED] = {"under_replicated", "is under-replicated",
                                     "are under-replicated"},
 };
@@ -140,7 +141,8 @@ static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice se
     buf_done(&body);
 }
 
-static void write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
+static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
+                                 const StreamDiagnosis *stream) {
     Slice replaced = first_with(stream->awaited, FAULT_OTHER_STORE);
 
     write_repairs(out, stream->awaited);
@@ -160,6 +162,30 @@ static void write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagn
                             "then go on from the replicas that are left.");
 }
 
+/* awaited: the stream that a held one waits for. */
+static void write_hold_remedy(Buf *out, const Diagnosis *diagnosis,
+                              const StreamDiagnosis *awaited) {
+    buf_printf(out, " Writes resume when '%.*s' answers.", SLICE_ARG(awaited->name));
+    if (awaited->condition == CONDITION_HELD) {
+        buf_append_lit(out, " That stream is held too: follow its remedy.");
+    } else if (awaited->leader.len) {
+        write_repairs(out, awaited->awaited);
+        buf_printf(out, " Check the routes to its leader %.*s.", SLICE_ARG(awaited->leader));
+    } else {
+        write_replica_remedy(out, diagnosis, awaited);
+        buf_printf(out,
+                   " If you give up or delete '%.*s', the held part of the transaction is dropped.",
+                   SLICE_ARG(awaited->name));
+    }
+}
+
+static void write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
+    if (stream->condition != CONDITION_HELD)
+        write_replica_remedy(out, diagnosis, stream);
+    else if (stream->awaited_stream)
+        write_hold_remedy(out, diagnosis, stream->awaited_stream);
+}
+
 void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
     Buf text = {0};
 
@@ -169,8 +195,21 @@ void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDi
     buf_done(&text);
 }
 
+static void write_hold_cause(Buf *out, const StreamDiagnosis *awaited) {
+    buf_append_lit(out, "a transaction holds it and waits for ");
+    if (!awaited) {
+        buf_append_lit(out, "a stream that was deleted");
+        return;
+    }
+    buf_printf(out, "stream '%.*s'%s", SLICE_ARG(awaited->name),
+               awaited->awaited.count ? "; " : "");
+    write_faults(out, awaited->awaited);
+}
+
 void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream) {
-    if (stream->awaited.count)
+    if (stream->condition == CONDITION_HELD)
+        write_hold_cause(out, stream->awaited_stream);
+    else if (stream->awaited.count)
         write_faults(out, stream->awaited);
     else if (stream->current < stream->replicas)
         buf_printf(out, "only %u of %u replicas have a server", stream->current, stream->replicas);
@@ -214,6 +253,8 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
                diagnosis->server_count - count_with(list, FAULT_OFFLINE), diagnosis->server_count,
                diagnosis->counts[CONDITION_OFFLINE], diagnosis->counts[CONDITION_NO_QUORUM],
                diagnosis->counts[CONDITION_UNDER_REPLICATED]);
+    if (diagnosis->counts[CONDITION_HELD])
+        buf_printf(out, " Held by a transaction: %zu.", diagnosis->counts[CONDITION_HELD]);
     if (diagnosis->meta == META_HAS_LEADER) {
         write_repairs(out, list);
         write_server_removal(out, list);
@@ -307,11 +348,15 @@ static void append_line(void *cookie, Slice line) {
     buf_printf(out, "%s" DIAGNOSIS_LINE_SUBJECT " %.*s", out->len ? " " : "", SLICE_ARG(line));
 }
 
+void diagnosis_write_lines(Buf *out, const Diagnosis *diagnosis) {
+    diagnosis_each_line(diagnosis, append_line, out);
+}
+
 void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream) {
     Diagnosis *diagnosis =
         diagnosis_new(catalog, (DiagnosisQuery){account, stream, DIAGNOSIS_NAMED_STREAMS});
 
     if (diagnosis)
-        diagnosis_each_line(diagnosis, append_line, out);
+        diagnosis_write_lines(out, diagnosis);
     diagnosis_free(diagnosis);
 }

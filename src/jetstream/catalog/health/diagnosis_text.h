@@ -25,5 +25,7 @@ void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDi
 #define DIAGNOSIS_LINE_SUBJECT "JetStream cluster"
 void diagnosis_each_line(const Diagnosis *diagnosis, void (*each)(void *cookie, Slice line),
                          void *cookie);
-/* Those lines as one text, for /healthz. On the catalog's worker. */
+/* Those lines as one text. */
+void diagnosis_write_lines(Buf *out, const Diagnosis *diagnosis);
+/* The same of a new diagnosis, for /healthz. On the catalog's worker. */
 void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream);

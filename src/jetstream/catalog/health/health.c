@@ -1,101 +1,152 @@
 #include "jetstream/catalog/health/health.h"
 
-#include "jetstream/catalog/meta/meta_view.h"
+#include <string.h>
+
+#include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/health/group_facts.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/start_wait.h"
 
-typedef struct AssignedReplica {
+/* A meta leader below OPERATIONS_LEVEL lets no more servers vote. */
+enum { FORMER_VOTERS_MAX = 5 };
+
+enum {
+    /* What this server's own replica lacks. No probe tolerates it. */
+    OF_OWN_REPLICA = REASON_NO_ACCOUNT | REASON_NOT_CREATED | REASON_DAMAGED | REASON_NO_LEADER |
+                     REASON_BEHIND | REASON_NO_VOTE,
+    /* Other servers, or other replicas, are not as they should be. */
+    OF_OTHERS = REASON_OFFLINE | REASON_REPLICA_COUNT | REASON_OTHER_VOTERS,
+    OF_OPEN_CHANGE = REASON_CHANGE | REASON_RESCUE,
+};
+
+/* A stream with a replica on this server, which its home has yet to judge. */
+typedef struct LocalStream {
     uint32_t group;
+    GroupReasons tolerated;
     uint64_t replica;
-    UnhealthyStream if_missing;
-    bool is_scaling; /* to several replicas, whose servers may not know of them yet */
-} AssignedReplica;
+    GroupFacts facts;
+    UnhealthyStream name;
+} LocalStream;
 
-/* ---- repairs ---- */
+/* ---- the meta group ---- */
 
-static bool is_former_store(const Catalog *catalog, const Member *member) {
-    return member && member_is_gone(member) &&
-           slice_equal(member_name(member), catalog->js->options->server_name);
+static GroupReasons tolerated_in_meta(const Catalog *catalog, const ReplicaStatus *status,
+                                      HealthScope scope) {
+    GroupReasons tolerated = scope == HEALTH_SETTLED ? 0 : OF_OTHERS | OF_OPEN_CHANGE;
+    size_t voters = 0;
+
+    for (size_t i = 0; i < status->peer_count; i++)
+        voters += !status->peers[i].is_learner;
+    if (voters >= FORMER_VOTERS_MAX && !jetstream_has_level(catalog->js, OPERATIONS_LEVEL))
+        tolerated |= REASON_NO_VOTE | REASON_OTHER_VOTERS;
+    return tolerated;
 }
 
-typedef struct Membership {
-    bool is_replacement; /* another store had this server's name */
-    int64_t servers;     /* of its cluster that may have replicas */
-} Membership;
+static GroupReasons judge_meta(const Catalog *catalog, HealthScope scope) {
+    AssignedReplica room[META_SEATS_MAX];
+    ReplicaStatus status;
 
-static Membership membership_of(const Catalog *catalog) {
-    Membership membership = {0};
+    if (!catalog->members)
+        return catalog_is_founding(catalog) ? REASON_NO_LEADER : GROUP_SETTLED;
+    if (!journal_replica_status(&catalog->group, &status))
+        return REASON_NO_LEADER;
+    status.keeps_up &= !start_wait_holds_streams(catalog);
+    const GroupFacts facts = group_facts_of_meta(catalog, &status, room);
+    return group_health(&facts) & ~tolerated_in_meta(catalog, &status, scope);
+}
+
+/* The caller frees it; NULL: none. */
+static char *find_meta_trouble(const Catalog *catalog, HealthScope scope) {
+    const GroupReasons reasons = judge_meta(catalog, scope);
+    Buf text = {0}, join = {0};
+
+    if (catalog_write_join_trouble(catalog, &join)) {
+        if (reasons & REASON_NO_LEADER)
+            buf_printf(&text, "%s. ", group_health_meta_text(REASON_NO_LEADER));
+        buf_append(&text, buf_slice(&join));
+    } else if (catalog_takeover_wait(catalog).len) {
+        buf_printf(&text, "JetStream is %.*s", SLICE_ARG(catalog_takeover_wait(catalog)));
+    } else if (catalog->seat.is_removed) {
+        buf_append_lit(&text, "JetStream is disabled: this server was removed from the cluster");
+    } else if (reasons) {
+        buf_printf(&text, "%s", group_health_meta_text(reasons));
+    }
+    char *trouble = text.len ? slice_to_text(buf_slice(&text)) : NULL;
+    buf_done(&text);
+    buf_done(&join);
+    return trouble;
+}
+
+/* ---- what plain /healthz tolerates in a stream ---- */
+
+/* False: no replica is left that waiting could protect. Or the change waits for a server to return,
+ * and it is not this server's lost store that caused it. */
+static bool can_progress(const Catalog *catalog, const Assignment *assignment) {
+    size_t survivors = 0, absent = 0, former = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const uint32_t server = replica_server(assignment->replicas[i]);
+        const Member *member = members_find(catalog->members, server);
+        former += member && member_is_former_store(catalog, member);
+        if (!member || member_is_gone(member))
+            continue;
+        survivors++;
+        absent += members_is_long_gone(catalog->members, server, catalog->js->home->now_ns);
+    }
+    return survivors && (!absent || former);
+}
+
+static bool is_worth_waiting_for(const Catalog *catalog, const Asset *asset) {
+    return link_is_listed(&asset->unsettled) && asset->config->num_replicas > 1 &&
+           can_progress(catalog, &asset->assignment) &&
+           (catalog_is_here(catalog, asset) ||
+            !jetstream_is_far(catalog->js, assignment_cluster_server(&asset->assignment)));
+}
+
+/* The cluster has enough servers, so the missing replica may be one that this server's former store
+ * had, and for which the new one lacks the tags or the room. */
+static bool may_owe_replica(const Catalog *catalog, const Asset *asset) {
+    int64_t former = 0, servers = 0;
     const Member *member;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
-        membership.is_replacement |= is_former_store(catalog, member);
-        membership.servers +=
+        former += member_is_former_store(catalog, member);
+        servers +=
             member_is_staying(member) && !jetstream_is_far(catalog->js, member->server->number);
     }
-    return membership;
+    return former && servers - (asset->assignment.evacuated != 0) >= asset->config->num_replicas;
 }
 
-/* The repair cannot end before a server returns, and it is not this server that caused it. Or no
- * replica is left that waiting could protect. */
-static bool is_stalled_elsewhere(const Catalog *catalog, const Assignment *assignment) {
-    bool has_survivor = false, is_stalled = false, is_own = false;
+static GroupReasons tolerated_in_stream(const Catalog *catalog, const Asset *asset) {
+    GroupReasons awaited = OF_OWN_REPLICA;
 
-    for (size_t i = 0; i < assignment->count; i++) {
-        uint32_t server = replica_server(assignment->replicas[i]);
-        const Member *member = members_find(catalog->members, server);
-        is_own |= is_former_store(catalog, member);
-        if (!member || member_is_gone(member))
-            continue;
-        has_survivor = true;
-        is_stalled |= members_is_long_gone(catalog->members, server, catalog->js->home->now_ns);
-    }
-    return !has_survivor || (is_stalled && !is_own);
-}
-
-static bool has_abandoned_replica(const Assignment *assignment) {
-    for (size_t i = 0; i < assignment->count; i++)
-        if (assignment->marks[i] & MARK_ABANDONED)
-            return true;
-    return false;
-}
-
-/* NULL: this server need not wait for the stream. */
-static const char *awaited_repair(const Catalog *catalog, Membership membership,
-                                  const Asset *asset) {
-    const Assignment *assignment = &asset->assignment;
-
-    if (asset->config->num_replicas < 2 || is_stalled_elsewhere(catalog, assignment))
-        return NULL;
-    if (jetstream_is_far(catalog->js, assignment_cluster_server(assignment)) &&
-        !catalog_is_here(catalog, asset))
-        return NULL;
-    if (has_abandoned_replica(assignment) && catalog_is_here(catalog, asset))
-        return "a replica that was given up still has its vote";
-    if (catalog->has_seen_repairs_end) /* the meta leader may be about to choose this server */
-        return !catalog_is_here(catalog, asset) && repair_is_coming(catalog, asset)
-                   ? "a replica is being placed"
-                   : NULL;
-    /* A move or a scaling keeps its kind when it also has to replace a lost replica. */
-    if (assignment->change == CHANGE_REPLACE || repair_is_coming(catalog, asset) ||
-        asset->has_lost_own_replica ||
-        (assignment->change != CHANGE_NONE && membership.is_replacement))
-        return "a replica is being replaced";
-    if (membership.is_replacement && repair_is_due(catalog, asset) &&
-        membership.servers - (assignment->evacuated != 0) >= asset->config->num_replicas)
-        return "it lacks a replica, and no server that is online has the tags and the room for it";
-    return NULL;
+    if (!is_worth_waiting_for(catalog, asset))
+        return ~awaited;
+    if (catalog_is_here(catalog, asset)) /* the stream would not survive the loss of this server */
+        awaited |= REASON_REMOVED_VOTER | REASON_ONLY_VOTER;
+    else if (repair_is_coming(catalog, asset)) /* the meta leader may choose this server */
+        awaited |= REASON_REPLICA_COUNT;
+    if (catalog->has_seen_repairs_end)
+        return ~awaited;
+    if (repair_is_coming(catalog, asset) || may_owe_replica(catalog, asset))
+        awaited |= REASON_REPLICA_COUNT;
+    return ~(awaited | OF_OPEN_CHANGE);
 }
 
 void health_tick(Catalog *catalog) {
-    MetaView meta;
+    AssignedReplica room[ASSIGNED_MAX];
 
     if (catalog->has_seen_repairs_end)
         return;
-    meta_view_take(catalog, &meta);
-    if (meta_view_trouble(&meta))
+    char *trouble = find_meta_trouble(catalog, HEALTH_SERVER);
+    if (trouble) {
+        mem_free(trouble);
         return;
-    const Membership membership = membership_of(catalog);
+    }
     LIST_FOR_EACH(link, &catalog->unsettled) {
-        if (awaited_repair(catalog, membership, CONTAINER_OF(link, Asset, unsettled)))
+        const Asset *asset = CONTAINER_OF(link, Asset, unsettled);
+        const GroupFacts facts = group_facts_of_stream(catalog, asset, room);
+        if (group_health(&facts) & ~(tolerated_in_stream(catalog, asset) | OF_OWN_REPLICA))
             return;
     }
     catalog->has_seen_repairs_end = true;
@@ -103,89 +154,91 @@ void health_tick(Catalog *catalog) {
 
 /* ---- on the catalog's worker ---- */
 
-static void report(Health *health, UnhealthyStream stream) {
+static void report(Health *health, UnhealthyStream stream, GroupReasons reasons) {
+    if (reasons == GROUP_SETTLED)
+        return;
+    stream.why = group_health_stream_text(reasons);
     if (health->stream_count < HEALTH_STREAMS_MAX)
         health->streams[health->stream_count] = stream;
     health->stream_count++;
 }
 
-static UnhealthyStream describe(const Health *health, const Asset *asset, const char *why) {
-    Slice key = arena_copy(health->names, asset_key(asset));
-    return (UnhealthyStream){slice_first(key, asset->account_len),
-                             slice_from_at(key, asset->account_len + 1), why};
+static UnhealthyStream name_of(const Health *health, const Asset *asset) {
+    Slice key = arena_copy(health->arena, asset_key(asset));
+    return (UnhealthyStream){.account = slice_first(key, asset->account_len),
+                             .stream = slice_from_at(key, asset->account_len + 1)};
 }
 
-static void check_asset(Health *health, const Catalog *catalog, Membership membership,
-                        const Asset *asset) {
-    static const char no_account[] = "its account is unknown on this server, or has no JetStream; "
-                                     "add the account, or purge it if it is gone for good";
-    uint64_t own = catalog_own_replica(catalog, asset);
-    const char *repair =
-        link_is_listed(&asset->unsettled) ? awaited_repair(catalog, membership, asset) : NULL;
+static void check_asset(Health *health, const Catalog *catalog, const Asset *asset) {
+    AssignedReplica room[ASSIGNED_MAX];
+    GroupFacts facts = group_facts_of_stream(catalog, asset, room);
+    const GroupReasons tolerated =
+        health->scope == HEALTH_SETTLED ? 0 : tolerated_in_stream(catalog, asset);
 
-    if (repair) {
-        report(health, describe(health, asset, own && !asset->account ? no_account : repair));
-    } else if (own) {
-        const char *why = asset->account ? "replica is not created yet" : no_account;
-        bool is_scaling = asset->assignment.change == CHANGE_SCALE &&
-                          asset->config->num_replicas > 1 &&
-                          !is_stalled_elsewhere(catalog, &asset->assignment);
-        vec_push(&health->assigned,
-                 ((AssignedReplica){asset->group, own, describe(health, asset, why), is_scaling}));
+    if (facts.own == OWN_NONE) {
+        const GroupReasons reasons = group_health(&facts) & ~tolerated;
+        if (reasons)
+            report(health, name_of(health, asset), reasons);
+        return;
     }
+    const size_t bytes = facts.assigned_count * sizeof *room;
+    facts.assigned = memcpy(arena_alloc(health->arena, bytes), room, bytes);
+    vec_push(&health->local,
+             ((LocalStream){asset->group, tolerated, catalog_own_replica(catalog, asset), facts,
+                            name_of(health, asset)}));
 }
 
-static void check_catalog(Health *health, const Catalog *catalog) {
-    MetaView meta;
+static bool is_asked_for(const Health *health, const Asset *asset) {
+    return (!health->account.len || slice_equal(health->account, asset_account(asset))) &&
+           (!health->stream.len || slice_equal(health->stream, asset->config->name));
+}
+
+static void check_catalog(Health *health, Catalog *catalog) {
     uint64_t group;
     void *asset;
 
-    meta_view_take(catalog, &meta);
-    const char *trouble = meta_view_trouble(&meta);
-    health->meta_trouble = trouble ? slice_to_text(slice_of_text(trouble)) : NULL;
-    if (health->is_meta_only || !catalog->members)
+    health->meta_trouble = find_meta_trouble(catalog, health->scope);
+    if (health->scope == HEALTH_META || !catalog->members)
         return;
-    const Membership membership = membership_of(catalog);
-    health->names = arena_new();
-    if (health->stream.len) {
+    health_tick(catalog); /* a change that begins after a probe has passed is not awaited */
+    health->arena = arena_new();
+    if (health->account.len && health->stream.len) {
         asset = catalog_find(catalog, health->account, health->stream);
         if (asset)
-            check_asset(health, catalog, membership, asset);
+            check_asset(health, catalog, asset);
         return;
     }
     for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &asset);)
-        if (health->account.len == 0 || slice_equal(asset_account(asset), health->account))
-            check_asset(health, catalog, membership, asset);
+        if (is_asked_for(health, asset))
+            check_asset(health, catalog, asset);
 }
 
 /* ---- on each worker ---- */
 
-static void check_replica(Health *health, const JetStream *js, const AssignedReplica *assigned) {
-    const Stream *stream = map64_get(&js->streams, assigned->group);
-    UnhealthyStream found = assigned->if_missing;
-    GroupView view;
+static void check_replica(Health *health, const JetStream *js, const LocalStream *local) {
+    const Stream *stream = map64_get(&js->streams, local->group);
+    GroupFacts facts = local->facts;
+    ReplicaStatus status;
 
-    if (stream && group_view_take(js, &stream->group, &view) &&
-        view.status.replica == assigned->replica) {
-        found.why = group_view_trouble(&view);
-        if (!found.why && assigned->is_scaling && view.voters < 2)
-            found.why = "this is the only replica until the stream has been scaled up";
+    if (stream && journal_replica_status(&stream->group, &status) &&
+        status.replica == local->replica) {
+        facts.own = OWN_CREATED;
+        facts.status = &status;
     }
-    if (found.why)
-        report(health, found);
+    report(health, local->name, group_health(&facts) & ~local->tolerated);
 }
 
 void health_visit(Health *health, const JetStream *js) {
     if (js->catalog)
         check_catalog(health, js->catalog);
-    for (size_t i = 0; i < health->assigned.len; i++)
-        if (jetstream_home_of(js->home, health->assigned.at[i].group) == js->home)
-            check_replica(health, js, &health->assigned.at[i]);
+    for (size_t i = 0; i < health->local.len; i++)
+        if (jetstream_home_of(js->home, health->local.at[i].group) == js->home)
+            check_replica(health, js, &health->local.at[i]);
 }
 
 void health_done(Health *health) {
     mem_free(health->meta_trouble);
-    if (health->names)
-        arena_free(health->names);
-    vec_done(&health->assigned);
+    if (health->arena)
+        arena_free(health->arena);
+    vec_done(&health->local);
 }

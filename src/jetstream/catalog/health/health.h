@@ -1,11 +1,14 @@
-/* Health: whether the cluster can count on this server, so that an operator may take the next one
- * away. The answer follows from what the catalog assigns, not from the streams that are open:
+/* Health: group_health.h for the groups that the catalog assigns, as this server sees them.
  *
- * 1. The server follows the meta leader (meta_view_trouble).
+ * Plain /healthz asks whether the cluster can count on this server:
+ *
+ * 1. The server follows the meta leader.
  * 2. Each replica that is assigned to it exists, has a leader, has caught up and votes.
- * 3. After it has started or lost a replica, the repairs that follow have ended, on whichever
- *    server the new replicas are. Other servers stay healthy meanwhile, so that a load balancer
- *    does not drop them all. */
+ * 3. After it has started or lost a replica, every change of replicas that can progress has ended,
+ *    on whichever server the new replicas are. Other servers stay healthy meanwhile, so that a load
+ *    balancer does not drop them all.
+ *
+ * It passes beside an offline server. Whether a server may be taken away: settled_check.h. */
 #pragma once
 
 #include "base/vec.h"
@@ -13,6 +16,12 @@
 
 /* Further streams are counted and not named. */
 enum { HEALTH_STREAMS_MAX = 16 };
+
+typedef enum HealthScope {
+    HEALTH_SERVER,  /* the three rules above */
+    HEALTH_META,    /* only the first */
+    HEALTH_SETTLED, /* no reason is tolerated */
+} HealthScope;
 
 typedef struct UnhealthyStream {
     Slice account, stream;
@@ -22,14 +31,14 @@ typedef struct UnhealthyStream {
 /* Zero it, set the question, and call health_visit on each worker, beginning with the first. */
 typedef struct Health {
     Slice account, stream; /* borrowed; empty: all */
-    bool is_meta_only;
+    HealthScope scope;
 
     char *meta_trouble; /* owned; NULL: none */
     size_t stream_count;
     UnhealthyStream streams[HEALTH_STREAMS_MAX];
 
-    Arena *names; /* private, like the rest */
-    VEC(struct AssignedReplica) assigned;
+    Arena *arena; /* private, like the rest */
+    VEC(struct LocalStream) local;
 } Health;
 
 /* Takes time in proportion to the streams of the cluster, unless it is asked for one. */
@@ -40,5 +49,5 @@ static inline bool health_is_good(const Health *health) {
     return !health->meta_trouble && health->stream_count == 0;
 }
 
-/* For the reconciler: notices the end of the repairs in rule 3. */
+/* For the reconciler: notices the end of the changes in rule 3. */
 void health_tick(Catalog *catalog);

@@ -7,13 +7,12 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/health/diagnosis.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "proto/json_members.h"
 
 /* Between two looks for streams without a leader, and so between two advisories of one. */
 #define QUORUM_LOOK_NS ((uint64_t)10 * NS_PER_S)
-/* A shorter time without a leader is an election. */
-#define QUORUM_LOST_NS ((int64_t)3 * NS_PER_S)
 
 enum { CONSUMERS_PER_STEP = 128 };
 

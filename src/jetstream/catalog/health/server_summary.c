@@ -3,21 +3,26 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "base/sort.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/health/group_health.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
 
 /* If a server lists so many replicas, the rest of them count as catching up. */
 enum { FAULTS_MAX = 8192 };
+/* Further held streams of one server are not shown. */
+enum { HOLDS_MAX = 1024 };
 /* Servers come and go under new names. Beyond so many, the silent ones are forgotten. */
 enum { SUMMARIES_MAX = 2 * META_SEATS_MAX };
 
 enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
 
-/* CATALOG_SUMMARY, little-endian. The parts follow; a later release may append more. */
+/* CATALOG_SUMMARY, little-endian. The parts follow, and then a u32 length and so many bytes of
+ * GroupHold, sorted by group. Release 0.2.0 ends before these; a later one may append more. */
 typedef struct __attribute__((packed)) SummaryHead {
     uint64_t file_bytes, memory_bytes;
     uint32_t lengths[PARTS];
@@ -39,6 +44,7 @@ typedef struct Received {
 typedef struct Sweep {
     Mail mail; /* first */
     VEC(GroupFault) faults;
+    VEC(GroupHold) holds;
 } Sweep;
 
 static ServerIdentity own_identity;
@@ -47,8 +53,9 @@ void server_summary_set_identity(ServerIdentity identity) {
     own_identity = identity;
 }
 
+/* Of GroupFault and GroupHold, which both begin with the group. */
 static int by_group(const void *a, const void *b) {
-    uint32_t x = ((const GroupFault *)a)->group, y = ((const GroupFault *)b)->group;
+    uint32_t x = bytes_get_u32(a), y = bytes_get_u32(b);
     return (x > y) - (x < y);
 }
 
@@ -71,6 +78,17 @@ static bool forget_one_silent(Catalog *catalog) {
     return false;
 }
 
+void server_summary_forget(Catalog *catalog, Slice server) {
+    mem_free(map_remove(&catalog->summaries, server));
+}
+
+/* rest: what follows the parts. */
+static Slice holds_in(Slice rest) {
+    if (rest.len < sizeof(uint32_t) || bytes_get_u32(rest.ptr) > rest.len - sizeof(uint32_t))
+        return (Slice){0};
+    return slice_from(rest.ptr + sizeof(uint32_t), bytes_get_u32(rest.ptr));
+}
+
 void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
     SummaryHead head;
     Slice parts[PARTS];
@@ -81,15 +99,16 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
     memcpy(&head, body.ptr, sizeof head);
     for (size_t i = 0; i < PARTS; i++)
         length += head.lengths[i];
-    if (length > body.len - sizeof head)
+    body = slice_from_at(body, sizeof head);
+    if (length > body.len)
         return;
-    mem_free(map_remove(&catalog->summaries, server));
+    server_summary_forget(catalog, server);
     if (catalog->summaries.len >= SUMMARIES_MAX && !forget_one_silent(catalog))
         return;
 
-    Received *received = mem_alloc(sizeof *received + server.len + length);
+    Received *received = mem_alloc(sizeof *received + server.len + body.len);
     memcpy(received->bytes, server.ptr, server.len);
-    memcpy(received->bytes + server.len, body.ptr + sizeof head, length);
+    (void)bytes_put(received->bytes + server.len, body);
     for (size_t i = 0, at = server.len; i < PARTS; at += head.lengths[i++])
         parts[i] = slice_from(received->bytes + at, head.lengths[i]);
     received->at_ns = catalog->js->home->now_ns;
@@ -98,6 +117,7 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
         .file_bytes = head.file_bytes,
         .memory_bytes = head.memory_bytes,
         .faults = parts[PART_FAULTS],
+        .holds = holds_in(slice_from(received->bytes + server.len + length, body.len - length)),
         .is_fresh = true};
     map_put(&catalog->summaries, slice_from(received->bytes, server.len), received);
 }
@@ -123,9 +143,14 @@ Fault server_summary_fault(const ServerSummary *summary, uint32_t group) {
     return found || count >= FAULTS_MAX ? FAULT_CATCHING_UP : FAULT_NONE;
 }
 
+const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t group) {
+    const size_t count = summary->holds.len / sizeof(GroupHold);
+    return count ? bsearch(&group, summary->holds.ptr, count, sizeof(GroupHold), by_group) : NULL;
+}
+
 /* ---- sending ---- */
 
-static void send_summary(Catalog *catalog, Slice faults) {
+static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
     const JetStream *js = catalog->js;
     Buf body = {0};
     SummaryHead head = {0};
@@ -141,6 +166,8 @@ static void send_summary(Catalog *catalog, Slice faults) {
     buf_append_bytes(&body, &head, sizeof head);
     for (size_t i = 0; i < PARTS; i++)
         buf_append(&body, parts[i]);
+    buf_append_bytes(&body, &(uint32_t){(uint32_t)holds.len}, sizeof(uint32_t));
+    buf_append(&body, holds);
     js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_SUMMARY, buf_slice(&body));
     server_summary_on_message(catalog, js->options->server_name, buf_slice(&body));
     buf_done(&body);
@@ -165,17 +192,32 @@ static void add_missing_accounts(Sweep *sweep, const Catalog *catalog) {
 }
 
 static void check_replica(JournalGroup *group, void *cookie) {
-    GroupView view;
+    ReplicaStatus status;
 
-    if (group->id == 0)
+    if (group->id == 0 || !journal_replica_status(group, &status))
         return;
-    const Stream *stream = CONTAINER_OF(group, Stream, group);
-    if (journal_is_damaged(group))
+    const GroupReasons reasons = group_health_of_replica(&status);
+    if (reasons & REASON_DAMAGED)
         add_fault(cookie, group->id, FAULT_CORRUPT);
-    else if (!journal_leader(group))
+    else if (reasons & REASON_NO_LEADER)
         add_fault(cookie, group->id, FAULT_NO_LEADER);
-    else if (group_view_take(stream->js, group, &view) && group_view_trouble(&view))
+    else if (reasons)
         add_fault(cookie, group->id, FAULT_CATCHING_UP);
+}
+
+static void add_holds(Sweep *sweep, const JetStream *js) {
+    TxnChain chain;
+    uint64_t group;
+    void *stream;
+
+    for (size_t at = 0;
+         sweep->holds.len < HOLDS_MAX && map64_next(&js->overdue_holds, &at, &group, &stream);) {
+        const bool is_held = txn_state_held_chain(stream, &chain);
+        ASSERT(is_held);
+        vec_push(&sweep->holds,
+                 ((GroupHold){(uint32_t)group, (uint32_t)chain.streams[chain.at + 1].group,
+                              (uint32_t)chain.streams[chain.count - 1].group}));
+    }
 }
 
 static void on_sweep(Worker *here, Mail *mail) {
@@ -183,6 +225,7 @@ static void on_sweep(Worker *here, Mail *mail) {
     Catalog *catalog = here->jetstream->catalog;
 
     journal_each_awake(here->journal, check_replica, sweep);
+    add_holds(sweep, here->jetstream);
     if (here->index > 0) {
         worker_post(here, here->all[here->index - 1], mail);
         return;
@@ -190,9 +233,12 @@ static void on_sweep(Worker *here, Mail *mail) {
     if (catalog->cluster) {
         add_missing_accounts(sweep, catalog);
         sort_vec(&sweep->faults, by_group);
-        send_summary(catalog, slice_from(sweep->faults.at, sweep->faults.len * sizeof(GroupFault)));
+        sort_vec(&sweep->holds, by_group);
+        send_summary(catalog, slice_from(sweep->faults.at, sweep->faults.len * sizeof(GroupFault)),
+                     slice_from(sweep->holds.at, sweep->holds.len * sizeof(GroupHold)));
     }
     vec_done(&sweep->faults);
+    vec_done(&sweep->holds);
     mem_free(sweep);
 }
 

@@ -18,6 +18,11 @@ typedef enum Fault {
     FAULT_KINDS
 } Fault;
 
+/* A stream that a transaction holds, the next stream in its chain, and the last. On the wire. */
+typedef struct __attribute__((packed)) GroupHold {
+    uint32_t group, next, deciding;
+} GroupHold;
+
 typedef struct ServerIdentity {
     Slice release, build;
     Slice monitor_url; /* with the address that it listens on; empty: no monitoring port */
@@ -28,6 +33,7 @@ typedef struct ServerSummary {
     ServerIdentity identity;
     uint64_t file_bytes, memory_bytes; /* of its messages */
     Slice faults;  /* for server_summary_fault; empty: its replicas are current */
+    Slice holds;   /* for server_summary_hold */
     bool is_fresh; /* else all is zero */
 } ServerSummary;
 
@@ -37,8 +43,12 @@ void server_summary_set_identity(ServerIdentity identity);
 /* Each second: asks the workers about their replicas that are not idle, then tells all servers. */
 void server_summary_share(Catalog *catalog);
 void server_summary_on_message(Catalog *catalog, Slice server, Slice body);
+/* The link to that server is down, so it may come back in another state. */
+void server_summary_forget(Catalog *catalog, Slice server);
 void server_summaries_done(Catalog *catalog);
 
 /* Also of this server. Zero if it has sent none in the last seconds. */
 ServerSummary server_summary_of(const Catalog *catalog, Slice server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);
+/* NULL: that server does not lead the stream, or no overdue transaction holds it. */
+const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t group);

@@ -7,6 +7,7 @@
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/leader_advisory.h"
 #include "jetstream/catalog/health/server_summary.h"
+#include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
@@ -15,6 +16,7 @@
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tombstones.h"
+#include "journal/raft/replica_renew.h"
 
 /* Between two reports to the others. */
 #define REPORT_NS ((uint64_t)1 * NS_PER_S)
@@ -77,6 +79,7 @@ void catalog_on_linked(Catalog *catalog, Slice server) {
 }
 
 void catalog_on_unlinked(Catalog *catalog, Slice server) {
+    server_summary_forget(catalog, server);
     if (catalog->members)
         members_note_lost(catalog->members, server);
 }
@@ -118,6 +121,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         catalog->takeover->on_message(catalog->takeover, server, body);
     else if (kind == CATALOG_RESTORE_POINT)
         restore_points_on_message(catalog->cluster->restore_points, server, body);
+    else if (kind == CATALOG_ASK_SETTLED)
+        settled_check_on_question(catalog, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
@@ -146,6 +151,8 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_set(home, &cluster->timer, home->now_ns);
     cluster->restore_points = restore_points_new(catalog);
     catalog->cluster = cluster;
+    for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
+        home->all[i]->jetstream->restored_ns = clock_wall_ns();
     start_wait_new(catalog);
     reconciler_start(catalog);
     if (catalog->members)

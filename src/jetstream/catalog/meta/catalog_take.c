@@ -64,8 +64,10 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
         stream_config_free(config);
     } else {
         catalog_change_config(catalog, known, config);
-        if (catalog->is_started && known->account)
+        if (catalog->is_started && known->account) {
             catalog_tell_config(catalog, known, NULL);
+            catalog_tell_led(catalog, known); /* for StreamRef.replication */
+        }
     }
     return OK;
 }

@@ -1,48 +1,14 @@
 #include "jetstream/catalog/meta/meta_view.h"
 
-#include <stdio.h>
-
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/meta/cluster_level.h"
-#include "jetstream/catalog/meta/reassign.h"
-#include "jetstream/catalog/meta/start_wait.h"
 #include "proto/json_members.h"
-
-#define NO_META_LEADER "JetStream has not established contact with a meta leader"
-
-/* A meta leader below OPERATIONS_LEVEL lets no more servers vote. */
-enum { FORMER_VOTERS_MAX = 5 };
-
-static bool has_vote(const GroupView *group, uint32_t server) {
-    for (size_t i = 0; i < group->status.peer_count; i++)
-        if (replica_server(group->status.peers[i].replica) == server &&
-            !group->status.peers[i].is_learner)
-            return true;
-    return false;
-}
-
-/* Whether this server is taking the place of old, which had its name. */
-static bool is_replacing(const Catalog *catalog, const GroupView *group, const Member *old) {
-    uint32_t number = old->server->number;
-
-    if (number == members_own_number(catalog->members) ||
-        !slice_equal(member_name(old), catalog->js->options->server_name) ||
-        members_find_outdated(catalog->members, number))
-        return false;
-    return !member_is_gone(old) || has_vote(group, number) || catalog->group.index_applied == 0;
-}
 
 static void add_members(const Catalog *catalog, MetaView *view) {
     const Member *member;
 
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
          i++) {
-        view->is_replacing = view->is_replacing || is_replacing(catalog, &view->group, member);
-        view->is_shrinking |=
-            member->state == MEMBER_REMOVED && has_vote(&view->group, member->server->number);
-        view->is_removal_stalled |=
-            member->state == MEMBER_LEAVING && !catalog_is_online(catalog, member->server->number);
         if (member->state != MEMBER_UNSEATED)
             continue;
         view->is_rescued = view->is_rescued || member->is_given_up;
@@ -51,28 +17,12 @@ static void add_members(const Catalog *catalog, MetaView *view) {
     }
 }
 
-static void add_join_trouble(const Catalog *catalog, MetaView *view) {
-    Buf text = {0};
-
-    if (catalog_write_join_trouble(catalog, &text))
-        (void)snprintf(view->join_trouble, sizeof view->join_trouble, "%s%s",
-                       view->is_clustered && !journal_leader(&catalog->group) ? NO_META_LEADER ". "
-                                                                              : "",
-                       buf_text(&text));
-    else if (catalog_takeover_wait(catalog).len)
-        (void)snprintf(view->join_trouble, sizeof view->join_trouble, "JetStream is %.*s",
-                       SLICE_ARG(catalog_takeover_wait(catalog)));
-    buf_done(&text);
-}
-
 void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     *out_view = (MetaView){.is_clustered = catalog->members || catalog_is_founding(catalog)};
-    add_join_trouble(catalog, out_view);
     if (!out_view->is_clustered)
         return;
     out_view->cluster = catalog->js->options->cluster_name;
     out_view->is_removed = catalog->seat.is_removed;
-    out_view->holds_streams = start_wait_holds_streams(catalog);
     out_view->level = catalog->members ? cluster_level_in_use(catalog) : 0;
     out_view->led_ns = catalog->led_ns;
     if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns &&
@@ -83,36 +33,9 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
         out_view->pending++;
     (void)group_view_take(catalog->js, &catalog->group, &out_view->group);
     add_members(catalog, out_view);
-    out_view->awaits_vote =
-        !has_vote(&out_view->group, replica_server(out_view->group.status.replica)) &&
-        (out_view->group.voters < FORMER_VOTERS_MAX ||
-         jetstream_has_level(catalog->js, OPERATIONS_LEVEL));
     for (size_t i = 0; i < out_view->group.count; i++)
         out_view->reported[i] =
             members_index_last(catalog->members, replica_server(out_view->group.peers[i].replica));
-}
-
-const char *meta_view_trouble(const MetaView *view) {
-    if (view->join_trouble[0])
-        return view->join_trouble;
-    if (!view->is_clustered)
-        return NULL;
-    if (view->is_removed)
-        return "JetStream is disabled: this server was removed from the cluster";
-    if (!view->group.status.leader)
-        return NO_META_LEADER;
-    if (view->is_replacing)
-        return "JetStream is waiting for the replicas of its former store";
-    if (view->is_shrinking)
-        return "JetStream is waiting for a removed server to lose its vote in the meta group";
-    if (view->is_removal_stalled)
-        return "JetStream is removing a server that went offline before it had handed its streams "
-               "over. Start it, or repeat `nats server cluster peer-remove` to give them up";
-    if (view->awaits_vote)
-        return "JetStream has no vote in the meta group yet";
-    if (!view->group.status.keeps_up || view->group.status.is_damaged || view->holds_streams)
-        return "JetStream is not current with the meta leader";
-    return NULL;
 }
 
 static void write_voters(Buf *out, const GroupView *group) {

@@ -3,20 +3,12 @@
 
 #include "jetstream/call/group_view.h"
 
-enum { META_TROUBLE_BYTES = 768 }; /* a longer text is cut */
-
 typedef struct MetaView {
-    char join_trouble[META_TROUBLE_BYTES]; /* catalog_write_join_trouble; empty: none */
-    bool is_clustered;                     /* else the rest is zero: the server decides alone */
-    bool is_removed;                       /* from the cluster: its JetStream is disabled */
-    bool is_shrinking;                     /* a server that was removed still has its vote */
-    bool is_replacing; /* it has a new store, and the meta group still counts on the old one */
-    bool awaits_vote;  /* in the meta group */
-    bool is_removal_stalled; /* a server that is leaving is offline */
-    bool holds_streams;      /* it has just started: start_wait_holds_streams */
-    bool is_rescued;         /* without servers that have neither come back nor been removed */
-    size_t rescue_quorum;    /* of a META.RESCUE that waits; 0: none */
-    uint8_t level;           /* cluster_level_in_use; 0: not known */
+    bool is_clustered;    /* else the rest is zero: the server decides alone */
+    bool is_removed;      /* from the cluster: its JetStream is disabled */
+    bool is_rescued;      /* without servers that have neither come back nor been removed */
+    size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */
+    uint8_t level;        /* cluster_level_in_use; 0: not known */
     Slice cluster;
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
     size_t pending;                       /* API requests that wait for a leader */
@@ -31,9 +23,6 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view);
 static inline bool meta_view_leads(const MetaView *view) {
     return !view->is_clustered || group_view_leads(&view->group);
 }
-
-/* Why the server is not healthy, valid as long as view; NULL: the meta group gives no reason. */
-const char *meta_view_trouble(const MetaView *view);
 
 /* A member of that name; nothing outside of clusters. */
 void meta_view_write(Buf *out, const char *member, const MetaView *view);

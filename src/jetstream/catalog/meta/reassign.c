@@ -130,12 +130,8 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     if (!assignment_is_replicated(&asset->assignment) && catalog->is_started) /* it serves on */
         (void)leads_note(&catalog->leads, asset->group,
                          replica_server(asset->assignment.replicas[0]), 0);
-    if (before && (next->rescue != RESCUE_NONE || assignment_marks(next, before) & MARK_LOST)) {
+    if (before && (next->rescue != RESCUE_NONE || assignment_marks(next, before) & MARK_LOST))
         catalog->has_seen_repairs_end = false;
-        asset->has_lost_own_replica = true;
-    }
-    if (next->change == CHANGE_NONE)
-        asset->has_lost_own_replica = false;
     catalog_count_replicas(catalog, asset, -1);
     asset->assignment = *next;
     alternates_note(catalog, asset, true);

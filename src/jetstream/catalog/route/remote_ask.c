@@ -3,7 +3,6 @@
 #include "io/clock.h"
 #include "journal/raft/replica.h"
 
-#define ANSWER_WAIT_NS ((uint64_t)2 * NS_PER_S)
 /* Every wait is so many round trips longer: question and answer may queue behind other frames. */
 enum { ASK_ROUND_TRIPS = 4 };
 
@@ -37,7 +36,7 @@ uint64_t remote_ask_await(RemoteAsk *ask, Catalog *catalog, size_t count, uint64
 void remote_ask_start(RemoteAsk *ask, Catalog *catalog, const RemoteServer *const *servers,
                       const Slice *questions, size_t count) {
     const RemoteOps *remote = catalog->js->remote_ops;
-    uint64_t id = remote_ask_await(ask, catalog, count, ANSWER_WAIT_NS);
+    uint64_t id = remote_ask_await(ask, catalog, count, REMOTE_ASK_WAIT_NS);
 
     for (size_t i = 0; i < count; i++) {
         Buf body = {0};

@@ -6,6 +6,8 @@
 #include "io/timer.h"
 #include "jetstream/catalog/catalog_private.h"
 
+#define REMOTE_ASK_WAIT_NS ((uint64_t)2 * NS_PER_S)
+
 typedef struct RemoteAsk RemoteAsk;
 struct RemoteAsk {
     Link link; /* in catalog->asks */

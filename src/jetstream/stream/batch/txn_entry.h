@@ -42,10 +42,13 @@ typedef struct TxnStream {
     Slice name;
     uint64_t group;
     uint64_t serial; /* of its prepared part; each later part of that stream has a higher one */
-    uint64_t index;  /* of the entry that stored its messages; 0: none has yet */
+    union {
+        uint64_t rescue_epoch; /* before its turn: of its Assignment, when the transaction began */
+        uint64_t index;        /* afterwards: of its last entry in the transaction */
+    };
 } TxnStream;
 
-/* The streams of a transaction, by ascending group. The last one decides. */
+/* The streams of a transaction, by ascending replicas and group. The last one decides. */
 typedef struct TxnChain {
     uint64_t id;    /* random, and not 0 */
     uint64_t at;    /* the stream whose turn it is */

@@ -9,6 +9,7 @@
 #include "jetstream/stream/batch/txn_decide.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "journal/lock_wait.h"
+#include "proto/json_members.h"
 #include "store/log/log_traces.h"
 
 /* A held stream asks for the outcome this often. */
@@ -99,12 +100,18 @@ static void hold(Stream *stream, const TxnChain *chain, Slice messages) {
         timer_set(stream->group.home, &state->timer, clock_mono_ns() + ASK_NS);
 }
 
+static void stop_asking(Stream *stream) {
+    timer_cancel(stream->group.home, &stream->txns->timer);
+    if (stream->hold == HOLD_OVERDUE)
+        (void)map64_remove(&stream->js->overdue_holds, stream->group.id);
+}
+
 static void release(Stream *stream) {
     TxnState *state = stream->txns;
     if (state->asks >= ASKS_BEFORE_WARNING)
         LOG_INFO("stream takes writes again: its transaction has ended", "account=%.*s stream=%.*s",
                  SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
-    timer_cancel(stream->group.home, &state->timer);
+    stop_asking(stream);
     buf_done(&state->chain);
     buf_done(&state->messages);
     stream_end_hold(stream);
@@ -126,6 +133,8 @@ static void on_timer(Timer *timer) {
     timer_set(stream->group.home, timer, clock_mono_ns() + ASK_NS);
     txn_on_overdue(stream, &chain);
     stream->hold = HOLD_OVERDUE;
+    if (state->asks >= ASKS_BEFORE_WARNING)
+        (void)map64_put(&stream->js->overdue_holds, stream->group.id, stream);
     stream_wake(stream);
 }
 
@@ -139,11 +148,27 @@ void txn_state_start(Stream *stream) {
 void txn_state_stop(Stream *stream) {
     if (!stream->txns)
         return;
-    timer_cancel(stream->group.home, &stream->txns->timer);
+    stop_asking(stream);
     timer_cancel(stream->group.home, &stream->txns->queue_timer);
     if (stream->hold == HOLD_OVERDUE)
         stream->hold = HOLD_PREPARED;
     journal_drop_locks(stream->js->journal, &stream->group);
+}
+
+void txn_state_info_write(Buf *out, const Stream *stream) {
+    TxnChain chain;
+
+    if (stream->hold != HOLD_OVERDUE)
+        return;
+    read_held_chain(stream->txns, &chain);
+    buf_append_lit(out, ",\"hw_held\":{");
+    json_add_text(out, "awaited_stream", chain.streams[chain.at + 1].name);
+    json_add_text(out, "deciding_stream", chain.streams[chain.count - 1].name);
+    json_add_text(
+        out, "remedy",
+        LIT("A transaction holds this stream. Writes resume when the awaited stream "
+            "answers, or is rescued or deleted. /clusterz names the servers and commands."));
+    buf_append_char(out, '}');
 }
 
 /* ---- proposals ---- */
@@ -474,7 +499,7 @@ void txn_state_free(Stream *stream) {
     TxnState *state = stream->txns;
     if (!state)
         return;
-    timer_cancel(stream->group.home, &state->timer);
+    stop_asking(stream);
     timer_cancel(stream->group.home, &state->queue_timer);
     map64_done_with_values(&state->fences);
     map64_done(&state->coming);

@@ -83,3 +83,6 @@ typedef struct Fence {
 } Fence;
 /* That of the stream's own group is of its last part that has ended. Zeros: it has none. */
 Fence txn_state_fence(const Stream *stream, uint64_t group);
+
+/* The member "hw_held" of the stream's info, while its hold is overdue. */
+void txn_state_info_write(Buf *out, const Stream *stream);

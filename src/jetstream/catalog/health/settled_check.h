@@ -1,0 +1,31 @@
+/* SettledCheck: may a server be taken away? Only if all groups are settled (group_health.h).
+ *
+ * The check asks every member, this one too. Each has the meta leader confirm its catalog, judges
+ * all groups by it, and answers with its first reason. Silence is a reason too. If the diagnosis
+ * shows a fault already, nobody is asked.
+ *
+ * Below RECOVERY_LEVEL the others only show that they are alive. For their replicas the check then
+ * relies on their summaries, which are up to a second old. */
+#pragma once
+
+#include "jetstream/call/jetstream_root.h"
+
+/* Zero it and set the first three. */
+typedef struct SettledCheck SettledCheck;
+struct SettledCheck {
+    Slice account, stream;             /* borrowed; empty: all */
+    void (*done)(SettledCheck *check); /* on home */
+    Buf reason;                        /* empty: all is settled. The caller frees it */
+
+    Mail mail; /* private, like the rest */
+    Worker *home;
+};
+
+/* On any worker. Takes a few round trips, and REMOTE_ASK_WAIT_NS if a server is silent. Outside of
+ * clusters all is settled. */
+void settled_check_start(SettledCheck *check, Worker *home);
+
+/* CATALOG_ASK_SETTLED */
+void settled_check_on_question(Catalog *catalog, Slice server, Slice question);
+/* The workers have ended: posts the results of the checks that still wait. */
+void settled_checks_end(Catalog *catalog);
