@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/vec.h"
+#include "cluster_followers.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "io/clock.h"
@@ -447,15 +448,14 @@ static void on_read(const Request *request, const Answer *answer) {
     }
 }
 
-/* The least sequence that a read may give. A server that has missed the deletion of an earlier
- * stream of that name answers from that one (docs/reference/guarantees.md). */
-static uint64_t read_floor(unsigned via, const Book *book, unsigned key) {
-    return server_group_of(via, book->name) < book->group ? 0 : book->last_of_key[key];
-}
-
 static Request *get(unsigned via, Book *book, unsigned key, const char *header) {
-    return ask(via, (Request){book, on_read, .key = key, .number = read_floor(via, book, key)},
-               text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key), header, "");
+    /* A server that has missed the deletion of an earlier stream of that name answers plain gets
+     * from that one. */
+    const bool may_be_stale = !header[0] && server_group_of(via, book->name) < book->group;
+    return ask(
+        via,
+        (Request){book, on_read, .key = key, .number = may_be_stale ? 0 : book->last_of_key[key]},
+        text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key), header, "");
 }
 
 Request *client_read(unsigned via, Book *book) {
@@ -470,8 +470,7 @@ static void on_read_by_api(const Request *request, const Answer *answer) {
 
 static void read_by_api(unsigned via, Book *book) {
     unsigned key = pick(KEYS);
-    (void)call(via,
-               (Request){book, on_read_by_api, .key = key, .number = read_floor(via, book, key)},
+    (void)call(via, (Request){book, on_read_by_api, .key = key, .number = book->last_of_key[key]},
                "STREAM.MSG.GET", text("{\"last_by_subj\":\"s%u.%u\"}", book->number, key));
 }
 
@@ -487,21 +486,23 @@ static uint64_t term_at(unsigned n, const Book *book) {
                : 0;
 }
 
-/* It learns that its origin went back only when that answers again. */
-static bool is_from_lost_mirror(const Book *origin, const Answer *answer) {
-    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
-        if (book->origin == origin && book->is_written_off &&
-            strstr(answer->headers, text("Nats-Stream: %s\r\n", book->name)))
-            return true;
-    return false;
+/* A status names no stream, so any mirror may have sent it. */
+static bool may_be_from(const Book *mirror, const Answer *answer) {
+    return !answer->is_success ||
+           strstr(answer->headers, text("Nats-Stream: %s\r\n", mirror->name));
 }
 
 static void on_plain_get(const Request *request, const Answer *answer) {
     Request judged = *request;
-    if (is_from_lost_mirror(request->book, answer))
-        return;
-    if (!request->term || request->book->is_origin ||
-        request->term != term_at(request->via, request->book))
+    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
+        if (book->origin != request->book || !book->is_mirror || !may_be_from(book, answer))
+            continue;
+        /* A mirror learns that its origin was rolled back only when that answers again. */
+        if (book->is_written_off || follower_has_seen_rollback(book))
+            return;
+        judged.number = 0;
+    }
+    if (!request->term || request->term != term_at(request->via, request->book))
         judged.number = 0;
     on_read(&judged, answer);
 }

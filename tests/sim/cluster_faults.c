@@ -48,6 +48,7 @@ void fault_set_clock(unsigned n, int64_t seconds) {
     machine_enter(n);
     seed_tell("the time of day of n%u jumps by %lld s\n", n, (long long)seconds);
     clock_sim_set_wall(seconds * NS_PER_S);
+    world.has_clock_steps = true;
     world_note_clock();
 }
 

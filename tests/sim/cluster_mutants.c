@@ -8,8 +8,10 @@
 #include "cluster_world.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
+#include "jetstream/catalog/health/group_health.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/meta/census.h"
+#include "jetstream/consumer/origin_check.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/replica/stream_fill.h"
@@ -52,6 +54,9 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [GET_FROM_A_LATE_REPLICA] = {"answer a get from a replica that is behind"},
     [IGNORE_HANDSHAKES] = {"take a peer in its handshake for down", "only_witness_is_far"},
     [HEALTHY_WITHOUT_REPLICAS] = {"be healthy before the replicas are", "operator_does_anything"},
+    [SETTLED_DURING_A_CHANGE] = {"be settled while replicas change", "settled_after_a_scaling"},
+    [IGNORE_A_ROLLBACK_OF_THE_ORIGIN] = {"copy on from an origin that was rolled back",
+                                         "origin_is_rescued"},
     [RESCUE_WITHOUT_SURVIVOR] = {"rescue a stream as an empty one", "rescue_is_sudden"},
     [FORGET_A_COMMIT] = {"tell a held stream of an abort after a commit"},
     [NEW_LEADER_IGNORES_THE_HOLD] = {"let the next leader of a held stream write",
@@ -265,6 +270,19 @@ void mutant_health_visit(Health *health, const JetStream *js) {
     if (cluster_mutation == HEALTHY_WITHOUT_REPLICAS)
         health->scope = HEALTH_META;
     real_health_visit(health, js);
+}
+
+WRAP(group_health);
+GroupReasons mutant_group_health(const GroupFacts *group) {
+    return cluster_mutation == SETTLED_DURING_A_CHANGE && group->change != GROUP_STEADY
+               ? GROUP_SETTLED
+               : real_group_health(group);
+}
+
+WRAP(origin_check_admits);
+bool mutant_origin_check_admits(Stream *stream, ApiCall *call) {
+    return cluster_mutation == IGNORE_A_ROLLBACK_OF_THE_ORIGIN ||
+           real_origin_check_admits(stream, call);
 }
 
 WRAP(census_take);

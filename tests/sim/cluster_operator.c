@@ -3,11 +3,13 @@
 #include <stdio.h>
 
 #include "cluster_clients.h"
+#include "cluster_copies.h"
 #include "cluster_faults.h"
 #include "cluster_sim.h"
 #include "cluster_watch.h"
 #include "io/clock.h"
 #include "jetstream/catalog/health/health.h"
+#include "jetstream/catalog/health/settled_check.h"
 #include "machine_sim.h"
 
 enum { OPERATIONS = 10, SERVERS_MIN = 3, PATIENCE_MS = 60 * 1000, POLL_MS = 100 };
@@ -15,6 +17,7 @@ enum { OPERATIONS = 10, SERVERS_MIN = 3, PATIENCE_MS = 60 * 1000, POLL_MS = 100 
 static void (*use_streams)(unsigned via); /* NULL in scenarios */
 static uint64_t began_ms, next_use_ms;    /* of the current operation */
 static unsigned backed_up = NOBODY;
+static bool uses_plain_probe;
 
 /* Clients slow down during a long wait, so that the ledger has room. */
 static void wait_a_moment(const char *awaited) {
@@ -25,6 +28,7 @@ static void wait_a_moment(const char *awaited) {
         use_streams(pick(world.count));
         next_use_ms = world.now_ms + pick_wide(POLL_MS + waited_ms / 2);
     }
+    copies_note_entries();
     world_step(POLL_MS);
 }
 
@@ -88,6 +92,63 @@ void operator_await_health_of_all(void) {
         for (unsigned n = 0; n < world.count; n++)
             operator_await_health(n);
     }
+    for (unsigned i = 0; i < ledger.book_count; i++) /* a scaling may still be under way */
+        copies_require(&ledger.books[i], 2);
+}
+
+static void on_checked(SettledCheck *check) {
+    check->done = NULL;
+}
+
+const char *operator_probe_settled(unsigned n) {
+    static SettledCheck check;
+
+    buf_done(&check.reason);
+    check = (SettledCheck){.done = on_checked};
+    machine_enter(n);
+    settled_check_start(&check, world.servers[n].all[0]);
+    world.servers[n].due = UINT32_MAX;
+    while (check.done)
+        wait_a_moment("the answer to a probe");
+    const char *trouble = check.reason.len ? buf_text(&check.reason) : trouble_of(n);
+    if (!trouble)
+        copies_require_all();
+    return trouble;
+}
+
+/* Nothing is settled while a stream waits for its lost store, or a disk is too slow. */
+void operator_await_settled(unsigned n) {
+    enum { GIVE_UP_MS = 5000 };
+    const uint64_t give_up_ms = world.now_ms + GIVE_UP_MS;
+
+    for (const char *trouble; (trouble = operator_probe_settled(n)) != NULL;) {
+        seed_tell("n%u: not settled: %s\n", n, trouble);
+        for (uint64_t until_ms = world.now_ms + pick(POLL_MS); world.now_ms < until_ms;)
+            wait_a_moment(trouble);
+        if (world.now_ms < give_up_ms)
+            continue;
+        for (unsigned i = 0; i < world.count; i++)
+            world.servers[i].disk_ms = 0;
+        delete_what_is_lost();
+    }
+    seed_tell("n%u finds all settled\n", n);
+}
+
+/* Server n has started. Any member can tell whether all is settled. */
+static void await_start(unsigned n, unsigned member) {
+    if (uses_plain_probe) {
+        operator_await_health(n);
+        return;
+    }
+    world.servers[n].disk_ms = pick(3) ? 0 : pick(100);
+    operator_await_settled(member);
+}
+
+static void await_change(void) {
+    if (uses_plain_probe)
+        operator_await_health_of_all();
+    else
+        operator_await_settled(pick(world.count));
 }
 
 /* A stream with one replica has no other copy. */
@@ -101,6 +162,10 @@ static void write_off_single_replicas(unsigned n) {
 
 /* change_store may be NULL. */
 static void restart(unsigned n, void (*change_store)(unsigned n)) {
+    unsigned copies[BOOKS_MAX] = {0};
+
+    for (unsigned i = 0; i < ledger.book_count; i++)
+        copies[i] = copies_count(&ledger.books[i]);
     if (change_store)
         write_off_single_replicas(n);
     server_end(n, (ServerEnd)pick(3));
@@ -108,7 +173,9 @@ static void restart(unsigned n, void (*change_store)(unsigned n)) {
     if (change_store)
         change_store(n);
     server_start(n);
-    operator_await_health(n);
+    await_start(n, pick(world.count));
+    for (unsigned i = 0; i < ledger.book_count; i++)
+        copies_require(&ledger.books[i], copies[i]);
 }
 
 /* Clients update a BOOK_MIXED, and could undo this. */
@@ -118,7 +185,7 @@ static void scale(Book *book, unsigned replicas) {
     while (!client_wait(client_scale(pick(world.count), book, replicas)))
         wait_or_give_up_stores("a scaling");
     book->replicas = replicas;
-    operator_await_health_of_all();
+    await_change();
 }
 
 static unsigned any_replicas(void) {
@@ -127,7 +194,7 @@ static unsigned any_replicas(void) {
 
 static void grow(void) {
     world_grow();
-    operator_await_health(world.count - 1);
+    await_start(world.count - 1, world.count - 1);
 }
 
 /* The last server hands its streams over and is stopped; or it is removed after it has stopped. */
@@ -157,7 +224,7 @@ static void shrink(void) {
     world.count--;
     world.has_damage = true; /* its store is gone */
     backed_up = backed_up == n ? NOBODY : backed_up;
-    operator_await_health_of_all();
+    await_change();
 }
 
 static void operate(void) {
@@ -178,11 +245,12 @@ static void operate(void) {
 
 void operator_run(void (*use)(unsigned via)) {
     use_streams = use;
+    uses_plain_probe = pick(2);
     for (unsigned replicas = 1; replicas <= SERVERS_MIN; replicas++)
         (void)cluster_make_book((BookKind)pick(BOOK_KINDS), replicas);
     (void)cluster_make_book(BOOK_BUCKET, any_replicas());
     began_ms = world.now_ms;
-    operator_await_health_of_all();
+    await_change();
     for (unsigned i = 0; i < OPERATIONS; i++) {
         began_ms = next_use_ms = world.now_ms;
         if (pick(4) == 0)

@@ -1,5 +1,6 @@
 /* An operator who replaces, restarts, restores, adds and removes servers while clients write, and
- * who goes on the moment that /healthz would answer 200 (catalog/health/health.h). */
+ * who continues the moment that a probe passes: /healthz?js-settled=true in half of the runs, and
+ * plain /healthz in the others. The copies are counted then (cluster_copies.h). */
 #pragma once
 
 #include "cluster_ledger.h"
@@ -10,3 +11,6 @@ void operator_run(void (*use)(unsigned via));
 /* Run the world until it is healthy; until all are at the same moment. */
 void operator_await_health(unsigned n);
 void operator_await_health_of_all(void);
+/* One probe of that server; NULL: it passes. Valid until the next one. */
+const char *operator_probe_settled(unsigned n);
+void operator_await_settled(unsigned n);

@@ -1,4 +1,5 @@
 /* Scenarios with an operator or far servers. */
+#include "cluster_copies.h"
 #include "cluster_operator.h"
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
@@ -225,6 +226,68 @@ static void deciding_stream_loses_its_store(void) {
     cluster_finish();
 }
 
+/* The plain probe passes beside the absent server, for the sake of a startup probe. */
+static void nothing_is_settled_beside_an_absent_server(void) {
+    begin(3);
+    operator_await_settled(a);
+    if (pick(2))
+        world.servers[c].is_paused = true;
+    else
+        fault_isolate(c);
+    if (!operator_probe_settled(pick(2) ? a : b))
+        seed_fail("all is settled while a server is silent");
+    server_end(c, END_KILL);
+    world_run(ELECTIONS_MS);
+    restart(b, END_STOP);
+    operator_await_health(b);
+    if (!operator_probe_settled(b))
+        seed_fail("all is settled while a server is down");
+    fault_heal_all();
+    operator_await_settled(pick(3));
+    cluster_finish();
+}
+
+/* The catalog of the far server is the last to hear of the scaling. */
+static void settled_after_a_scaling(void) {
+    fault_move_away(2, FAR_MS);
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, pick(2) ? 1 : 3);
+    operator_await_settled(2);
+    book->replicas = 4 - book->replicas;
+    must(client_scale(a, book, book->replicas), "a scaling");
+    operator_await_settled(pick(3));
+    cluster_finish();
+}
+
+/* B has lost nothing and has its old store, and the change is no repair. */
+static void restart_follows_a_scaling(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, 2);
+    fault_move_away(3 - a - b, 2 * FAR_MS);
+    must(client_scale(a, book, book->replicas = 3), "a scaling");
+    restart(b, END_STOP);
+    operator_await_health(b);
+    copies_require(book, 3);
+    cluster_finish();
+}
+
+/* The survivor C hears the leader of the mirror or source, and not that of the origin. */
+static void origin_is_rescued(void) {
+    begin(3);
+    Book *origin = book;
+    must(client_create(a, book = client_new_follower(origin, 3)), "a create");
+    give_lead_to(b);
+    link_sim_cut(a, c, true);
+    publish(a, origin, 1 + pick(4));
+    world_run(pick(200));
+    server_end(a, END_KILL);
+    fault_wipe(a);
+    cluster_rescue(c, true);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_operator_scenarios[] = {
     {"operator_does_anything", cluster_run_operator},
     {"rescue_is_sudden", cluster_run_sudden_rescue},
@@ -239,5 +302,9 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(deposed_leader_ends_a_race),
     SCENARIO(leader_loses_its_unwitnessed_block),
     SCENARIO(deciding_stream_loses_its_store),
+    SCENARIO(nothing_is_settled_beside_an_absent_server),
+    SCENARIO(settled_after_a_scaling),
+    SCENARIO(restart_follows_a_scaling),
+    SCENARIO(origin_is_rescued),
     {0},
 };

@@ -11,6 +11,7 @@
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_faults.h"
+#include "cluster_followers.h"
 #include "cluster_operator.h"
 #include "cluster_regions.h"
 #include "cluster_transfers.h"
@@ -315,11 +316,16 @@ static void go_back_to(unsigned survivor) {
         const Stream *stream = surviving_replica(survivor, book);
         if (loses_messages(survivor, book))
             watchers_stop(book);
-        if (!stream || (origin && (loses_messages(survivor, origin) ||
-                                   (origin->kind == BOOK_QUEUE && loses_messages(survivor, book)))))
+        if (!stream) {
             ledger_write_off(book);
-        else
-            ledger_go_back_to(book, stream);
+            continue;
+        }
+        if (origin && (loses_messages(survivor, origin) || follower_has_seen_rollback(book) ||
+                       (origin->kind == BOOK_QUEUE && loses_messages(survivor, book)))) {
+            const Stream *rest = surviving_replica(survivor, origin);
+            follower_note_rollback(book, stream, rest ? rest->state.last_seq : 0);
+        }
+        ledger_go_back_to(book, stream);
     }
     clients_forget();
     transfers_forget();
@@ -329,9 +335,9 @@ static void go_back_to(unsigned survivor) {
 /* The survivor has all that was confirmed, or is anywhere behind. The others stay down until it
  * leads the meta group, as they could begin a cluster of their own; they return one by one, while
  * faults go on. */
-static void rescue(bool is_sudden) {
+void cluster_rescue(unsigned survivor, bool is_sudden) {
     enum { ASK_MS = 1000 };
-    unsigned survivor = pick(world.count);
+    theme.has_rescue = true;
     fault_heal_all();
     if (!is_sudden)
         watch_until_settled(REPAIR_MS);
@@ -407,7 +413,7 @@ void cluster_run_sudden_rescue(void) {
     (void)cluster_make_book(BOOK_LOG, 3);
     for (unsigned i = 0; i < STEPS / 4; i++)
         step();
-    rescue(true);
+    cluster_rescue(pick(world.count), true);
     cluster_finish();
 }
 
@@ -448,7 +454,8 @@ static void run_faults(void) {
         run_steps();
     }
     for (unsigned count = theme.has_rescue ? 1 + pick(2) : 0; count > 0; count--) {
-        rescue(pick(2));
+        const bool is_sudden = pick(2);
+        cluster_rescue(pick(world.count), is_sudden);
         run_steps();
     }
     if (theme.has_removal)

@@ -40,3 +40,5 @@ extern const ClusterScenario cluster_wide_scenarios[];
 Book *cluster_make_book(BookKind kind, unsigned replicas);
 /* Heals everything, and judges. */
 void cluster_finish(void);
+/* All other servers lose their stores, and return after META.RESCUE. */
+void cluster_rescue(unsigned survivor, bool is_sudden);

@@ -142,14 +142,15 @@ Transfer *transfer_put(unsigned via, Book *own, Book *other) {
     return put;
 }
 
-/* A server that has missed the deletion of an earlier stream of that name answers from that one. */
+/* A server that has missed the deletion of an earlier stream of that name answers plain gets from
+ * that one. */
 static Transfer *read_account(unsigned via, BankAccount *account, bool is_linearizable) {
     Transfer *read = new_transfer();
     const bool knows_stream = server_group_of(via, account->book->name) >= account->book->group;
     char subject[TEXT_BYTES];
     read->is_read = true;
     read->legs[read->leg_count++] =
-        (Leg){account, .count = knows_stream ? account->pair->count : 0};
+        (Leg){account, .count = knows_stream || is_linearizable ? account->pair->count : 0};
     (void)snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s.%s", account->book->name,
                    account->subject);
     send(via, read, subject, is_linearizable ? "NATS/1.0\r\nHW-Linearizable: 1\r\n\r\n" : "",

@@ -429,6 +429,43 @@ static void transaction_needs_the_level(void) {
     cluster_finish();
 }
 
+/* The stream with one replica is the newer one, and its server dies during the transaction. */
+static void most_replicas_decide(void) {
+    begin_with_buckets(3);
+    Book *single = pick(2) ? cluster_make_book(BOOK_BUCKET, 1) : second;
+    must(client_scale(pick(3), single, 1), "a scaling");
+    watch_until_settled(SETTLE_MS);
+    if (pick(2))
+        cut_all_power();
+    watch_until_settled(SETTLE_MS);
+    const unsigned down = watch_leader_of(single), up = (down + 1) % world.count;
+    transfer_faults.loses_outcomes = true;
+    (void)transfer_send(pick(3), (Book *[]){first, single}, 2);
+    world_run(pick(200));
+    server_end(down, END_KILL);
+    transfer_faults.loses_outcomes = false;
+    publish_within(up, first, ELECTIONS_MS);
+    cluster_finish();
+}
+
+/* One server has not heard of a scaling, so each transaction holds what the other waits for. */
+static void transactions_take_opposite_orders(void) {
+    begin_with_buckets(3);
+    link_sim_set_path(0, 1, (LinkPath){.delay_ms = 100});
+    link_sim_set_path(1, 0, (LinkPath){.delay_ms = 100});
+    for (unsigned i = 0; i < world.servers[1].all[0]->count; i++) {
+        Worker *worker = world.servers[1].all[i];
+        jetstream_find(worker->jetstream, bus_account(worker->bus, 0), slice_of_text(second->name))
+            ->replication.replicas = 2;
+    }
+    const Transfer *one = transfer_send(0, buckets, 2), *other = transfer_send(1, buckets, 2);
+    await_hold(first, true);
+    await_hold(second, true);
+    if (transfer_wait(one) == UINT64_MAX || transfer_wait(other) == UINT64_MAX)
+        seed_fail("two transactions wait for each other");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_txn_scenarios[] = {
     SCENARIO(held_stream_never_decides_alone),
     SCENARIO(held_stream_keeps_no_backlog),
@@ -453,5 +490,7 @@ const ClusterScenario cluster_txn_scenarios[] = {
     SCENARIO(held_stream_is_rescued),
     SCENARIO(entry_of_a_transfer_rots),
     SCENARIO(transfers_are_watched),
+    SCENARIO(most_replicas_decide),
+    SCENARIO(transactions_take_opposite_orders),
     {0},
 };

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "cluster_clients.h"
 #include "cluster_damage.h"
+#include "cluster_followers.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
@@ -302,8 +303,7 @@ static void on_fetched(Wait *wait, WaitEnd end) {
     is_fetching = false;
 }
 
-/* The value at *seq, or else the next one, whose sequence *seq is then. NULL: there is none. */
-static Value *read_next(unsigned n, const Book *book, uint64_t *seq) {
+Value *watch_read_next(unsigned n, const Book *book, uint64_t *seq) {
     static Wait wait = {.done = on_fetched};
     for (Stream *stream; (stream = replica_on(n, book)) != NULL &&
                          (*seq = stream_next_of_all(stream, *seq)) != 0;) {
@@ -337,7 +337,7 @@ static Value *read_next(unsigned n, const Book *book, uint64_t *seq) {
 
 static void audit_replica(unsigned n, const Book *book) {
     Value *value;
-    for (uint64_t seq = 1; (value = read_next(n, book, &seq)) != NULL; seq++)
+    for (uint64_t seq = 1; (value = watch_read_next(n, book, &seq)) != NULL; seq++)
         ledger_note_stored(value, seq);
     Stream *stream = replica_on(n, book);
     if (stream)
@@ -360,7 +360,7 @@ static uint64_t next_due(const Book *origin, uint64_t seq) {
 static void audit_follower(unsigned n, const Book *book) {
     uint64_t taken = 0;
     for (uint64_t seq = 1; replica_on(n, book); seq++) {
-        Value *value = read_next(n, book, &seq);
+        Value *value = watch_read_next(n, book, &seq);
         if (value && book->is_mirror)
             ledger_note_stored(value, seq);
         if (value && !value->seq) /* it was removed, and nobody has heard of its sequence */
@@ -425,6 +425,6 @@ void watch_audit(void) {
             continue;
         world_run(FOLLOW_MS);
         for (unsigned n = 0; n < world.count; n++)
-            audit_follower(n, book);
+            (follower_has_seen_rollback(book) ? follower_audit_rollback : audit_follower)(n, book);
     }
 }

@@ -19,3 +19,5 @@ void watch_until_settled(uint64_t ms_max);
 /* Of a settled cluster: each replica has what the ledger says, byte for byte; each server takes
  * writes and reads; consumers deliver all that was not acknowledged. */
 void watch_audit(void);
+/* The value at *seq on server n, or else the next one, whose sequence *seq is then. NULL: none. */
+Value *watch_read_next(unsigned n, const Book *book, uint64_t *seq);

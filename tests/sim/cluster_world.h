@@ -44,6 +44,7 @@ typedef struct World {
     uint64_t sync_interval_ns;
     bool keeps_unsynced; /* a power cut is only a kill, and no disk fails */
     bool is_encrypted, is_never_encrypted;
+    bool has_clock_steps; /* a server's time of day has jumped */
     Rand network;
     bool is_never_cleaned, sends_entries_singly, drops_stream_appends;
     bool has_large_caches;    /* else some servers get one of 4 KiB */

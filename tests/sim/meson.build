@@ -57,7 +57,7 @@ if has_clusters
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
   mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
-  mutated_calls += ['census_take', 'consumer_set_on_stored', 'health_visit', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
+  mutated_calls += ['census_take', 'consumer_set_on_stored', 'group_health', 'health_visit', 'origin_check_admits', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint', 'catch_up_is_done', 'witness_has_dropped_block']
   mutated_calls += ['journal_lock_first', 'journal_note_commit', 'txn_on_applied', 'txn_on_overdue']
   cluster_sim_test = executable(
@@ -81,6 +81,8 @@ if has_clusters
     'cluster_erase_scenarios.c',
     'cluster_faults.c',
     'cluster_handoff_scenarios.c',
+    'cluster_copies.c',
+    'cluster_followers.c',
     'cluster_host_scenarios.c',
     'cluster_last_copy_scenarios.c',
     'cluster_ledger.c',
