@@ -121,9 +121,9 @@ def stores_of_different_points_wait_for_an_operator(context):
 @test(only_ours=True)
 def stores_of_one_point_have_all_of_a_transaction_or_nothing(context):
     with filled_cluster(context) as (cluster, folder, messages):
-        names = "ALL", "ONE", "DECIDES"
+        names = "ONE", "ALL", "DECIDES"
         with cluster["n1"].wire() as wire:
-            create_filled(wire, "DECIDES", 1, ["on:n2"])
+            create_filled(wire, "DECIDES", 3)
             cluster.until_healthy()
             results = wire.api("HW.TXN", {"ops": [{"stream": name, "subject": name, "text": "part"} for name in names]})["results"]
             _, prepared, committed = (ask(wire, f"STREAM.MSG.GET.{one['stream']}", {"seq": one["seq"]})["message"]["time"] for one in results)
@@ -211,11 +211,11 @@ def transact(wire, *names):
 @test(only_ours=True)
 def a_standalone_restore_ends_a_transaction_or_names_it(context):
     with filled_cluster(context) as (cluster, folder, messages):
-        names = "ALL", "ONE", "DECIDES"
+        names = "ONE", "ALL", "DECIDES"
         with cluster["n3"].wire() as wire:
-            create_filled(wire, "DECIDES", 1, ["on:n3"])
+            create_filled(wire, "DECIDES", 3)
             create_filled(wire, "ELSEWHERE", 1, ["on:n2"])
-            lead_from(wire, "ALL", "n3")
+            lead_from(wire, "ALL", "n3"), lead_from(wire, "DECIDES", "n3")
             cluster.until_healthy()
             _, prepared, committed = transact(wire, *names)
             _, decided_elsewhere = transact(wire, "ONE", "ELSEWHERE")
