@@ -54,7 +54,7 @@ void object_memory_note_streams(uint64_t bytes) {
 
 uint64_t object_memory_size(ObjectPool pool) {
     const uint64_t all = atomic_count_get(&limit);
-    const uint64_t left = all - smaller(atomic_count_get(&of_streams), all - all / 16);
+    const uint64_t left = all / 16 + minus_or_zero(all - all / 16, atomic_count_get(&of_streams));
 
     return least_nonzero(left / SIZES[pool].divisor, SIZES[pool].bytes_max);
 }
