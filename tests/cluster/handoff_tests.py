@@ -158,6 +158,7 @@ def check_server_gives_up_all_leads(context, sync_ms):
         for member in cluster:
             until(lambda member=member: member.get("/clusterz")["cluster"]["servers"][0]["state"] == "disk")
             until(lambda member=member: "n1 has a full, failed, slow or hanging disk" in str(member.health("?details=true")))
+        until(lambda: wire.pub("BUSY", "x") or "disk is slow or hangs" in str(slow.health("?details=true")))
         slow.kill()
 
 

@@ -157,7 +157,9 @@ void health_tick(Catalog *catalog) {
 static void report(Health *health, UnhealthyStream stream, GroupReasons reasons) {
     if (reasons == GROUP_SETTLED)
         return;
-    stream.why = group_health_stream_text(reasons);
+    stream.why = reasons == REASON_BEHIND && health->has_slow_disk
+                     ? "replica is behind, as this server's disk is slow or hangs"
+                     : group_health_stream_text(reasons);
     if (health->stream_count < HEALTH_STREAMS_MAX)
         health->streams[health->stream_count] = stream;
     health->stream_count++;
@@ -201,6 +203,9 @@ static void check_catalog(Health *health, Catalog *catalog) {
     if (health->scope == HEALTH_META || !catalog->members)
         return;
     health_tick(catalog); /* a change that begins after a probe has passed is not awaited */
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    health->has_slow_disk =
+        own && catalog->js->home->now_ns < atomic_count_get(&own->server->unfit_until_ns);
     health->arena = arena_new();
     if (health->account.len && health->stream.len) {
         asset = catalog_find(catalog, health->account, health->stream);

@@ -39,6 +39,7 @@ typedef struct Health {
 
     Arena *arena; /* private, like the rest */
     VEC(struct LocalStream) local;
+    bool has_slow_disk; /* or one that hangs (meta/unfit.h) */
 } Health;
 
 /* Takes time in proportion to the streams of the cluster, unless it is asked for one. */
