@@ -51,6 +51,10 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [TRIM_TOO_MUCH] = {"keep a message less than max_msgs"},
     [WATCHER_MISSES_A_MESSAGE] = {"hide a new message from watchers"},
     [ANSWER_TWICE] = {"acknowledge a publish twice"},
+    [IGNORE_IF_MATCH] = {"write an object whose ETag has changed", "objects_meet_faults"},
+    [FREE_OLDER_CHUNKS] = {"free the chunks of other objects too", "objects_meet_faults"},
+    [TAKE_LATE_BUCKET_CHANGES] = {"change a bucket after the answer", "late_tags_meet_newer_ones"},
+    [DELETE_REOPENED_BUCKET] = {"delete a reopened bucket", "bucket_reopens_before_its_deletion"},
     [GET_FROM_A_LATE_REPLICA] = {"answer a get from a replica that is behind"},
     [IGNORE_HANDSHAKES] = {"take a peer in its handshake for down", "only_witness_is_far"},
     [HEALTHY_WITHOUT_REPLICAS] = {"be healthy before the replicas are", "operator_does_anything"},
@@ -63,10 +67,6 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
                                      "held_stream_loses_its_leader"},
     [ANSWER_BRINGS_NO_COMMITS] = {"answer a transaction ahead of its commits", "transfer_then_get"},
 };
-
-/* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
-#define WRAP(name)                                                                                 \
-    __typeof__(name) real_##name __asm__("__real_" #name), mutant_##name __asm__("__wrap_" #name)
 
 /* See World.garbled_replica. */
 static Slice garble(const Journal *journal, Slice records) {

@@ -29,6 +29,10 @@ typedef enum ClusterMutation {
     TRIM_TOO_MUCH,
     WATCHER_MISSES_A_MESSAGE,
     ANSWER_TWICE,
+    IGNORE_IF_MATCH,
+    FREE_OLDER_CHUNKS,
+    TAKE_LATE_BUCKET_CHANGES,
+    DELETE_REOPENED_BUCKET,
     GET_FROM_A_LATE_REPLICA,
     IGNORE_HANDSHAKES,
     HEALTHY_WITHOUT_REPLICAS,
@@ -49,6 +53,10 @@ typedef struct ClusterMutant {
 extern const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS];
 /* The one in force. */
 extern ClusterMutation cluster_mutation;
+
+/* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
+#define WRAP(name)                                                                                 \
+    __typeof__(name) real_##name __asm__("__real_" #name), mutant_##name __asm__("__wrap_" #name)
 
 /* Before the first stream is made. */
 void cluster_mutants_init(void);

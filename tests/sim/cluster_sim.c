@@ -24,6 +24,7 @@ enum {
     STEPS = 200,
     OPERATOR_SEEDS_ONE_IN = 9,
     MAJORITY_SEEDS_ONE_IN = 53,
+    OBJECT_SEEDS_ONE_IN = 13,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no store is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -468,6 +469,8 @@ void cluster_run_random(void) {
         cluster_run_operator();
     else if (seed_now % MAJORITY_SEEDS_ONE_IN == 0)
         cluster_run_majority_failure();
+    else if (seed_now % OBJECT_SEEDS_ONE_IN == 0)
+        cluster_run_objects();
     else
         run_faults();
 }

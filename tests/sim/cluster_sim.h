@@ -17,6 +17,8 @@ void cluster_run_operator(void);
 void cluster_run_sudden_rescue(void);
 /* Another: one server loses acknowledged writes while the only other that has them is away. */
 void cluster_run_majority_failure(void);
+/* Another: the clients of cluster_object_clients.h, under the faults that lose nothing. */
+void cluster_run_objects(void);
 
 typedef struct ClusterScenario {
     const char *name;
@@ -27,8 +29,8 @@ extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[], clus
     cluster_state_scenarios[], cluster_consumer_scenarios[], cluster_account_scenarios[],
     cluster_clock_scenarios[], cluster_read_scenarios[], cluster_disk_scenarios[],
     cluster_pair_scenarios[], cluster_erase_scenarios[], cluster_stale_scenarios[];
-extern const ClusterScenario cluster_dedup_scenarios[];
 extern const ClusterScenario cluster_handoff_scenarios[];
+extern const ClusterScenario cluster_dedup_scenarios[], cluster_object_scenarios[];
 extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_scenarios[],
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];

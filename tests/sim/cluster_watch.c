@@ -137,7 +137,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (replica->leads && replica->term != last->led_term) {
         last->led_term = replica->term;
         seed_tell("    n%u leads group %u in term %" PRIu64 "\n", n, group->id, replica->term);
-        if (stream && replica->term > seen->newest_term)
+        if (stream && ledger_book_of(stream) && replica->term > seen->newest_term)
             ledger_check_stream(ledger_book_of(stream), stream);
         if (replica->term > seen->newest_term)
             seen->newest_term = replica->term;

@@ -13,6 +13,7 @@
 #include "cluster_damage.h"
 #include "cluster_faults.h"
 #include "cluster_mutants.h"
+#include "cluster_object_clients.h"
 #include "cluster_regions.h"
 #include "cluster_transfers.h"
 #include "cluster_watch.h"
@@ -165,6 +166,7 @@ void server_end(unsigned n, ServerEnd how) {
     server->are_jobs_stalled = false;
     link_sim_silence();
     watchers_on_server_end(n);
+    objects_on_server_end(n);
     if (how != END_STOP)
         disk_sim_stop_now();
     offload_stop(server->offload);
@@ -206,6 +208,13 @@ void server_checkpoint(unsigned n) {
     server->checkpoint = (CheckpointAsk){
         .store = server->store, .home = server->all[server->all[0]->count], .done = on_checkpoint};
     journal_store_checkpoint(&server->checkpoint);
+}
+
+Port *server_enter(unsigned n) {
+    SimServer *server = &world.servers[n];
+    machine_enter(n);
+    prepare_input(server, server->port.home);
+    return &server->port;
 }
 
 bool server_publish(unsigned n, bool is_system, const Message *message) {

@@ -74,6 +74,8 @@ typedef enum ServerEnd { END_KILL, END_POWER_CUT, END_STOP } ServerEnd;
 /* Harmless when it is down. */
 void server_end(unsigned n, ServerEnd how);
 void server_checkpoint(unsigned n);
+/* For a direct call into server n, which is running: the port of its clients. */
+Port *server_enter(unsigned n);
 /* A client of server n publishes; what comes for "r.<n>.>" goes to clients_on_message. */
 bool server_publish(unsigned n, bool is_system, const Message *message);
 /* What comes for it goes to watchers_on_message. It ends with the server, which must be up. */

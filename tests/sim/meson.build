@@ -60,6 +60,7 @@ if has_clusters
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'group_health', 'health_visit', 'origin_check_admits', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint', 'catch_up_is_done', 'witness_has_dropped_block']
   mutated_calls += ['journal_lock_first', 'journal_note_commit', 'txn_on_applied', 'txn_on_overdue']
+  mutated_calls += ['bucket_change_refuse_outdated', 'object_chunks_release', 'object_commit']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
@@ -88,6 +89,11 @@ if has_clusters
     'cluster_ledger.c',
     'cluster_loss_scenarios.c',
     'cluster_mutants.c',
+    'cluster_object_clients.c',
+    'cluster_object_history.c',
+    'cluster_object_mutants.c',
+    'cluster_object_parts.c',
+    'cluster_object_scenarios.c',
     'cluster_operator.c',
     'cluster_operator_scenarios.c',
     'cluster_pair_scenarios.c',

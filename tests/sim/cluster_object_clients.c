@@ -1,0 +1,469 @@
+#include "cluster_object_clients.h"
+
+#include <string.h>
+
+#include "cluster_object_history.h"
+#include "disk_sim.h"
+#include "jetstream/object/read/object_reader.h"
+#include "jetstream/object/upload/part_writer.h"
+#include "jetstream/object/write/object_change.h"
+#include "jetstream/object/write/object_writer.h"
+
+enum {
+    /* The value of an object is the number of its request, and its size modulo this. */
+    REQUESTS_MAX = 1024,
+    CONTENT_BYTES = 2 * 1024 * 1024,
+    OPEN_PER_KEY_MAX = 5,
+    AUDIT_OPS = 24,
+    PARTS_MAX = 3,
+    PART_TRIES_MAX = 3,
+    ANSWER_MS = 120 * 1000,
+};
+
+typedef enum Progress { OPEN = 1, ANSWERED, ORPHANED } Progress;
+
+typedef struct Part {
+    ObjectRequest *request;
+    PartWriter *writer;
+    unsigned tries;
+} Part;
+
+struct ObjectRequest {
+    Progress state;
+    ObjectStatus status;
+    unsigned via, key;
+    HistoryOp *op; /* NULL: it concerns the bucket */
+    ObjectAccess access;
+    Arena *arena;
+    ObjectCondition condition;
+    unsigned expected; /* by the condition */
+    Slice bytes;       /* to write, or yet to read */
+    Slice etag;        /* of what it has written, once a client has seen that */
+
+    ObjectWriter *writer;
+    ObjectReader *reader;
+    ObjectChange change;
+    BucketOp bucket;
+    Multipart *multipart;
+    UploadName upload;
+    Part parts[PARTS_MAX];
+    ListedPart listed[PARTS_MAX];
+    unsigned part_count, parts_done;
+};
+
+static const Slice NAMES[OBJECT_KEYS] = {LIT("a"), LIT("b/c"), LIT("\xc3\xa9")};
+
+static ObjectRequest requests[REQUESTS_MAX];
+static unsigned request_count = NO_OBJECT + 1;
+static History histories[OBJECT_KEYS];
+static unsigned last_seen[OBJECT_KEYS];
+static bool may_lack_bucket;
+
+static unsigned number_of(const ObjectRequest *request) {
+    return (unsigned)(request - requests);
+}
+
+/* Some objects begin alike, so that replicas deduplicate their chunks. */
+static Slice content_of(unsigned value, unsigned kib) {
+    static uint64_t words[CONTENT_BYTES / sizeof(uint64_t)];
+    static size_t filled;
+    const size_t offset = value % 16, size = (size_t)kib * REQUESTS_MAX + value;
+
+    ASSERT(offset + size <= CONTENT_BYTES);
+    while (filled * sizeof *words < offset + size)
+        words[filled++] = pick_wide(UINT64_MAX);
+    return slice_from((const char *)words + offset, size);
+}
+
+static void note_seen(unsigned value, Slice etag) {
+    ObjectRequest *put = &requests[value];
+
+    if (put->etag.len && !slice_equal(put->etag, etag))
+        seed_fail("the object of @%u has two ETags", value);
+    put->etag = arena_copy(put->arena, etag);
+    last_seen[put->key] = value;
+}
+
+/* ---- a request's life ---- */
+
+static ObjectRequest *begin(unsigned via, const char *what) {
+    ASSERT(request_count < REQUESTS_MAX && server_is_running(via));
+    ObjectRequest *request = &requests[request_count++];
+    Port *port = server_enter(via);
+
+    *request = (ObjectRequest){
+        .state = OPEN,
+        .via = via,
+        .arena = arena_new_small(),
+        .access = {port->home->jetstream, bus_account(port->home->bus, 0), port, LIT("b")}};
+    seed_tell("@%u via n%u: %s\n", number_of(request), via, what);
+    return request;
+}
+
+static ObjectRequest *begin_on_key(unsigned via, const char *what, unsigned key,
+                                   Precondition precondition) {
+    ObjectRequest *request = begin(via, what);
+    History *history = &histories[key];
+
+    ASSERT(history->len < HISTORY_OPS_MAX);
+    request->key = key;
+    request->op = &history->ops[history->len++];
+    *request->op = (HistoryOp){history_now(), NEVER_ANSWERED, .request = number_of(request)};
+    request->expected = precondition == IF_UNCHANGED ? last_seen[key] : NO_OBJECT;
+    request->condition = (ObjectCondition){.must_be_absent = precondition == IF_ABSENT,
+                                           .etag = requests[request->expected].etag};
+    seed_tell("@%u is for key %u, precondition %d, on @%u\n", number_of(request), key, precondition,
+              request->expected);
+    return request;
+}
+
+/* From now on it may take effect. */
+static void begin_write(ObjectRequest *request, unsigned value) {
+    HistoryOp *op = request->op;
+
+    op->begin = history_now();
+    op->need = request->condition.must_be_absent || request->condition.etag.len ? NEEDS_VALUE
+                                                                                : NEEDS_NOTHING;
+    op->needed = request->expected;
+    op->effect = MAY_WRITE_IN_TIME;
+    op->written = value;
+}
+
+static void release(ObjectRequest *request, Progress state) {
+    request->state = state;
+    object_writer_free(request->writer);
+    object_reader_free(request->reader);
+    object_change_cancel(&request->change);
+    bucket_op_end(&request->bucket);
+    multipart_free(request->multipart);
+    for (unsigned i = 0; i < PARTS_MAX; i++)
+        part_writer_free(request->parts[i].writer);
+}
+
+/* False: its server is dead already, so the client hears nothing. */
+static bool end(ObjectRequest *request, ObjectResult result) {
+    if (disk_sim_is_stopped())
+        return false;
+    seed_tell("  @%u: status %d %.*s\n", number_of(request), result.status,
+              SLICE_ARG(result.reason));
+    request->status = result.status;
+    if (request->op)
+        request->op->end = history_now();
+    release(request, ANSWERED);
+    return true;
+}
+
+/* It has changed nothing, and says nothing of the key. */
+static void note_refusal(ObjectRequest *request) {
+    const ObjectStatus status = request->status;
+
+    if (status != OBJECT_NOT_DONE && status != OBJECT_FULL && status != OBJECT_CONFLICT &&
+        !(may_lack_bucket && (status == OBJECT_NO_BUCKET || status == OBJECT_NO_UPLOAD)))
+        seed_fail("@%u ends with status %d", number_of(request), status);
+    request->op->need = NEEDS_NOTHING;
+    request->op->effect = WRITES_NOTHING;
+}
+
+static void end_write(ObjectRequest *request, ObjectResult result) {
+    HistoryOp *op = request->op;
+
+    if (!end(request, result) || result.status == OBJECT_OUTCOME_UNKNOWN)
+        return;
+    op->effect = WRITES_NOTHING;
+    if (result.status == OBJECT_OK)
+        op->effect = WRITES;
+    else if (result.status == OBJECT_CONDITION_FAILED && op->need == NEEDS_VALUE)
+        op->need = NEEDS_OTHER_OBJECT;
+    else if (result.status == OBJECT_NOT_FOUND && op->needed != NO_OBJECT)
+        op->needed = NO_OBJECT;
+    else
+        note_refusal(request);
+}
+
+void objects_on_server_end(unsigned n) {
+    for (ObjectRequest *request = requests; request < requests + request_count; request++)
+        if (request->state == OPEN && request->via == n)
+            release(request, ORPHANED);
+}
+
+/* ---- puts and deletes ---- */
+
+static void ignore_ready(void *cookie) {
+}
+
+static bool accept_digests(void *cookie, const Digests *digests) {
+    return true;
+}
+
+static void on_put(void *cookie, ObjectResult result, const ObjectInfo *info) {
+    if (result.status == OBJECT_OK)
+        note_seen(number_of(cookie), info->etag);
+    end_write(cookie, result);
+}
+
+ObjectRequest *objects_put(unsigned via, unsigned key, Precondition precondition, unsigned kib) {
+    static const ObjectWriterOps ops = {
+        .on_ready = ignore_ready, .verify = accept_digests, .on_end = on_put};
+    ObjectRequest *request = begin_on_key(via, "put", key, precondition);
+    const ObjectWrite write = {.name = NAMES[key], .condition = request->condition};
+
+    begin_write(request, number_of(request));
+    request->bytes = content_of(number_of(request), kib);
+    request->writer = object_writer_new(&request->access, &write, &ops, request);
+    if (kib && pick(2))
+        object_writer_check(request->writer, request->bytes.len);
+    (void)object_writer_add(request->writer, (ObjectChunk){request->bytes});
+    object_writer_finish(request->writer);
+    return request;
+}
+
+static void on_deleted(ObjectChange *change, ObjectResult result, int64_t time_ns) {
+    end_write(CONTAINER_OF(change, ObjectRequest, change), result);
+}
+
+ObjectRequest *objects_delete(unsigned via, unsigned key, Precondition precondition) {
+    ObjectRequest *request = begin_on_key(via, "delete", key, precondition);
+
+    begin_write(request, NO_OBJECT);
+    request->change.done = on_deleted;
+    (void)object_delete(&request->change, &request->access, NAMES[key], request->condition);
+    return request;
+}
+
+/* ---- multipart uploads ---- */
+
+static void on_completed(void *cookie, ObjectResult result, const MultipartAnswer *answer) {
+    if (result.status == OBJECT_OK)
+        note_seen(number_of(cookie), answer->etag);
+    end_write(cookie, result);
+}
+
+static void complete(ObjectRequest *request) {
+    const Completion completion = {request->listed, request->part_count, request->condition};
+
+    seed_tell("@%u completes %u parts\n", number_of(request), request->part_count);
+    begin_write(request, number_of(request));
+    multipart_free(request->multipart);
+    request->multipart =
+        multipart_complete(&request->access, request->upload, &completion, on_completed, request);
+}
+
+static void on_part_ready(void *cookie) {
+    const Part *part = cookie;
+    const ObjectRequest *request = part->request;
+    const size_t at = (size_t)(part - request->parts), size = request->bytes.len;
+    const Slice bytes =
+        slice_from_at(slice_first(request->bytes, size * (at + 1) / request->part_count),
+                      size * at / request->part_count);
+
+    (void)part_writer_add(part->writer, (ObjectChunk){bytes});
+    part_writer_finish(part->writer);
+}
+
+static void send_part(Part *part);
+
+static void on_part_end(void *cookie, ObjectResult result, const UploadPart *stored) {
+    Part *part = cookie;
+    ObjectRequest *request = part->request;
+    ListedPart *listed = &request->listed[part - request->parts];
+
+    seed_tell("  @%u, part %u: status %d\n", number_of(request), listed->number, result.status);
+    if (result.status == OBJECT_OK) {
+        memcpy(listed->md5, stored->md5, UPLOAD_MD5_LEN);
+        if (++request->parts_done == request->part_count)
+            complete(request);
+    } else if (part->tries < PART_TRIES_MAX) {
+        send_part(part);
+    } else {
+        end_write(request, result);
+    }
+}
+
+static void send_part(Part *part) {
+    static const PartWriterOps ops = {.on_ready = on_part_ready, .on_end = on_part_end};
+    ObjectRequest *request = part->request;
+    const PartTarget target = {request->upload, request->listed[part - request->parts].number};
+
+    part->tries++;
+    part_writer_free(part->writer);
+    part->writer = part_writer_new(&request->access, &target, &ops, part);
+}
+
+/* A gap in the numbers makes the leader copy parts. */
+static void on_upload_created(void *cookie, ObjectResult result, const MultipartAnswer *answer) {
+    ObjectRequest *request = cookie;
+
+    if (result.status != OBJECT_OK) {
+        end_write(request, result);
+        return;
+    }
+    request->upload = (UploadName){NAMES[request->key], arena_copy(request->arena, answer->id)};
+    for (unsigned i = 0, number = 0; i < request->part_count; i++) {
+        number += pick(6) ? 1 : 2;
+        request->listed[i].number = number;
+        request->parts[i].request = request;
+        send_part(&request->parts[i]);
+    }
+}
+
+ObjectRequest *objects_upload(unsigned via, unsigned key, Precondition precondition, unsigned kib) {
+    ObjectRequest *request = begin_on_key(via, "upload", key, precondition);
+
+    request->bytes = content_of(number_of(request), kib);
+    request->part_count = kib ? 1 + pick(PARTS_MAX) : 1;
+    request->multipart = multipart_create(&request->access, &(UploadHead){.key = NAMES[key]},
+                                          on_upload_created, request);
+    return request;
+}
+
+/* ---- gets ---- */
+
+static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, ObjectRange range) {
+    ObjectRequest *request = cookie;
+
+    if (result.status != OBJECT_OK) {
+        if (!end(request, result))
+            return;
+        if (result.status == OBJECT_NOT_FOUND ||
+            (result.status == OBJECT_NO_BUCKET && may_lack_bucket))
+            request->op->need = NEEDS_VALUE;
+        else
+            note_refusal(request);
+        return;
+    }
+    const unsigned value = info->size % REQUESTS_MAX;
+    if (requests[value].bytes.len != info->size || requests[value].key != request->key)
+        seed_fail("@%u finds an object that nobody has put there", number_of(request));
+    seed_tell("  @%u finds @%u\n", number_of(request), value);
+    note_seen(value, info->etag);
+    request->op->need = NEEDS_VALUE;
+    request->op->needed = value;
+    request->bytes = slice_from_at(requests[value].bytes, range.offset);
+}
+
+static bool on_data(void *cookie, ObjectChunk chunk) {
+    ObjectRequest *request = cookie;
+
+    if (!slice_starts_with(request->bytes, chunk.bytes))
+        seed_fail("@%u reads wrong bytes", number_of(request));
+    request->bytes = slice_from_at(request->bytes, chunk.bytes.len);
+    return true;
+}
+
+/* A reader that is cut off loses its pin. Its chunks may go only if the object was replaced. */
+static void on_read(void *cookie, ObjectResult result) {
+    ObjectRequest *request = cookie;
+
+    if (!end(request, result))
+        return;
+    if (result.status == OBJECT_CHANGED)
+        request->op->need = NEEDS_OTHER;
+    else if (result.status != OBJECT_OK)
+        note_refusal(request);
+    else if (request->bytes.len)
+        seed_fail("@%u reads too few bytes", number_of(request));
+}
+
+static ObjectRequest *get(unsigned via, unsigned key, ObjectRange range) {
+    static const ObjectReaderOps ops = {.on_open = on_open, .on_data = on_data, .on_end = on_read};
+    ObjectRequest *request = begin_on_key(via, "get", key, ALWAYS);
+
+    request->reader = object_reader_open(&request->access, NAMES[key], range, &ops, request);
+    return request;
+}
+
+ObjectRequest *objects_get(unsigned via, unsigned key) {
+    return get(via, key,
+               pick(4) ? OBJECT_WHOLE : (ObjectRange){RANGE_SUFFIX, 0, 1 + pick(200 * 1000)});
+}
+
+/* ---- the bucket ---- */
+
+static void on_bucket_done(BucketOp *op, ObjectResult result) {
+    (void)end(CONTAINER_OF(op, ObjectRequest, bucket), result);
+}
+
+static ObjectRequest *begin_on_bucket(unsigned via, const char *what) {
+    ObjectRequest *request = begin(via, what);
+
+    request->bucket = (BucketOp){&request->access, request->arena, on_bucket_done};
+    return request;
+}
+
+ObjectRequest *objects_delete_bucket(unsigned via) {
+    ObjectRequest *request = begin_on_bucket(via, "delete the bucket");
+
+    may_lack_bucket = true;
+    (void)bucket_delete(&request->bucket);
+    return request;
+}
+
+ObjectRequest *objects_create_bucket(unsigned via) {
+    ObjectRequest *request = begin_on_bucket(via, "create the bucket");
+
+    (void)bucket_create(&request->bucket, 0);
+    return request;
+}
+
+ObjectRequest *objects_tag_bucket(unsigned via, const char *tags) {
+    ObjectRequest *request = begin_on_bucket(via, "tag the bucket");
+
+    request->bucket.wanted.settings[BUCKET_TAGS] = slice_of_text(tags);
+    (void)bucket_configure(&request->bucket, BUCKET_TAGS);
+    return request;
+}
+
+ObjectRequest *objects_read_bucket(unsigned via) {
+    ObjectRequest *request = begin_on_bucket(via, "read the bucket");
+
+    bucket_peek(&request->bucket);
+    return request;
+}
+
+const BucketOp *objects_bucket_op(const ObjectRequest *request) {
+    return &request->bucket;
+}
+
+/* ---- judging ---- */
+
+ObjectStatus objects_wait(const ObjectRequest *request) {
+    for (uint64_t until_ms = world.now_ms + ANSWER_MS;
+         request->state == OPEN && world.now_ms < until_ms;)
+        world_step(ANSWER_MS);
+    if (request->state != ANSWERED)
+        seed_fail("@%u gets no answer", number_of(request));
+    return request->status;
+}
+
+void objects_expect(const ObjectRequest *request, ObjectStatus status) {
+    if (objects_wait(request) != status)
+        seed_fail("@%u ends with status %d, not %d", number_of(request), request->status, status);
+}
+
+bool objects_have_room(unsigned key) {
+    const History *history = &histories[key];
+    unsigned open = 0;
+
+    for (unsigned i = 0; i < history->len; i++)
+        open += requests[history->ops[i].request].state == OPEN;
+    return open < OPEN_PER_KEY_MAX && history->len + AUDIT_OPS < HISTORY_OPS_MAX;
+}
+
+void objects_audit(void) {
+    for (const ObjectRequest *request = requests; request < requests + request_count; request++)
+        if (request->state == OPEN)
+            (void)objects_wait(request);
+    for (unsigned key = 0; key < OBJECT_KEYS; key++) {
+        for (unsigned n = 0; n < world.count; n++) {
+            const ObjectRequest *request = get(n, key, OBJECT_WHOLE);
+            if (objects_wait(request) != OBJECT_NOT_FOUND)
+                objects_expect(request, OBJECT_OK);
+        }
+        const HistoryOp *op = history_find_violation(&histories[key]);
+        if (op)
+            seed_fail("key %u is not linearizable: nothing explains the answer to @%u", key,
+                      op->request);
+    }
+    for (unsigned n = 0; n < world.count; n++)
+        objects_expect(objects_put(n, 0, ALWAYS, 0), OBJECT_OK);
+}

@@ -1,0 +1,47 @@
+/* Clients of one bucket, which use jetstream/object as the S3 port does. Each function begins a
+ * request on server `via`, which is running, and returns at once. Wrong bytes and impossible errors
+ * end the seed; all other answers go into the history of their key. */
+#pragma once
+
+#include "cluster_world.h"
+#include "jetstream/object/bucket/bucket_ops.h"
+
+#define OBJECTS_STREAM "OBJ_b"
+
+enum { OBJECT_KEYS = 3 };
+
+typedef enum Precondition {
+    ALWAYS,
+    IF_ABSENT,
+    IF_UNCHANGED, /* since any client last saw an object there; ALWAYS if none has */
+    PRECONDITIONS
+} Precondition;
+
+typedef struct ObjectRequest ObjectRequest;
+
+/* The object is less than 1 KiB larger than kib. */
+ObjectRequest *objects_put(unsigned via, unsigned key, Precondition precondition, unsigned kib);
+/* Up to three parts at once, each repeated after an error, and their completion. */
+ObjectRequest *objects_upload(unsigned via, unsigned key, Precondition precondition, unsigned kib);
+ObjectRequest *objects_delete(unsigned via, unsigned key, Precondition precondition);
+/* All of it, or its end. */
+ObjectRequest *objects_get(unsigned via, unsigned key);
+
+/* A deletion leaves the histories alone, as it must not remove any object. */
+ObjectRequest *objects_delete_bucket(unsigned via);
+ObjectRequest *objects_create_bucket(unsigned via);
+ObjectRequest *objects_tag_bucket(unsigned via, const char *tags);
+ObjectRequest *objects_read_bucket(unsigned via);
+/* Of one of those four. */
+const BucketOp *objects_bucket_op(const ObjectRequest *request);
+
+/* Runs the world until the answer comes; fails if none does. */
+ObjectStatus objects_wait(const ObjectRequest *request);
+void objects_expect(const ObjectRequest *request, ObjectStatus status);
+/* Few enough requests are open, and the key's history has room for more and for the audit. */
+bool objects_have_room(unsigned key);
+/* Its open requests get no answer. */
+void objects_on_server_end(unsigned n);
+/* After the last fault: each request ends, each server serves each key, and the histories are
+ * linearizable. */
+void objects_audit(void);

@@ -1,0 +1,31 @@
+/* The mutations of cluster_mutants.h that concern objects. */
+#include "cluster_mutants.h"
+#include "jetstream/catalog/bucket_change.h"
+#include "jetstream/object/write/object_commit.h"
+#include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/upload.h"
+#include "jetstream/stream/stream_propose.h"
+
+WRAP(object_commit);
+void mutant_object_commit(ObjectStep *step, ApiCall *call, Stream *stream,
+                          const ObjectCommit *commit) {
+    ObjectCommit changed = *commit;
+
+    if (cluster_mutation == IGNORE_IF_MATCH)
+        changed.condition.etag = (Slice){0};
+    real_object_commit(step, call, stream, &changed);
+}
+
+WRAP(object_chunks_release);
+void mutant_object_chunks_release(Stream *stream, Slice nuid) {
+    real_object_chunks_release(stream, nuid);
+    if (cluster_mutation == FREE_OLDER_CHUNKS)
+        stream_propose_purge(stream, LIT("$O.b.C.>"), stream->state.last_seq / 2 + 1, 0, NULL);
+}
+
+WRAP(bucket_change_refuse_outdated);
+bool mutant_bucket_change_refuse_outdated(ApiCall *call, const StreamConfig *current) {
+    return cluster_mutation != TAKE_LATE_BUCKET_CHANGES &&
+           real_bucket_change_refuse_outdated(
+               call, cluster_mutation == DELETE_REOPENED_BUCKET ? NULL : current);
+}

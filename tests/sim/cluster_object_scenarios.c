@@ -1,0 +1,400 @@
+/* Objects and their bucket: random runs, and requests that are late or lose their leader. */
+#include "cluster_ambush.h"
+#include "cluster_object_clients.h"
+#include "cluster_stage.h"
+#include "jetstream/stream/object/object_closing.h"
+
+enum { STEPS = 100, LOOK_MS = 200, NEAR_MS = 6, CHUNK_KIB = 128 };
+
+/* For requests of NATS clients. The ledger does not have it. */
+static Book bucket = {.name = OBJECTS_STREAM};
+
+/* NOBODY: it has none. */
+static unsigned bucket_leader(void) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, OBJECTS_STREAM);
+        if (stream && stream->is_started)
+            return n;
+    }
+    return NOBODY;
+}
+
+/* It is led and open, and its replicas have applied the leader's log. */
+static bool is_bucket_settled(void) {
+    if (bucket_leader() == NOBODY)
+        return false;
+    const Stream *led = server_stream(bucket_leader(), OBJECTS_STREAM);
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, OBJECTS_STREAM);
+        if (stream && stream->group.index_applied != led->group.index_last)
+            return false;
+    }
+    return !object_store_is_closed(led) && !object_store_deletion_mark(led).len;
+}
+
+/* The second wait lets the other servers hear of the leader. */
+static void settle(void) {
+    enum { CATCH_UP_MS = 60 * 1000 };
+
+    for (uint64_t until_ms = world.now_ms + CATCH_UP_MS; !is_bucket_settled(); world_run(LOOK_MS))
+        if (world.now_ms > until_ms)
+            seed_fail("the bucket stays closed, has no leader, or has a replica that is behind");
+    watch_until_settled(SETTLE_MS);
+}
+
+static void begin_bucket(unsigned servers) {
+    world.has_large_payloads = true;
+    world_begin(servers);
+    watch_until_settled(SETTLE_MS);
+    objects_expect(objects_create_bucket(pick(servers)), OBJECT_OK);
+    settle();
+}
+
+static void finish(void) {
+    fault_heal_all();
+    watch_until_settled(SETTLE_MS);
+    settle();
+    objects_audit();
+}
+
+/* ---- random runs ---- */
+
+/* The largest need several writes, and several reads. */
+static unsigned any_kib(void) {
+    if (pick(16))
+        return pick(2) * pick(6);
+    return pick(12) ? CHUNK_KIB + pick(2 * CHUNK_KIB) : 9 * CHUNK_KIB;
+}
+
+static void use_objects(unsigned via) {
+    const unsigned key = pick(OBJECT_KEYS), what = pick(20);
+
+    if (!objects_have_room(key))
+        return;
+    if (what < 7)
+        (void)objects_put(via, key, (Precondition)pick(PRECONDITIONS), any_kib());
+    else if (what < 9)
+        (void)objects_upload(via, key, (Precondition)pick(PRECONDITIONS), any_kib());
+    else if (what < 12)
+        (void)objects_delete(via, key, pick(2) ? ALWAYS : IF_UNCHANGED);
+    else
+        (void)objects_get(via, key);
+}
+
+typedef void Use(unsigned via);
+
+static void send_requests(Use *use) {
+    do {
+        const unsigned via = pick(world.count);
+        if (server_is_running(via))
+            use(via);
+    } while (pick(2));
+}
+
+/* Of one or two servers, and for so long that requests are given up and others follow them. */
+static void run_outage(Use *use, unsigned fault_kinds) {
+    for (unsigned count = 1 + pick(2); count > 0; count--) {
+        const unsigned n = pick(world.count);
+        if (pick(3))
+            fault_any(n, fault_kinds);
+        else
+            fault_isolate(n);
+    }
+    for (unsigned i = 0; i < 4; i++) {
+        send_requests(use);
+        world_run(pick(5000));
+    }
+    send_requests(use);
+    fault_heal_all();
+}
+
+/* Requests come before the fault, which then meets them at any stage. */
+static void run_steps(Use *use) {
+    const unsigned fault_kinds = pick(UINT32_MAX);
+
+    for (unsigned i = 0; i < STEPS; i++) {
+        send_requests(use);
+        const unsigned ambushed = ambush_run(pick(30)), what = pick(100), n = pick(world.count);
+        if (ambushed != NOBODY)
+            fault_any(ambushed, fault_kinds);
+        else if (what < 7)
+            fault_any(bucket_leader() != NOBODY && pick(2) ? bucket_leader() : n, fault_kinds);
+        else if (what < 15)
+            fault_heal(n);
+        else if (what < 21)
+            fault_heal_all();
+        else if (what < 25)
+            (void)client_step_down(n, pick(4) ? &bucket : NULL);
+        else if (what < 28)
+            run_outage(use, fault_kinds);
+        if (pick(6) == 0)
+            world_run(pick(1500));
+    }
+}
+
+void cluster_run_objects(void) {
+    if (pick(4) == 0)
+        fault_move_away(pick(3), pick(2) ? 10 : 80);
+    begin_bucket(3 + pick(2) * pick(3));
+    run_steps(use_objects);
+    finish();
+}
+
+static void use_bucket(unsigned via) {
+    const unsigned what = pick(12);
+
+    if (what < 4)
+        (void)(what < 2 ? objects_create_bucket : objects_delete_bucket)(via);
+    else if (objects_have_room(0) && what < 6)
+        (void)objects_put(via, 0, IF_ABSENT, 0);
+    else if (objects_have_room(0) && what < 8)
+        (void)objects_delete(via, 0, IF_UNCHANGED);
+}
+
+static void bucket_is_deleted_under_faults(void) {
+    begin_bucket(3);
+    run_steps(use_bucket);
+    fault_heal_all();
+    world_run(2 * SETTLE_MS);
+    (void)objects_wait(objects_create_bucket(0));
+    finish();
+}
+
+/* ---- scenarios: A leads the catalog, B the bucket, and C is asked ---- */
+
+static void give_bucket_to(unsigned n) {
+    char body[64];
+
+    (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", n);
+    if (bucket_leader() != n)
+        must(client_ask(n, &bucket, "$JS.API.STREAM.LEADER.STEPDOWN." OBJECTS_STREAM, body),
+             "a step-down");
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; bucket_leader() != n; world_run(RETRY_MS))
+        if (world.now_ms > until_ms)
+            seed_fail("n%u does not become the bucket's leader", n);
+}
+
+/* limit: a member of the config. */
+static void update_bucket(const char *limit) {
+    char body[256];
+
+    (void)snprintf(body, sizeof body,
+                   "{\"name\":\"" OBJECTS_STREAM "\",\"subjects\":[\"$O.b.>\"],\"num_replicas\":3,"
+                   "\"allow_rollup_hdrs\":true,%s}",
+                   limit);
+    must(client_ask(a, &bucket, "$JS.API.STREAM.UPDATE." OBJECTS_STREAM, body), "an update");
+}
+
+/* Links take some time, so that a request can be caught on its way. */
+static void begin_roles(void) {
+    fault_move_away(0, NEAR_MS);
+    fault_move_away(1, NEAR_MS);
+    begin_bucket(3);
+    for (a = 0; !leads_catalog(a);)
+        a++;
+    b = (a + 1) % 3;
+    c = (a + 2) % 3;
+    give_bucket_to(b);
+    settle();
+}
+
+/* What has waited on C's links arrives. */
+static void resume_links(void) {
+    for (unsigned n = 0; n < world.count; n++) {
+        link_sim_cut(c, n, false);
+        link_sim_cut(n, c, false);
+    }
+    watch_until_settled(SETTLE_MS);
+}
+
+static void late_writes_meet_newer_objects(void) {
+    begin_roles();
+    fault_isolate(c);
+    const ObjectRequest *put = objects_put(c, 0, ALWAYS, 0), *delete = objects_delete(c, 1, ALWAYS);
+    (void)objects_wait(put);
+    (void)objects_wait(delete);
+    objects_expect(objects_put(a, 0, ALWAYS, 0), OBJECT_OK);
+    objects_expect(objects_put(a, 1, ALWAYS, 0), OBJECT_OK);
+    resume_links();
+    finish();
+}
+
+/* Nobody else writes, so each must succeed, wherever the kill finds it. */
+static void conditional_writes_lose_their_leader(void) {
+    begin_roles();
+    for (unsigned round = 0; round < 6; round++) {
+        const unsigned leader = bucket_leader(), via = (leader + 1 + pick(2)) % 3;
+        const Precondition precondition = round ? IF_UNCHANGED : IF_ABSENT;
+        const ObjectRequest *writes[] = {objects_put(via, 0, precondition, 0),
+                                         objects_put(via, 1, precondition, CHUNK_KIB),
+                                         objects_upload(via, 2, precondition, 1)};
+        world_run(pick(pick(2) ? 40 : 300));
+        server_end(leader, END_KILL);
+        for (unsigned i = 0; i < OBJECT_KEYS; i++)
+            objects_expect(writes[i], OBJECT_OK);
+        server_start(leader);
+        settle();
+    }
+    finish();
+}
+
+/* The bucket has no room for a delete marker, so the delete takes several entries. */
+static void delete_in_a_full_bucket_loses_its_leader(void) {
+    begin_roles();
+    objects_expect(objects_put(a, 0, ALWAYS, 0), OBJECT_OK);
+    update_bucket("\"max_msg_size\":10");
+    const ObjectRequest *delete = objects_delete(c, 0, IF_UNCHANGED);
+    const Stream *led = server_stream(b, OBJECTS_STREAM);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; led->state.messages == 2; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the object is not removed");
+    server_end(b, END_KILL);
+    objects_expect(delete, OBJECT_OK);
+}
+
+/* Isolates C while that change of the request is on its way to the meta leader. */
+static const ObjectRequest *stall(const ObjectRequest *request, StreamVerb verb) {
+    const BucketOp *op = objects_bucket_op(request);
+
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
+         !op->request.access || op->request.change.verb != verb || op->request.clock.open;
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the change is not sent");
+    fault_isolate(c);
+    return request;
+}
+
+static void put_when_reopened(void) {
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
+         objects_wait(objects_put(a, 0, ALWAYS, 0)) != OBJECT_OK; world_run(2 * LOOK_MS))
+        if (world.now_ms > until_ms)
+            seed_fail("the bucket stays closed");
+}
+
+static void closed_bucket_changes_its_leader(void) {
+    begin_roles();
+    const ObjectRequest *deletion = stall(objects_delete_bucket(c), STREAM_DELETE);
+    give_bucket_to(a);
+    objects_expect(objects_put(b, 0, ALWAYS, 0), OBJECT_NOT_DONE);
+    const Request *put = client_ask(b, &bucket, "$O.b.M.eA==", "{\"name\":\"x\",\"nuid\":\"n\"}");
+    if (client_wait(put) || client_error_of(put) != JSClusterNotAvailErr)
+        seed_fail("a closed bucket does not refuse a NATS client");
+    objects_expect(objects_create_bucket(b), OBJECT_NOT_DONE);
+    resume_links();
+    objects_expect(deletion, OBJECT_OK);
+    objects_expect(objects_create_bucket(b), OBJECT_OK);
+    finish();
+}
+
+/* The stalled request is within its deadline. */
+static void deletion_meets_a_put(StreamVerb stalled) {
+    begin_roles();
+    const ObjectRequest *deletion = stall(objects_delete_bucket(c), stalled);
+    give_bucket_to(a);
+    put_when_reopened();
+    resume_links();
+    objects_expect(deletion, OBJECT_BUCKET_NOT_EMPTY);
+    finish();
+}
+
+static void bucket_takes_a_put_before_its_mark(void) {
+    deletion_meets_a_put(STREAM_UPDATE);
+}
+
+static void bucket_reopens_before_its_deletion(void) {
+    deletion_meets_a_put(STREAM_DELETE);
+}
+
+static void late_deletion_meets_a_put(void) {
+    begin_roles();
+    objects_expect(stall(objects_delete_bucket(c), STREAM_DELETE), OBJECT_OUTCOME_UNKNOWN);
+    put_when_reopened();
+    resume_links();
+    finish();
+}
+
+static void deleting_server_dies(void) {
+    begin_roles();
+    (void)stall(objects_delete_bucket(c), STREAM_DELETE);
+    server_end(c, END_KILL);
+    if (pick(2))
+        cut_all_power();
+    put_when_reopened();
+    finish();
+}
+
+static void bucket_is_deleted_from_full_disks(void) {
+    enum { CHUNKS_MAX = 200, ROOM_BYTES = 4 * 1024 * 1024 };
+    static char chunk[50 * 1000];
+
+    begin_roles();
+    for (unsigned n = 0; n < world.count; n++) {
+        machine_enter(n);
+        disk_sim_set_capacity(disk_sim_used() + ROOM_BYTES);
+    }
+    memset(chunk, 'x', sizeof chunk - 1);
+    for (unsigned i = 0; client_wait(client_ask(b, &bucket, "$O.b.C.unfinished", chunk)); i++) {
+        if (i == CHUNKS_MAX)
+            seed_fail("the disks do not fill up");
+        chunk[i] = 'y';
+    }
+    objects_expect(objects_delete_bucket(c), OBJECT_OK);
+}
+
+static void late_creation_meets_a_deletion(void) {
+    begin_roles();
+    objects_expect(objects_delete_bucket(a), OBJECT_OK);
+    objects_expect(stall(objects_create_bucket(c), STREAM_CREATE), OBJECT_OUTCOME_UNKNOWN);
+    objects_expect(objects_create_bucket(a), OBJECT_OK);
+    objects_expect(objects_delete_bucket(a), OBJECT_OK);
+    resume_links();
+    objects_expect(objects_read_bucket(a), OBJECT_NO_BUCKET);
+}
+
+static void expect_tags(const char *tags) {
+    const ObjectRequest *read = objects_read_bucket(a);
+
+    objects_expect(read, OBJECT_OK);
+    if (!slice_equal(objects_bucket_op(read)->info.settings[BUCKET_TAGS], slice_of_text(tags)))
+        seed_fail("the bucket lacks the tags \"%s\"", tags);
+}
+
+static void late_tags_meet_newer_ones(void) {
+    begin_roles();
+    objects_expect(stall(objects_tag_bucket(c, "old"), STREAM_UPDATE), OBJECT_OUTCOME_UNKNOWN);
+    objects_expect(objects_tag_bucket(a, "new"), OBJECT_OK);
+    resume_links();
+    expect_tags("new");
+}
+
+static void tags_meet_an_update(void) {
+    begin_roles();
+    const ObjectRequest *tagging = stall(objects_tag_bucket(c, "new"), STREAM_UPDATE);
+    update_bucket("\"max_msgs\":7");
+    if (pick(2)) /* the request has to start again */
+        must(client_step_down(a, NULL), "a step-down");
+    resume_links();
+    objects_expect(tagging, OBJECT_OK);
+    expect_tags("new");
+    if (server_stream(bucket_leader(), OBJECTS_STREAM)->config->max_msgs != 7)
+        seed_fail("the tags have undone an update");
+}
+
+const ClusterScenario cluster_object_scenarios[] = {
+    {"objects_meet_faults", cluster_run_objects},
+    SCENARIO(bucket_is_deleted_under_faults),
+    SCENARIO(late_writes_meet_newer_objects),
+    SCENARIO(conditional_writes_lose_their_leader),
+    SCENARIO(delete_in_a_full_bucket_loses_its_leader),
+    SCENARIO(closed_bucket_changes_its_leader),
+    SCENARIO(bucket_takes_a_put_before_its_mark),
+    SCENARIO(bucket_reopens_before_its_deletion),
+    SCENARIO(late_deletion_meets_a_put),
+    SCENARIO(deleting_server_dies),
+    SCENARIO(bucket_is_deleted_from_full_disks),
+    SCENARIO(late_creation_meets_a_deletion),
+    SCENARIO(late_tags_meet_newer_ones),
+    SCENARIO(tags_meet_an_update),
+    {0},
+};
