@@ -80,6 +80,15 @@ def lift_ttl(cluster, wire):
     ask(wire, "STREAM.UPDATE.OBJ_files", config)
 
 
+def delete_without_room(cluster, wire):
+    """No delete marker fits, so the log has a purge with a receipt."""
+    config = ask(wire, "STREAM.INFO.OBJ_files")["config"]
+    cluster.request("PUT", "/purged", b"x")
+    ask(wire, "STREAM.UPDATE.OBJ_files", config | {"max_msg_size": 10})
+    cluster.request("DELETE", "/purged")
+    ask(wire, "STREAM.UPDATE.OBJ_files", config)
+
+
 def mark_for_deletion(wire):
     """As a DeleteBucket whose server dies. The bucket must take writes again."""
     key = "_holdwater.s3.deleting"
@@ -118,6 +127,7 @@ def make(binary, folder, steps, look):
 
     def second(wire):
         steps[1](wire)
+        delete_without_room(cluster, wire)
         write(cluster, STEPS[1])
 
     def last(wire):

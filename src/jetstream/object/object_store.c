@@ -248,13 +248,23 @@ void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const 
 
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq) {
+    object_store_commit_purge(step, call, stream, filter, before_seq, &(WriteReceipt){0});
+}
+
+void object_store_commit_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
+                               uint64_t before_seq, const WriteReceipt *receipt) {
+    Buf bytes = {0};
+
     if (!begin_entry(step, call, stream))
         return;
+    if (write_id_is_set(receipt->id))
+        write_receipt_write(&bytes, receipt);
     /* An empty filter would purge the whole stream. */
     if (!subject_is_valid(filter) || filter.len > UINT16_MAX)
         go_on(step, call, stream, (ObjectResult){OBJECT_INVALID, LIT("it makes no valid subject")});
     else
-        stream_propose_purge(stream, filter, before_seq, 0, call);
+        stream_propose_purge_with_receipt(stream, filter, before_seq, buf_slice(&bytes), call);
+    buf_done(&bytes);
 }
 
 void object_store_on_applied(ApiCall *call, Stream *stream, const Record *record, ApiError error) {

@@ -43,3 +43,6 @@ void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const 
 /* Removes the messages that match filter; with before_seq, only those below it. */
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq);
+/* The same. If it removes a message, it leaves the receipt, unless that has no id. */
+void object_store_commit_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
+                               uint64_t before_seq, const WriteReceipt *receipt);

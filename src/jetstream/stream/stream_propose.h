@@ -8,6 +8,9 @@
 void stream_propose_delete(Stream *stream, uint64_t seq, bool erase, ApiCall *call);
 void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep,
                           ApiCall *call);
+/* receipt: as write_receipt_write has it, or empty. It counts if the purge removes a message. */
+void stream_propose_purge_with_receipt(Stream *stream, Slice filter, uint64_t below_seq,
+                                       Slice receipt, ApiCall *call);
 
 /* When a restored message ends, beyond its Nats-TTL. */
 typedef struct CopyEnd {

@@ -1,6 +1,7 @@
 /* Delete and purge: proposed by the API, decided when applied. */
 #include "base/bytes.h"
 #include "jetstream/call/call.h"
+#include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/purge_walk.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
@@ -53,8 +54,8 @@ void stream_propose_delete(Stream *stream, uint64_t seq, bool erase, ApiCall *ca
            call);
 }
 
-void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep,
-                          ApiCall *call) {
+static void propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep,
+                          Slice receipt, ApiCall *call) {
     ASSERT_HOME(&stream->group);
     ApiError error = check_purge(stream);
     if (api_failed(error)) {
@@ -69,8 +70,19 @@ void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint
            &(Record){.type = RECORD_PURGE,
                      .time_ns = stream_clock(stream),
                      .subject = filter,
+                     .headers = receipt,
                      .payload = slice_from(payload, sizeof payload)},
            call);
+}
+
+void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep,
+                          ApiCall *call) {
+    propose_purge(stream, filter, below_seq, keep, (Slice){0}, call);
+}
+
+void stream_propose_purge_with_receipt(Stream *stream, Slice filter, uint64_t below_seq,
+                                       Slice receipt, ApiCall *call) {
+    propose_purge(stream, filter, below_seq, 0, receipt, call);
 }
 
 static ApiError delete_one(Stream *stream, uint64_t seq, bool erase) {
@@ -147,6 +159,8 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
     bool has_moved_consumers = purge_walk_has_dropped_all(parts->purge);
     purge_walk_free(parts->purge);
     parts->purge = NULL;
+    if (purged)
+        write_receipts_apply(stream, record->headers, record->time_ns);
     if (!has_moved_consumers) {
         consumer_set_on_purged(stream->consumers, record->subject);
         if (stream->serving != stream->consumers)

@@ -238,16 +238,20 @@ static ObjectResult plan(const Commit *commit, TxnOps *ops) {
     }
 }
 
-/* The transaction with which the write takes effect. */
-static void write_with_receipt(Commit *commit, TxnOps *ops, StepEnd *then) {
+/* For the entry with which the write takes effect. */
+static const WriteReceipt *final_receipt(Commit *commit) {
     const Slice nuid = current(commit)->info.nuid;
     const bool replaces =
         commit->wanted.kind == COMMIT_OBJECT || commit->wanted.kind == COMMIT_DELETE;
 
     commit->receipt.replaced = replaces && nuid.len ? hash_checksum(nuid.ptr, nuid.len) : 0;
+    return &commit->receipt;
+}
+
+static void write_with_receipt(Commit *commit, TxnOps *ops, StepEnd *then) {
     commit->step.then = then;
     object_store_commit(&commit->step, commit->call, commit->stream, ops->at, ops->len,
-                        &commit->receipt);
+                        final_receipt(commit));
     vec_done(ops);
 }
 
@@ -290,15 +294,14 @@ static void purge_next(Commit *commit) {
             oldest = form;
     if (!oldest) {
         release_replaced(commit);
-        TxnOps ops = {0};
-        vec_push(&ops, ((TxnOp){.subject = commit->forms[0].subject}));
-        write_with_receipt(commit, &ops, on_room_made);
+        settle(commit, on_room_made);
         return;
     }
     commit->at = (unsigned)(oldest - commit->forms);
     commit->step.then = on_purged;
-    object_store_purge(&commit->step, commit->call, commit->stream, oldest->subject,
-                       oldest->seq + 1);
+    object_store_commit_purge(
+        &commit->step, commit->call, commit->stream, oldest->subject, oldest->seq + 1,
+        oldest == current(commit) ? final_receipt(commit) : &(WriteReceipt){0});
 }
 
 static void on_purged(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
