@@ -9,7 +9,10 @@
 #define LOOK_NS ((uint64_t)15 * NS_PER_MS)
 /* After so long without progress, the groups that are still led here elect when the server is gone.
  */
-#define HAND_OVER_NS_MAX ((uint64_t)3 * NS_PER_S)
+#define HAND_OVER_NS ((uint64_t)3 * NS_PER_S)
+/* Step-downs that begin together end together, so many of them show no progress for longer. */
+#define EXTRA_NS_PER_GROUP ((uint64_t)15 * NS_PER_MS)
+enum { EXTRA_GROUPS_MAX = 300 };
 /* The other servers forget an announcement after 2.5 s. */
 #define ANNOUNCE_NS ((uint64_t)1 * NS_PER_S)
 
@@ -23,9 +26,11 @@ static void visit(Gather *gather, Worker *here) {
     hand_over->under_way += here->jetstream->ending_sets;
 }
 
-static uint64_t deadline_ns(const Worker *main) {
+static uint64_t deadline_ns(const Worker *main, size_t groups) {
+    uint64_t extra_ns =
+        (groups < EXTRA_GROUPS_MAX ? groups : EXTRA_GROUPS_MAX) * EXTRA_NS_PER_GROUP;
     uint64_t rtt_ns = main->cluster ? cluster_rtt_max_ns(main->cluster) : 0;
-    return main->now_ns + HAND_OVER_NS_MAX + ELECTION_ROUND_TRIPS * rtt_ns;
+    return main->now_ns + HAND_OVER_NS + extra_ns + ELECTION_ROUND_TRIPS * rtt_ns;
 }
 
 static void finish(Gather *gather) {
@@ -34,7 +39,7 @@ static void finish(Gather *gather) {
 
     if (hand_over->under_way < hand_over->fewest) {
         hand_over->fewest = hand_over->under_way;
-        hand_over->until_ns = deadline_ns(main);
+        hand_over->until_ns = deadline_ns(main, hand_over->under_way);
     }
     hand_over->is_running = hand_over->under_way > 0 && main->now_ns < hand_over->until_ns;
     hand_over->under_way = 0;
