@@ -37,7 +37,7 @@ def a_late_replica_gets_only_what_it_lacks(context):
         late.kill()
         late.start()
         assert contents(late, "S") == wanted
-        assert "damaged" not in late.log_text()
+        assert not late.damage_lines()
 
 
 @test(only_ours=True)
@@ -115,7 +115,7 @@ def a_fill_goes_on_after_crashes_while_clients_write(context):
             writer.join()
         assert contents(late, "S") == contents(cluster["n1"], "S")
         assert "replica is being filled" in late.log_text()
-        assert "damaged" not in late.log_text()
+        assert not late.damage_lines()
 
 
 @test(only_ours=True)
@@ -160,7 +160,7 @@ def a_catalog_larger_than_a_record_is_filled(context):
         assert late.get("/jsz")["streams"] == 12
         lead(late, "S5")
         assert len(json.dumps(call(wire, "STREAM.INFO.S5")["config"])) > 120_000
-        assert "damaged" not in late.log_text()
+        assert not late.damage_lines()
 
 
 @test(only_ours=True)

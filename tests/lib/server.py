@@ -99,6 +99,11 @@ class Server:
         with open(f"{self.dir}/log", errors="replace") as file:
             return file.read()
 
+    def damage_lines(self):
+        """Of its log. The scrubber and the cleaner use the word also when nothing is damaged."""
+        harmless = ("damages=0 damaged_bytes=0", "log segment stays for now")
+        return [line for line in self.log_text().splitlines() if "damaged" in line and not any(text in line for text in harmless)]
+
     def stacks(self):
         """Where the threads of a server stand that does not answer."""
         if self.process.poll() is not None or not shutil.which("gdb"):

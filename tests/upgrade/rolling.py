@@ -19,7 +19,7 @@ from load import Load
 from replicas import configure, create_filled, lead_from, messages_of, until_on, writing
 from server import HANG_S
 
-ALARMS = ("damaged", "differ", "not understood", "Invalid frame", "store is a copy", "store is older")
+ALARMS = ("differ", "not understood", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
 FLOOD = 5000  # more entries than lie between two digests
 
@@ -128,7 +128,8 @@ def upgrade(options):
         with cluster["n2"].wire() as wire:
             assert messages_of(wire, "S") == messages
         print(f"{load.revision} revisions, {load.objects} objects, {load.transfers} transactions", flush=True)
-        alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line.replace("damaged_bytes=0", "") for alarm in ALARMS)]
+        alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line for alarm in ALARMS)]
+        alarms += [line for member in cluster for line in member.damage_lines()]
         assert not alarms, "\n".join(alarms)
 
 

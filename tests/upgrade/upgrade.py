@@ -505,9 +505,10 @@ def check_store(binary, name, folder, want):
                     settle(wire)
                     want = json.loads(json.dumps(look(wire)))
             server.stop() if end == "stop" else server.kill()
+        damage = server.damage_lines()
         with open(f"{folder}/log", errors="replace") as file:
             for line in file:
-                if "[ERR]" in line or "damaged" in line:
+                if "[ERR]" in line or line.rstrip("\n") in damage:
                     yield f"log: {line.strip()[:300]}"
     finally:
         server.kill()
