@@ -156,8 +156,7 @@ def build_faulty_fuzzer(build, folder):
 @test
 def a_parser_fault_fails_in_a_fuzzer_and_in_a_command_whose_output_is_ignored(options, folder):
     program = build_faulty_fuzzer(options.fuzz_build, folder)
-    os.environ["FUZZ_SECONDS"] = str(int(runner.HANG_S))  # it ends at the fault
-    assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program])), "heap-buffer-overflow")
+    assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program], cpu_s=120)), "heap-buffer-overflow")
     words = [str(program), str(next(folder.glob("*-crash-*")))]
     assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "heap-buffer-overflow")
 

@@ -20,6 +20,10 @@
 #include "jetstream/catalog/catalog.h"
 #include "journal/raft/replica_private.h"
 
+#ifndef SLOWDOWN /* by sanitizers */
+#define SLOWDOWN 1
+#endif
+
 enum {
     STEPS = 200,
     OPERATOR_SEEDS_ONE_IN = 9,
@@ -28,7 +32,7 @@ enum {
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no store is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
-    SEED_CPU_SECONDS_MAX = 20,
+    SEED_CPU_SECONDS_MAX = 20 * SLOWDOWN,
 };
 
 /* What a seed has beside the faults that lose nothing. */

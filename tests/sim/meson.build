@@ -111,6 +111,7 @@ if has_clusters
     sim_sources,
     include_directories: sim_inc,
     link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls),
+    c_args: get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10'],
     dependencies: [cluster_dep],
   )
   test('cluster_sim_test scenarios', cluster_sim_test, args: 'scenarios', suite: 'sim')

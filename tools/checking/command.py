@@ -48,8 +48,21 @@ def _kill(group: int) -> None:
         pass
 
 
-def run(command: Sequence[str], env: Mapping[str, str] | None = None, nice: int = 0) -> Done:
-    """From the project's folder, in a process group of its own, of which nothing survives."""
+def _stop_after(pid: int, cpu_s: float) -> None:
+    """Returns when the child has ended, or has computed so long and was sent SIGUSR1."""
+    while not os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+        user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+        if int(user) + int(system) >= cpu_s * os.sysconf("SC_CLK_TCK"):
+            os.kill(pid, signal.SIGUSR1)
+            return
+        time.sleep(0.1)
+
+
+def run(
+    command: Sequence[str], env: Mapping[str, str] | None = None, nice: int = 0, fuzz_s: float = 0
+) -> Done:
+    """From the project's folder, in a process group of its own, of which nothing survives.
+    fuzz_s: seconds of CPU after which libFuzzer is asked to finish its input and exit."""
     began = time.monotonic()
     with tempfile.TemporaryFile() as output:
         child = subprocess.Popen(
@@ -69,6 +82,8 @@ def run(command: Sequence[str], env: Mapping[str, str] | None = None, nice: int 
         timer = threading.Timer(LIMIT_S, _kill, [child.pid])
         timer.daemon = True
         timer.start()
+        if fuzz_s:
+            _stop_after(child.pid, fuzz_s)
         _, status, usage = os.wait4(child.pid, 0)
         timer.cancel()
         child.returncode = os.waitstatus_to_exitcode(status)

@@ -29,10 +29,15 @@ class Context:
 
 
 def command(
-    context: Context, step: str, name: str, words: Sequence[str], env: Mapping[str, str] = {}
+    context: Context,
+    step: str,
+    name: str,
+    words: Sequence[str],
+    env: Mapping[str, str] = {},
+    fuzz_s: float = 0,
 ) -> bool:
     """One test, which is one command that only computes."""
-    done = run(words, env, NICE_COMPUTE)
+    done = run(words, env, NICE_COMPUTE, fuzz_s)
     context.tally.spend(step, done.cpu_s)
     if done.code:
         context.tally.fail(step, name, done.output)

@@ -25,10 +25,7 @@ SEARCH_BATCH = 20
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits, where five minutes must do
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
-# Inputs for each fuzz target, two or three seconds of CPU. A count does not shrink on a busy
-# machine, as a time would.
-FUZZ_RUNS = 40_000
-SLOW_FUZZ_RUNS = {"jwt": 1000, "log_recovery": 1000}
+FUZZ_SECONDS = float(os.environ.get("FUZZ_SECONDS", "3"))  # of CPU, for each target
 
 
 def tidy(context: Context) -> None:
@@ -425,26 +422,26 @@ def tsan_servers(context: Context) -> None:
     _sanitized_servers(context, "tsan-servers", context.builds.tsan, "write read")
 
 
-def run_fuzzers(context: Context, programs: Sequence[Path]) -> None:
+def run_fuzzers(context: Context, programs: Sequence[Path], cpu_s: float) -> None:
     """Each begins with its corpus. An input that fails is kept beside the program."""
-    seconds = os.environ.get("FUZZ_SECONDS")
     options = [f"-seed={context.seed}", "-max_len=65536", "-rss_limit_mb=2048", "-timeout=600"]
-    with tempfile.TemporaryDirectory() as folder:
-        named = {}
-        for program in programs:
-            runs = SLOW_FUZZ_RUNS.get(program.name.removesuffix("_fuzz"), FUZZ_RUNS)
-            limit = f"-max_total_time={seconds}" if seconds else f"-runs={runs}"
-            corpora = [tempfile.mkdtemp(dir=folder), f"fuzz/corpus/{program.name}"]
-            kept = f"-artifact_prefix={program}-"
-            named[program.name] = [str(program), limit, kept, *options, *corpora]
-        commands(context, "fuzz", named, SANITIZE)
+
+    def run_one(program: Path) -> None:
+        with tempfile.TemporaryDirectory() as found:
+            corpora = [found, f"fuzz/corpus/{program.name}"]
+            words = [str(program), f"-artifact_prefix={program}-", *options, *corpora]
+            command(context, "fuzz", program.name, words, SANITIZE, cpu_s)
+
+    with ThreadPoolExecutor(JOBS) as pool:
+        list(pool.map(run_one, programs))
 
 
 def fuzz(context: Context) -> None:
     build = context.builds.asan
     if build.make("fuzzers"):
         sources = sorted((ROOT / "fuzz").glob("*_fuzz.c"))
-        run_fuzzers(context, [build.folder / "fuzz" / source.stem for source in sources])
+        programs = [build.folder / "fuzz" / source.stem for source in sources]
+        run_fuzzers(context, programs, FUZZ_SECONDS)
 
 
 def planted(context: Context) -> None:
@@ -467,7 +464,7 @@ def _by_name(*steps: Step) -> dict[str, Step]:
 WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos),
-    *(s3, quick, suites, asan_servers, tsan_servers, outside, console, logins, planted),
+    *(s3, quick, suites, asan_servers, outside, console, tsan_servers, logins, planted),
 )
 TEST_PROGRAMS = _by_name(unit, sim, asan, tsan, asan_sim)
 COMPUTING = _by_name(tidy, sim_seeds, search, format, lint, alerts, analyse, arm64, fuzz)
