@@ -51,7 +51,7 @@ runner.add("planted", planted)
 runner.add("sound", lambda _: None)
 sys.exit(runner.run(runner.parse(argparse.ArgumentParser(), jobs=1)))
 """
-# It takes a valid HPUB, which the corpus has, and a subject that only coverage leads to.
+# It takes a valid HPUB, which the corpus has, and a longer subject, which it has not.
 FAULTY_PARSER = """
 #define nats_parse sound_parse
 #include "proto/nats_parser.c"
@@ -59,12 +59,10 @@ FAULTY_PARSER = """
 NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, size_t *out_used);
 NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, size_t *out_used) {
     NatsParse parse = sound_parse(parser, data, len, op, out_used);
-    uint32_t word = 0;
-    if (parse == NATS_PARSE_OP && op->header.len && op->subject.len >= sizeof word)
-        memcpy(&word, op->subject.ptr, sizeof word);
-    if (word == 0x7e5a517b)
-        for (volatile char *at = data;; at++)
-            (void)*at;
+    static char subject[8];
+    char *volatile to = subject;
+    if (parse == NATS_PARSE_OP && op->header.len)
+        memcpy(to, op->subject.ptr, op->subject.len);
     return parse;
 }
 """
@@ -142,10 +140,12 @@ def a_timeout_is_repeated_and_named(options, folder):
 
 
 def build_faulty_fuzzer(build, folder):
-    """With the flags of the real parser, so that it is instrumented only if that is."""
+    """With the flags of the real one."""
     (folder / "parser.c").write_text(FAULTY_PARSER)
     entries = json.loads((build / "compile_commands.json").read_text())
-    words = shlex.split(next(entry["command"] for entry in entries if entry["file"].endswith("/nats_parser.c")))
+    real = next(entry for entry in entries if entry["file"].endswith("/nats_parser.c"))
+    assert b"__sancov_cntrs" in (build / real["output"]).read_bytes(), "the parser has no coverage counters"
+    words = shlex.split(real["command"])
     subprocess.run([*words[: words.index("-MD")], "-c", folder / "parser.c", "-o", folder / "parser.o"], cwd=build, check=True)
     words = shlex.split(subprocess.check_output(["ninja", "-t", "commands", "-s", "fuzz/nats_parser_fuzz"], cwd=build, text=True))
     at, program = words.index("-o") + 1, folder / "nats_parser_fuzz"
@@ -156,9 +156,9 @@ def build_faulty_fuzzer(build, folder):
 @test
 def a_parser_fault_fails_in_a_fuzzer_and_in_a_command_whose_output_is_ignored(options, folder):
     program = build_faulty_fuzzer(options.fuzz_build, folder)
-    assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program], cpu_s=120)), "heap-buffer-overflow")
+    assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program], cpu_s=120)), "global-buffer-overflow")
     words = [str(program), str(next(folder.glob("*-crash-*")))]
-    assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "heap-buffer-overflow")
+    assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "global-buffer-overflow")
 
 
 def main():
