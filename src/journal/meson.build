@@ -57,6 +57,7 @@ journal_tests = [
   'journal_recovery_test',
   'journal_test',
   'maintenance/scrubber_test',
+  'raft/catch_up_test',
   'raft/replica_tail_test',
 ]
 if has_clusters

@@ -33,7 +33,7 @@ static void last_block_is_corrupt_and_its_copy_is_late(void) {
     write_behind_c();
     damage_last_block(b);
     server_start(b);
-    if (pick(2)) /* time without a majority does not count */
+    if (pick(2)) /* its wait has not begun yet */
         world_run(DROPPED_BLOCK_WAIT_MS);
     if (pick(2)) /* this start finds nothing to drop */
         restart(b, (ServerEnd)pick(3));

@@ -248,6 +248,14 @@ static void step(void) {
     let_time_pass();
 }
 
+/* A repair is complete when the peers have saved that it is, which they do each second. */
+static void await_repair(void) {
+    enum { SAVE_MS = 1000 };
+    fault_heal_all();
+    watch_until_settled(REPAIR_MS);
+    world_run(SAVE_MS);
+}
+
 /* No file shows this loss. The victim counts as failed until it has caught up, so till then it is
  * the only server with faults: a second one would be a majority of some stream. The others may
  * have crashed together with it. */
@@ -271,8 +279,7 @@ static void lose_silently(void (*harm)(unsigned n)) {
             use_any(pick(world.count));
         world_run(any_while_ms());
     }
-    fault_heal(victim);
-    watch_until_settled(REPAIR_MS);
+    await_repair();
 }
 
 /* A server that sees its loss must lose nothing more, whatever happens to the others meanwhile. */
@@ -454,8 +461,7 @@ static void run_faults(void) {
     }
     run_steps();
     if (theme.has_damage && pick(2)) { /* as soon as the first victim has healed, another one */
-        fault_heal_all();
-        watch_until_settled(REPAIR_MS);
+        await_repair();
         run_steps();
     }
     for (unsigned count = theme.has_rescue ? 1 + pick(2) : 0; count > 0; count--) {

@@ -29,12 +29,11 @@ bool catch_up_may_vote(const CatchUp *catch_up, const Voters *voters,
            !catch_up_condition(catch_up, voters);
 }
 
-/* Time counts only while an election could succeed without the condition. */
+/* The waits begin when the replica meets a voter or a candidate. They cannot depend on a majority:
+ * the voters may have changed since its last entry. */
 CatchUpTimeout catch_up_wait(CatchUp *catch_up, const Voters *voters, unsigned ms) {
-    if (!is_majority(voters, voters->present | voters->self)) {
-        catch_up->present_ms = 0;
+    if (!voters->present && !catch_up->prevoted_term)
         return TIMEOUT_NONE;
-    }
     if (needs_absent(voters)) {
         catch_up->present_ms = 0;
         catch_up->absent_ms += ms;
