@@ -219,6 +219,8 @@ void cluster_run_majority_failure(void) {
     world_run(ELECTIONS_MS);
     fault_back_up(b);
     store_precious(a);
+    const JournalGroup *group = &server_stream(a, "T")->group;
+    watch_outvote(group->id, journal_replica(group));
     if (is_rollback)
         world_run(RETRY_MS);
     fault_isolate(a);

@@ -29,6 +29,7 @@ typedef struct SeenGroup {
     Seen on[SERVERS_MAX];
     uint64_t newest_term; /* that had a leader */
     uint64_t losses;      /* facts from before the last one do not count */
+    uint64_t outvoted;    /* a replica, or 0 */
 } SeenGroup;
 
 static Map64 facts;
@@ -156,6 +157,8 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (world.sync_interval_ns &&
         !world.keeps_unsynced) /* a majority may lose what was applied; the audit compares */
         return;
+    if (replica->id == seen->outvoted)
+        return;
     watch_serving(stream);
     agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
     agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream, digest_consumer));
@@ -181,6 +184,10 @@ void watch_forget(void) {
 
 void watch_forget_group(uint32_t id) {
     seen_group(id)->losses++;
+}
+
+void watch_outvote(uint32_t group, uint64_t replica) {
+    seen_group(group)->outvoted = replica;
 }
 
 /* ---- after the last fault ---- */

@@ -10,6 +10,9 @@ void watch_worker(unsigned n, Worker *worker);
 /* A majority is lost: its entries and states may be replaced by others. */
 void watch_forget(void);
 void watch_forget_group(uint32_t id);
+/* A majority has lost entries of that replica: its states are no measure for the others any more.
+ */
+void watch_outvote(uint32_t group, uint64_t replica);
 
 /* The server that serves the stream in the highest term; NOBODY. */
 unsigned watch_leader_of(const Book *book);
