@@ -22,6 +22,7 @@ cluster-shared (as killed, at level 8: replicas have turned equal payloads into 
 cluster-regions (as killed; a super-cluster, which a third cluster joined behind the checkpoints),
 cluster-transactions (as killed; a checkpoint has a held stream, and the log behind it the outcome and further transactions),
 cluster-s3 (as killed, at level 9: objects and unfinished uploads of the S3 port, before the checkpoints and behind them),
+level10-cluster-s3 (the same with receipts of writes, a lifted TTL, and a bucket that is marked for deletion),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams.
 Of single servers, only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
