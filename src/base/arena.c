@@ -3,7 +3,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/arena_size.h"
 #include "base/mem.h"
 
 enum { ARENA_BLOCK_BYTES = 32 * 1024, ARENA_SMALL_BYTES = 192, ARENA_ALIGN = 16 };

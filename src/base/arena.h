@@ -23,3 +23,6 @@ Slice arena_copy(Arena *arena, Slice slice);
 
 /* Invalidates everything; keeps one block of memory for reuse and gives the rest back. */
 void arena_reset(Arena *arena);
+
+/* The bytes of all its blocks. O(blocks). */
+size_t arena_size(const Arena *arena);

@@ -1,6 +1,5 @@
 #include "front/s3/s3_admission.h"
 
-#include "base/arena_size.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_service.h"
 #include "io/atomic_count.h"
