@@ -19,7 +19,7 @@ enum {
     OPERATIONS_LEVEL = 7,      /* tombstones, republish positions and positions of sources */
     REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
     OBJECTS_LEVEL = 9,         /* the calls of jetstream/object, and RECORD_TXN_PRIVATE */
-    RECOVERY_LEVEL = 10,       /* restarted replicas ask their peers; S3 writes outlast a leader */
+    RECOVERY_LEVEL = 10,       /* S3 writes outlast a leader */
     OWN_LEVEL = RECOVERY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
