@@ -12,6 +12,7 @@ from pathlib import Path
 from certs import Certs
 from monitor_tests import gauges, make_stream
 from regions import SuperCluster
+from replicas import lead_from
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -167,3 +168,17 @@ def the_alert_rules_ask_for_metrics_and_labels_that_exist(context):
                 series = {name: re.search(rf"^{name}{{.*", page + of_regions, re.M) for name in names}
                 assert all(series.values()), series
                 assert labels <= set(re.findall(r'(\w+)="', "".join(each[0] for each in series.values())))
+
+
+@test(only_ours=True)
+def lame_duck_mode_is_not_taken_for_a_bad_disk(context):
+    with healthy_cluster(context.binary, conf='lame_duck_grace_period: "10m"\nlame_duck_duration: "20m"\n') as cluster:
+        wire, leaving = cluster["n1"].wire(), cluster["n3"]
+        ask(wire, "STREAM.CREATE.S", {"name": "S", "num_replicas": 3})
+        lead_from(wire, "S", "n3")
+        with leaving.wire():  # a client keeps it up
+            leaving.signal(signal.SIGUSR2)
+            ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("cluster", {}).get("leader") in ("n1", "n2"))
+            states = {server["name"]: server["state"] for server in view(cluster["n1"])["servers"]}
+            assert states["n3"] != "disk", states
+            leaving.kill()

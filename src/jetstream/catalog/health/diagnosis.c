@@ -35,7 +35,8 @@ static Fault fault_of_member(const Catalog *catalog, const Member *member) {
     }
     if (member->status.is_damaged)
         return FAULT_CORRUPT;
-    bool is_unfit = js->home->now_ns < atomic_count_get(&server->unfit_until_ns) ||
+    bool is_unfit = (member->unfit_reason == UNFIT_DISK &&
+                     js->home->now_ns < atomic_count_get(&server->unfit_until_ns)) ||
                     (server->number == members_own_number(catalog->members) &&
                      journal_health(js->journal) != OK);
     return is_unfit ? FAULT_DISK : FAULT_NONE;

@@ -102,12 +102,15 @@ static void write_shell_word(Buf *out, Slice word) {
     buf_append_char(out, '\'');
 }
 
-/* The steps that lose nothing. */
-static void write_repairs(Buf *out, AwaitedList list) {
+/* The steps that lose nothing. With a quorum, a lost store is rebuilt without any. */
+static void write_repairs(Buf *out, AwaitedList list, bool has_quorum) {
     write_names(out, " Start or reconnect ", list, FAULT_OFFLINE, ".");
-    write_names(out, " Start ", list, FAULT_OTHER_STORE,
-                count_with(list, FAULT_OTHER_STORE) == 1 ? " with its old store."
-                                                         : " with their old stores.");
+    if (has_quorum)
+        write_names(out, " Wait until the replicas on ", list, FAULT_OTHER_STORE, " are rebuilt.");
+    else
+        write_names(out, " Start ", list, FAULT_OTHER_STORE,
+                    count_with(list, FAULT_OTHER_STORE) == 1 ? " with its old store."
+                                                             : " with their old stores.");
     write_names(out, " Enable JetStream for the account on ", list, FAULT_NO_ACCOUNT, ".");
     write_names(out, " Free space or repair the disk on ", list, FAULT_DISK, ".");
 }
@@ -145,7 +148,7 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
                                  const StreamDiagnosis *stream) {
     Slice replaced = first_with(stream->awaited, FAULT_OTHER_STORE);
 
-    write_repairs(out, stream->awaited);
+    write_repairs(out, stream->awaited, stream->condition == CONDITION_UNDER_REPLICATED);
     if (diagnosis->meta != META_HAS_LEADER) /* no request would be answered */
         return;
     if (stream->condition == CONDITION_UNDER_REPLICATED) {
@@ -169,7 +172,7 @@ static void write_hold_remedy(Buf *out, const Diagnosis *diagnosis,
     if (awaited->condition == CONDITION_HELD) {
         buf_append_lit(out, " That stream is held too: follow its remedy.");
     } else if (awaited->leader.len) {
-        write_repairs(out, awaited->awaited);
+        write_repairs(out, awaited->awaited, true);
         buf_printf(out, " Check the routes to its leader %.*s.", SLICE_ARG(awaited->leader));
     } else {
         write_replica_remedy(out, diagnosis, awaited);
@@ -228,7 +231,7 @@ static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
         buf_append_lit(out, "The cluster has no majority: ");
         write_faults(out, awaited);
         buf_append_char(out, '.');
-        write_repairs(out, awaited);
+        write_repairs(out, awaited, false);
         if (count_with(awaited, FAULT_OFFLINE) || count_with(awaited, FAULT_OTHER_STORE))
             buf_append_lit(out,
                            " Only if their data is lost for good, run `nats server cluster rescue` "
@@ -256,7 +259,9 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
     if (diagnosis->counts[CONDITION_HELD])
         buf_printf(out, " Held by a transaction: %zu.", diagnosis->counts[CONDITION_HELD]);
     if (diagnosis->meta == META_HAS_LEADER) {
-        write_repairs(out, list);
+        write_repairs(out, list,
+                      !diagnosis->counts[CONDITION_OFFLINE] &&
+                          !diagnosis->counts[CONDITION_NO_QUORUM]);
         write_server_removal(out, list);
     }
     mem_free(list.at);

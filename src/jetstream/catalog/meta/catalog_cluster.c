@@ -104,7 +104,9 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
     else if (kind == CATALOG_INVITE)
         promise_on_invite(catalog->cluster, body);
     else if (kind == CATALOG_UNFIT && catalog->members)
-        members_note_unfit(catalog->members, server, catalog->js->home->now_ns);
+        members_note_unfit(catalog->members, server,
+                           body.len ? (UnfitReason)body.ptr[0] : UNFIT_DISK,
+                           catalog->js->home->now_ns);
     else if (kind == CATALOG_LEADS)
         catalog_on_leads(catalog, body);
     else if (kind == CATALOG_REPLICA)

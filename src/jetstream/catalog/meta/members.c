@@ -256,10 +256,12 @@ void members_note_lost(Members *members, Slice name) {
     note_lost(members, name, NULL);
 }
 
-void members_note_unfit(Members *members, Slice name, uint64_t now_ns) {
+void members_note_unfit(Members *members, Slice name, UnfitReason reason, uint64_t now_ns) {
     Member *member = members_find_peer(members, name);
-    if (member)
-        atomic_count_set(&member->server->unfit_until_ns, now_ns + SERVER_SILENCE_NS / 2);
+    if (!member)
+        return;
+    member->unfit_reason = reason;
+    atomic_count_set(&member->server->unfit_until_ns, now_ns + SERVER_SILENCE_NS / 2);
 }
 
 bool members_has_tag(const Members *members, uint32_t number, Slice tag) {

@@ -43,10 +43,14 @@ typedef struct __attribute__((packed)) MemberDisk {
 } MemberDisk;
 
 /* Valid until the next one is added. */
+/* The body of CATALOG_UNFIT, one byte. Without a body, the reason is the disk. */
+typedef enum UnfitReason { UNFIT_DISK, UNFIT_SHUTDOWN } UnfitReason;
+
 typedef struct Member {
     RemoteServer *server; /* owned; outlives the membership, as workers may point to it */
     uint64_t store;
     MemberState state;
+    UnfitReason unfit_reason; /* of RemoteServer.unfit_until_ns */
     uint8_t level;
     bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
     uint32_t seat;    /* the incarnation of its replica of the meta group */
@@ -159,7 +163,7 @@ bool members_is_long_gone(const Members *members, uint32_t number, uint64_t now_
 /* The link to it is down: it is offline until its next report. */
 void members_note_lost(Members *members, Slice name);
 /* It asks to be given no lead (unfit.h). */
-void members_note_unfit(Members *members, Slice name, uint64_t now_ns);
+void members_note_unfit(Members *members, Slice name, UnfitReason reason, uint64_t now_ns);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);
 /* Lists the members for placement; those that have reported in the last seconds are online. The
  * caller counts replicas and takes reservations off free_bytes. *out is in arena and borrows from

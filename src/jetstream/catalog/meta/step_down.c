@@ -397,7 +397,8 @@ void step_down_for_disk(JetStream *js, const SlowDisk *disk) {
 
 void step_down_announce(const JetStream *js) {
     if (js->catalog && js->catalog->members && js->remote_ops)
-        js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
+        js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT,
+                             slice_from(&(uint8_t){UNFIT_SHUTDOWN}, 1));
 }
 
 void step_downs_done(JetStream *js) {

@@ -198,7 +198,8 @@ void unfit_tick(Catalog *catalog, OwnDisk *disk) {
     if (refuses_writes || delays_writes)
         js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
     if (delays_writes)
-        members_note_unfit(catalog->members, js->options->server_name, js->home->now_ns);
+        members_note_unfit(catalog->members, js->options->server_name, UNFIT_DISK,
+                           js->home->now_ns);
     if (refuses_writes) {
         tell_workers(js->home, step_down_from_all);
     } else if (catalog->group.is_reluctant || js->lacks_room[STORAGE_FILE] ||
