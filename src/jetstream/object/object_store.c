@@ -202,7 +202,8 @@ static ObjectResult write_operations(Stream *stream, const TxnOp *ops, size_t co
             draft->type = RECORD_TXN_PRIVATE;
         else if (!stream_takes_subject(stream, op.subject))
             return (ObjectResult){OBJECT_UNSUPPORTED,
-                                  LIT("the bucket's stream lacks the subjects of an object store")};
+                                  LIT("the bucket's stream lacks the subjects of an object store, "
+                                      "as after `holdwater move`")};
         op.number = i;
         if (op.is_write) {
             const ApiError error = txn_draft_member(stream, &op, draft->time_ns, &member);

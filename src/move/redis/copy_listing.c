@@ -1,5 +1,7 @@
 #include "move/redis/copy_listing.h"
 
+#include <stdio.h>
+
 #include "move/redis/redis_key.h"
 
 void listing_reset(Listing *listing) {
@@ -66,8 +68,14 @@ Outcome listing_look_for_loss(Listing *listing, Copy *copy) {
         listing->lost += copy_owns(copy, item) &&
                          !replication_id_matches(item->copied_id, copy->source.status.id);
     }
-    if (listing->after.len || listing->lost <= listing->kept)
+    if (listing->after.len || !listing->lost)
         return OUTCOME_DONE;
+    if (listing->lost <= listing->kept) {
+        printf("Redis may have restarted or failed over, and lacks %llu keys that were copied "
+               "before. They are deleted from the bucket.\n",
+               (unsigned long long)listing->lost);
+        return OUTCOME_DONE;
+    }
     redis_fail(&copy->source.link,
                "it lacks %llu of %llu keys that were copied from it, and may have restarted "
                "without its data. The bucket still has them. To delete them there too, add "

@@ -408,7 +408,8 @@ static bool open_sides(Run *run) {
         return false;
     printf("Redis at %s has %llu keys.\n", copy->target.origin, (unsigned long long)run->size);
     if (source->status.other_databases[0])
-        printf("Its other databases with keys are left out: %s.\n", source->status.other_databases);
+        printf("The databases with these numbers have keys too, and are left out: %s.\n",
+               source->status.other_databases);
     if (!source->status.used_memory)
         puts("Redis refuses INFO, so evictions will not be noticed. Give its user +info.");
     say_bucket(&copy->target);

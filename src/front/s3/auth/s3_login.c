@@ -222,8 +222,8 @@ static Step find_holder(const S3Login *login, KeyHolder *out_holder) {
     if (request->options->refuses_client_logins && !out_holder->is_of_s3)
         return refuse(
             login,
-            s3_fault(S3_AccessDenied, "The client port requires TLS, so this port takes only the "
-                                      "keys and the no_auth_user of the s3 block."),
+            s3_fault(S3_AccessDenied, "The client port requires TLS, so this login needs `tls` "
+                                      "in the s3 block too."),
             "the client port requires TLS, and the s3 block has neither tls nor this key");
     if (out_holder->kind != KEY_UNKNOWN)
         return STEP_DONE;
