@@ -644,6 +644,7 @@ def healthz_tells_how_far_a_takeover_is_and_a_stop_ends_it(context):
         process = recovery_tests.launch(context, one, port, monitor)
         try:
             until(lambda: "taking over the store of nats-server, " in state() and "; 1 stream is not ready: '$G > S'" in state())
+            process.expected.add(1)  # the takeover is not done
             process.terminate()
             process.wait(HANG_S)
             assert not glob.glob(f"{one.dir}/store/*/SUPER*") and not glob.glob(f"{one.dir}/store/*/takeover*")

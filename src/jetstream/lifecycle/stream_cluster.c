@@ -84,11 +84,15 @@ static void write_desired(Buf *out, const Stream *stream, const Assignment *chan
     buf_append_char(out, '}');
 }
 
-static bool lacks_majority(const GroupView *view) {
+/* A server that has just joined has no reports yet, which says nothing against its peers. */
+static bool lacks_majority(const JetStream *js, const GroupView *view) {
     size_t offline = 0;
 
-    for (size_t i = 0; i < view->count; i++)
-        offline += view->peers[i].is_offline && !view->peers[i].is_learner;
+    for (const PeerView *peer = view->peers; peer < view->peers + view->count; peer++) {
+        const RemoteServer *server = jetstream_server(js, replica_server(peer->replica));
+        offline += peer->is_offline && !peer->is_learner && server &&
+                   atomic_count_get(&server->reported_ns);
+    }
     return 2 * offline >= view->voters;
 }
 
@@ -105,7 +109,7 @@ static void write_members(Buf *out, const Stream *stream, size_t replicas) {
         return;
     }
     /* It resigns within a few ticks. A client that saw its name would publish, and get no reply. */
-    if (stream->is_started && lacks_majority(&view))
+    if (stream->is_started && lacks_majority(js, &view))
         view.leader = (Slice){0};
     if (replicas == 1) {
         json_add_text_unless_empty(out, "leader", view.leader);
