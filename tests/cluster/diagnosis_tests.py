@@ -12,7 +12,7 @@ from pathlib import Path
 from certs import Certs
 from monitor_tests import gauges, make_stream
 from regions import SuperCluster
-from replicas import lead_from
+from replicas import lead_catalog_from, lead_from
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -182,3 +182,16 @@ def lame_duck_mode_is_not_taken_for_a_bad_disk(context):
             states = {server["name"]: server["state"] for server in view(cluster["n1"])["servers"]}
             assert states["n3"] != "disk", states
             leaving.kill()
+
+
+@test(only_ours=True)
+def the_removal_of_a_lost_store_works_as_soon_as_it_is_offered(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        lead_catalog_from(cluster["n1"])
+        ask(wire, "STREAM.CREATE.S", {"name": "S", **ON_N3})
+        store(wire, "S", "lost")
+        lose_store(cluster["n3"])
+        cluster["n3"].start()
+        until(lambda: "PEER.REMOVE.S" in str(view(cluster["n1"])), "the remedy")
+        ask(wire, "STREAM.PEER.REMOVE.S", {"peer": "n3"})
+        assert store(wire, "S", "new")["seq"] == 1

@@ -44,7 +44,7 @@ class Runbook:
 
         def attempt():
             pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-            ends.append(subprocess.run(self.script(text), cwd=self.folder, env=self.env, text=True, **pipes))
+            ends.append(subprocess.run(self.script(text), cwd=self.folder, env=self.env, text=True, timeout=HANG_S, **pipes))
             assert len(ends) < 10, (text, ends[0].stdout, ends[-1].stdout)
             return ends[-1].returncode == 0
 

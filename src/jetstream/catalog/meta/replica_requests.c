@@ -259,6 +259,13 @@ static const Member *find_peer(const Catalog *catalog, const Assignment *assignm
     return NULL;
 }
 
+/* The diagnosis offers the removal as soon as the new store is heard, before the catalog has it. */
+static bool has_lost_its_store(const Catalog *catalog, const Member *member) {
+    return member_is_gone(member) ||
+           (catalog->cluster &&
+            catalog_hears_other_store(catalog, member_name(member), member->store));
+}
+
 /* gives_up: a peer that is offline is not waited for, unless it may hold acknowledged data that no
  * other has. Only a store that was replaced is given up with such data. */
 static void replace_peer(ApiCall *call, bool gives_up) {
@@ -284,10 +291,9 @@ static void replace_peer(ApiCall *call, bool gives_up) {
     uint32_t server = member->server->number;
     Assignment next = assignment_next(&asset->assignment, CHANGE_REPLACE, clock_wall_ns());
     PlacementGoal goal = goal_to_keep(catalog, asset, server);
-    if (gives_up && !catalog_is_online(catalog, server) &&
-        (asset->assignment.count > 1 || member_is_gone(member)))
-        assignment_mark(&next, server,
-                        MARK_LEAVING | MARK_LOST | (member_is_gone(member) ? MARK_ABANDONED : 0));
+    const bool is_lost = has_lost_its_store(catalog, member);
+    if (gives_up && !catalog_is_online(catalog, server) && (asset->assignment.count > 1 || is_lost))
+        assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | (is_lost ? MARK_ABANDONED : 0));
     bool is_assigned = !api_failed(assign(catalog, asset->config, &goal, &next));
     conclude(call, is_assigned ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
 }
