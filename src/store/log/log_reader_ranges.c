@@ -5,6 +5,10 @@
 #include "store/log/log_reader_private.h"
 #include "store/log/scattered_reads.h"
 
+/* So many stay, however large. A consumer needs a message and the next one at once, each of which
+ * may be a record and a blob. With fewer it would fetch them in turns for ever. */
+enum { RANGES_MIN = 4 };
+
 static size_t area_of(LogPosition place) {
     return (log_position_segment(place) * 64 + log_position_offset(place) / READER_AREA_BYTES) %
            READER_AREAS;
@@ -54,11 +58,10 @@ static void range_drop_last(LogReader *reader) {
     shared_unref(range->bytes);
 }
 
-/* Takes the reference to range.bytes. The range that was used last stays, however large: a consumer
- * needs a message and the next one at once, and would fetch them in turns for ever. */
+/* Takes the reference to range.bytes. */
 Range *reader_range_add(LogReader *reader, Range range) {
     size_t bytes_max = reader->cache_bytes / 4, len = range.end - range.start;
-    while (reader->range_len > 1 &&
+    while (reader->range_len >= RANGES_MIN &&
            (reader->range_len == READER_RANGES_MAX || reader->range_bytes + len > bytes_max))
         range_drop_last(reader);
     range.used_to = range.start;

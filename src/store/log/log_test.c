@@ -726,20 +726,20 @@ static void the_cache_stays_small_for_records_that_nobody_reads(void **state) {
     log_close(log);
 }
 
-static void the_reader_keeps_two_records_that_exceed_its_cache(void **state) {
+static void the_reader_keeps_four_records_that_exceed_its_cache(void **state) {
     begin();
     Offload *offload;
     Log *log = open_with_offload(&offload);
     LogReader *reader = log_reader_new(log, all[0], 4096);
-    LogPosition places[2];
+    LogPosition places[4];
     assert_int_equal(log_start(log), OK);
-    for (unsigned n = 0; n < 2; n++) {
+    for (unsigned n = 0; n < 4; n++) {
         submit(log, 20000, 1);
         wait_for(n + 1);
         places[n] = last_done->place;
         assert_int_equal(fetch(reader, places[n], last_done->len), OK);
     }
-    for (unsigned n = 0; n < 2; n++) {
+    for (unsigned n = 0; n < 4; n++) {
         Record record;
         Shared *owner;
         assert_int_equal(log_reader_look(reader, places[n], &record, &owner), OK);
@@ -957,7 +957,7 @@ int main(void) {
         TEST(the_cache_stays_small_for_records_that_nobody_reads),
         TEST(the_reader_finds_new_records_in_memory_and_old_ones_on_disk),
         TEST(a_reader_that_is_freed_ends_its_fetches),
-        TEST(the_reader_keeps_two_records_that_exceed_its_cache),
+        TEST(the_reader_keeps_four_records_that_exceed_its_cache),
         TEST(a_log_that_memory_has_room_for_is_brought_there_after_many_misses),
         TEST(who_reads_a_flipped_bit_sets_it_right),
         TEST(wide_damage_is_given_up_in_few_fetches_and_no_further_than_it_reaches),
