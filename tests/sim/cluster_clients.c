@@ -659,9 +659,13 @@ static const char *any_consumer(const Book *book, unsigned number) {
         "\"ack_policy\":\"none\"",
         "\"ack_policy\":\"explicit\",\"mem_storage\":true,\"num_replicas\":1",
         "\"ack_policy\":\"explicit\",\"max_deliver\":3,\"deliver_subject\":\"push.0.0\""};
-    const char *limit =
-        ANY_OF("\"ack_wait\":400000000", "\"ack_wait\":400000000,\"max_ack_pending\":2",
-               "\"inactive_threshold\":1000000000,\"ack_wait\":400000000");
+    /* Nobody acks while the cluster settles. The push consumer then takes three ack waits for every
+     * two messages, and its stream is not quiet until it has sent them all. */
+    const char *two_pending = number == MIXED_CONSUMERS - 1
+                                  ? "\"ack_wait\":50000000,\"max_ack_pending\":2"
+                                  : "\"ack_wait\":400000000,\"max_ack_pending\":2";
+    const char *limit = ANY_OF("\"ack_wait\":400000000", two_pending,
+                               "\"inactive_threshold\":1000000000,\"ack_wait\":400000000");
     return text("{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"D%u\",%s,%s%s,\"filter_"
                 "subject\":\"s%u.%s\"}}",
                 book->name, number, kinds[number], limit,
