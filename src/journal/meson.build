@@ -43,6 +43,7 @@ journal_sources = files(
   'raft/replica_status.c',
   'raft/replica_tail.c',
   'raft/replica_ticks.c',
+  'raft/replica_tie.c',
   'raft/replica_urgency.c',
   'raft/replica_witness.c',
   'raft/witness_save.c',

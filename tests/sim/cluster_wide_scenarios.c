@@ -1,4 +1,4 @@
-/* Uploads over links that are long and slow. */
+/* Uploads and elections over links that are long and slow. */
 #include "cluster_stage.h"
 
 enum { RTT_MS = 80, BYTES_PER_MS = 100, UPLOAD_PUBLISHES = 120 };
@@ -135,11 +135,41 @@ static void snapshot_and_upload_share_a_link(void) {
     cluster_finish();
 }
 
+static void time_out_now(unsigned n) {
+    Replica *replica = server_stream(n, book->name)->group.replica;
+
+    machine_enter(n);
+    if (replica->is_leading && consensus_resign(replica->engine) != OK)
+        seed_fail("n%u does not resign", n);
+    for (unsigned i = 0; i < REPLICA_ELECTION_TICKS_MAX; i++)
+        if (consensus_tick(replica->engine) != OK)
+            seed_fail("n%u takes no tick", n);
+    replica_schedule(replica);
+    world.servers[n].due = UINT32_MAX;
+}
+
+static void two_voters_stand_at_once(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, 2);
+    stretch(a, b);
+    const JournalGroup *group = &server_stream(a, book->name)->group;
+    const uint64_t term = journal_term(group);
+
+    time_out_now(a);
+    time_out_now(b);
+    world_run(ELECTIONS_MS);
+    if (!journal_leader(group) || journal_term(group) != term + 1)
+        seed_fail("the first election gives no leader");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_wide_scenarios[] = {
     SCENARIO(upload_causes_no_election),
     SCENARIO(small_appends_overtake_an_upload),
     SCENARIO(bulk_lane_breaks),
     SCENARIO(pacing_ends_with_the_term),
     SCENARIO(snapshot_and_upload_share_a_link),
+    SCENARIO(two_voters_stand_at_once),
     {0},
 };

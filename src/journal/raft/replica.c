@@ -376,7 +376,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
         return;
     replica_greet_back(replica, message);
     replica_note_contact(replica, message);
-    if (!replica_quiet_on_receive(replica, message) ||
+    if (!replica_quiet_on_receive(replica, message) || !replica_tie_on_receive(replica, message) ||
         !replica_restart_on_receive(replica, message) ||
         (message->type == CONSENSUS_APPEND && replica_is_swamped(replica)))
         return;

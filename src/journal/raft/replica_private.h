@@ -134,6 +134,11 @@ typedef struct ReplicaSlowDisk {
     uint64_t candidacy_term, backoff_ticks;
 } ReplicaSlowDisk;
 
+typedef struct ReplicaTie {
+    uint64_t term;    /* the last for which it has yielded to another candidate */
+    bool is_yielding; /* until its next round of pre-votes */
+} ReplicaTie;
+
 typedef struct Replica {
     JournalGroup *group;
     Journal *journal;
@@ -146,6 +151,7 @@ typedef struct Replica {
     bool is_forced;         /* the engine opens when what journal_force_members wrote is durable */
     CatchUp catch_up;
     PreVotes prevotes;
+    ReplicaTie tie;
     ReplicaQuiet quiet;
     ReplicaSlowDisk slow_disk;
     struct {
@@ -456,6 +462,15 @@ ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer);
 bool replica_has_readers(const Replica *replica);
 bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message);
 bool replica_notice_is_urgent(const Replica *replica, uint64_t to);
+
+static inline bool is_prevote_grant(const ConsensusMessage *message) {
+    return message->type == CONSENSUS_PREVOTE_REPLY && !message->is_rejected;
+}
+
+/* replica_tie.c */
+void replica_tie_on_send(Replica *replica, const ConsensusMessage *message);
+/* False: the engine must not get it. */
+bool replica_tie_on_receive(const Replica *replica, const ConsensusMessage *message);
 
 /* replica_slow_disk.c */
 /* It sends that CONSENSUS_VOTE. */

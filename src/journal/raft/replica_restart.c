@@ -138,17 +138,13 @@ void replica_restart_on_tick(Replica *replica) {
 
 /* --- messages --- */
 
-static bool is_grant(const ConsensusMessage *message) {
-    return message->type == CONSENSUS_PREVOTE_REPLY && !message->is_rejected;
-}
-
 void replica_restart_on_send(Replica *replica, ConsensusMessage *message) {
-    if (is_grant(message) || message->type == CONSENSUS_VOTE_REPLY ||
+    if (is_prevote_grant(message) || message->type == CONSENSUS_VOTE_REPLY ||
         message->type == CONSENSUS_APPEND_REPLY)
         ASSERT(replica->state != STATE_RECOVERING);
     if (message->type == CONSENSUS_PREVOTE)
         replica->prevotes = (PreVotes){0};
-    if (is_grant(message) && replica->state == STATE_CATCHING_UP) {
+    if (is_prevote_grant(message) && replica->state == STATE_CATCHING_UP) {
         const Voters voters = voters_of(replica);
         catch_up_grant(&replica->catch_up, &voters, message);
     }
@@ -182,7 +178,7 @@ static bool on_grant(Replica *replica, const ConsensusMessage *grant) {
 
 bool replica_restart_on_receive(Replica *replica, const ConsensusMessage *message) {
     ASSERT(replica->state == STATE_CATCHING_UP || replica->state == STATE_NORMAL);
-    if (is_grant(message))
+    if (is_prevote_grant(message))
         return on_grant(replica, message);
     if (replica->state == STATE_NORMAL || message->term < replica->noted.term)
         return true;
