@@ -21,7 +21,7 @@ def content(store):
 
 @test()
 def check_store_finds_damage_in_every_kind_of_file(context):
-    with Server(context.binary, monitor=True, jetstream=" scrub: off, checkpoint_bytes: 1M\n") as server:
+    with Server(context.binary, monitor=True, jetstream=" scrub: off, checkpoint_bytes: 1M, segment_bytes: 8MB\n") as server:
         with Wire(server.port) as wire:
             fill(wire, count=500)
         store = f"{server.dir}/store/jetstream"

@@ -1,5 +1,5 @@
 """Large payloads that are equal are stored once: with real clients, over restarts, backups and damage."""
-import json, os, random, subprocess, tempfile
+import functools, json, os, random, subprocess, tempfile
 
 from backup_tests import cli, command, serve, store_of
 from extension_tests import play
@@ -195,6 +195,7 @@ def accounts_do_not_share_and_may_switch_it_off(context):
             assert chunks(server)["messages"] == 3 * count
 
 
+@functools.cache
 def document(n):
     """JSON, as large as a chunk and larger."""
     words = random.Random(n)

@@ -10,7 +10,7 @@ MARKER = b"MARKER-of-what-nobody-may-read"
 
 def block(key=None, before=None, cipher=None):
     lines = [("key", key), ("prev_key", before), ("cipher", cipher)]
-    return " checkpoint_bytes: 200000\n" + "".join(f' {name}: "{value}"\n' for name, value in lines if value)
+    return " checkpoint_bytes: 200000, segment_bytes: 8MB\n" + "".join(f' {name}: "{value}"\n' for name, value in lines if value)
 
 
 def content(store):
