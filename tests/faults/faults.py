@@ -4,6 +4,7 @@ jump. Real clients work meanwhile; afterwards nothing acknowledged is lost, noth
 
   faults.py --binary PATH --layer PATH [--rounds N] [--seed N] [--jobs N] [WORD ...]     --rounds: power cuts; WORD: only tests whose names have it"""
 import argparse, asyncio, glob, json, os, random, shutil, subprocess, sys, time
+from concurrent.futures import ThreadPoolExecutor
 
 import nats
 

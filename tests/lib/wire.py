@@ -15,6 +15,7 @@ class Wire:
 
     take_s = HANG_S  # how long a message that may not come is waited for
     patience = 1  # so many times longer
+    timeouts = 0  # of take(), on all connections of this process
 
     def __init__(self, port, connect={}, host="127.0.0.1", timeout=None, tls=None, tls_first=False, ahead=b""):
         """tls: an ssl.SSLContext; the handshake follows INFO unless tls_first. ahead: sent before all else."""
@@ -146,6 +147,7 @@ class Wire:
             try:
                 op = self.next(max(0.001, end - time.monotonic()))
             except TimeoutError:
+                Wire.timeouts += 1
                 return None
             if wanted(op):
                 return op

@@ -7,6 +7,7 @@
 
 A scenario is a function with @scenario(...) in tests/oracle/*_scenarios.py; it is given a Trial and does things to it."""
 import argparse, difflib, functools, glob, importlib.util, json, multiprocessing, os, queue, re, sys, time
+from collections import Counter
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
@@ -245,7 +246,9 @@ class Judge:
     def run(self, i, one):
         """(outcome, was not the same at first, error codes reached, what to print)"""
         want = self.genuine.run(one, f"T{i}")
+        Wire.timeouts = 0
         have = self.ours.run(one, f"T{i}")
+        has_timed_out = Wire.timeouts > 0
         varied = want != have
         for again in range(AGAIN):
             if want == have:
@@ -253,7 +256,7 @@ class Judge:
             want = self.genuine.run(one, f"T{i}x{again}")
         outcome = "passed"
         if want != have or any(line.startswith(ENDED) for line in want):
-            want, have = self.run_patiently(i, one, have)
+            want, have = self.run_patiently(i, one, have, has_timed_out)
             outcome = "repeated"
         ended = [line for line in want if line.startswith(ENDED)]  # by a mistake of the scenario: what follows it is not compared
         if want == have and want and not ended:
@@ -261,15 +264,17 @@ class Judge:
         lines = ["    " + " ".join(ended)] if ended else []
         return "failed", varied, sorted(errors.codes_in(have)), lines + ["    " + line[:600] for line in difflib.unified_diff(want, have, "genuine", "ours", lineterm="", n=1)]
 
-    def run_patiently(self, i, one, have):
-        """On a busy machine a short wait may end before what it is for. So ours may have said less than it does with more time, but nothing else."""
+    def run_patiently(self, i, one, have, has_timed_out):
+        """On a busy machine a short wait may end before what it is for. So ours may have said less than it does with more time, but nothing else.
+        A message that has missed its wait turns up in a later one, so after a timeout only the second run shows the order."""
         Wire.patience = 10
         try:
             want, patient = self.genuine.run(one, f"T{i}p"), self.ours.run(one, f"T{i}p")
         finally:
             Wire.patience = 1
-        rest = iter(patient)
-        is_cut = one["timed"] or all(line in rest for line in have if not line.endswith(("None", "nothing else")))
+        said, rest = [line for line in have if not line.endswith(("None", "nothing else"))], iter(patient)
+        is_late = has_timed_out and Counter(" ".join(said).split()) <= Counter(" ".join(patient).split())
+        is_cut = one["timed"] or is_late or all(line in rest for line in said)
         return want, patient if is_cut else have
 
     def close(self):
