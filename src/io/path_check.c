@@ -67,8 +67,8 @@ static bool can_use(const char *path, PathUse use) {
     if (fd < 0 && errno == EISDIR)
         return faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0 ||
                (errno != EACCES && errno != EROFS);
-    if (fd < 0)
-        return false;
+    if (fd < 0) /* another process has a lease on it, for which the real open waits */
+        return errno == EWOULDBLOCK;
     const bool is_closed_folder = fstatat(fd, ".", &info, 0) != 0 && errno == EACCES;
     (void)close(fd);
     return !is_closed_folder;
