@@ -247,6 +247,8 @@ static Outcome step(Run *run) {
     Copy *copy = run->copy;
     Outcome outcome = OUTCOME_DONE;
 
+    if (run->phase == PHASE_BEGIN && !source_check(&copy->source)) /* a resync looks like a flush */
+        return copy_drop_link(copy, &copy->source.link);
     if (run->generation != copy->source.generation)
         begin_generation(run);
     if (run->phase == PHASE_LOOK_FOR_LOSS)
