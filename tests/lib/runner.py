@@ -60,6 +60,7 @@ def load(folder):
 
 def parse(parser, jobs):
     parser.add_argument("--jobs", type=int, default=jobs, help="tests at a time: they mostly wait")
+    parser.add_argument("--limit", type=float, default=max(720, 3 * HANG_S), help="seconds after which a test counts as stuck")
     parser.add_argument("words", nargs="*", help="only tests whose names have one of them")
     results.add_options(parser)
     return parser.parse_args()
@@ -126,7 +127,7 @@ class Attempt:
                 os._exit(0)  # without waiting for the test's threads
 
         def watch():
-            while not processes.faulty():
+            while not processes.faulty() and time.monotonic() < self.began + options.limit:
                 time.sleep(0.25)
             time.sleep(CLEANUP_S)
             stack = traceback.format_stack(sys._current_frames()[threading.main_thread().ident])

@@ -266,8 +266,15 @@ class Workloads:
     # ---- a NATS client ----
 
     def use_nats(self, rand):
-        with contextlib.suppress(OSError, nats.errors.Error):  # its timeouts too: it waits for purged chunks
-            return asyncio.run(asyncio.wait_for(self.nats_request(rand), 3))
+        async def within_time():
+            """nats-py waits for purged chunks, and swallows a cancellation that meets a flush."""
+            task = asyncio.create_task(self.nats_request(rand))
+            while not (await asyncio.wait([task], timeout=3))[0]:
+                task.cancel()
+            return not task.cancelled() and task.result()
+
+        with contextlib.suppress(OSError, nats.errors.Error):
+            return asyncio.run(within_time())
 
     async def nats_request(self, rand):
         async def ignore(_):
