@@ -7,20 +7,26 @@
 #include "move/cluster_backup.h"
 #include "move/move_command.h"
 #include "move/redis/copy_command.h"
+#include "move/side.h"
+
+/* server/command/client_command.c lists the command lines that are sent here. */
+static const struct {
+    const char *name;
+    int (*run)(int argc, char **argv);
+} COMMANDS[] = {
+    {"backup", cluster_backup_run},
+    {"copy-redis", copy_command_run},
+    {"move", move_command_run},
+};
 
 int main(int argc, char **argv) {
     /* Threads of libnats may still be ending at the exit, and OpenSSL's clean-up would race them.
      */
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-    if (argc > 1 && strcmp(argv[1], "move") == 0)
-        return move_command_run(argc, argv);
-    if (argc > 1 && strcmp(argv[1], "backup") == 0)
-        return cluster_backup_run(argc, argv);
-    if (argc > 1 && strcmp(argv[1], "copy-redis") == 0)
-        return copy_command_run(argc, argv);
-    (void)fputs(
-        "This program is a part of holdwater: run \"holdwater move\", \"holdwater copy-redis\" or "
-        "\"holdwater backup --cluster\".\n",
-        stderr);
+    sides_prepare_tls();
+    for (size_t i = 0; argc > 1 && i < sizeof COMMANDS / sizeof COMMANDS[0]; i++)
+        if (strcmp(argv[1], COMMANDS[i].name) == 0)
+            return COMMANDS[i].run(argc, argv);
+    (void)fputs("This program is a part of holdwater: see \"holdwater --help\".\n", stderr);
     return 2;
 }

@@ -4,6 +4,7 @@ redis_codec_sources = files('redis/redis_key.c', 'redis/redis_url.c', 'redis/red
 redis_codec_lib = static_library('redis_codec', redis_codec_sources, dependencies: proto_dep)
 redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: proto_dep)
 move_sources = files(
+  'admin_connect.c',
   'cluster_backup.c',
   'copy_mirror.c',
   'copy_snapshot.c',

@@ -168,7 +168,6 @@ int move_command_run(int argc, char **argv) {
     }
     command.options.is_dry = command.dry_run != NULL;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
-    sides_send_server_names();
     int code = move_all(&command);
     side_close(&command.from);
     side_close(&command.to);

@@ -28,6 +28,7 @@ typedef struct Side {
     const char *program;                                    /* the name of its connection */
     const char *urls;                                       /* separated by commas */
     const char *creds, *nkey, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
+    const char *user, *password, *token;                    /* for URLs without a login */
     uint8_t seed[NKEY_BYTES];                               /* from the nkey file */
     bool is_persistent; /* it leaves a silent server within seconds, and reconnects without limit */
     natsConnection *connection;
@@ -36,8 +37,9 @@ typedef struct Side {
     bool is_repeated; /* an earlier attempt of that call may have taken effect */
 } Side;
 
-/* Call it once, before a side is opened: all TLS clients of the process send SNI from then on. */
-void sides_send_server_names(void);
+/* Call it once, before a side is opened. It applies to all TLS clients of the process. */
+void sides_prepare_tls(void);
+/* The error names each server and why it failed, without the logins of the URLs. */
 bool side_open(Side *side);
 void side_close(Side *side);
 

@@ -166,7 +166,6 @@ static int run(Command *command) {
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     handle_signals(copy->mode);
-    sides_send_server_names();
     const int code = copy_run(copy, &stops);
     source_close(source);
     target_close(&copy->target);

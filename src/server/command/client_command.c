@@ -10,11 +10,29 @@
 
 #include "base/buf.h"
 
-bool client_command_is(int argc, char **argv) {
+static const struct {
+    const char *name;
+    const char *flag; /* without it the command is the server's own; NULL: none is needed */
+} COMMANDS[] = {
+    {"backup", "--cluster"},
+    {"copy-redis", NULL},
+    {"move", NULL},
+};
+
+static bool has_flag(int argc, char **argv, const char *flag) {
+    const size_t len = strlen(flag);
     for (int i = 2; i < argc; i++)
-        if (strcmp(argv[1], "backup") == 0 && strcmp(argv[i], "--cluster") == 0)
+        if (strncmp(argv[i], flag, len) == 0 && (argv[i][len] == '\0' || argv[i][len] == '='))
             return true;
-    return argc > 1 && (strcmp(argv[1], "move") == 0 || strcmp(argv[1], "copy-redis") == 0);
+    return false;
+}
+
+bool client_command_is(int argc, char **argv) {
+    for (size_t i = 0; argc > 1 && i < sizeof COMMANDS / sizeof COMMANDS[0]; i++)
+        if (strcmp(argv[1], COMMANDS[i].name) == 0 &&
+            (!COMMANDS[i].flag || has_flag(argc, argv, COMMANDS[i].flag)))
+            return true;
+    return false;
 }
 
 int client_command_run(char **argv) {
