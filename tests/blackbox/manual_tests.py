@@ -22,6 +22,7 @@ SECTIONS = {
     "cluster": ["Cluster"],
     "compression": ["Leafnodes"],
     "leafnodes": ["Leafnodes"],
+    "backup": ["Backup"],
     "gateway": ["Gateway"],
     "logins.login_rows": ["WebSocket", "MQTT"],
     "logins": ["Server"],

@@ -140,6 +140,10 @@ DirectiveHandler read_s3;
 MUST_CHECK Status check_s3_logins(OptionsReader *reader);
 void options_resolve_s3(Options *options);
 
+/* Of options_backup.c. */
+DirectiveHandler read_backup;
+void options_note_odd_backup(Options *options);
+
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;
 /* Of options_console.c. */

@@ -20,6 +20,7 @@ static const struct {
     {"websocket|ws", BLOCK, "{ port: 8080, no_tls: true }"},
     {"mqtt", BLOCK, "{ port: 1883 }"},
     {"s3", BLOCK, "{ port: 9000 }"},
+    {"backup", BLOCK, "{ to: \"/var/backups/holdwater\" }"},
     {"remotes", LIST, "[{ url: \"nats://hub:7422\" }]"},
     {"users", LIST, "[{ user: app, password: $APP_PASSWORD }]"},
     {"permissions|default_permissions", BLOCK, "{ publish: \"orders.>\" }"},

@@ -13,6 +13,7 @@ options_sources = files(
   'odd_texts.c',
   'options.c',
   'options_accounts.c',
+  'options_backup.c',
   'options_callout.c',
   'options_cluster.c',
   'options_compare.c',

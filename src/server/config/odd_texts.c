@@ -47,9 +47,10 @@ static bool looks_like_variable(Slice text) {
 
 /* All of text, or the password or token of a URL; empty: it has none. */
 static Slice secret_in(Slice key, Slice text) {
-    static const char *const names[] = {"password",       "pass",   "token", "secret",
-                                        "encryption_key", "key",    "ek",    "prev_encryption_key",
-                                        "prev_key",       "prev_ek"};
+    static const char *const names[] = {
+        "password",       "pass",    "token",     "secret",
+        "encryption_key", "key",     "ek",        "prev_encryption_key",
+        "prev_key",       "prev_ek", "secret_key"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (slice_equal_ignoring_case(key, slice_of_text(names[i])))
             return text;

@@ -12,7 +12,6 @@
 #include "base/sort.h"
 #include "bus/import.h"
 #include "io/disk.h"
-#include "io/path_check.h"
 #include "io/process.h"
 #include "io/thread.h"
 #include "proto/conf_password.h"
@@ -88,14 +87,6 @@ static Status find_files(void *cookie, const char *pattern, Buf *out_paths, Buf 
     vec_done(&found.names);
     mem_free(path);
     return status;
-}
-
-/* The server starts all the same: a wrong backup_dir must not become an outage. */
-static void note_remote_backup_dir(Options *options) {
-    Buf why = {0};
-    if (path_check_local(options->jetstream.backup_dir, &why) != OK)
-        buf_printf(&options->oddities, "every backup will fail: backup_dir %s\n", buf_text(&why));
-    buf_done(&why);
 }
 
 static const char *environment(void *cookie, const char *name) {
@@ -317,7 +308,7 @@ static void resolve(Options *options) {
     options_resolve_callout(options);
     options_note_odd_operator(options);
     options_note_odd_ocsp(options);
-    note_remote_backup_dir(options);
+    options_note_odd_backup(options);
 }
 
 static Status parse_conf(Options *options, Slice file_name, Slice text, const ConfSource *source,

@@ -190,10 +190,18 @@ typedef struct JetStreamServerOptions {
     int64_t segment_bytes;                    /* of the log; 0 = the store's default */
     bool clean; /* what is live moves out of segments that hold little of it */
     TakeoverMode takeover;
-    Slice backup_dir;                              /* empty: the request BACKUP is refused */
+    Slice backup_dir;                              /* the target without a backup block */
     int64_t max_buffered_msgs, max_buffered_bytes; /* of one stream; 0 = ours */
     JetStreamLimitsOptions limits;
 } JetStreamServerOptions;
+
+/* Empty texts are not set. Without "to" there is no block. */
+typedef struct BackupBlock {
+    Slice to; /* a folder, or "s3://bucket/prefix" */
+    Slice endpoint, region, ca_file, access_key, secret_key, credentials_file;
+    int64_t every_ns; /* 0: only on request */
+    int64_t keep_ns;  /* 0: for ever */
+} BackupBlock;
 
 /* Where tokens of accounts come from. */
 typedef enum ResolverKind {
@@ -285,6 +293,7 @@ typedef struct Options {
     bool has_plain_passwords;
 
     JetStreamServerOptions jetstream;
+    BackupBlock backup;
     WebSocketServerOptions websocket;
     MqttOptions mqtt;
     S3Options s3;

@@ -99,6 +99,7 @@ static const Directive top_rows[] = {
 
     READ("jetstream", read_jetstream, jetstream),
     READ_FIXED("store_dir|storedir", read_store_dir, jetstream.store_dir, "StoreDir", TEXT),
+    READ("backup", read_backup, backup),
     READ("default_js_domain", read_default_domain, default_domain),
 
     ROW("server_tags", TEXTS, tags, 0, 0, NULL, NULL),
