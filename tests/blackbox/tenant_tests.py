@@ -225,6 +225,7 @@ def strangers_who_wait_for_a_slow_resolver_leave_threads_to_others(context):
         strangers = [stack.enter_context(world.enter(Key("A"))) for _ in range(count)]
         until(lambda: len(web.asked) > known)
         update = f"$SYS.REQ.ACCOUNT.{world.system.public}.CLAIMS.UPDATE"  # takes an offload thread
+        known = len(web.asked)  # some fetches may have timed out while the strangers connected
         assert b"updated" in root.request(update, world.operator.account(world.system)).data
         assert len(web.asked) < known + count * 3 // 4
         web.pages.gate.set()
