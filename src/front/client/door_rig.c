@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -95,6 +96,8 @@ Peer *peer_open(DoorRig *rig, Buf *info) {
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     peer->rig = rig;
     peer->fd = socket(AF_INET, SOCK_STREAM, 0);
+    /* Or a second small write waits 40 ms for a delayed ACK, while the rig spins. */
+    assert_int_equal(setsockopt(peer->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
     assert_int_equal(connect(peer->fd, (struct sockaddr *)&address, sizeof address), 0);
     size_t line = 0;
     RIG_UNTIL(rig,

@@ -224,20 +224,30 @@ static void check_messages(const IndexFile *file, const Knowns *all) {
 
 static void check_subjects(const IndexFile *file, const Knowns *all) {
     uint32_t ordinal, seen = 0;
+    IndexFileSubject *wanted = mem_zalloc((all->len + 1) * sizeof *wanted); /* by ordinal */
+    const char **names = mem_zalloc((all->len + 1) * sizeof *names);
     for (size_t i = 0; i < all->len; i++) {
-        IndexFileSubject subject, want = {0};
         Slice text = slice_of_text(all->at[i].subject);
         if (!text.len)
             continue;
         assert_true(index_file_find(file, text, &ordinal));
-        index_file_subject(file, ordinal, &subject);
-        for (size_t k = 0; k < all->len; k++)
-            if (strcmp(all->at[k].subject, all->at[i].subject) == 0) {
-                want.first = want.count++ ? want.first : all->at[k].seq;
-                want.last = all->at[k].seq;
-            }
-        assert_memory_equal(&subject, &want, sizeof want);
+        assert_in_range(ordinal, 0, all->len - 1);
+        IndexFileSubject *want = &wanted[ordinal];
+        want->first = want->count++ ? want->first : all->at[i].seq;
+        want->last = all->at[i].seq;
+        if (names[ordinal])
+            assert_string_equal(names[ordinal], all->at[i].subject);
+        names[ordinal] = all->at[i].subject;
     }
+    for (ordinal = 0; ordinal < all->len; ordinal++) {
+        if (!names[ordinal])
+            continue;
+        IndexFileSubject subject;
+        index_file_subject(file, ordinal, &subject);
+        assert_memory_equal(&subject, &wanted[ordinal], sizeof subject);
+    }
+    mem_free(names);
+    mem_free(wanted);
     assert_false(index_file_find(file, LIT("k"), &ordinal));
     assert_false(index_file_find(file, LIT("k.1.not"), &ordinal));
 
