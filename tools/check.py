@@ -5,7 +5,8 @@
   ./check --all           those, then more tools are installed and the other steps run; CI runs this
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
-  ./check --suites        --all, with the client projects' whole suites instead of an eighth
+  ./check --suites        --all, with the client projects' whole suites instead of an eighth, five
+                          times the seeds, and more tests under sanitizers; before a release
   ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
                           (600) or until SEARCH_SEEDS have run; not part of --all
@@ -109,7 +110,7 @@ def main() -> int:
     shutil.rmtree(KEPT, ignore_errors=True)
     tally = Tally(allows_any_skip={"--all", "--suites"}.isdisjoint(words))
     seed = int(os.environ.get("CHECK_SEED") or random.randrange(1, SEED_MAX))
-    context = Context(tally, builds(tally), seed)
+    context = Context(tally, builds(tally), seed, is_long="--suites" in words)
     say(f"CHECK_SEED={seed}")
     try:
         run_side_by_side(context, choose(context, words))

@@ -78,7 +78,7 @@ def hit_streams(report):
     return {stream for damage in report["damages"] for stream in damage["streams"]}
 
 
-@test()
+@test(heavy=True)
 def check_store_finds_each_lost_segment_that_a_stream_needs(context):
     for name, (config, count, size) in KINDS.items():
         lines = SMALL + KEY + ("" if config else " clean: false\n")

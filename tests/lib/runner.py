@@ -79,10 +79,11 @@ def run(options, wanted=lambda test: True):
             running[attempt.pipe] = attempt
         for pipe in multiprocessing.connection.wait(running):
             attempt = running.pop(pipe)
-            told.add(attempt.test.name, *attempt.finish())
-            times.append((time.monotonic() - attempt.began, attempt.test.name))
-    for seconds, name in sorted(times, reverse=True)[:SLOWEST]:
-        print(f"slowest: {seconds:.0f} s, {name}")
+            outcome, why, cpu_s = attempt.finish()
+            told.add(attempt.test.name, outcome, why)
+            times.append((cpu_s, time.monotonic() - attempt.began, attempt.test.name))
+    for cpu_s, seconds, name in sorted(times, key=lambda spent: -spent[0] - spent[1] / max(1, options.jobs))[:SLOWEST]:
+        print(f"slowest: {seconds:.0f} s, {cpu_s:.0f} s of CPU, {name}")
     return told.end()
 
 
@@ -98,18 +99,18 @@ class Attempt:
         theirs.close()
 
     def finish(self):
-        """(outcome, why)"""
+        """(outcome, why, seconds of CPU)"""
         with self.pipe:
             try:
-                outcome, why = self.pipe.recv()
+                outcome, why, cpu_s = self.pipe.recv()
             except EOFError:
-                outcome, why = "failed", "the test's own process ended without a result"
+                outcome, why, cpu_s = "failed", "the test's own process ended without a result", 0
         self.child.join()
         reports = "".join(path.read_text(errors="replace") for path in self.reports.iterdir())
         shutil.rmtree(self.reports)
         if processes.SANITIZER_REPORT.search(reports):
             outcome = "failed"
-        return outcome, why + (reports[: processes.SHOWN_CHARS] if outcome == "failed" else "")
+        return outcome, why + (reports[: processes.SHOWN_CHARS] if outcome == "failed" else ""), cpu_s
 
     def in_child(self, options, pipe):
         # Also a command that is meant to fail, and whose output nobody reads, leaves its report there.
@@ -123,7 +124,7 @@ class Attempt:
                 faults = [process.fault for process in processes.faulty()]
                 why += "".join(fault for fault in faults if fault not in why)
                 sys.stdout.flush()
-                pipe.send(("failed" if faults else outcome, why))
+                pipe.send(("failed" if faults else outcome, why, sum(os.times()[:4])))
                 os._exit(0)  # without waiting for the test's threads
 
         def watch():

@@ -24,6 +24,7 @@ class Context:
     tally: Tally
     builds: Builds
     seed: int  # of all tests that have no fixed ones
+    is_long: bool = False  # --suites: what does not fit into the hour of --all
     changed: list[str] = field(default_factory=list)  # files that count; empty: all
     parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
 

@@ -20,12 +20,16 @@ from checking.tally import say
 
 GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
-SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "20000"))
+LONG_FACTOR = 5  # of the seeds of a long run
 SEARCH_BATCH = 20
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits, where five minutes must do
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
-FUZZ_SECONDS = float(os.environ.get("FUZZ_SECONDS", "3"))  # of CPU, for each target
+# Black-box tests of commands, options and the start, which leave little for threads to race on.
+TSAN_ONLY_WHEN_LONG = """catalog_damage check cipher config config_warning cost install leaf_option
+    loss lost_end manual mistake platform recovery restore store_access store_command takeover
+    training"""
+FUZZ_SECONDS = float(os.environ.get("FUZZ_SECONDS", "2"))  # of CPU, for each target
 
 
 def tidy(context: Context) -> None:
@@ -154,20 +158,24 @@ def sim(context: Context) -> None:
         meson(context, "sim", context.builds.plain, ["--suite", "sim"])
 
 
+def _scaled(context: Context, seeds: int) -> int:
+    return seeds * LONG_FACTOR if context.is_long else seeds
+
+
 def sim_seeds(context: Context) -> None:
     """More seeds than each program runs by itself, and the mutations."""
     build = context.builds.plain
     if not (_make_tests(context) and build.make()):
         return
-    half = SIM_SEEDS // 2
+    half = int(os.environ.get("SIM_SEEDS", _scaled(context, 4000))) // 2
     seeds = _seeds(
         build,
         {
             "whole": [(1001, half), (1001 + half, half)],
-            "jetstream": [(1001, half // 4), (1001 + half, half // 4)],
-            "delivery": [(1001, 1500), (2501, 1500)],
-            "timed": [(1001, 1500), (2501, 1500)],
-            "consensus": [(1001, 5000)],
+            "jetstream": [(1001, half // 2)],
+            "delivery": [(1001, half // 3)],
+            "timed": [(1001, half // 3)],
+            "consensus": [(1001, half // 2)],
             "cluster": [(101, half // 20), (101 + half, half // 20)],
         },
     )
@@ -290,8 +298,9 @@ def rolling(context: Context) -> None:
         _server_step(context, "rolling", *words, "--binary")
 
 
-def _rounds(context: Context, variable: str, usual: int) -> str:
-    return os.environ.get(variable, str(ROUNDS_OF_A_CHANGE if context.changed else usual))
+def _rounds(context: Context, variable: str, most: int) -> str:
+    count = ROUNDS_OF_A_CHANGE if context.changed else most if context.is_long else most * 2 // 3
+    return os.environ.get(variable, str(count))
 
 
 def crash(context: Context) -> None:
@@ -375,7 +384,8 @@ def suites(context: Context) -> None:
 def asan(context: Context) -> None:
     build = context.builds.asan
     if build.server() and build.make(*build.tests(lambda suites: "sim" not in suites)):
-        meson(context, "asan", build, ["--no-suite", "sim"], SANITIZE)
+        seeds = dict.fromkeys(("SEEDS", "STREAM_SEEDS"), str(_scaled(context, 300)))  # of models
+        meson(context, "asan", build, ["--no-suite", "sim"], {**SANITIZE, **seeds})
 
 
 def asan_sim(context: Context) -> None:
@@ -395,12 +405,15 @@ def tsan(context: Context) -> None:
         meson(context, "tsan", build, ["--suite", "threads"], SANITIZE)
 
 
-def _sanitized_servers(context: Context, step: str, build: Build, s3_files: str) -> None:
+def _sanitized_servers(
+    context: Context, step: str, build: Build, s3_files: str, blackbox_without: str = ""
+) -> None:
     binary = build.server()
     if not binary:
         return
     lines = (ROOT / "tests/sanitized.txt").read_text().splitlines()
     files = [f"--file={name}_tests" for name in s3_files.split()]
+    without = [f"--without={name}_tests" for name in blackbox_without.split()]
 
     def listed(ending: str) -> list[str]:
         return [f"--only={line}" for line in lines if line.endswith(ending)]
@@ -409,7 +422,7 @@ def _sanitized_servers(context: Context, step: str, build: Build, s3_files: str)
         ["tests/cluster/run.py", "--jobs=3", *listed("(ours)"), "--ours"],
         ["tests/s3/run.py", "--jobs=2", *listed("(3)"), "--binary"],
         ["tests/s3/run.py", "--jobs=3", "--servers=1", *files, "--binary"],
-        ["tests/blackbox/run.py", "--jobs=4", "--tolerant", "--binary"],
+        ["tests/blackbox/run.py", "--jobs=4", "--tolerant", *without, "--binary"],
     ):
         runner(context, step, [PYTHON, *words, binary], SANITIZE)
 
@@ -419,7 +432,8 @@ def asan_servers(context: Context) -> None:
 
 
 def tsan_servers(context: Context) -> None:
-    _sanitized_servers(context, "tsan-servers", context.builds.tsan, "write read")
+    without = "" if context.is_long else TSAN_ONLY_WHEN_LONG
+    _sanitized_servers(context, "tsan-servers", context.builds.tsan, "write read", without)
 
 
 def run_fuzzers(context: Context, programs: Sequence[Path], cpu_s: float) -> None:
