@@ -107,6 +107,25 @@ static void watcher_outlives_its_host(void) {
     cluster_finish();
 }
 
+/* The host dies before it has reported a delivery, so the next one numbers from 1 again, and its
+ * first deliveries are lost. Had messages gone meanwhile, a number that fits would hide a gap. */
+static void next_host_reuses_no_delivery_number(void) {
+    unsigned outsider = 0;
+    begin(5);
+    while (server_stream(outsider, book->name))
+        outsider++;
+    publish(a, book, 3);
+    Watcher *watcher = watch(outsider);
+    server_end(a, END_KILL);
+    watcher->lost_upto = watcher->consumer_seq;
+    watcher->resume_ms = world.now_ms + 2 * ELECTIONS_MS;
+    publish_within(b, book, ELECTIONS_MS);
+    expect_current(watcher, NEXT_UPDATE_MS);
+    if (watcher->consumers == 1)
+        seed_fail("the watcher takes another host's numbers for those of its own");
+    cluster_finish();
+}
+
 /* A short lag is waited for. After a long one the leader serves the listing. */
 static void listing_follows_a_put(void) {
     begin(3);
@@ -383,6 +402,7 @@ static void replicas_agree_on_hosts_after_any_fault(void) {
 const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(watchers_run_through_changes_of_leader),
     SCENARIO(watcher_outlives_its_host),
+    SCENARIO(next_host_reuses_no_delivery_number),
     SCENARIO(listing_follows_a_put),
     SCENARIO(cut_off_replica_serves_watchers),
     SCENARIO(cut_off_replica_lacks_an_acknowledged_put),

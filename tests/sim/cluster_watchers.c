@@ -81,7 +81,7 @@ static void resume(Watcher *watcher) {
                    "\"num_replicas\":%d,\"inactive_threshold\":2000000000},\"stream_name\":\"%s\"}",
                    start, number, inbox, book->number, HEARTBEAT_MS, replicas, book->name);
     watcher->inbox = server_subscribe(watcher->via, inbox);
-    watcher->consumer_seq = 0;
+    watcher->consumer_seq = watcher->lost_upto = 0;
     watcher->resume_ms = world.now_ms + SILENCE_MS;
     (void)client_ask(watcher->via, book, subject, config);
 }
@@ -120,6 +120,8 @@ static void pass_aged(Watcher *watcher, uint64_t first) {
 static void on_delivery(Watcher *watcher, const Message *message) {
     const Book *book = watcher->book;
     uint64_t seq = client_token(message->reply, 5);
+    if (client_token(message->reply, 6) <= watcher->lost_upto)
+        return;
     seed_tell("  watched: %.*s\n", SLICE_ARG(message->reply));
     if (client_token(message->reply, 6) != ++watcher->consumer_seq) {
         watcher->resume_ms = 0;

@@ -12,6 +12,7 @@ typedef struct Watcher {
     Sub *inbox;            /* NULL: it has no connection */
     uint64_t resume_ms;    /* when it gives its consumer up; 0: it has */
     uint64_t consumer_seq; /* of the last message from this consumer */
+    uint64_t lost_upto;    /* deliveries of this consumer up to here no longer arrive */
     uint64_t stream_seq;
     /* Up to here it wants only the last value of each key. UINT64_MAX until the first one comes. */
     uint64_t initial_upto;

@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "io/deferred.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/pacing.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
@@ -145,6 +146,9 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
     } else {
         Slice to = push_subject(consumer);
         delivery_send(&delivery, consumer, to, NULL);
+        /* The former host may have died before it reported its first deliveries. */
+        if (delivery.dseq == 1 && consumer->is_adopted && !consumer->is_logged)
+            (void)hosting_skip_numbers(consumer);
         /* flow control counts the subject that it goes to, not the stored one */
         push_sent(consumer, delivery.bytes - msg->subject.len + to.len);
     }

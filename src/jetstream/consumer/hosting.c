@@ -302,15 +302,20 @@ void hosting_on_lead_end(Stream *stream, ConsumerSet *served) {
 
 /* ---- ticks and sweeps ---- */
 
-/* The client is reachable, and not through the host. nats.js sees a gap only in messages, so the
- * consumer stays. The gap is wider than what the host can have sent since its last report. */
-static void take_over(Consumer *stub) {
-    const bool is_resumed = is_resumed_by_client(stub);
+/* nats.js sees a gap only in messages, so the consumer stays. The gap is wider than what the former
+ * host can have sent since its last report. */
+bool hosting_skip_numbers(Consumer *consumer) {
+    if (!is_resumed_by_client(consumer))
+        return false;
+    consumer->delivered.dseq += UINT32_MAX;
+    return true;
+}
 
-    if (is_resumed)
-        stub->delivered.dseq += UINT32_MAX;
+void hosting_take_over(Consumer *stub) {
+    const bool has_gap = hosting_skip_numbers(stub);
+
     hosting_adopt(stub);
-    if (is_resumed)
+    if (has_gap)
         push_show_gap(stub);
 }
 
@@ -335,7 +340,7 @@ static void visit_stub(Hosting *hosting, Consumer *consumer) {
         stub->unhosted_ns = now_ns;
     if (stream_is_served(stream) && consumer->push &&
         bus_has_interest(stream->account, push_subject(consumer)))
-        take_over(consumer);
+        hosting_take_over(consumer);
     else if (now_ns - stub->unhosted_ns >=
              (uint64_t)consumer_config(consumer)->inactive_threshold_ns)
         consumer_discard(consumer);

@@ -65,7 +65,7 @@ static void take_or_drop(Consumer *stub, HostState state) {
     if (state == HOST_DELETED || stub->stub->is_reserved)
         consumer_discard(stub);
     else
-        hosting_adopt(stub);
+        hosting_take_over(stub);
 }
 
 bool hosting_pass_call(Consumer *stub, ApiCall *call) {

@@ -86,6 +86,11 @@ void hosting_on_remove(Consumer *consumer);
 void hosting_on_entry(ConsumerSet *consumers, Slice name);
 /* The leader serves a stub's consumer from now on. */
 void hosting_adopt(Consumer *stub);
+/* The same when its host is gone. An ordered consumer's client is made to resume. */
+void hosting_take_over(Consumer *stub);
+/* Leaves a gap in the delivery numbers of an ordered consumer that has delivered something, so that
+ * none fits what its client has from a former host. False: it is no such consumer. */
+bool hosting_skip_numbers(Consumer *consumer);
 /* Tells all workers; is_stale: a consumer was created without a leader. */
 void hosting_tell_directory(Hosting *hosting, bool hosts_consumers, bool is_stale);
 
