@@ -8,6 +8,7 @@
 #include "move/move_command.h"
 #include "move/redis/copy_command.h"
 #include "move/side.h"
+#include "move/status/status_command.h"
 
 /* server/command/client_command.c lists the command lines that are sent here. */
 static const struct {
@@ -17,6 +18,7 @@ static const struct {
     {"backup", cluster_backup_run},
     {"copy-redis", copy_command_run},
     {"move", move_command_run},
+    {"status", status_command_run},
 };
 
 int main(int argc, char **argv) {

@@ -27,6 +27,9 @@ move_sources = files(
   'redis/redis_tracker.c',
   'side.c',
   'side_open.c',
+  'status/status_command.c',
+  'status/status_report.c',
+  'status/status_screen.c',
 )
 move_deps = [base_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]
 

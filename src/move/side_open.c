@@ -253,6 +253,8 @@ static const char *reason_for(natsStatus status) {
     const char *details = status == NATS_SSL_ERROR ? nats_GetLastError(NULL) : NULL;
     const char *place_end = details && details[0] == '(' ? strstr(details, "): ") : NULL;
 
+    if (details && strstr(details, "error: (null)"))
+        return "the TLS handshake got no answer";
     if (details)
         return place_end ? place_end + 3 : details;
     if (status == NATS_CONNECTION_AUTH_FAILED)

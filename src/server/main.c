@@ -4,6 +4,7 @@
 #include "base/slice.h"
 #include "io/process.h"
 #include "server/command/client_command.h"
+#include "server/command/healthcheck_command.h"
 #include "server/command/import_command.h"
 #include "server/command/signal_command.h"
 #include "server/command/store_command.h"
@@ -99,6 +100,8 @@ int main(int argc, char **argv) {
 
     if (client_command_is(argc, argv))
         return client_command_run(argv);
+    if (argc > 1 && healthcheck_command_is(argv[1]))
+        return healthcheck_command_run(argc, argv);
     if (argc > 1 && store_command_is(argv[1]))
         return store_command_run(argc, argv);
     if (argc > 1 && import_command_is(argv[1]))

@@ -52,6 +52,7 @@ server_sources = files(
   'wiring.c',
   'command/check_command.c',
   'command/client_command.c',
+  'command/healthcheck_command.c',
   'command/import_command.c',
   'command/restore_plan.c',
   'command/signal_command.c',

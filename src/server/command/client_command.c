@@ -17,6 +17,7 @@ static const struct {
     {"backup", "--cluster"},
     {"copy-redis", NULL},
     {"move", NULL},
+    {"status", NULL},
 };
 
 static bool has_flag(int argc, char **argv, const char *flag) {

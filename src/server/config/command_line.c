@@ -224,6 +224,8 @@ static const char COMMANDS[] =
     "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
     "    decrypt-archive ARCHIVE TARGET   Copy a stream out of bad/ of an encrypted store\n"
     "    check-store DIR                  Verify every checksum of a store\n"
+    "    status [--json]                  Show the servers, what is wrong, and the backups\n"
+    "    healthcheck [URL | -c FILE]      Exit with 0 if a server can serve clients\n"
     "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
     "    move --from URL --to URL --all   Move streams between running servers (move --help)\n"
     "    copy-redis --from URL --to URL   Copy Redis into a key-value bucket (copy-redis "

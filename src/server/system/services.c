@@ -45,6 +45,7 @@ static const Endpoint endpoints[] = {
     {LIT("JSZ"), LIT("/jsz"), ANSWER_DATA, true, false},
     {LIT("JSZ"), LIT("/jsz"), ANSWER_ACCOUNT, false, true},
     {LIT("HEALTHZ"), LIT("/healthz"), ANSWER_HEALTH, true, false},
+    {LIT("CLUSTERZ"), LIT("/clusterz"), ANSWER_DATA, true, false},
     {LIT("ACCOUNTZ"), LIT("/accountz"), ANSWER_DATA, true, false},
     {LIT("ROUTEZ"), LIT("/routez"), ANSWER_DATA, true, false},
     {LIT("GATEWAYZ"), LIT("/gatewayz"), ANSWER_DATA, true, false},

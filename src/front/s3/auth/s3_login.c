@@ -255,7 +255,8 @@ static Step check_host(const S3Login *login) {
     return refuse(login,
                   s3_fault(S3_AccessDenied,
                            "Without a secret key, the server does not answer to this host name. "
-                           "Use its IP address or localhost, or add the name to console_hosts."),
+                           "Start it with --user and --pass and use them as access key and secret, "
+                           "use its IP address or localhost, or add the name to console_hosts."),
                   "the host name is not in console_hosts");
 }
 

@@ -1,0 +1,9 @@
+/* A status report as text. It has a bounded number of lines, however large the cluster is. */
+#pragma once
+
+#include "move/side.h"
+
+void status_screen_write(Buf *out, const json_t *report);
+
+/* Appends text as valid UTF-8, with "\x1b" for each byte that would control a terminal. */
+void status_write_printable(Buf *out, Slice text);

@@ -1,0 +1,145 @@
+#include "server/command/healthcheck_command.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "io/clock.h"
+#include "proto/url.h"
+#include "server/config/command_line.h"
+#include "server/config/options.h"
+#include "server/http_client.h"
+
+enum { WAIT_S = 8, ANSWER_BYTES_MAX = 1024 * 1024, ARGUMENT_BYTES_MAX = 128 * 1024 };
+
+static const char USAGE[] =
+    "usage: holdwater healthcheck [URL | -c FILE | other options of the server]\n"
+    "Exits with 0 if the server can serve clients (/healthz?js-server-only=true), else with 1.\n"
+    "A URL names the monitoring port; one with /healthz is used as it is.\n"
+    "Without arguments it takes the options of process 1 if that is the server, as in a\n"
+    "container, and otherwise asks http://127.0.0.1:8222.\n"
+    "It sends no login and does not check the server's certificate.\n";
+
+bool healthcheck_command_is(const char *word) {
+    return strcmp(word, "healthcheck") == 0;
+}
+
+static Status write_monitor_url(const Options *options, Buf *out_url, Buf *out_error) {
+    const int64_t port = options->https_port ? options->https_port : options->http_port;
+    Slice host = options->http_host;
+
+    if (port <= 0) {
+        buf_append_lit(out_error, "the server has no fixed monitoring port: start it with -m 8222");
+        return ERR_NOT_FOUND;
+    }
+    if (host.len == 0 || slice_equal(host, LIT("0.0.0.0")))
+        host = LIT("127.0.0.1");
+    else if (slice_equal(host, LIT("::")))
+        host = LIT("::1");
+    buf_append(out_url, options->https_port ? LIT("https://") : LIT("http://"));
+    url_write_address(out_url, host, (unsigned)port);
+    if (!slice_starts_with(options->http_base_path, LIT("/")))
+        buf_append_char(out_url, '/');
+    buf_append(out_url, options->http_base_path);
+    return OK;
+}
+
+/* argv: as for a server. */
+static Status find_by_options(int argc, char **argv, Buf *out_url, Buf *out_error) {
+    Options *options = NULL;
+    Buf warnings = {0};
+    CommandLine line;
+
+    Status status = command_line_parse(argc, argv, out_error, &line);
+    if (status == OK)
+        status = options_load(&line, NULL, out_error, &warnings, &options);
+    if (status == OK)
+        status = write_monitor_url(options, out_url, out_error);
+    options_free(options);
+    command_line_done(&line);
+    buf_done(&warnings);
+    return status;
+}
+
+static bool is_server(const char *path) {
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    return strcmp(name, "holdwater") == 0 || strcmp(name, "nats-server") == 0;
+}
+
+/* With "docker run --init", the server's command line follows that of the init program. */
+static Status find_by_first_process(Buf *out_url, Buf *out_error) {
+    FILE *file = fopen("/proc/1/cmdline", "re");
+    VEC(char *) words = {0};
+    Status status = OK;
+    Buf text = {0};
+
+    if (file) {
+        text.len = fread(buf_reserve(&text, ARGUMENT_BYTES_MAX), 1, ARGUMENT_BYTES_MAX, file);
+        (void)fclose(file);
+    }
+    (void)buf_text(&text);
+    for (size_t at = 0; at < text.len; at += strlen(text.ptr + at) + 1)
+        if (words.len || is_server(text.ptr + at))
+            vec_push(&words, text.ptr + at);
+    if (words.len == 0 || (words.len > 1 && healthcheck_command_is(words.at[1])))
+        buf_append_lit(out_url, "http://127.0.0.1:8222");
+    else
+        status = find_by_options((int)words.len, words.at, out_url, out_error);
+    vec_done(&words);
+    buf_done(&text);
+    return status;
+}
+
+/* The certificate is not checked, since it rarely names the loopback address. */
+static Status ask(Buf *url, Buf *out_answer, Buf *out_error) {
+    TlsContext *tls = NULL;
+
+    if (!strstr(buf_text(url), "/healthz")) {
+        while (slice_ends_with(buf_slice(url), LIT("/")))
+            url->len--;
+        buf_append_lit(url, "/healthz?js-server-only=true");
+    }
+    Status status = OK;
+    if (slice_starts_with(buf_slice(url), LIT("https:")))
+        status =
+            tls_context_new(&(TlsOptions){.is_set = true, .is_insecure = true}, out_error, &tls);
+    const HttpFetch request = {.url = buf_text(url),
+                               .tls = tls,
+                               .bytes_max = ANSWER_BYTES_MAX,
+                               .deadline_ns = clock_mono_ns() + (uint64_t)WAIT_S * NS_PER_S};
+    if (status == OK)
+        status = http_fetch(&request, out_answer, out_error);
+    tls_context_unref(tls);
+    if (status != OK || slice_starts_with(buf_slice(out_answer), LIT("{\"status\":\"ok\"")))
+        return status;
+    buf_append_lit(out_error, "the answer is not that of a monitoring port");
+    return ERR_SYNTAX;
+}
+
+int healthcheck_command_run(int argc, char **argv) {
+    Buf url = {0}, answer = {0}, error = {0};
+    Status status = OK;
+
+    if (argc == 3 && (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0)) {
+        (void)fputs(USAGE, stdout);
+        return 0;
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (argc == 2)
+        status = find_by_first_process(&url, &error);
+    else if (argc == 3 && argv[2][0] != '-')
+        buf_append(&url, slice_of_text(argv[2]));
+    else
+        status = find_by_options(argc - 1, argv + 1, &url, &error);
+    if (status == OK)
+        status = ask(&url, &answer, &error);
+    if (status == OK)
+        (void)printf("%.*s\n", SLICE_ARG(slice_trim(buf_slice(&answer))));
+    else
+        (void)fprintf(stderr, "holdwater: healthcheck: %.*s\n",
+                      SLICE_ARG(slice_trim(buf_slice(&error))));
+    buf_done(&url);
+    buf_done(&answer);
+    buf_done(&error);
+    return status != OK;
+}

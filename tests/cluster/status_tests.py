@@ -1,0 +1,121 @@
+"""holdwater status, and how the commands of an administrator connect."""
+
+import json
+import os
+import signal
+import subprocess
+import tempfile
+
+from certs import Certs
+from regions import SuperCluster
+from rig import ACCOUNTS, Cluster, healthy_cluster, hold_port
+from run import test
+from server import HANG_S, Server, until
+
+LOGIN = {"NATS_USER": "sys", "NATS_PASSWORD": "sys"}
+CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3}
+
+
+def status(context, *words, **variables):
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("NATS_", "HOLDWATER_OPERATOR"))}
+    done = subprocess.run([context.binary, "status", *words], env=env | variables, capture_output=True, text=True, timeout=HANG_S)
+    return done.returncode, done.stdout + done.stderr
+
+
+def until_shown(context, url, state, *texts):
+    """Returns the screen."""
+    seen = []
+
+    def is_shown():
+        code, screen = status(context, NATS_URL=url, **LOGIN)
+        seen.append(screen)
+        return code == CODES[state] and all(text in screen for text in (f"Status: {state}", *texts)) and screen
+
+    return until(is_shown, lambda: seen[-1])
+
+
+def until_reported(context, url, state):
+    def report():
+        code, text = status(context, "--json", "--server", url, **LOGIN)
+        found = json.loads(text)
+        assert code == CODES[found["status"]], text
+        return found["status"] == state and found
+
+    return until(report, state)
+
+
+@test(only_ours=True)
+def status_covers_all_regions(context):
+    with SuperCluster(context, {"east": 2, "west": 2}, jetstream=True) as regions:
+        url = regions["east"][0].url
+        servers = until_reported(context, url, "ok")["servers"]
+        assert [each["cluster"] for each in servers if "backup" in each] == ["east", "east", "west", "west"]
+        for server in regions["west"]:
+            server.kill()
+        until(lambda: "meta_leader" not in regions["east"][0].get("/clusterz")["cluster"])
+        until_shown(context, url, "outage", "Cluster west cannot be reached", "CLUSTER", "away? No")
+
+
+@test(only_ours=True)
+def status_spares_neither_of_two_servers_and_asks_past_one_without_jetstream(context):
+    with healthy_cluster(context.binary, 2) as cluster:
+        plain = cluster.add("plain")
+        plain.store = lambda: ""
+        plain.start()
+        cluster.until_whole()
+        until_shown(context, plain.url, "ok", "No: the rest would have no majority")
+
+
+@test(only_ours=True)
+def status_tells_how_to_get_a_system_user(context):
+    with Server(context.binary) as server:
+        code, said = status(context, NATS_URL=server.url)
+        assert code == 2 and "system account" in said, said
+        with open(f"{server.dir}/server.conf", "a") as file:
+            file.write(said.split("`")[1].replace("...", "sys"))
+        server.signal(signal.SIGHUP)
+        until_shown(context, server.url, "ok")
+        for wrong in "--jsonn", "word":
+            assert status(context, wrong, NATS_URL=server.url, **LOGIN)[0] == 2
+
+
+@test(only_ours=True)
+def status_logs_in_from_the_operators_folder(context):
+    password = 'hidden "\\,@:%41'
+    with tempfile.TemporaryDirectory() as folder, hold_port() as closed:
+        certs = Certs(folder).make("server", names="IP:127.0.0.1")
+        conf = ACCOUNTS.replace("password: sys", f"password: {json.dumps(password)}")
+        with Server(context.binary, f"{conf}tls {{ {certs.block(more='timeout: 60')} }}\n") as server:
+            urls = [f"tls://127.0.0.1:{port}" for port in (closed.getsockname()[1], server.port)]
+            good = {"servers": urls, "ca": "ca.pem", "system": {"user": "sys", "password": password}}
+            for content, wanted in (
+                (json.dumps(good)[:-3], "not valid JSON"),
+                (good | {"servers": [1]}, "must be a list of URLs"),
+                (good | {"system": None}, "must have a user and a password"),
+                (good | {"system": {"user": "sys", "password": "hidden"}}, "the login was refused"),
+                (good | {"system": {"user": "a", "password": "a"}}, "system account"),
+                (good | {"servers": [f"tls://localhost:{server.port}"]}, "hostname mismatch"),
+                (good | {"ca": Certs(f"{folder}/other")["ca.pem"]}, "SSL handshake error"),
+                (good, "Status: ok"),
+            ):
+                certs.write("cluster.json", content if isinstance(content, str) else json.dumps(content))
+                code, said = status(context, HOLDWATER_OPERATOR_DIR=folder)
+                assert code == (0 if content is good else 2) and wanted in said and "hidden" not in said, said
+            assert "cannot read" in status(context, "--operator-dir", f"{folder}/other", HOLDWATER_OPERATOR_DIR=folder)[1]
+            assert status(context, NATS_URL=urls[1], NATS_CA=certs["ca.pem"], NATS_USER="sys", NATS_PASSWORD=password)[0] == 0
+
+
+@test(only_ours=True)
+def a_wrong_password_is_not_reported_as_a_tls_error_of_another_server(context):
+    with tempfile.TemporaryDirectory() as folder:
+        certs = Certs(folder).make("n1", names="DNS:localhost").make("n2", names="DNS:n2.invalid")
+        cluster = Cluster(context.binary, 2, conf=ACCOUNTS)
+        for member in cluster:
+            member.more += f"tls {{ {certs.block(member.name, 'timeout: 60')} }}\n"
+        with cluster:
+            cluster.until_whole()
+            for host, wanted in ("localhost", "the login was refused"), ("127.0.0.1", "IP address mismatch"):
+                url = f"tls://sys:hidden@{host}:{cluster['n1'].port}"
+                words = [context.binary, "backup", "--cluster", url, "--tlsca", certs["ca.pem"]]
+                done = subprocess.run(words, capture_output=True, text=True, timeout=HANG_S)
+                assert done.returncode == 2 and wanted in done.stderr and "hidden" not in done.stderr, done
