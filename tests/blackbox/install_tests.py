@@ -25,6 +25,7 @@ def an_installed_server_has_all_it_needs(context):
         files = {name: os.path.join(folder, name) for folder, _, names in os.walk(root) for name in names}
         binary = os.path.join(root, "usr/local/bin/holdwater")
         assert os.path.exists(binary), files
+        assert files["holdwater.json"].endswith("share/holdwater/grafana/holdwater.json")
         assert files["alerts.yml"].endswith("share/holdwater/prometheus/alerts.yml")
         assert "is valid" in said(binary, "-t", "-c", files["holdwater.conf"])
         for name in ("holdwater.service", "holdwater.1"):

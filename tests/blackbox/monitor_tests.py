@@ -293,3 +293,8 @@ def the_dashboard_asks_for_metrics_that_exist(context):
     told = set(re.findall(r"^(\w+)\{", page, re.M))
     asked = {name for name in asked if not name.startswith(("holdwater_cluster_", "holdwater_s3_"))}  # tests/cluster and tests/s3 have these
     assert len(asked) > 20 and not asked - told, asked - told
+    # The ID changes at each start, so servers are chosen and shown by name.
+    named = set(re.findall(r"^(\w+)\{.*server_name=", page, re.M))
+    for target in (target for panel in panels for target in panel.get("targets", ())):
+        filtered = set(re.findall(r'(\w+)\{server_name=~"\$server"', target["expr"]))
+        assert filtered and filtered <= named and "server_id" not in target.get("legendFormat", ""), target
