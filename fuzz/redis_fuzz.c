@@ -1,9 +1,10 @@
-/* Any bytes: as a Redis key they come back from their KV key, as a pattern and a URL they are read
- * without harm, and as a collection they give valid JSON. */
+/* Any bytes: as a Redis key they come back from their KV key, as a pattern, a URL and a cluster's
+ * nodes they are read without harm, and as a collection they give valid JSON. */
 #include <assert.h>
 #include <jansson.h>
 
 #include "move/redis/redis_key.h"
+#include "move/redis/redis_slots.h"
 #include "move/redis/redis_url.h"
 #include "move/redis/redis_value.h"
 #include "proto/subject.h"
@@ -22,6 +23,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     assert(redis_key_decode(&back, buf_slice(&there)) && slice_equal(buf_slice(&back), bytes));
     assert(!redis_key_matches(head, tail) || slice_starts_with(tail, redis_pattern_prefix(head)));
     assert(redis_url_parse(bytes, arena, &url) || (url.host.len > 0 && url.port > 0));
+    SlotMap *map = slot_map_parse(bytes, &(RedisUrl){.host = LIT("a"), .is_tls = size % 2}, &there);
+    assert(!map || map->owners[redis_key_slot(bytes)] < map->primaries);
+    slot_map_free(map);
 
     buf_clear(&there);
     redis_write_list(&there, (Slice[]){head, tail}, 2);

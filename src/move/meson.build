@@ -1,6 +1,6 @@
 # `holdwater move`: a client of two running systems, which brings streams from one to the other.
 # `holdwater backup --cluster` and `copy-redis` are clients too. src/server links them into holdwater-client.
-redis_codec_sources = files('redis/redis_key.c', 'redis/redis_url.c', 'redis/redis_value.c')
+redis_codec_sources = files('redis/redis_key.c', 'redis/redis_slots.c', 'redis/redis_url.c', 'redis/redis_value.c')
 redis_codec_lib = static_library('redis_codec', redis_codec_sources, dependencies: proto_dep)
 redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: proto_dep)
 move_sources = files(
@@ -22,6 +22,7 @@ move_sources = files(
   'redis/redis_link.c',
   'redis/redis_reading.c',
   'redis/redis_sentinel.c',
+  'redis/redis_shards.c',
   'redis/redis_source.c',
   'redis/redis_status.c',
   'redis/redis_tracker.c',

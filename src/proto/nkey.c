@@ -5,23 +5,13 @@
 #include <openssl/evp.h>
 #include <sodium.h>
 
+#include "base/crc16.h"
+
 /* prefix, key, CRC16 with the low byte first; seeds have a prefix of two bytes, the first five bits
  * of which say that they are secret */
 enum { RAW_BYTES = 1 + NKEY_BYTES + 2, RAW_SEED_BYTES = RAW_BYTES + 1, SEED_PREFIX = 18 << 3 };
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-
-/* CRC-16/XMODEM */
-static uint16_t crc16(const uint8_t *bytes, size_t len) {
-    unsigned crc = 0;
-    for (size_t i = 0; i < len; i++) {
-        crc ^= (unsigned)bytes[i] << 8;
-        for (int bit = 0; bit < 8; bit++)
-            crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
-        crc &= 0xFFFF;
-    }
-    return (uint16_t)crc;
-}
 
 void nkey_write_public(NkeyKind kind, const uint8_t key[NKEY_BYTES], char out[NKEY_TEXT_LEN + 1]) {
     uint8_t raw[RAW_BYTES];

@@ -70,7 +70,7 @@ def copy_redis_refuses_a_server_that_may_lack_keys(context):
     with context.start() as servers, servers.wire() as wire, Redis(*PRIMARY, *READER, "--rename-command", "HELLO", "") as old:
         spare = Redis()
         with Redis("--cluster-enabled", "yes", "--cluster-port", str(spare.port), *READER) as node:
-            assert "Redis Cluster is not supported" in ends_with(2, command(context, as_reader(node), servers))
+            assert "needs +cluster|nodes" in ends_with(2, command(context, as_reader(node), servers))
         assert "neither INFO nor HELLO" in ends_with(2, command(context, as_reader(old), servers))
         with replica_of(old, *READER) as replica:
             assert "+info, or copy from the primary" in ends_with(2, command(context, as_reader(replica), servers))

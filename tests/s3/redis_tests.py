@@ -245,7 +245,7 @@ def copy_redis_says_why_it_cannot_copy(context):
         assert "must begin with redis://" in ends_with(2, command(context, "http://127.0.0.1", servers))
         assert "not that of Redis" in ends_with(2, command(context, f"redis://{servers[0].client_url}", servers))
         with Redis("--cluster-enabled", "yes", "--cluster-port", str((spare := Redis()).port)) as node:
-            assert "Redis Cluster is not supported" in ends_with(2, command(context, node.url, servers))
+            assert "slot 0 has no primary" in ends_with(2, command(context, node.url, servers))
         assert "Connection refused" in ends_with(2, command(context, spare.url, servers))
         assert wire.api("STREAM.NAMES")["total"] == 0
 

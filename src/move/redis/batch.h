@@ -41,6 +41,9 @@ typedef enum Action { ACTION_NONE, ACTION_PUT, ACTION_DELETE } Action;
 typedef struct Item {
     Slice key, kv_key;
     Held source, target;
+    int64_t read_ms; /* when Redis was read, by its clock */
+    ReplicationId source_id;
+    bool is_cut_short; /* the bucket's TTL would end the target before its own expiry */
     Slice skip_reason;
     uint64_t revision; /* of the value or marker in the bucket; 0: none */
     Slice copied_from; /* the source of that value; empty: no copy has written it */
@@ -52,6 +55,4 @@ typedef struct Batch {
     Arena *arena;
     Item items[BATCH_KEYS_MAX];
     size_t len;
-    int64_t read_ms; /* when Redis was read, by its clock */
-    ReplicationId id;
 } Batch;

@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "io/clock.h"
 #include "move/flags.h"
 #include "move/redis/copy_run.h"
+#include "proto/timefmt.h"
 
-enum { BUCKET_NAME_MAX = 252, SOURCE_NAME_MAX = 300 };
+enum { BUCKET_NAME_MAX = 252, SOURCE_NAME_MAX = 300, DAY_S = 24 * 3600, TTL_DAYS_MAX = 36500 };
 
 static const char usage[] =
     "usage: holdwater copy-redis [--from URL] [--to URLS] --bucket NAME [OPTION ...]\n"
@@ -22,11 +24,15 @@ static const char usage[] =
     "\n"
     "    --from URL      redis://user:password@host:6379/0, or rediss:// for TLS\n"
     "                    Default: $REDIS_URL. The password may also be in $REDISCLI_AUTH\n"
-    "                    The address may be that of a Sentinel\n"
+    "                    The address may be that of a Sentinel, or of any node of a Redis Cluster\n"
     "    --to URLS       nats://user:password@host:4222, separated by commas\n"
-    "                    Default: $NATS_URL\n"
+    "                    Default: $NATS_URL, with $NATS_USER, $NATS_PASSWORD and $NATS_CA\n"
+    "    --operator-dir DIR   Or the folder \"operator\" of holdwater init, for its app user\n"
+    "                    Default: $HOLDWATER_OPERATOR_DIR\n"
     "    --bucket NAME   It is created if it is missing\n"
     "    --replicas N    Of a new bucket (default: 3 in a cluster)\n"
+    "    --ttl DURATION  The bucket's TTL, such as 30m or 14d, for what applications put later\n"
+    "                    Copied keys keep the expiry that they have in Redis, or none\n"
     "    --match GLOB    Only these keys, as for SCAN\n"
     "    --follow        Then copy changes until SIGTERM or Ctrl-C\n"
     "    --verify        Only compare, and name each key that differs\n"
@@ -41,7 +47,7 @@ static const char usage[] =
 typedef struct Command {
     Copy copy;
     const char *from, *match, *replicas, *follow, *verify, *help; /* NULL: not given */
-    const char *sentinel_master, *allow_mass_delete;
+    const char *sentinel_master, *allow_mass_delete, *ttl;
     Arena *arena;
 } Command;
 
@@ -70,13 +76,15 @@ static void handle_signals(CopyMode mode) {
 
 /* As flags_read. */
 static int read_flags(Command *command, int argc, char **argv) {
-    Side *to = &command->copy.target.side;
-    RedisOptions *redis = &command->copy.source.options;
+    Side *to = &command->copy.target.admin.side;
+    RedisOptions *redis = &command->copy.shards.given.source.options;
     const Flag flags[] = {
         {"from", &command->from},
         {"to", &to->urls},
+        {"operator-dir", &command->copy.target.admin.operator_dir},
         {"bucket", &command->copy.target.bucket},
         {"replicas", &command->replicas},
+        {"ttl", &command->ttl},
         {"match", &command->match},
         {"follow", &command->follow, true},
         {"verify", &command->verify, true},
@@ -111,17 +119,40 @@ static bool is_source_name(const char *name) {
     return len > 0 && len <= SOURCE_NAME_MAX && name[len] == '\0';
 }
 
+/* A duration, days, or seconds without a unit as in Redis. */
+static bool parse_ttl(Slice text, json_int_t *out_ns) {
+    const bool is_days = slice_ends_with(text, LIT("d"));
+    const uint64_t unit_s = is_days ? DAY_S : 1;
+    uint64_t count;
+    int64_t ns;
+
+    if (slice_parse_u64(slice_first(text, text.len - is_days), &count) == OK &&
+        count <= (uint64_t)TTL_DAYS_MAX * DAY_S / unit_s)
+        ns = (int64_t)(count * unit_s) * NS_PER_S;
+    else if (duration_parse(text, &ns) != OK)
+        return false;
+    if (ns < NS_PER_S || ns % NS_PER_S)
+        return false;
+    *out_ns = ns;
+    return true;
+}
+
+/* A copy does not fall back to a server on this host. */
+static bool names_servers(const Admin *admin) {
+    const char *urls = getenv("NATS_URL"), *folder = getenv("HOLDWATER_OPERATOR_DIR");
+    return admin->side.urls || admin->operator_dir || (urls && urls[0]) || (folder && folder[0]);
+}
+
 /* NULL: nothing is wrong. */
 static const char *check_flags(Command *command) {
     Target *target = &command->copy.target;
-    RedisOptions *redis = &command->copy.source.options;
+    RedisOptions *redis = &command->copy.shards.given.source.options;
 
     if (!command->from)
         command->from = getenv("REDIS_URL");
-    if (!target->side.urls)
-        target->side.urls = getenv("NATS_URL");
-    if (!command->from || !target->side.urls || !target->bucket)
-        return "--from (or REDIS_URL), --to (or NATS_URL) and --bucket are needed";
+    if (!command->from || !names_servers(&target->admin) || !target->bucket)
+        return "--from (or REDIS_URL), --to (or NATS_URL, or --operator-dir) and --bucket are "
+               "needed";
     if (command->copy.source_name && !is_source_name(command->copy.source_name))
         return "--source-name takes up to 300 ASCII characters without spaces";
     if (!is_bucket_name(target->bucket))
@@ -130,22 +161,24 @@ static const char *check_flags(Command *command) {
         return "--verify only compares, and cannot follow";
     if (command->match && !command->match[0])
         return "--match needs a pattern";
-    if (target->side.nkey && target->side.creds)
+    if (target->admin.side.nkey && target->admin.side.creds)
         return "--to-creds and --to-nkey exclude each other";
     if (!flag_number(command->replicas, 1, REPLICAS_MAX, &target->replicas))
         return "--replicas takes a number from 1 to 5";
+    if (command->ttl && !parse_ttl(slice_of_text(command->ttl), &target->ttl_ns))
+        return "--ttl takes a duration in whole seconds, such as 90s, 30m, 12h or 14d";
     const char *mistake =
         redis_url_parse(slice_of_text(command->from), command->arena, &redis->url);
     if (mistake) {
-        buf_printf(&command->copy.error, "--from is no URL of Redis: %s", mistake);
-        return buf_text(&command->copy.error);
+        buf_printf(command->copy.error, "--from is no URL of Redis: %s", mistake);
+        return buf_text(command->copy.error);
     }
     redis->url.is_tls |= redis->tls_ca || redis->tls_cert;
     return NULL;
 }
 
 static int run(Command *command) {
-    Source *source = &command->copy.source;
+    Source *source = &command->copy.shards.given.source;
     RedisUrl *url = &source->options.url;
     const char *password = getenv("REDISCLI_AUTH");
     Copy *copy = &command->copy;
@@ -155,19 +188,18 @@ static int run(Command *command) {
     if (command->sentinel_master)
         buf_append(&source->sentinels.master, slice_of_text(command->sentinel_master));
     source->sentinels.password = getenv("REDIS_SENTINEL_AUTH");
-    source->link = (RedisLink){.options = &source->options, .error = &copy->error};
+    source->link = (RedisLink){.options = &source->options, .error = copy->error};
     copy->allows_mass_delete = command->allow_mass_delete != NULL;
     copy->mode = command->follow ? MODE_FOLLOW : command->verify ? MODE_VERIFY : MODE_COPY;
     copy->pattern = slice_of_text(command->match ? command->match : "*");
-    copy->target.side.is_persistent = true;
-    copy->target.side.program = "holdwater copy-redis";
-    copy->target.side.error = &copy->error;
+    copy->target.admin.side.is_persistent = true;
+    copy->target.admin.side.program = "holdwater copy-redis";
     copy->batch.arena = arena_new();
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     handle_signals(copy->mode);
     const int code = copy_run(copy, &stops);
-    source_close(source);
+    shards_close(&copy->shards);
     target_close(&copy->target);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
     key_set_clear(&copy->pending);
@@ -185,6 +217,7 @@ int copy_command_run(int argc, char **argv) {
     int code = EXIT_NOT_DONE;
 
     command->arena = arena_new_small();
+    command->copy.error = &command->copy.target.admin.error;
     const char *mistake = end == argc - 1 ? check_flags(command) : "it takes only these options";
     if (end >= 0 && command->help)
         code = fputs(usage, stdout) < 0;
@@ -192,7 +225,7 @@ int copy_command_run(int argc, char **argv) {
         (void)fprintf(stderr, "copy-redis: %s\n%s", mistake, usage);
     else
         code = run(command);
-    buf_done(&command->copy.error);
+    buf_done(command->copy.error);
     arena_free(command->arena);
     mem_free(command);
     return code;

@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "move/redis/redis_key.h"
-#include "move/redis/redis_reading.h"
 
 enum {
     /* Two readings of one expiry differ by the time between TIME and PTTL. */
@@ -21,10 +20,9 @@ void copy_note_key(void *cookie, Slice key) {
         key_set_add(&copy->pending, key);
 }
 
-Outcome copy_drop_link(Copy *copy, RedisLink *link) {
-    redis_close(link);
-    redis_close(&copy->source.link);
-    return copy->mode == MODE_FOLLOW && !link->is_refused ? OUTCOME_AGAIN : OUTCOME_FAILED;
+Outcome copy_disconnect(Copy *copy) {
+    const bool may_retry = shards_disconnect(&copy->shards);
+    return copy->mode == MODE_FOLLOW && may_retry ? OUTCOME_AGAIN : OUTCOME_FAILED;
 }
 
 static void say(const char *what, Slice key, Slice why) {
@@ -54,12 +52,11 @@ static bool is_from_same_database(const Copy *copy, const Item *item) {
 
 /* The replication ID identifies Redis under another address, and after one failover. */
 bool copy_owns(const Copy *copy, const Item *item) {
-    const RedisStatus *status = &copy->source.status;
+    const Slice address = slice_first(item->copied_from, slice_find(item->copied_from, '/'));
 
     return slice_equal(item->copied_from, slice_of_text(copy->target.origin)) ||
-           (is_from_same_database(copy, item) &&
-            (replication_id_matches(item->copied_id, status->id) ||
-             replication_id_matches(item->copied_id, status->previous_id)));
+           (is_from_same_database(copy, item) && (shards_have_id(&copy->shards, item->copied_id) ||
+                                                  shards_have_node(&copy->shards, address)));
 }
 
 static void fill_batch(Copy *copy) {
@@ -96,7 +93,7 @@ static const char *difference(const Item *item) {
     if (target->expires_ms < source->expires_ms - EXPIRY_TOLERANCE_MS ||
         target->expires_ms - EXPIRY_TOLERANCE_MS > source->expires_ms)
         return "the bucket has another expiry";
-    return NULL;
+    return item->is_cut_short ? "the bucket's TTL ends it early" : NULL;
 }
 
 /* The copy of a key that is skipped now would be out of date, so it goes too. */
@@ -109,11 +106,11 @@ static Action action_for(const Copy *copy, const Item *item) {
 }
 
 /* It has expired on one side, and is about to on the other. */
-static bool is_expiring(const Batch *batch, const Item *item) {
+static bool is_expiring(const Item *item) {
     const Held *held = item->source.presence == KEY_PRESENT ? &item->source : &item->target;
     return item->source.presence != item->target.presence &&
-           held->expires_ms > batch->read_ms - EXPIRY_DELAY_MS &&
-           held->expires_ms < batch->read_ms + EXPIRY_TOLERANCE_MS;
+           held->expires_ms > item->read_ms - EXPIRY_DELAY_MS &&
+           held->expires_ms < item->read_ms + EXPIRY_TOLERANCE_MS;
 }
 
 /* A skipped key is named once, however often it changes. */
@@ -127,8 +124,22 @@ static void track_skipped(Copy *copy, const Item *item) {
     }
 }
 
+static void note_expiry(Copy *copy, const Item *item) {
+    if (item->source.presence != KEY_PRESENT || !item->source.expires_ms)
+        return;
+    if (!copy->has_expiring_keys && !copy->target.max_age_ns && !copy->target.ttl_ns)
+        puts("Keys expire in Redis, but the bucket has no TTL. Their copies expire too, until an "
+             "application replaces them with a plain put: then they stay for ever. Copy with --ttl "
+             "DURATION, or give each write a TTL.");
+    copy->has_expiring_keys = true;
+    if (item->action == ACTION_PUT && target_drops_expiry(&copy->target, item))
+        say("copied without expiry", item->key,
+            LIT("it outlasts both the bucket's TTL and 366 days"));
+}
+
 static void count(Copy *copy, const Item *item) {
     track_skipped(copy, item);
+    note_expiry(copy, item);
     if (item->action == ACTION_PUT) {
         copy->counts.written++;
         if (item->target.presence == KEY_PRESENT && !copy_owns(copy, item))
@@ -136,8 +147,8 @@ static void count(Copy *copy, const Item *item) {
     } else if (item->action == ACTION_DELETE) {
         copy->counts.deleted++;
     } else if (item->source.presence == KEY_SKIPPED) {
-        return;
-    } else if (!difference(item) || is_expiring(&copy->batch, item)) {
+        copy->counts.foreign += copy->mode != MODE_VERIFY && item->target.presence == KEY_PRESENT;
+    } else if (!difference(item) || is_expiring(item)) {
         copy->counts.unchanged += item->source.presence == KEY_PRESENT;
     } else if (copy->mode == MODE_VERIFY && !copy->is_rechecking) {
         key_set_add(&copy->suspects, item->key);
@@ -152,14 +163,13 @@ static void count(Copy *copy, const Item *item) {
 }
 
 static Outcome run_batch(Copy *copy) {
-    Source *source = &copy->source;
+    Shards *shards = &copy->shards;
     Batch *batch = &copy->batch;
-    const uint64_t generation = source->generation;
+    const uint64_t generation = shards->generation;
     bool has_delete = false;
 
-    batch->id = source->status.id;
-    if (!reading_run(source, batch, copy->target.value_bytes_max))
-        return copy_drop_link(copy, &source->link);
+    if (!shards_read(shards, batch, copy->target.value_bytes_max))
+        return copy_disconnect(copy);
     const Outcome outcome = target_read(&copy->target, batch);
     if (outcome != OUTCOME_DONE || copy->mode == MODE_VERIFY)
         return outcome;
@@ -168,10 +178,10 @@ static Outcome run_batch(Copy *copy) {
         has_delete |= batch->items[i].action == ACTION_DELETE;
     }
     /* A key counts as deleted only if Redis can still be trusted after the read. */
-    if (has_delete && !source_check(source))
-        return copy_drop_link(copy, &source->link);
-    if (source->generation != generation) {
-        redis_fail(&source->link, "its replication ID has changed");
+    if (has_delete && !shards_check(shards))
+        return copy_disconnect(copy);
+    if (shards->generation != generation) {
+        redis_fail(&shards->given.source.link, "its replication ID has changed");
         return OUTCOME_AGAIN;
     }
     return target_write(&copy->target, batch);

@@ -3,7 +3,7 @@
 
 #include "move/redis/key_set.h"
 #include "move/redis/kv_target.h"
-#include "move/redis/redis_source.h"
+#include "move/redis/redis_shards.h"
 
 typedef enum CopyMode { MODE_COPY, MODE_FOLLOW, MODE_VERIFY } CopyMode;
 
@@ -18,10 +18,10 @@ typedef struct Copy {
     Slice pattern;
     const char *source_name; /* NULL: its address, or its name in Sentinel */
     bool allows_mass_delete;
-    Source source;
+    Shards shards;
     Buf origin; /* the text of target.origin */
     Target target;
-    Buf error; /* of the link and the target */
+    Buf *error; /* the target's, which the shards use too */
     KeySet pending;
     /* MODE_VERIFY names a key only if it differs twice, as a copy that follows may be behind. */
     KeySet suspects;
@@ -29,6 +29,7 @@ typedef struct Copy {
     Map skipped; /* keys that cannot be copied at present; each value is its key's bytes */
     /* The source of a key that Redis lacks, and that may be this Redis under another address. */
     Buf doubtful_origin;
+    bool has_expiring_keys;
     CopyCounts counts;
     Batch batch;
 } Copy;
@@ -41,5 +42,5 @@ Outcome copy_some_keys(Copy *copy);
 bool copy_owns(const Copy *copy, const Item *item);
 /* For a key of the bucket that no Redis key maps to. */
 void copy_note_foreign(Copy *copy, Slice kv_key);
-/* After a failure of a link. It closes that one and the source's. */
-Outcome copy_drop_link(Copy *copy, RedisLink *link);
+/* After a failure of the shards. */
+Outcome copy_disconnect(Copy *copy);

@@ -35,13 +35,15 @@ static Outcome read_page(Listing *listing, Copy *copy, void (*on_foreign)(Copy *
     }
     buf_done(&key);
     page->len = count;
-    if (!source_find_absent(&copy->source, page))
-        return copy_drop_link(copy, &copy->source.link);
+    if (!shards_find_absent(&copy->shards, page))
+        return copy_disconnect(copy);
     page->len = 0;
     for (size_t i = 0; i < count; i++)
         if (page->items[i].source.presence != KEY_PRESENT)
             page->items[page->len++] = page->items[i];
-    listing->kept += count - page->len;
+        else
+            listing->by_shard[shards_index_of(&copy->shards, page->items[i].key)].kept++;
+    listing->matched += count;
     return OUTCOME_DONE;
 }
 
@@ -53,7 +55,36 @@ Outcome listing_queue_absent(Listing *listing, Copy *copy) {
     return outcome;
 }
 
-/* A majority, not all: applications write to a restarted Redis at once. */
+static Outcome fail_as_lost(Source *source, const char *who, Survival keys) {
+    redis_fail(&source->link,
+               "%s lacks %llu of %llu keys that were copied from it, and may have restarted "
+               "without its data. The bucket still has them. To delete them there too, add "
+               "--allow-mass-delete",
+               who, (unsigned long long)keys.lost, (unsigned long long)(keys.lost + keys.kept));
+    return OUTCOME_FAILED;
+}
+
+/* A majority of a shard's keys, not all: applications write to a restarted Redis at once. The slots
+ * of a lost primary may have been divided among the others, so their sum counts too. */
+static Outcome judge_loss(const Listing *listing, Shards *shards) {
+    Survival all = {0};
+
+    for (size_t i = 0; i < shards->count; i++) {
+        const Survival keys = listing->by_shard[i];
+        if (keys.lost > keys.kept)
+            return fail_as_lost(&shards->at[i].source, "it", keys);
+        all.lost += keys.lost;
+        all.kept += keys.kept;
+    }
+    if (2 * all.lost * shards->count > all.lost + all.kept)
+        return fail_as_lost(&shards->given.source, "its cluster", all);
+    if (all.lost)
+        printf("Redis may have restarted or failed over, and lacks %llu keys that were copied "
+               "before. They are deleted from the bucket.\n",
+               (unsigned long long)all.lost);
+    return OUTCOME_DONE;
+}
+
 Outcome listing_look_for_loss(Listing *listing, Copy *copy) {
     Outcome outcome = read_page(listing, copy, NULL);
 
@@ -65,22 +96,10 @@ Outcome listing_look_for_loss(Listing *listing, Copy *copy) {
     }
     for (size_t i = 0; i < copy->batch.len; i++) {
         const Item *item = &copy->batch.items[i];
-        listing->lost += copy_owns(copy, item) &&
-                         !replication_id_matches(item->copied_id, copy->source.status.id);
+        const size_t at = shards_index_of(&copy->shards, item->key);
+        listing->by_shard[at].lost +=
+            copy_owns(copy, item) &&
+            !replication_id_matches(item->copied_id, copy->shards.at[at].source.status.id);
     }
-    if (listing->after.len || !listing->lost)
-        return OUTCOME_DONE;
-    if (listing->lost <= listing->kept) {
-        printf("Redis may have restarted or failed over, and lacks %llu keys that were copied "
-               "before. They are deleted from the bucket.\n",
-               (unsigned long long)listing->lost);
-        return OUTCOME_DONE;
-    }
-    redis_fail(&copy->source.link,
-               "it lacks %llu of %llu keys that were copied from it, and may have restarted "
-               "without its data. The bucket still has them. To delete them there too, add "
-               "--allow-mass-delete",
-               (unsigned long long)listing->lost,
-               (unsigned long long)(listing->lost + listing->kept));
-    return OUTCOME_FAILED;
+    return listing->after.len ? OUTCOME_DONE : judge_loss(listing, &copy->shards);
 }

@@ -3,11 +3,16 @@
 
 #include "move/redis/copy_keys.h"
 
+typedef struct Survival {
+    uint64_t kept; /* keys of the bucket that Redis has too */
+    uint64_t lost; /* copied ones that it lacks, and it may have restarted since their copy */
+} Survival;
+
 typedef struct Listing {
-    Buf after;       /* empty: at the start, or at the end */
-    uint64_t listed; /* keys of the bucket */
-    uint64_t kept;   /* those that Redis has too */
-    uint64_t lost;   /* copied ones that it lacks, and it may have restarted since their copy */
+    Buf after;        /* empty: at the start, or at the end */
+    uint64_t listed;  /* keys of the bucket */
+    uint64_t matched; /* those that the pattern covers */
+    Survival by_shard[REDIS_PRIMARIES_MAX];
 } Listing;
 
 /* Back to the start. It frees what the listing holds. */

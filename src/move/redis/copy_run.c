@@ -5,7 +5,6 @@
 #include "io/clock.h"
 #include "move/redis/copy_listing.h"
 #include "move/redis/redis_key.h"
-#include "move/redis/redis_tracker.h"
 #include "proto/url.h"
 
 enum {
@@ -34,11 +33,10 @@ typedef enum Phase {
 
 typedef struct Run {
     Copy *copy;
-    Tracker tracker; /* its link is closed if Redis refuses to report changes */
     Phase phase;
     uint64_t generation; /* of the source, which the phase is about */
     uint64_t passes;     /* completed in that generation */
-    uint64_t cursor;     /* of the scan */
+    ScanPosition scan;
     Listing listing;
     uint64_t size, looked; /* keys that Redis has, and that the scan has seen */
     size_t round_left;     /* of the pending keys, so many are copied before the pass goes on */
@@ -64,7 +62,8 @@ static void say_counts(const Copy *copy) {
 static void say_progress(Run *run) {
     const Copy *copy = run->copy;
     const uint64_t now_ns = clock_mono_ns(), changes = copy->counts.written + copy->counts.deleted;
-    const bool is_following = run->phase == PHASE_FOLLOW || (run->passes && !run->tracker.link.bio);
+    const bool is_following =
+        run->phase == PHASE_FOLLOW || (run->passes && !copy->shards.is_tracking);
 
     if (now_ns - run->said_ns <
             (uint64_t)(is_following ? FOLLOW_PROGRESS_S : PROGRESS_S) * NS_PER_S ||
@@ -82,14 +81,23 @@ static void say_progress(Run *run) {
     say_counts(copy);
 }
 
+static void say_ttl(const Target *target) {
+    if (target_can_exempt(target))
+        printf("The bucket has a TTL: a plain put expires after %lld s. Copied keys keep the "
+               "expiry that they have in Redis, or none.\n",
+               target->max_age_ns / NS_PER_S);
+    else
+        printf(
+            "The bucket has a TTL: keys expire there after %lld s at most, whatever Redis says.\n",
+            target->max_age_ns / NS_PER_S);
+}
+
 static void say_bucket(const Target *target) {
     if (target->is_new)
         printf("Created the bucket %s with %lld replica%s.\n", target->bucket, target->replicas,
                target->replicas == 1 ? "" : "s");
-    if (target->max_age_ns)
-        printf(
-            "The bucket has a TTL: keys expire there after %lld s at most, whatever Redis says.\n",
-            target->max_age_ns / NS_PER_S);
+    if (target->max_age_ns && !target->ttl_ns)
+        say_ttl(target);
     if (target->history != 1 && target->marker_ttl_ns > NS_PER_S)
         printf(
             "The bucket has a history, so no key expires there before its marker TTL of %lld s.\n",
@@ -124,21 +132,19 @@ static void on_changed(void *cookie, Slice key) {
 /* Tracking begins before the pass, so that no change falls between the two. */
 static Outcome reconnect(Run *run) {
     Copy *copy = run->copy;
-    RedisLink *tracking = &run->tracker.link;
+    const Tracker callbacks = {.on_key = on_changed, .on_flush = on_flush, .cookie = run};
 
-    if (copy->source.link.bio)
+    if (copy->shards.is_connected)
         return OUTCOME_DONE;
-    redis_close(tracking);
-    if (!source_open(&copy->source))
-        return copy_drop_link(copy, &copy->source.link);
-    if (copy->mode != MODE_FOLLOW ||
-        tracker_open(&run->tracker, redis_pattern_prefix(copy->pattern)))
+    if (!shards_connect(&copy->shards))
+        return copy_disconnect(copy);
+    if (copy->mode != MODE_FOLLOW)
         return OUTCOME_DONE;
-    if (!tracking->is_refused)
-        return copy_drop_link(copy, tracking);
-    redis_close(tracking);
-    printf("%s. Following by one pass after another instead, which reads all keys each time.\n",
-           buf_text(&copy->error));
+    if (!shards_track(&copy->shards, &callbacks, redis_pattern_prefix(copy->pattern)))
+        return copy_disconnect(copy);
+    if (!copy->shards.is_tracking)
+        printf("%s. Following by one pass after another instead, which reads all keys each time.\n",
+               buf_text(copy->error));
     return OUTCOME_DONE;
 }
 
@@ -147,7 +153,7 @@ static Outcome reconnect(Run *run) {
 static void begin_generation(Run *run) {
     const Copy *copy = run->copy;
 
-    run->generation = copy->source.generation;
+    run->generation = copy->shards.generation;
     run->passes = 0;
     listing_reset(&run->listing);
     run->phase =
@@ -167,12 +173,13 @@ static Outcome begin_pass(Run *run) {
     Slice key;
     void *value;
 
-    if (!source_count_keys(&copy->source, &run->size))
-        return copy_drop_link(copy, &copy->source.link);
+    if (!shards_count_keys(&copy->shards, &run->size))
+        return copy_disconnect(copy);
     for (size_t at = 0; map_next(&copy->skipped, &at, &key, &value);) /* they may be gone */
         key_set_add(&copy->pending, key);
     copy->counts.unchanged = copy->counts.foreign = 0;
-    run->cursor = run->looked = run->round_left = 0;
+    run->scan = (ScanPosition){0};
+    run->looked = run->round_left = 0;
     run->phase = PHASE_SCAN;
     return OUTCOME_DONE;
 }
@@ -186,9 +193,9 @@ static void on_scanned(void *cookie, Slice key) {
 static Outcome scan_on(Run *run) {
     Copy *copy = run->copy;
 
-    if (!source_scan(&copy->source, copy->pattern, &run->cursor, on_scanned, run))
-        return copy_drop_link(copy, &copy->source.link);
-    if (run->cursor == 0) {
+    if (!shards_scan(&copy->shards, copy->pattern, &run->scan, on_scanned, run))
+        return copy_disconnect(copy);
+    if (run->scan.shard == copy->shards.count) {
         listing_reset(&run->listing);
         run->phase = PHASE_LIST;
     }
@@ -223,6 +230,26 @@ static Outcome find_keys(Run *run) {
     return outcome;
 }
 
+/* A first or shorter TTL waits for the end of a pass, which has exempted the copied keys. */
+static Outcome apply_ttl(Run *run) {
+    Copy *copy = run->copy;
+    Target *target = &copy->target;
+
+    if (!shards_check(&copy->shards)) /* else the pass may have missed keys */
+        return copy_disconnect(copy);
+    if (copy->counts.foreign || run->listing.listed > run->listing.matched) {
+        side_fail(&target->admin.side,
+                  "the keys are copied, but --ttl is not set: the bucket has other keys too, which "
+                  "could expire at once. To set it anyway: nats kv edit %s --ttl %llds",
+                  target->bucket, target->ttl_ns / NS_PER_S);
+        return OUTCOME_FAILED;
+    }
+    const Outcome outcome = target_apply_ttl(target);
+    if (outcome == OUTCOME_DONE)
+        say_ttl(target);
+    return outcome;
+}
+
 static void end_pass(Run *run) {
     Copy *copy = run->copy;
 
@@ -237,7 +264,7 @@ static void end_pass(Run *run) {
     copy->is_rechecking = true;
     run->phase = PHASE_FOLLOW;
     run->passes++;
-    if (copy->mode == MODE_FOLLOW && (run->passes == 1 || run->tracker.link.bio)) {
+    if (copy->mode == MODE_FOLLOW && (run->passes == 1 || copy->shards.is_tracking)) {
         printf("Copied, and following changes: ");
         say_counts(copy);
     }
@@ -247,12 +274,14 @@ static Outcome step(Run *run) {
     Copy *copy = run->copy;
     Outcome outcome = OUTCOME_DONE;
 
-    if (run->phase == PHASE_BEGIN && !source_check(&copy->source)) /* a resync looks like a flush */
-        return copy_drop_link(copy, &copy->source.link);
-    if (run->generation != copy->source.generation)
+    if (run->phase == PHASE_BEGIN && !shards_check(&copy->shards)) /* a resync looks like a flush */
+        return copy_disconnect(copy);
+    if (run->generation != copy->shards.generation)
         begin_generation(run);
     if (run->phase == PHASE_LOOK_FOR_LOSS)
         return look_for_loss(run);
+    if (run->round_left == 0 && run->phase == PHASE_LAST_KEYS && copy->target.ttl_ns)
+        return apply_ttl(run);
     if (run->phase == PHASE_BEGIN)
         outcome = begin_pass(run);
     else if (run->round_left == 0 && run->phase == PHASE_LAST_KEYS)
@@ -271,7 +300,7 @@ static Outcome step(Run *run) {
 
 static bool is_idle(const Run *run) {
     return run->phase == PHASE_FOLLOW && key_set_len(&run->copy->pending) == 0 &&
-           run->generation == run->copy->source.generation;
+           run->generation == run->copy->shards.generation;
 }
 
 /* ---- the loop ---- */
@@ -283,12 +312,13 @@ typedef enum Listening {
 } Listening;
 
 static Outcome take_changes(Run *run) {
-    Tracker *tracker = &run->tracker;
+    Shards *shards = &run->copy->shards;
 
-    if (tracker->link.bio) {
+    if (shards->is_tracking) {
         if (is_idle(run))
-            redis_wait(&tracker->link);
-        return tracker_drain(tracker) ? OUTCOME_DONE : copy_drop_link(run->copy, &tracker->link);
+            shards_wait(shards);
+        return shards_take_changes(shards, tracker_drain) ? OUTCOME_DONE
+                                                          : copy_disconnect(run->copy);
     }
     if (is_idle(run)) {
         nats_Sleep(PASS_PAUSE_MS);
@@ -299,13 +329,20 @@ static Outcome take_changes(Run *run) {
 
 static Outcome take_last_changes(Run *run) {
     Copy *copy = run->copy;
+    const json_int_t max_age_ns = copy->target.max_age_ns;
+    const Outcome outcome =
+        copy->mode == MODE_FOLLOW ? target_refresh(&copy->target) : OUTCOME_DONE;
 
-    if (!source_await_primary(&copy->source))
-        return copy_drop_link(copy, &copy->source.link);
-    if (!run->tracker.link.bio)
+    if (outcome != OUTCOME_DONE)
+        return outcome;
+    if (copy->target.max_age_ns != max_age_ns) /* keys have been written for another TTL */
         repeat_pass(run);
-    else if (!tracker_sync(&run->tracker))
-        return copy_drop_link(copy, &run->tracker.link);
+    if (!shards_await_primary(&copy->shards))
+        return copy_disconnect(copy);
+    if (!copy->shards.is_tracking)
+        repeat_pass(run);
+    else if (!shards_take_changes(&copy->shards, tracker_sync))
+        return copy_disconnect(copy);
     return OUTCOME_DONE;
 }
 
@@ -319,24 +356,23 @@ static Outcome listen_to_changes(Run *run, Listening *listening) {
 }
 
 static bool is_finished(const Run *run, Listening listening) {
-    return listening == DEAF && is_idle(run) && run->copy->source.link.bio;
+    return listening == DEAF && is_idle(run) && run->copy->shards.is_connected;
 }
 
 /* Each second, and after the last read. */
 static Outcome check_source(Run *run, Listening listening) {
-    Source *source = &run->copy->source;
-    const bool is_due = is_finished(run, listening) || clock_mono_ns() - source->checked_ns >
+    Shards *shards = &run->copy->shards;
+    const bool is_due = is_finished(run, listening) || clock_mono_ns() - shards->checked_ns >
                                                            (uint64_t)CHECK_INTERVAL_S * NS_PER_S;
 
-    return !is_due || source_check(source) ? OUTCOME_DONE
-                                           : copy_drop_link(run->copy, &source->link);
+    return !is_due || shards_check(shards) ? OUTCOME_DONE : copy_disconnect(run->copy);
 }
 
 /* False: it gives up. */
 static bool pause_after_failure(Run *run, Listening listening) {
     const uint64_t now_ns = clock_mono_ns();
-    const bool has_lost_redis = !run->copy->source.link.bio;
-    const Slice failure = buf_slice(&run->copy->error);
+    const bool has_lost_redis = !run->copy->shards.is_connected;
+    const Slice failure = buf_slice(run->copy->error);
 
     if (run->failing_since_ns == 0 || !slice_equal(failure, buf_slice(&run->said_failure))) {
         printf("%.*s. Trying again.\n", SLICE_ARG(failure));
@@ -380,7 +416,7 @@ static bool run_to_end(Run *run, const AtomicCount *stops) {
 }
 
 static void name_origin(Copy *copy) {
-    const Source *source = &copy->source;
+    const Source *source = &copy->shards.given.source;
     char database[24];
 
     if (copy->source_name)
@@ -399,9 +435,9 @@ static void name_origin(Copy *copy) {
 /* Redis comes first, so that a wrong address leaves no empty bucket behind. */
 static bool open_sides(Run *run) {
     Copy *copy = run->copy;
-    Source *source = &copy->source;
+    Source *source = &copy->shards.given.source;
 
-    if (reconnect(run) != OUTCOME_DONE || !source_count_keys(source, &run->size))
+    if (reconnect(run) != OUTCOME_DONE || !shards_count_keys(&copy->shards, &run->size))
         return false;
     if (source->sentinels.master.len && !source->sentinels.count)
         return redis_fail(&source->link, "this is no Sentinel, which --sentinel-master needs");
@@ -409,11 +445,19 @@ static bool open_sides(Run *run) {
     if (!target_open(&copy->target, copy->mode != MODE_VERIFY))
         return false;
     printf("Redis at %s has %llu keys.\n", copy->target.origin, (unsigned long long)run->size);
+    if (copy->shards.map)
+        printf("It is a Redis Cluster, with all %d slots on %zu primar%s.\n", REDIS_SLOTS,
+               copy->shards.count, copy->shards.count == 1 ? "y" : "ies");
     if (source->status.other_databases[0])
         printf("The databases with these numbers have keys too, and are left out: %s.\n",
                source->status.other_databases);
     if (!source->status.used_memory)
         puts("Redis refuses INFO, so evictions will not be noticed. Give its user +info.");
+    if (copy->mode == MODE_VERIFY && copy->target.ttl_ns) {
+        puts("The bucket's TTL differs from --ttl.");
+        copy->counts.different++;
+        copy->target.ttl_ns = 0;
+    }
     say_bucket(&copy->target);
     return true;
 }
@@ -427,28 +471,25 @@ static int say_result(Copy *copy) {
                "--source-name %s to delete them. If not, copy with --source-name %s.\n",
                buf_text(&copy->doubtful_origin), buf_text(&copy->doubtful_origin),
                copy->target.origin);
-    if (copy->source.evicted)
+    if (copy->shards.evicted)
         printf("Redis has evicted %llu keys meanwhile, which the bucket may lack too. Reading "
                "needs some of its memory: raise maxmemory.\n",
-               (unsigned long long)copy->source.evicted);
+               (unsigned long long)copy->shards.evicted);
     printf("Done: ");
     say_counts(copy);
     const bool is_equal = !copy->counts.different && !copy->skipped.len &&
-                          !copy->doubtful_origin.len && !copy->source.evicted;
+                          !copy->doubtful_origin.len && !copy->shards.evicted;
     return is_equal ? EXIT_EQUAL : EXIT_DIFFERENT;
 }
 
 int copy_run(Copy *copy, const AtomicCount *stops) {
     Run run = {.copy = copy, .said_ns = clock_mono_ns()};
 
-    run.tracker = (Tracker){
-        .link = copy->source.link, .on_key = on_changed, .on_flush = on_flush, .cookie = &run};
     const bool is_done = open_sides(&run) && run_to_end(&run, stops);
-    redis_close(&run.tracker.link);
     listing_reset(&run.listing);
     buf_done(&run.said_failure);
     if (is_done)
         return say_result(copy);
-    (void)fprintf(stderr, "copy-redis: %s\n", buf_text(&copy->error));
+    (void)fprintf(stderr, "copy-redis: %s\n", buf_text(copy->error));
     return EXIT_NOT_DONE;
 }

@@ -1,5 +1,6 @@
 #include "move/redis/kv_target.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@ enum {
     LINE_RESERVE_BYTES = 128,
     HEADER_RESERVE_BYTES = 200,
     MARKER_TTL_S = 60,
+    LEASE_S_MAX = 366 * 24 * 3600,
     USUAL_REPLICAS = 3,
 
     CODE_NO_PEERS = 10005,
@@ -26,6 +28,7 @@ enum {
     CODE_WRONG_SEQUENCE_IN_FLIGHT = 10164,
     CODE_TTL_DISABLED = 10166,
     CODE_TOO_MANY_REQUESTS = 10167,
+    CODE_TOO_MANY_LEASES = 19111,
 };
 
 /* A longer TTL would overflow the server's nanoseconds. */
@@ -36,22 +39,24 @@ enum {
 static json_t *create_with(Target *target, json_int_t replicas) {
     buf_clear(&target->subject);
     buf_printf(&target->subject, KV_SUBJECT_PREFIX "%s.>", target->bucket);
-    json_t *config = json_pack(
-        "{s:s+, s:[s], s:i, s:s, s:s, s:I, s:b, s:b, s:b, s:b, s:I}", "name", KV_STREAM_PREFIX,
-        target->bucket, "subjects", buf_text(&target->subject), "max_msgs_per_subject", 1,
-        "discard", "new", "storage", "file", "num_replicas", replicas, "allow_rollup_hdrs", true,
-        "deny_delete", true, "allow_direct", true, "allow_msg_ttl", true,
-        "subject_delete_marker_ttl", (json_int_t)MARKER_TTL_S * NS_PER_S);
-    return side_call(&target->side, config, "STREAM.CREATE." KV_STREAM_PREFIX "%s", target->bucket);
+    json_t *config =
+        json_pack("{s:s+, s:[s], s:i, s:s, s:s, s:I, s:b, s:b, s:b, s:b, s:I, s:I}", "name",
+                  KV_STREAM_PREFIX, target->bucket, "subjects", buf_text(&target->subject),
+                  "max_msgs_per_subject", 1, "discard", "new", "storage", "file", "num_replicas",
+                  replicas, "allow_rollup_hdrs", true, "deny_delete", true, "allow_direct", true,
+                  "allow_msg_ttl", true, "subject_delete_marker_ttl",
+                  (json_int_t)MARKER_TTL_S * NS_PER_S, "max_age", target->ttl_ns);
+    return side_call(&target->admin.side, config, "STREAM.CREATE." KV_STREAM_PREFIX "%s",
+                     target->bucket);
 }
 
 static json_t *create(Target *target) {
     json_t *info = create_with(target, target->replicas ? target->replicas : USUAL_REPLICAS);
 
-    if (!info && !target->replicas && target->side.code == CODE_NO_CLUSTER)
+    if (!info && !target->replicas && target->admin.side.code == CODE_NO_CLUSTER)
         info = create_with(target, 1);
-    if (!info && target->side.code == CODE_NO_PEERS)
-        buf_append_lit(target->side.error, ". Start all servers, or lower --replicas");
+    if (!info && target->admin.side.code == CODE_NO_PEERS)
+        buf_append_lit(target->admin.side.error, ". Start all servers, or lower --replicas");
     target->is_new = true;
     return info;
 }
@@ -59,7 +64,7 @@ static json_t *create(Target *target) {
 static bool adopt_config(Target *target, const json_t *config) {
     const size_t reserve = HEADER_RESERVE_BYTES + strlen(target->origin);
     const json_int_t own_max = number_of(config, "max_msg_size");
-    size_t max = (size_t)natsConnection_GetMaxPayload(target->side.connection);
+    size_t max = (size_t)natsConnection_GetMaxPayload(target->admin.side.connection);
 
     if (own_max > 0 && (size_t)own_max < max)
         max = (size_t)own_max;
@@ -68,11 +73,14 @@ static bool adopt_config(Target *target, const json_t *config) {
     target->history = number_of(config, "max_msgs_per_subject");
     target->marker_ttl_ns = number_of(config, "subject_delete_marker_ttl");
     target->max_age_ns = number_of(config, "max_age");
+    if (target->ttl_ns == target->max_age_ns)
+        target->ttl_ns = 0;
+    target->allows_key_ttl = json_is_true(json_object_get(config, "allow_msg_ttl"));
     target->replicas = number_of(config, "num_replicas");
     if (json_object_get(config, "mirror"))
-        return side_fail(&target->side, "the bucket %s is a mirror", target->bucket);
+        return side_fail(&target->admin.side, "the bucket %s is a mirror", target->bucket);
     return json_is_true(json_object_get(config, "allow_direct")) ||
-           side_fail(&target->side,
+           side_fail(&target->admin.side,
                      "the bucket must allow direct gets: nats stream edit KV_%s --allow-direct",
                      target->bucket);
 }
@@ -83,41 +91,101 @@ static bool subscribe(Target *target) {
     buf_clear(&target->reply);
     if (status == NATS_OK) {
         buf_printf(&target->reply, "%s.*", target->inbox);
-        status = natsConnection_SubscribeSync(&target->replies, target->side.connection,
+        status = natsConnection_SubscribeSync(&target->replies, target->admin.side.connection,
                                               buf_text(&target->reply));
     }
     if (status == NATS_OK)
         status = natsSubscription_SetPendingLimits(target->replies, -1, -1);
-    return status == NATS_OK || side_fail(&target->side, "%s", natsStatus_GetText(status));
+    return status == NATS_OK || side_fail(&target->admin.side, "%s", natsStatus_GetText(status));
 }
 
-bool target_open(Target *target, bool may_create) {
-    Side *side = &target->side;
+static json_t *read_info(Target *target) {
+    return side_call(&target->admin.side, NULL, "STREAM.INFO." KV_STREAM_PREFIX "%s",
+                     target->bucket);
+}
 
-    if (!side_open(side))
+static bool update_ttl(Target *target, const json_t *info, json_int_t max_age_ns) {
+    json_t *config = json_deep_copy(json_object_get(info, "config"));
+    const json_int_t window_ns = number_of(config, "duplicate_window");
+
+    json_object_set_new(config, "allow_msg_ttl", json_true());
+    json_object_set_new(config, "max_age", json_integer(max_age_ns));
+    if (window_ns == target->max_age_ns || (max_age_ns && window_ns > max_age_ns))
+        json_object_del(config, "duplicate_window"); /* its default follows the TTL */
+    json_auto_t *updated = side_call(&target->admin.side, config,
+                                     "STREAM.UPDATE." KV_STREAM_PREFIX "%s", target->bucket);
+    return updated && adopt_config(target, json_object_get(updated, "config"));
+}
+
+static bool prepare_for_ttl(Target *target, const json_t *info) {
+    const bool is_longer = target->max_age_ns && target->ttl_ns > target->max_age_ns;
+
+    if (target->history != 1)
+        return side_fail(&target->admin.side,
+                         "--ttl needs a bucket without history: nats kv edit %s --history 1",
+                         target->bucket);
+    if (is_longer)
+        return update_ttl(target, info, target->ttl_ns);
+    return target->allows_key_ttl || update_ttl(target, info, target->max_age_ns);
+}
+
+bool target_open(Target *target, bool may_change) {
+    const bool sets_ttl = may_change && target->ttl_ns;
+    Side *side = &target->admin.side;
+
+    if (!admin_connect(&target->admin, ADMIN_APP))
         return false;
-    json_auto_t *info = side_call(side, NULL, "STREAM.INFO." KV_STREAM_PREFIX "%s", target->bucket);
+    json_auto_t *info = read_info(target);
     if (!info && side->code == CODE_NO_STREAM) {
-        if (!may_create)
+        if (!may_change)
             return side_fail(side, "there is no bucket %s", target->bucket);
         info = create(target);
     }
-    return info && adopt_config(target, json_object_get(info, "config")) && subscribe(target);
+    return info && adopt_config(target, json_object_get(info, "config")) &&
+           (!sets_ttl || prepare_for_ttl(target, info)) && subscribe(target);
 }
 
 void target_close(Target *target) {
     natsSubscription_Destroy(target->replies);
     natsInbox_Destroy(target->inbox);
-    side_close(&target->side);
+    admin_close(&target->admin);
     buf_done(&target->subject);
     buf_done(&target->reply);
+}
+
+/* ---- expiries ---- */
+
+/* With a history, an exempt value would come back when the one after it expires. */
+bool target_can_exempt(const Target *target) {
+    return target->allows_key_ttl && target->history == 1;
+}
+
+/* ttl_s 0: for ever. */
+static bool needs_exemption(const Target *target, int64_t ttl_s) {
+    const int64_t limit_ns = target->ttl_ns ? target->ttl_ns : target->max_age_ns;
+    return limit_ns && target_can_exempt(target) && (ttl_s == 0 || ttl_s > limit_ns / NS_PER_S);
+}
+
+/* Rounded up; 0: none. */
+static int64_t ttl_s_of(const Item *item) {
+    const int64_t expires_ms = item->source.expires_ms;
+
+    if (expires_ms == 0)
+        return 0;
+    const int64_t ttl_s =
+        expires_ms > item->read_ms ? (expires_ms - item->read_ms - 1) / 1000 + 1 : 1;
+    return ttl_s < TTL_S_MAX ? ttl_s : TTL_S_MAX;
+}
+
+bool target_drops_expiry(const Target *target, const Item *item) {
+    return ttl_s_of(item) > LEASE_S_MAX && needs_exemption(target, ttl_s_of(item));
 }
 
 /* ---- many requests at a time ---- */
 
 typedef struct Exchange {
     bool (*is_wanted)(const Item *item);
-    natsStatus (*send)(Target *target, const Batch *batch, const Item *item);
+    natsStatus (*send)(Target *target, const Item *item);
     Outcome (*take)(Target *target, Batch *batch, Item *item, natsMsg *reply);
 } Exchange;
 
@@ -125,12 +193,12 @@ static Outcome outcome_of(Target *target, natsStatus status) {
     const char *last = NULL;
 
     /* The server does not answer what it does not permit. */
-    if (natsConnection_GetLastError(target->side.connection, &last) == NATS_NOT_PERMITTED) {
-        side_fail(&target->side, "%s", last);
+    if (natsConnection_GetLastError(target->admin.side.connection, &last) == NATS_NOT_PERMITTED) {
+        side_fail(&target->admin.side, "%s", last);
         return OUTCOME_FAILED;
     }
-    side_fail(&target->side, "the bucket does not answer: %s", natsStatus_GetText(status));
-    return natsConnection_IsClosed(target->side.connection) ? OUTCOME_FAILED : OUTCOME_AGAIN;
+    side_fail(&target->admin.side, "the bucket does not answer: %s", natsStatus_GetText(status));
+    return natsConnection_IsClosed(target->admin.side.connection) ? OUTCOME_FAILED : OUTCOME_AGAIN;
 }
 
 /* Takes one reply to the requests from first on. *out_item: NULL for one of an earlier batch. */
@@ -168,7 +236,7 @@ static Outcome run_exchange(Target *target, Batch *batch, const Exchange *exchan
             buf_clear(&target->reply);
             buf_printf(&target->reply, "%s.%llu", target->inbox,
                        (unsigned long long)(first + next - 1));
-            const natsStatus status = exchange->send(target, batch, item);
+            const natsStatus status = exchange->send(target, item);
             if (status != NATS_OK)
                 return outcome_of(target, status);
             is_open[next - 1] = true;
@@ -206,7 +274,7 @@ static bool has_kv_key(const Item *item) {
     return item->kv_key.len > 0;
 }
 
-static natsStatus send_get(Target *target, const Batch *batch, const Item *item) {
+static natsStatus send_get(Target *target, const Item *item) {
     natsMsg *message = NULL;
 
     buf_clear(&target->subject);
@@ -218,9 +286,23 @@ static natsStatus send_get(Target *target, const Batch *batch, const Item *item)
     if (status == NATS_OK)
         status = natsMsgHeader_Set(message, "HW-Linearizable", "1");
     if (status == NATS_OK)
-        status = natsConnection_PublishMsg(target->side.connection, message);
+        status = natsConnection_PublishMsg(target->admin.side.connection, message);
     natsMsg_Destroy(message);
     return status;
+}
+
+static void take_expiry(const Target *target, Item *item, natsMsg *reply) {
+    const Slice ttl = header_of(reply, "Nats-TTL");
+    const bool is_exempt = slice_equal(ttl, LIT("never"));
+    const bool expires = is_exempt ? header_of(reply, "HW-Lease").len : ttl.len;
+    int64_t ttl_s;
+
+    if (ttl.len &&
+        slice_parse_i64(header_of(reply, COPIED_EXPIRY), &item->target.expires_ms) != OK && expires)
+        item->target.expires_ms = 1; /* at a time that the clock of Redis has no part in */
+    if (slice_parse_i64(ttl, &ttl_s) != OK)
+        ttl_s = 0;
+    item->is_cut_short = !is_exempt && needs_exemption(target, ttl_s);
 }
 
 static Outcome take_value(Target *target, Batch *batch, Item *item, natsMsg *reply) {
@@ -230,7 +312,7 @@ static Outcome take_value(Target *target, Batch *batch, Item *item, natsMsg *rep
     if (slice_equal(status, LIT("404")))
         return OUTCOME_DONE;
     if (status.len || slice_parse_u64(header_of(reply, "Nats-Sequence"), &item->revision) != OK) {
-        side_fail(&target->side, "the bucket cannot be read: %.*s %.*s", SLICE_ARG(status),
+        side_fail(&target->admin.side, "the bucket cannot be read: %.*s %.*s", SLICE_ARG(status),
                   SLICE_ARG(header_of(reply, "Description")));
         return OUTCOME_AGAIN;
     }
@@ -239,9 +321,7 @@ static Outcome take_value(Target *target, Batch *batch, Item *item, natsMsg *rep
     item->target = (Held){.presence = KEY_PRESENT, .value = arena_copy(batch->arena, value)};
     item->copied_from = arena_copy(batch->arena, header_of(reply, COPIED_FROM));
     item->copied_id = replication_id_from(header_of(reply, COPIED_ID));
-    if (header_of(reply, "Nats-TTL").len &&
-        slice_parse_i64(header_of(reply, COPIED_EXPIRY), &item->target.expires_ms) != OK)
-        item->target.expires_ms = 1; /* at a time that the clock of Redis has no part in */
+    take_expiry(target, item, reply);
     return OUTCOME_DONE;
 }
 
@@ -256,20 +336,28 @@ static bool has_action(const Item *item) {
     return item->action != ACTION_NONE;
 }
 
-static natsStatus mark_put(const Target *target, const Batch *batch, const Item *item,
-                           natsMsg *message) {
-    const int64_t expires_ms = item->source.expires_ms;
+static natsStatus mark_ttl(const Target *target, int64_t ttl_s, natsMsg *message) {
+    char lease[24];
+
+    if (!needs_exemption(target, ttl_s))
+        return ttl_s ? set_number(message, "Nats-TTL", (uint64_t)ttl_s) : NATS_OK;
+    const natsStatus status = natsMsgHeader_Set(message, "Nats-TTL", "never");
+    if (status != NATS_OK || ttl_s == 0 || ttl_s > LEASE_S_MAX)
+        return status;
+    (void)snprintf(lease, sizeof lease, "%llds", (long long)ttl_s);
+    return natsMsgHeader_Set(message, "HW-Lease", lease);
+}
+
+static natsStatus mark_put(const Target *target, const Item *item, natsMsg *message) {
     natsStatus status = natsMsgHeader_Set(message, COPIED_FROM, target->origin);
 
-    if (status == NATS_OK && batch->id.text[0])
-        status = natsMsgHeader_Set(message, COPIED_ID, batch->id.text);
-    if (status != NATS_OK || expires_ms == 0)
-        return status;
-    const int64_t ttl_s =
-        expires_ms > batch->read_ms ? (expires_ms - batch->read_ms - 1) / 1000 + 1 : 1;
-    status = set_number(message, "Nats-TTL", (uint64_t)(ttl_s < TTL_S_MAX ? ttl_s : TTL_S_MAX));
+    if (status == NATS_OK && item->source_id.text[0])
+        status = natsMsgHeader_Set(message, COPIED_ID, item->source_id.text);
     if (status == NATS_OK)
-        status = set_number(message, COPIED_EXPIRY, (uint64_t)expires_ms);
+        status = mark_ttl(target, ttl_s_of(item), message);
+    if (status != NATS_OK || item->source.expires_ms == 0)
+        return status;
+    status = set_number(message, COPIED_EXPIRY, (uint64_t)item->source.expires_ms);
     if (status == NATS_OK && target->history != 1) /* else an older value would outlive it */
         status = natsMsgHeader_Set(message, "Nats-Rollup", "sub");
     return status;
@@ -283,7 +371,7 @@ static natsStatus mark_delete(const Target *target, natsMsg *message) {
     return set_number(message, "Nats-TTL", (uint64_t)(target->marker_ttl_ns / NS_PER_S));
 }
 
-static natsStatus send_write(Target *target, const Batch *batch, const Item *item) {
+static natsStatus send_write(Target *target, const Item *item) {
     const Slice value = item->action == ACTION_PUT ? item->source.value : (Slice){0};
     natsMsg *message = NULL;
 
@@ -295,16 +383,16 @@ static natsStatus send_write(Target *target, const Batch *batch, const Item *ite
     if (status == NATS_OK)
         status = set_number(message, "Nats-Expected-Last-Subject-Sequence", item->revision);
     if (status == NATS_OK)
-        status = item->action == ACTION_PUT ? mark_put(target, batch, item, message)
+        status = item->action == ACTION_PUT ? mark_put(target, item, message)
                                             : mark_delete(target, message);
     if (status == NATS_OK)
-        status = natsConnection_PublishMsg(target->side.connection, message);
+        status = natsConnection_PublishMsg(target->admin.side.connection, message);
     natsMsg_Destroy(message);
     return status;
 }
 
 static Outcome take_ack(Target *target, Batch *batch, Item *item, natsMsg *reply) {
-    Side *side = &target->side;
+    Side *side = &target->admin.side;
 
     if (succeeded(side_read(side, "a write to the bucket", reply)))
         return OUTCOME_DONE;
@@ -323,6 +411,10 @@ static Outcome take_ack(Target *target, Batch *batch, Item *item, natsMsg *reply
                   "nats kv edit %s --marker-ttl 1m",
                   target->bucket);
         return OUTCOME_FAILED;
+    case CODE_TOO_MANY_LEASES:
+        side_fail(side, "too many keys expire later than the bucket's TTL, and each takes a lease. "
+                        "Copy again with a longer --ttl");
+        return OUTCOME_FAILED;
     default:
         return OUTCOME_FAILED;
     }
@@ -333,7 +425,27 @@ Outcome target_write(Target *target, Batch *batch) {
     return run_exchange(target, batch, &writes);
 }
 
-/* ---- listing ---- */
+/* ---- single requests ---- */
+
+static Outcome outcome_of_call(Target *target) {
+    if (target->admin.side.code == 0)
+        return outcome_of(target, NATS_TIMEOUT);
+    return target->admin.side.code == CODE_UNAVAILABLE ? OUTCOME_AGAIN : OUTCOME_FAILED;
+}
+
+Outcome target_refresh(Target *target) {
+    json_auto_t *info = read_info(target);
+
+    if (!info)
+        return outcome_of_call(target);
+    return adopt_config(target, json_object_get(info, "config")) ? OUTCOME_DONE : OUTCOME_FAILED;
+}
+
+Outcome target_apply_ttl(Target *target) {
+    json_auto_t *info = read_info(target);
+    return info && update_ttl(target, info, target->ttl_ns) ? OUTCOME_DONE
+                                                            : outcome_of_call(target);
+}
 
 Outcome target_list(Target *target, Buf *after, Batch *out_batch) {
     const size_t prefix_len = strlen(KV_SUBJECT_PREFIX ".") + strlen(target->bucket);
@@ -342,11 +454,9 @@ Outcome target_list(Target *target, Buf *after, Batch *out_batch) {
     if (after->len)
         json_object_set_new(body, "after", json_string(buf_text(after)));
     json_auto_t *page =
-        side_call(&target->side, body, "HW.KEYS." KV_STREAM_PREFIX "%s", target->bucket);
-    if (!page && target->side.code == 0)
-        return outcome_of(target, NATS_TIMEOUT);
+        side_call(&target->admin.side, body, "HW.KEYS." KV_STREAM_PREFIX "%s", target->bucket);
     if (!page)
-        return target->side.code == CODE_UNAVAILABLE ? OUTCOME_AGAIN : OUTCOME_FAILED;
+        return outcome_of_call(target);
     const json_t *keys = json_object_get(page, "keys");
     for (size_t i = 0; i < json_array_size(keys) && out_batch->len < BATCH_KEYS_MAX; i++) {
         const json_t *key = json_array_get(keys, i);

@@ -1,4 +1,4 @@
-/* Keys, patterns, URLs and values of Redis. */
+/* Keys, patterns, URLs, values and slots of Redis. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "move/redis/redis_key.h"
+#include "move/redis/redis_slots.h"
 #include "move/redis/redis_url.h"
 #include "move/redis/redis_value.h"
 
@@ -105,6 +106,42 @@ static void collections_are_sorted_and_keep_their_bytes(void **state) {
     buf_done(&out);
 }
 
+static void nodes_are_sorted_by_slot(void **state) {
+    const Slice text = LIT("r :3@13 myself,slave b 0 0 2 connected\n"
+                           "b ::1:2@12,,shard-id=x master - 0 0 2 connected 6 8-16383\n"
+                           "a 127.0.0.1:1@11,a.example master,fail? - 0 0 1 connected 0-5 7\n");
+    Buf why = {0};
+    SlotMap *map = slot_map_parse(text, &(RedisUrl){.host = LIT("asked"), .is_tls = true}, &why);
+
+    assert_int_equal(map->primaries, 2);
+    assert_int_equal(map->owners[6], 1);
+    assert_int_equal(map->owners[7], 0);
+    assert_string_equal(map->nodes.at[0].address.host, "a.example");
+    assert_string_equal(map->nodes.at[1].address.host, "::1");
+    assert_string_equal(map->nodes.at[2].address.host, "asked");
+    slot_map_free(map);
+}
+
+static void a_map_needs_one_working_primary_for_each_slot(void **state) {
+    static const char *const cases[][2] = {
+        {"a h:1@2 master - 0 0 1 connected 0-16382", "slot 16383 has no primary"},
+        {"a :0@0 master,noaddr - 0 0 1 connected 0-16383", "the answer"},
+        {"a h:1@2 master,fail - 0 0 1 connected 0-16383", "the primary of slot 0 has failed: h:1"},
+        {"a h:1@2 master - 0 0 1 connected 0-16383 [9-<-b]", "slot 9 is migrating"},
+        {"a h:1@2 master - 0 0 1 connected 0-16384", "the answer"},
+        {"a h:1@2 master - 0 0 1 connected 0-16383 5", "the answer"},
+        {"a h master - 0 0 1 connected 0-16383", "the answer"},
+        {"a h:1@2 master", "the answer"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        Buf why = {0};
+        assert_null(slot_map_parse(slice_of_text(cases[i][0]), &(RedisUrl){0}, &why));
+        assert_true(slice_starts_with(buf_slice(&why), slice_of_text(cases[i][1])));
+        buf_done(&why);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_are_encoded_as_documented),
@@ -112,6 +149,8 @@ int main(void) {
         cmocka_unit_test(patterns_match_as_in_redis),
         cmocka_unit_test(urls_are_read_or_refused),
         cmocka_unit_test(collections_are_sorted_and_keep_their_bytes),
+        cmocka_unit_test(nodes_are_sorted_by_slot),
+        cmocka_unit_test(a_map_needs_one_working_primary_for_each_slot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

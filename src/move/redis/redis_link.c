@@ -174,11 +174,6 @@ void redis_send_words(RedisLink *link, const Slice *words, size_t count) {
     }
 }
 
-void redis_wait(RedisLink *link) {
-    (void)BIO_wait(link->bio, time(NULL) + 1, 0);
-    ERR_clear_error();
-}
-
 static bool fail_as_lost(RedisLink *link) {
     const bool is_unanswered = BIO_number_read(link->bio) == 0 && !link->options->url.is_tls;
     return redis_fail(link, "the connection was lost: %s%s", openssl_reason("it was closed"),
@@ -191,7 +186,8 @@ static bool wait_again(RedisLink *link, uint64_t since_ns) {
         return fail_as_lost(link);
     if (clock_mono_ns() - since_ns > (uint64_t)SILENCE_S * NS_PER_S)
         return redis_fail(link, "no answer for %d s", SILENCE_S);
-    redis_wait(link);
+    (void)BIO_wait(link->bio, time(NULL) + 1, 0);
+    ERR_clear_error();
     return true;
 }
 
@@ -243,9 +239,15 @@ redisReply *redis_read(RedisLink *link) {
     return reply;
 }
 
+static bool is_cluster_change(Slice error) {
+    return slice_starts_with(error, LIT("MOVED ")) || slice_starts_with(error, LIT("ASK ")) ||
+           slice_starts_with(error, LIT("TRYAGAIN")) ||
+           slice_starts_with(error, LIT("CLUSTERDOWN"));
+}
+
 static bool is_temporary(Slice error) {
-    return slice_starts_with(error, LIT("LOADING")) || slice_starts_with(error, LIT("BUSY")) ||
-           slice_starts_with(error, LIT("MASTERDOWN")) ||
+    return is_cluster_change(error) || slice_starts_with(error, LIT("LOADING")) ||
+           slice_starts_with(error, LIT("BUSY")) || slice_starts_with(error, LIT("MASTERDOWN")) ||
            slice_starts_with(error, LIT("ERR max number of clients"));
 }
 
@@ -260,6 +262,9 @@ bool redis_reject(RedisLink *link, redisReply *reply, const char *what) {
     }
     if (slice_starts_with(error, LIT("NOAUTH")))
         buf_append_lit(link->error, ". Write redis://:PASSWORD@HOST, or set REDISCLI_AUTH");
+    if (is_cluster_change(error))
+        buf_append_lit(link->error, ". A slot has moved or has no primary. The copy can continue "
+                                    "once the cluster is stable");
     link->is_refused = !is_temporary(error);
     freeReplyObject(reply);
     return false;

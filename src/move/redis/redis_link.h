@@ -41,8 +41,6 @@ bool redis_fail(RedisLink *link, const char *format, ...) __attribute__((format(
 bool redis_reject(RedisLink *link, redisReply *reply, const char *what);
 /* Sets *out_reply to one that has arrived, or to NULL. False: the link has failed. */
 bool redis_poll(RedisLink *link, redisReply **out_reply);
-/* Until input arrives or a signal, for a second at most. */
-void redis_wait(RedisLink *link);
 
 static inline Slice reply_text(const redisReply *reply) {
     return reply->str ? slice_from(reply->str, reply->len) : (Slice){0};

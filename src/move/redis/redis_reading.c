@@ -39,6 +39,7 @@ typedef struct Reading {
     const RedisType *types[BATCH_KEYS_MAX]; /* NULL: nothing more is asked about that key */
     uint64_t lengths[BATCH_KEYS_MAX];       /* bytes of a string, members of a collection */
     uint64_t bytes[BATCH_KEYS_MAX]; /* about those of the value; 0: unknown for a collection */
+    int64_t read_ms;
     Buf text;
 } Reading;
 
@@ -244,7 +245,7 @@ static bool read_time(Reading *reading) {
     if (reply->elements != 2 || slice_parse_u64(reply_text(reply->element[0]), &seconds) != OK ||
         slice_parse_u64(reply_text(reply->element[1]), &microseconds) != OK)
         return redis_reject(reading->link, reply, "TIME");
-    reading->batch->read_ms = (int64_t)(seconds * 1000 + microseconds / 1000);
+    reading->read_ms = (int64_t)(seconds * 1000 + microseconds / 1000);
     freeReplyObject(reply);
     return true;
 }
@@ -258,7 +259,7 @@ static bool read_expiry(Reading *reading, size_t at) {
     if (reply && reply->integer == PTTL_ABSENT)
         settle(reading, at, KEY_CHANGING);
     else if (reply && reply->integer != PTTL_NEVER &&
-             __builtin_add_overflow(reading->batch->read_ms, reply->integer, &held->expires_ms))
+             __builtin_add_overflow(reading->read_ms, reply->integer, &held->expires_ms))
         held->expires_ms = INT64_MAX;
     return true;
 }
@@ -379,6 +380,10 @@ bool reading_run(Source *source, Batch *batch, size_t value_bytes_max) {
                          read_memory_usage(&reading) && measure_by_pages(&reading) &&
                          read_values(&reading);
 
+    for (size_t i = 0; i < batch->len; i++) {
+        batch->items[i].read_ms = reading.read_ms;
+        batch->items[i].source_id = source->status.id;
+    }
     buf_done(&reading.text);
     return is_read;
 }

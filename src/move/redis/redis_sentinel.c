@@ -1,35 +1,7 @@
 #include "move/redis/redis_sentinel.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "move/redis/redis_key.h"
 #include "move/redis/redis_status.h"
-
-bool redis_address_equal(const RedisAddress *a, const RedisAddress *b) {
-    return a->port == b->port && strcmp(a->host, b->host) == 0;
-}
-
-void redis_address_use(const RedisAddress *address, RedisUrl *url) {
-    url->host = slice_of_text(address->host);
-    url->port = address->port;
-}
-
-static RedisAddress address_from(Slice host, unsigned port) {
-    RedisAddress address = {.port = port};
-    (void)snprintf(address.host, sizeof address.host, "%.*s", SLICE_ARG(host));
-    return address;
-}
-
-static bool parse_address(Slice host, Slice port, RedisAddress *out_address) {
-    uint64_t number;
-
-    if (!host.len || host.len > REDIS_HOST_BYTES_MAX || slice_parse_u64(port, &number) != OK ||
-        number > UINT16_MAX)
-        return false;
-    *out_address = address_from(host, (unsigned)number);
-    return true;
-}
 
 static bool answers_with_login(Sentinels *sentinels, Slice user, Slice password) {
     Buf ignored = {0};
@@ -54,7 +26,7 @@ bool sentinels_open(Sentinels *sentinels, const RedisOptions *given, Buf *error)
         !answers_with_login(sentinels, given->url.user, given->url.password))
         return false;
     sentinels->link = (RedisLink){.options = &sentinels->options, .error = error};
-    sentinels->known[sentinels->count++] = address_from(given->url.host, given->url.port);
+    sentinels->known[sentinels->count++] = redis_address_from(given->url.host, given->url.port);
     return true;
 }
 
@@ -104,14 +76,15 @@ static bool ask(Sentinels *sentinels, RedisAddress *out_address) {
     if (!others)
         return false;
     for (size_t i = 0; i < others->elements; i++)
-        if (parse_address(reply_member(others->element[i], "ip"),
-                          reply_member(others->element[i], "port"), &other))
+        if (redis_address_parse(reply_member(others->element[i], "ip"),
+                                reply_member(others->element[i], "port"), &other))
             add_known(sentinels, &other);
     OWNED_REPLY *primary = redis_read_as(link, REDIS_REPLY_ARRAY, "asking for the primary");
     if (!primary)
         return false;
-    if (primary->elements != 2 || !parse_address(reply_text(primary->element[0]),
-                                                 reply_text(primary->element[1]), out_address))
+    if (primary->elements != 2 ||
+        !redis_address_parse(reply_text(primary->element[0]), reply_text(primary->element[1]),
+                             out_address))
         return redis_fail(link, "this Sentinel names no valid address for the primary");
     return true;
 }

@@ -4,12 +4,7 @@
 
 #include "move/redis/redis_link.h"
 
-enum { SENTINELS_MAX = 16, REDIS_HOST_BYTES_MAX = 255 };
-
-typedef struct RedisAddress {
-    char host[REDIS_HOST_BYTES_MAX + 1];
-    unsigned port;
-} RedisAddress;
+enum { SENTINELS_MAX = 16 };
 
 typedef struct Sentinels {
     Buf master;           /* the name under which they monitor Redis; empty: their only one */
@@ -26,7 +21,3 @@ bool sentinels_open(Sentinels *sentinels, const RedisOptions *given, Buf *error)
 void sentinels_close(Sentinels *sentinels);
 /* False: none of them can tell. */
 bool sentinels_find_primary(Sentinels *sentinels, RedisAddress *out_address);
-
-bool redis_address_equal(const RedisAddress *a, const RedisAddress *b);
-/* url borrows the host. */
-void redis_address_use(const RedisAddress *address, RedisUrl *url);

@@ -15,8 +15,10 @@ static bool refuse(RedisLink *link, const char *reason) {
     return false;
 }
 
-static bool has_all_keys(RedisLink *link, RedisRole role) {
-    switch (role) {
+static bool has_all_keys(RedisLink *link, const RedisStatus *status) {
+    if (status->is_cluster)
+        return true;
+    switch (status->role) {
     case ROLE_PRIMARY:
     case ROLE_REPLICA:
         return true;
@@ -26,9 +28,6 @@ static bool has_all_keys(RedisLink *link, RedisRole role) {
     case ROLE_REPLICA_WITHOUT_INFO:
         return refuse(link, "this is a replica, and only INFO tells whether it is up to date. Give "
                             "the Redis user +info, or copy from the primary");
-    case ROLE_CLUSTER_NODE:
-        return refuse(link, "this server is a node of Redis Cluster, and has only a part of the "
-                            "keys. Redis Cluster is not supported");
     case ROLE_SENTINEL:
         return refuse(link, "this is a Sentinel, which has no keys");
     case ROLE_UNKNOWN:
@@ -52,7 +51,7 @@ static bool connect_to_redis(Source *source) {
         redis_address_use(&source->primary, &source->options.url);
     }
     if (!redis_open(link) || !redis_status_read(link, &source->status) ||
-        !has_all_keys(link, source->status.role))
+        !has_all_keys(link, &source->status))
         return false;
     source->generation++;
     source->lacks_field_expiry = false;
@@ -93,7 +92,7 @@ bool source_check(Source *source) {
         source->evicted += now->evicted_keys - before.evicted_keys;
     if (now->id.text[0] && !replication_id_matches(now->id, before.id))
         source->generation++;
-    return has_all_keys(&source->link, now->role);
+    return has_all_keys(&source->link, now);
 }
 
 bool source_await_primary(Source *source) {

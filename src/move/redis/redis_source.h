@@ -1,4 +1,4 @@
-/* Source: the Redis that is copied. It gets no command that writes. Functions return false when the
+/* Source: a server that is copied. It gets no command that writes. Functions return false when the
  * link has failed or the server cannot be trusted, and the link must then be closed. */
 #pragma once
 
@@ -23,7 +23,8 @@ typedef struct Source {
 /* Connects, through Sentinel if the URL is that of one, and checks as source_check does. */
 bool source_open(Source *source);
 void source_close(Source *source);
-/* Passes only if the server shows that it has all keys: it is the primary, or connected to it. */
+/* Passes only if the server shows that it has all keys: it is the primary, or connected to it.
+ * Of a cluster's node, the caller must check the slots. */
 bool source_check(Source *source);
 /* A replica calls a silent link "up" for a minute, so this waits until it hears from its primary.
  * An idle primary sends a heartbeat every 10 s. */

@@ -22,8 +22,6 @@ static uint64_t info_number(Slice info, const char *name) {
 static RedisRole role_in_info(Slice info) {
     if (info_field(info, "sentinel_masters").len)
         return ROLE_SENTINEL;
-    if (info_has(info, "cluster_enabled", "1"))
-        return ROLE_CLUSTER_NODE;
     if (info_has(info, "role", "master"))
         return ROLE_PRIMARY;
     if (!info_field(info, "role").len)
@@ -36,9 +34,7 @@ static RedisRole role_in_hello(const redisReply *hello) {
 
     if (slice_equal(mode, LIT("sentinel")))
         return ROLE_SENTINEL;
-    if (slice_equal(mode, LIT("cluster")))
-        return ROLE_CLUSTER_NODE;
-    if (!slice_equal(mode, LIT("standalone")) || !role.len)
+    if (!(slice_equal(mode, LIT("standalone")) || slice_equal(mode, LIT("cluster"))) || !role.len)
         return ROLE_UNKNOWN;
     return slice_equal(role, LIT("master")) ? ROLE_PRIMARY : ROLE_REPLICA_WITHOUT_INFO;
 }
@@ -64,6 +60,7 @@ bool redis_status_read(RedisLink *link, RedisStatus *out_status) {
     const Slice info = reply->type == REDIS_REPLY_STRING ? reply_text(reply) : LIT("");
     RedisStatus status = {
         .role = role_in_info(info),
+        .is_cluster = info_has(info, "cluster_enabled", "1"),
         .id = replication_id_from(info_field(info, "master_replid")),
         .previous_id = replication_id_from(info_field(info, "master_replid2")),
         .offset = info_number(info, "slave_repl_offset"),
@@ -78,6 +75,7 @@ bool redis_status_read(RedisLink *link, RedisStatus *out_status) {
         if (!hello)
             return false;
         status.role = role_in_hello(hello);
+        status.is_cluster |= slice_equal(reply_member(hello, "mode"), LIT("cluster"));
     }
     *out_status = status;
     return true;

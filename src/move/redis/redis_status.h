@@ -10,13 +10,13 @@ typedef enum RedisRole {
     ROLE_REPLICA,
     ROLE_REPLICA_DISCONNECTED,
     ROLE_REPLICA_WITHOUT_INFO, /* its link may be up or down */
-    ROLE_CLUSTER_NODE,
     ROLE_SENTINEL,
 } RedisRole;
 
-/* Without INFO, only the role is set. */
+/* Without INFO, only role and is_cluster are set. */
 typedef struct RedisStatus {
     RedisRole role;
+    bool is_cluster;
     ReplicationId id, previous_id;
     uint64_t offset; /* in the replication stream */
     uint64_t used_memory, maxmemory, evicted_keys;

@@ -1,6 +1,7 @@
 #include "move/redis/redis_url.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/url.h"
@@ -79,4 +80,29 @@ const char *redis_url_parse(Slice text, Arena *arena, RedisUrl *out_url) {
     if (!mistake)
         *out_url = url;
     return mistake;
+}
+
+bool redis_address_equal(const RedisAddress *a, const RedisAddress *b) {
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
+void redis_address_use(const RedisAddress *address, RedisUrl *url) {
+    url->host = slice_of_text(address->host);
+    url->port = address->port;
+}
+
+RedisAddress redis_address_from(Slice host, unsigned port) {
+    RedisAddress address = {.port = port};
+    (void)snprintf(address.host, sizeof address.host, "%.*s", SLICE_ARG(host));
+    return address;
+}
+
+bool redis_address_parse(Slice host, Slice port, RedisAddress *out_address) {
+    uint64_t number;
+
+    if (!host.len || host.len > REDIS_HOST_BYTES_MAX || slice_parse_u64(port, &number) != OK ||
+        number > UINT16_MAX)
+        return false;
+    *out_address = redis_address_from(host, (unsigned)number);
+    return true;
 }

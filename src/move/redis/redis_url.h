@@ -13,3 +13,16 @@ typedef struct RedisUrl {
 
 /* NULL, or what is wrong, in words that do not quote the URL. The results lie in arena or text. */
 const char *redis_url_parse(Slice text, Arena *arena, RedisUrl *out_url);
+
+enum { REDIS_HOST_BYTES_MAX = 255 };
+
+typedef struct RedisAddress {
+    char host[REDIS_HOST_BYTES_MAX + 1];
+    unsigned port;
+} RedisAddress;
+
+RedisAddress redis_address_from(Slice host, unsigned port);
+bool redis_address_parse(Slice host, Slice port, RedisAddress *out_address);
+bool redis_address_equal(const RedisAddress *a, const RedisAddress *b);
+/* url borrows the host. */
+void redis_address_use(const RedisAddress *address, RedisUrl *url);
