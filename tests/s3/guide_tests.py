@@ -48,7 +48,7 @@ def the_move_from_Redis_and_back_runs_as_printed(context):
         old.client.mset({"user:1": "Ada", "kept": "as it is"})
         old.client.hset("cart:1", "tea", 3)
         steps = [copy, follow, meanwhile, verify, switch, "nats kv get cache changed.later --raw\n", write, more, back]
-        output = run_script(context, programs, steps, REDIS_URL=old.url)
+        output = run_script(context, programs, steps, REDIS_URL=old.url, PYTHONPATH=str(ROOT / "examples/python"))
         assert "Ada" in output and "4 equal, 0 differ, 0 skipped\nyes" in output, output
         assert old.client.mget("user:1", "user:2", "kept", *odd.values()) == [None, b"Grace", b"as it is", b"odd", b"odd"]
         assert old.client.hgetall("cart:1") == {b"tea": b"3"} and old.client.dbsize() == 6

@@ -78,6 +78,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"tests/(lib|blackbox|oracle)/.*", {"blackbox": "process", "oracle": "core"}),
     (r"tests/takeover/.*", {"blackbox": "takeover"}),
     (r"(examples|tests/examples|docs/guide)/.*", {"examples": ""}),
+    (r"examples/(README.md|.*/from_redis/.*)", {"s3": "redis_app guide"}),
     (r"tests/examples.py", {"outside": ""}),
     (r"tests/suites.py", {"quick": ""}),
     (r"tests/upgrade/(rolling|load)\.py", {"rolling": ""}),
