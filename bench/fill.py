@@ -81,7 +81,7 @@ def main() -> None:
 
         def filled() -> list[tuple[str, str]]:
             tidy()
-            return re.findall(r"replica is filled .* bytes=(\d+) ms=(\d+)", late.log_text())
+            return re.findall(r"snapshot transfer finished .* bytes=(\d+) ms=(\d+)", late.log_text())
 
         create(cluster, "S")
         late.kill()

@@ -32,6 +32,8 @@ ATOMIC = r"\b(_Atomic|atomic_(?!count_)\w+|__atomic_\w+|pthread_\w+|volatile)\b"
 ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
 # These take an error for "absent". io/path_check.h has path_state, with three outcomes.
 FILE_PROBE = r"(?<![\w.>])(access|faccessat|stat|lstat|fstatat|opendir)\s*\(|(return|\w =) disk_(free_bytes|open)\([^;]*\) == OK;"
+LITERALS = r'(?:"(?:\\.|[^"\\\n])*"\s*)+'
+LOG_CALL = rf"\bLOG_(?:ERR|WARNING|INFO)\(\s*({LITERALS}),\s*({LITERALS})(?:,\s*(\"\w|status_text))?"
 FILE_LINES, FUNCTION_LINES = 1000, 70  # tests may hold longer tables
 FOLDER_FILES = 45  # .c files of the product
 
@@ -119,6 +121,18 @@ def check_functions(path, code):
             start = None
 
 
+def check_log_lines(path, text):
+    """The log joins an event and its facts with a blank, and stream names repeat across accounts."""
+    for call in re.finditer(LOG_CALL, text):
+        event, facts = (re.sub(r'(?<!\\)"\s+"', "", part.strip())[1:-1] for part in call.group(1, 2))
+        line = text.count("\n", 0, call.start()) + 1
+        if re.search(r"\bstream=", facts) and "account=" not in facts:
+            report(path, line, "a log line with stream= needs account=")
+        follows_event = facts == "%s" and call[3] and event[-1].isalnum()
+        if follows_event or re.search(r"=%[.*\w]+ (%s|[a-z]+ )", facts):
+            report(path, line, 'text runs on in this log line: put a colon before it, or use next="..."')
+
+
 def check_rooms():
     """Each room says what lives there and what it may touch."""
     for layer in MAY_INCLUDE:
@@ -135,6 +149,7 @@ def check(path, upward):
     lines, code = text.split("\n"), strip(text)
     if path.startswith("src/"):
         check_includes(path, lines, upward)
+        check_log_lines(path, text)
     if len(lines) > FILE_LINES:
         report(path, 1, f"{len(lines)} lines (at most {FILE_LINES})")
     if path.endswith(".h"):

@@ -235,7 +235,7 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         return;
     }
     if (type != FRAME_CALL || !read_call(body, &name, &request)) {
-        link_fail(link, "request of JetStream not understood");
+        link_fail(link, "malformed JetStream request");
         return;
     }
     Account *account = bus_account_by_name(calls->home->bus, name);

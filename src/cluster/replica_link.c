@@ -279,7 +279,10 @@ static bool receive(Worker *here, Slice body) {
 static void frame_arrived(Worker *here, Mail *mail) {
     FrameMail *frame = CONTAINER_OF(mail, FrameMail, mail);
     if (!receive(here, slice_from(frame->body, frame->size)))
-        LOG_WARNING("message of a replicated group not understood", "bytes=%zu", frame->size);
+        LOG_WARNING("invalid Raft message from another server is ignored",
+                    "bytes=%zu "
+                    "next=\"no data is lost; compare the releases of the servers\"",
+                    frame->size);
     mem_free(frame);
 }
 
@@ -326,7 +329,7 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         if (is_notice(body))
             worker_fence(here);
     } else if (type != FRAME_REPLICA || !receive(here, body)) {
-        link_fail(link, "message of a replicated group not understood");
+        link_fail(link, "malformed Raft message");
     }
 }
 

@@ -222,7 +222,7 @@ static void warn_without_lease(const PageGuard *guard) {
     static atomic_flag has_warned = ATOMIC_FLAG_INIT;
     if (guard->lease < 0 && access(guard->path, F_OK) == 0 &&
         !atomic_flag_test_and_set(&has_warned))
-        LOG_WARNING("index file has no lease", "path=%s %s", guard->path,
+        LOG_WARNING("index file has no lease", "path=%s: %s", guard->path,
                     "a process that writes to it makes the server answer wrongly; further such "
                     "files are not logged");
 }

@@ -493,8 +493,10 @@ static void write_done(Worker *here, OffloadJob *job) {
         LOG_WARNING("checkpoint not made: a stream's index could not be written", "dir=%s",
                     checkpointer->store->dir);
     } else {
-        LOG_WARNING("checkpoint not written", "dir=%s why=%s", checkpointer->store->dir,
-                    status_text(write->status));
+        LOG_WARNING("checkpoint not written",
+                    "dir=%s why=%s "
+                    "next=\"no data is lost; check the disk and its free space\"",
+                    checkpointer->store->dir, status_text(write->status));
     }
     if (write->status == ERR_FULL)
         log_lend_space(checkpointer->store->log);

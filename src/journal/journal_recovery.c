@@ -70,7 +70,11 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
         return;
     Status status = group->ops->load(group, state);
     if (status != OK) {
-        LOG_ERR("state in checkpoint not understood", "group=%u why=%s", id, status_text(status));
+        LOG_ERR(
+            "state in checkpoint is invalid, or of a newer release",
+            "group=%u why=%s "
+            "next=\"start the release that last used this store, or run holdwater check-store\"",
+            id, status_text(status));
         replay->status = status;
         return;
     }
@@ -410,9 +414,13 @@ static Status set_store_aside(const JournalStore *store) {
     buf_printf(&aside, "%s.damaged.%lld", store->dir, (long long)(clock_wall_ns() / NS_PER_S));
     Status status = disk_rename(store->dir, buf_text(&aside));
     if (status == OK)
-        LOG_ERR("store set aside: the other servers fill a new one", "dir=%s", aside.ptr);
+        LOG_ERR(
+            "store set aside: this server gets its replicas from the others",
+            "dir=%s "
+            "next=\"streams with one replica are only in that folder; restore them from a backup\"",
+            aside.ptr);
     else
-        LOG_ERR("store cannot heal: move its files away and start the server again",
+        LOG_ERR("store cannot be repaired: move its files away and start the server again",
                 "dir=%s why=%s", store->dir, status_text(status));
     buf_done(&aside);
     return status == OK ? ERR_AGAIN : OK;

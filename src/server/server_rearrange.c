@@ -69,7 +69,7 @@ void server_rename_for_leafnodes(Server *server) {
 void server_open_jetstream(Server *server) {
     if (!server->options->jetstream.is_enabled || server->store != NULL)
         return;
-    LOG_INFO("JetStream is switched on", "%s", "clients wait until its store is read");
+    LOG_INFO("JetStream is switched on:", "%s", "clients wait until its store is read");
     workers_join(server->all);
     server->is_ready = false;
     server->is_late_store = true;

@@ -121,7 +121,7 @@ def a_frame_that_the_disk_damages_is_found_and_costs_its_records(context, conf="
             file.write(bytes([byte ^ 0x30]))
         with Wire(server.port, {"user": "admin", "pass": "pw"}) as wire:
             assert json.loads(wire.request("$SYS.REQ.SERVER.PING.SCRUB").data)["data"]["started"] is True
-        until(lambda: "damage looked at" in server.log_text(), lambda: server.get("/scrubz"))
+        until(lambda: "streams were checked for corrupt messages" in server.log_text(), lambda: server.get("/scrubz"))
         damaged = []
         with Wire(server.port) as wire:
             for n in range(1, 12_001):

@@ -90,7 +90,7 @@ def go_back_behind_a_leafnode(context, hub_binary, origins):
                 until_has(near, f"S_{name}", [n for n in range(35) if (name, n) != ("GAP", 29)])
             for name in mirrors:
                 until_stopped(near, name, range(20))
-        assert "went back account=$G stream=M_O origin=O last_copied=20" in leaf.log_text(), leaf.log_text()
+        assert "was rolled back account=$G stream=M_O origin=O last_copied=20" in leaf.log_text(), leaf.log_text()
 
 
 @test()

@@ -161,7 +161,7 @@ def a_damaged_index_file_costs_nothing_while_its_stream_is_not_served(context):
         server.stop()
         rot_index_files(server)
         restart_with(server, "", accounts("B"))
-        assert "index run damaged" in server.log_text()
+        assert "index file is corrupt" in server.log_text()
         server.until_at_rest()
         restart_with(server, "", accounts("A", "B"))
         with login(server, "A") as wire:
@@ -178,7 +178,7 @@ def a_damaged_checkpoint_costs_nothing_after_a_start_with_a_damaged_index_file(c
         rot_index_files(server)
         damaged = set(store_files(server, "idx/*.run"))
         server.start()
-        assert "index run damaged" in server.log_text()
+        assert "index file is corrupt" in server.log_text()
         until(lambda: not damaged & set(store_files(server, "idx/*.run")), "the damaged files to go")
         server.stop()
         rot(max(store_files(server, "checkpoint.[0-9]*"), key=lambda path: int(path.rsplit(".", 1)[1])), 100)
@@ -203,7 +203,7 @@ def a_lost_message_keeps_its_sequence_when_the_index_file_is_damaged(context):
         server.stop()
         rot_index_files(server)
         server.start()
-        assert "index run damaged" in server.log_text()
+        assert "index file is corrupt" in server.log_text()
         with Wire(server.port) as wire:
             state = wire.api("STREAM.INFO.S")["state"]
             assert state["messages"] == 600 and state["lost"]["msgs"] == [1], state
@@ -243,7 +243,7 @@ def an_old_entry_that_rots_into_the_next_index_costs_only_itself(context):
             file.write(next_index.to_bytes(8, "little"))
         rot_index_files(server)
         server.start()
-        assert "index run damaged" in server.log_text()
+        assert "index file is corrupt" in server.log_text()
         with Wire(server.port) as wire:
             assert missing(wire, 600) == [1]
             assert wire.api("STREAM.INFO.S")["state"]["last_seq"] == 600

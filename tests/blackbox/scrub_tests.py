@@ -224,7 +224,7 @@ def a_damaged_index_run_is_never_written_on(context):
             for i in range(200):
                 wire.pub("S.x", "y" * 10_000)
             wire.request("S.x", "last")
-            until(lambda: "index run not written" in server.log_text(), "the refusal")
+            until(lambda: "index file not written" in server.log_text(), "the refusal")
             state = wire.api("STREAM.INFO.S")["state"]
         server.stop()
         server.start()
@@ -253,6 +253,6 @@ def an_encrypted_store_is_scrubbed_too_and_its_runs_heal(context):
             until(lambda: scrub(server)["damages"] == 0, "a pass without damage")
             flip(store + "/log/1.log", block_after(store + "/log/1.log", 1 << 20) + 5000)  # in its first record
             assert scrub(server)["damages"] == 1
-            until(lambda: "damage looked at" in server.log_text(), "the marks")
+            until(lambda: "streams were checked for corrupt messages" in server.log_text(), "the marks")
             damaged = [(name, seq) for name in "ST" for seq in range(1, 502) if "message" not in wire.api(f"STREAM.MSG.GET.{name}", {"seq": seq})]
             assert len(damaged) == 1, damaged

@@ -470,7 +470,7 @@ def a_certificate_that_a_reload_brings_has_its_staple(context):
             responder.delay_s = 0.3
             reload(server, f"tls {{ {certs.block('new', 'handshake_first: true')} }}")
             if "Cert Status: good" not in staple(server, certs):  # on a busy machine the responder can be late
-                assert "The reload goes on without an OCSP staple" in server.log_text()
+                assert "The reload continues without an OCSP staple" in server.log_text()
 
 
 @test()

@@ -294,7 +294,7 @@ def servers_fetch_an_account_whose_users_come_to_another_one(context):
                 until(lambda: all(account.public in member.get("/accountz")["accounts"] for member in cluster))
                 messages = create_filled(wire, "S", 3)
                 wipe(cluster["n3"])
-                cluster["n3"].start().until_logged("replica is filled account=")
+                cluster["n3"].start().until_logged("snapshot transfer finished account=")
                 until_on(wire, "S", 3)
                 lead_from(wire, "S", "n3")
                 assert messages_of(wire, "S") == messages

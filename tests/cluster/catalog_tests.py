@@ -180,7 +180,7 @@ def servers_of_two_foundings_say_what_to_do(context):
             create_filled(wire, "S", 1)
         n1.reload(routes=[n2.route, n3.route])
         for member in (n1, n3):
-            member.until_logged("JetStream of another server was founded apart from this one")
+            member.until_logged("JetStream of another server was bootstrapped separately from this one")
         until(lambda: all(member.health()[0] == 503 for member in (n1, n2, n3, n4)))
         for member in (n2, n4):
             with member.wire() as wire:
@@ -193,7 +193,7 @@ def a_restore_under_a_name_that_is_no_utf8_leaves_no_entry(context):
         inbox, body = wire.new_inbox(), b'{"config":{},"state":{}}'
         wire.send(b"PUB $JS.API.STREAM.RESTORE.\xff %s %d\r\n%s\r\n" % (inbox.encode(), len(body), body))
         assert b"10096" in wire.take(lambda op: getattr(op, "subject", "") == inbox, timeout=30).data
-        assert not any("not understood" in member.log_text() for member in cluster)
+        assert not any(word in member.log_text() for member in cluster for word in ("invalid", "malformed"))
 
 
 @test(only_ours=True)

@@ -51,7 +51,7 @@ def an_erasure_on_the_leader_waits_for_a_follower_that_restarts(context):
         late.start()
         for member in cluster:
             until_gone(member, secret)
-        assert "replica is being filled" not in late.log_text()
+        assert "snapshot transfer started" not in late.log_text()
 
 
 def fill_from_a_follower(cluster, late, secret):
@@ -59,7 +59,7 @@ def fill_from_a_follower(cluster, late, secret):
     until_gone(cluster["n2"], secret)
     lead(cluster["n2"], "S")
     late.start()
-    late.until_logged("replica is filled")
+    late.until_logged("snapshot transfer finished")
 
 
 def erase_while_away(context, leave):
@@ -100,7 +100,7 @@ def a_replica_that_missed_no_erasure_erases_nothing_when_it_is_filled(context):
         call(wire, "STREAM.MSG.DELETE.S", {"seq": last, "no_erase": True})
         outrun_logs(cluster)
         late.start()
-        late.until_logged("replica is filled")
+        late.until_logged("snapshot transfer finished")
         assert contents(late, "S") == contents(cluster["n1"], "S")
         assert not late.get("/jsz")["hw_store"]["erasing"]
 
@@ -134,7 +134,7 @@ def a_restored_server_erases_what_was_erased_after_its_backup(context):
         restore(context, restored)
         assert files_with(restored, secret)
         restored.start()
-        until(lambda: restored.log_text().count("replica is healed") >= 2, "catalog and stream")
+        until(lambda: restored.log_text().count("replica is repaired") >= 2, "catalog and stream")
         until_erased(restored)
         assert files_with(restored, secret) == []
         assert contents(restored, "S") == contents(cluster["n1"], "S")

@@ -12,7 +12,7 @@ from server import until
 
 def fills(member):
     """Bytes of each fill that has ended."""
-    return [int(n) for n in re.findall(r"replica is filled.* bytes=(\d+)", member.log_text())]
+    return [int(n) for n in re.findall(r"snapshot transfer finished.* bytes=(\d+)", member.log_text())]
 
 
 @test(only_ours=True)
@@ -114,7 +114,7 @@ def a_fill_goes_on_after_crashes_while_clients_write(context):
             is_over.set()
             writer.join()
         assert contents(late, "S") == contents(cluster["n1"], "S")
-        assert "replica is being filled" in late.log_text()
+        assert "snapshot transfer started" in late.log_text()
         assert not late.damage_lines()
 
 
@@ -154,7 +154,7 @@ def a_catalog_larger_than_a_record_is_filled(context):
         call(wire, "STREAM.DELETE.S0")
         outrun_logs(cluster)
         late.start()
-        late.until_logged("replica is filled group=meta")
+        late.until_logged("snapshot transfer finished group=meta")
         late.kill()
         late.start()
         assert late.get("/jsz")["streams"] == 12
@@ -175,4 +175,4 @@ def the_leader_keeps_its_log_for_a_server_that_restarts(context):
         wanted = contents(leader, "S")
         late.start()
         assert contents(late, "S") == wanted
-        assert "being filled" not in late.log_text()
+        assert "snapshot transfer started" not in late.log_text()

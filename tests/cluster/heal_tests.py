@@ -36,15 +36,15 @@ def rot(member, n):
 def check_healed(cluster, member, wanted):
     """Also after a crash, and then the cluster needs it."""
     assert contents(member, "S") == wanted
-    member.until_logged("replica is healed group=meta")
+    member.until_logged("replica is repaired group=meta")
     member.kill()
-    told = member.log_text().count("a copy is damaged")
+    told = member.log_text().count("replica is damaged")
     member.start()
     cluster["n1"].kill()
     assert contents(member, "S") == wanted
     with member.wire() as wire:
         assert publish(wire, "S.x")["seq"] == wanted[0]["last_seq"] + 1
-    assert member.log_text().count("a copy is damaged") == told
+    assert member.log_text().count("replica is damaged") == told
 
 
 @test(only_ours=True)
@@ -138,7 +138,7 @@ def an_index_file_that_is_damaged_while_it_is_mapped_is_replaced(context):
             return "its index file is damaged" in hit.log_text()
 
         until(is_damage_found, "the damage is found")
-        hit.until_logged("replica is healed")
+        hit.until_logged("replica is repaired")
         assert contents(hit, "S") == contents(cluster["n1"], "S")
 
 
@@ -161,7 +161,7 @@ def blobs_and_mirrored_messages_are_filled_and_repaired(context):
             first.start()
             assert {name: contents(first, name) for name in "SM"} == wanted
             first.stop()
-        assert all(first.log_text().count(f"another replica stream={name}") == 1 for name in "SM")
+        assert all(first.log_text().count(f"another replica account=$G stream={name}") == 1 for name in "SM")
 
 
 def heals_after(context, harm):
@@ -218,7 +218,7 @@ def heals_a_backup(context, back_up, complaint):
         with behind.wire() as wire:
             assert not any(leader_of(wire, "S") for _ in range(3))
         keeper.start()
-        until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
+        until(lambda: victim.log_text().count("replica is repaired") >= 2, "catalog and stream")
         check_healed(cluster, victim, wanted)
         assert "the log has damage" not in victim.log_text(), victim.log_text()
 
@@ -250,7 +250,7 @@ def a_server_is_restored_to_a_time_before_an_election(context):
         shutil.rmtree(store)
         subprocess.run([context.binary, "restore", backup, store, "--at", before], check=True, capture_output=True)
         victim.start()
-        until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
+        until(lambda: victim.log_text().count("replica is repaired") >= 2, "catalog and stream")
         check_healed(cluster, victim, wanted)
 
 

@@ -56,7 +56,7 @@ def a_distant_witness_is_heard_before_a_rolled_back_server_votes(context):
             assert not re.search("new .*leader", unaware), unaware
             assert [data for _, data in contents(n1, "S")[1]] == [b"precious"] * 5
             assert "replica stopped" not in far.log_text()
-            assert "replica is healed account=$G stream=S from=n" in n1.log_text()
+            assert "replica is repaired account=$G stream=S from=n" in n1.log_text()
 
 
 @test(only_ours=True)

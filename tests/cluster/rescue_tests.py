@@ -273,7 +273,7 @@ def a_store_of_another_cluster_stays_apart(context):
             os.rename(f"{theirs['n2'].dir}/store", f"{n2.dir}/store")
             n2.start()
             for member in ours:
-                member.until_logged("JetStream of another server was founded apart from this one")
+                member.until_logged("JetStream of another server was bootstrapped separately from this one")
             for name in ("n1", "n3", "n1"):
                 lead_from(wire, "S", name)
                 messages.append(f"more {len(messages)}")

@@ -119,7 +119,7 @@ def runbook_for_a_server_with_streams_of_its_own(context):
         n3.stop()
         del n3.text
         n3.start()
-        runbook.until_symptom("founded apart")
+        runbook.until_symptom("bootstrapped separately")
         runbook.run("A server does not join")
         wipe(n3)
         n3.start()

@@ -253,12 +253,12 @@ def make_filling(binary, folder, steps, look):
                 replicated.publish(wire, "BULK.x", bytes(30_000))
             answers = look(wire)
         late.start()
-        late.until_logged("replica is being filled account=$G stream=BULK")
+        late.until_logged("snapshot transfer started account=$G stream=BULK")
         before = replicated.generation(late)
         until(lambda: replicated.generation(late) > before + 1)
         for member in reversed(list(cluster)):
             member.kill()
-        assert "replica is filled account=$G stream=BULK" not in late.log_text(), "too late: try again"
+        assert "snapshot transfer finished account=$G stream=BULK" not in late.log_text(), "too late: try again"
         for member in cluster:
             shutil.move(f"{member.dir}/store", f"{folder}/{member.name}")
     return answers

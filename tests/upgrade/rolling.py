@@ -19,7 +19,7 @@ from load import Load
 from replicas import configure, create_filled, lead_from, messages_of, until_on, writing
 from server import HANG_S
 
-ALARMS = ("differ", "not understood", "Invalid frame", "store is a copy", "store is older")
+ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
 FLOOD = 5000  # more entries than lie between two digests
 

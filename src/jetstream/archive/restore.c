@@ -88,8 +88,11 @@ static void answer_failure(Restore *restore, ApiCall *call) {
     ApiCall *answer = api_call_make(restore->js->api, restore->account, &end_endpoint,
                                     call->subject, call->stream, call->reply, (Slice){0});
 
-    LOG_WARNING("restore failed", "stream=%.*s why=%.*s", SLICE_ARG(stream_name(restore->stream)),
-                SLICE_ARG(buf_slice(&restore->why)));
+    LOG_WARNING("restore failed",
+                "account=%.*s stream=%.*s why=%.*s "
+                "next=\"the stream was not created; correct the cause and restore again\"",
+                SLICE_ARG(account_name(restore->stream->account)),
+                SLICE_ARG(stream_name(restore->stream)), SLICE_ARG(buf_slice(&restore->why)));
     api_reply_error(answer, error_of(restore, api_arena(answer)));
 }
 
@@ -203,7 +206,11 @@ static void on_idle(Timer *timer) {
                   restore->stream->group.home->now_ns + IDLE_NS);
         return;
     }
-    LOG_WARNING("restore abandoned", "stream=%.*s", SLICE_ARG(stream_name(restore->stream)));
+    LOG_WARNING("restore abandoned: the client stopped sending",
+                "account=%.*s stream=%.*s "
+                "next=\"the stream was not created; restore it again\"",
+                SLICE_ARG(account_name(restore->stream->account)),
+                SLICE_ARG(stream_name(restore->stream)));
     decide(restore, false, NULL);
 }
 
@@ -232,7 +239,7 @@ static void on_piece(Port *port, Sub *sub, const Message *message) {
         return;
     archive_reader_feed(restore->reader, message->payload);
     if (archive_reader_held(restore->reader) + restore->replies.len > RESTORE_HELD_BYTES_MAX)
-        restore_fail(restore, LIT("pieces were sent without waiting for answers"));
+        restore_fail(restore, LIT("chunks were sent without waiting for answers"));
 }
 
 /* True: an archive on this machine is read; call is answered when that is done. */

@@ -259,7 +259,9 @@ static ArchiveConsumer bound_to_stream(const Restore *restore, const ArchiveItem
     if (state.delivered_sseq <= last)
         return state;
     LOG_WARNING("restored consumer was ahead of its stream",
-                "stream=%.*s consumer=%.*s delivered=%llu last_seq=%llu",
+                "account=%.*s stream=%.*s consumer=%.*s delivered=%llu last_seq=%llu "
+                "next=\"it continues from the end of the stream\"",
+                SLICE_ARG(account_name(restore->stream->account)),
                 SLICE_ARG(stream_name(restore->stream)), SLICE_ARG(item->name),
                 (unsigned long long)state.delivered_sseq, (unsigned long long)last);
     state.delivered_sseq = last;

@@ -53,8 +53,12 @@ Status snapshot_read_next(SnapshotReader *reader) {
     } else { /* the archive shows an unreadable message as deleted; the snapshot reports it */
         if (reader->damaged++ == 0)
             reader->first_damaged = seq;
-        LOG_ERR("damaged message left out of a snapshot", "stream=%.*s seq=%llu",
-                SLICE_ARG(stream_name(reader->cursor.stream)), (unsigned long long)seq);
+        LOG_ERR(
+            "damaged message left out of a snapshot",
+            "account=%.*s stream=%.*s seq=%llu "
+            "next=\"this backup is incomplete; delete the message, or back up the whole store\"",
+            SLICE_ARG(account_name(reader->cursor.stream->account)),
+            SLICE_ARG(stream_name(reader->cursor.stream)), (unsigned long long)seq);
     }
     stream_cursor_pass(&reader->cursor, seq);
     return OK;
@@ -74,8 +78,12 @@ static void write_dues(Buf *out, const Stream *stream) {
     if (dues->len == 0)
         return;
     if (dues->len > DUES_MAX)
-        LOG_ERR("times that a touch gave left out of a snapshot", "stream=%.*s messages=%zu",
-                SLICE_ARG(stream_name(stream)), dues->len - DUES_MAX);
+        LOG_ERR("too many changed TTLs for a stream backup",
+                "account=%.*s stream=%.*s messages=%zu "
+                "next=\"a restore gives these messages their original TTL; back up the whole store "
+                "to keep it\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                dues->len - DUES_MAX);
     buf_append_lit(out, ",\"hw_expires\":");
     for (size_t at = 0, n = 0; n < DUES_MAX && map64_next(dues, &at, &seq, &due_ns); n++) {
         buf_append(out, n ? LIT(",\"") : LIT("{\""));

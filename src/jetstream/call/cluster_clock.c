@@ -126,7 +126,9 @@ static void log_skew(ClusterClock *clock) {
     int64_t skew_ns = cluster_clock_skew_ns(clock);
     if (!clock->is_skewed && clock_skew_is_large(skew_ns)) {
         clock->is_skewed = true;
-        LOG_WARNING("clock differs from the cluster's time, by which streams go", "seconds=%+.1f",
+        LOG_WARNING("clock differs from the cluster's time",
+                    "seconds=%+.1f "
+                    "next=\"streams use the cluster's time; correct this server's clock\"",
                     (double)skew_ns / NS_PER_S);
     } else if (clock->is_skewed && !clock_skew_is_large(skew_ns) &&
                !clock_skew_is_large(2 * skew_ns)) {

@@ -120,7 +120,10 @@ static void apply_put(const Applied *applied) {
         status = ERR_CORRUPT;
     }
     if (status != OK) {
-        LOG_ERR("catalog entry not understood", "index=%llu",
+        LOG_ERR("invalid catalog entry is skipped",
+                "index=%llu "
+                "next=\"a stream's creation or update is missing here; run holdwater check-store, "
+                "and compare the releases of the servers\"",
                 (unsigned long long)applied->record->index);
         refuse(applied, JSStreamInvalidErr);
     } else {

@@ -55,7 +55,7 @@ static void fit_replicas(const ApiCall *call, StreamConfig *config) {
     if (call->js->catalog->members || call->js->options->are_streams_replicated ||
         config->num_replicas <= 1 || config->num_replicas > STREAM_REPLICAS_MAX)
         return;
-    LOG_WARNING("stream is restored with one copy, as there is one server",
+    LOG_WARNING("stream is restored with one replica, as there is one server",
                 "account=%.*s stream=%.*s replicas=%d", SLICE_ARG(account_name(call->account)),
                 SLICE_ARG(call->stream), (int)config->num_replicas);
     config->num_replicas = 1;

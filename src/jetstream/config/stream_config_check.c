@@ -329,9 +329,10 @@ static ApiError check_placement(Check *check) {
 static ApiError check_single_server(Check *check) {
     if (check->config->num_replicas <= 1 || check->limits->is_clustered)
         return API_OK;
-    LOG_INFO("replicas need a cluster, and this server runs alone", "stream=%.*s %s",
-             SLICE_ARG(check->config->name),
-             "use one replica, or configure a cluster (./run --cluster starts one to try)");
+    LOG_INFO(
+        "replicas need a cluster, and this server runs alone:",
+        "give stream %.*s one replica, or configure a cluster (./run --cluster starts one to try)",
+        SLICE_ARG(check->config->name));
     return api_error(JSStreamReplicasNotSupportedErr);
 }
 

@@ -421,9 +421,11 @@ static void apply_state(ConsumerSet *set, const Record *record, ApiCall *call, b
         apply_op(consumer, &op, record->time_ns, is_recovery);
     consumer_raise_marks(consumer);
     if (reader.status != OK)
-        LOG_ERR("consumer entry not understood", "stream=%.*s consumer=%.*s status=%s",
-                SLICE_ARG(stream_name(set->stream)), SLICE_ARG(record->subject),
-                status_text(reader.status));
+        LOG_ERR("invalid consumer entry is skipped",
+                "account=%.*s stream=%.*s consumer=%.*s status=%s "
+                "next=\"no message is lost; check the consumer's config and position\"",
+                SLICE_ARG(account_name(set->stream->account)), SLICE_ARG(stream_name(set->stream)),
+                SLICE_ARG(record->subject), status_text(reader.status));
     if (call)
         consumer_reply_reset(consumer, call);
     if (!is_recovery && !consumer->is_gone)

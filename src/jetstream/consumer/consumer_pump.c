@@ -181,7 +181,10 @@ static Status read_message(Consumer *consumer, uint64_t seq, StoredMsg *out_msg)
     }
     if (status != OK && status != ERR_AGAIN && status != ERR_NOT_FOUND) {
         if (!consumer->was_corrupt)
-            LOG_ERR("damaged message skipped", "stream=%.*s consumer=%.*s seq=%llu status=%s",
+            LOG_ERR("damaged message skipped",
+                    "account=%.*s stream=%.*s consumer=%.*s seq=%llu status=%s "
+                    "next=\"this consumer does not get the message; recover it from a backup\"",
+                    SLICE_ARG(account_name(consumer_stream(consumer)->account)),
                     SLICE_ARG(stream_name(consumer_stream(consumer))),
                     SLICE_ARG(consumer_name(consumer)), (unsigned long long)seq,
                     status_text(status));

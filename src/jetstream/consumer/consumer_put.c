@@ -237,9 +237,11 @@ void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *cal
     if (status == OK && (record->subject.len == 0 || record->subject.len > LIMIT_NAME_BYTES))
         status = ERR_CORRUPT;
     if (status != OK) {
-        LOG_ERR("consumer entry not understood", "stream=%.*s consumer=%.*s status=%s",
-                SLICE_ARG(stream_name(set->stream)), SLICE_ARG(record->subject),
-                status_text(status));
+        LOG_ERR("invalid consumer entry is skipped",
+                "account=%.*s stream=%.*s consumer=%.*s status=%s "
+                "next=\"no message is lost; check the consumer's config and position\"",
+                SLICE_ARG(account_name(set->stream->account)), SLICE_ARG(stream_name(set->stream)),
+                SLICE_ARG(record->subject), status_text(status));
         if (call)
             api_reply_error(call, api_error(JSInsufficientResourcesErr));
     } else {

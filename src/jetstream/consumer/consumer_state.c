@@ -447,8 +447,11 @@ void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_
     if (is_known(record->payload))
         status = load_one(set, &rest, record->payload.ptr[0], is_of_archive, is_recovery);
     if (status != OK)
-        LOG_ERR("restored consumer not understood", "stream=%.*s status=%s",
-                SLICE_ARG(stream_name(set->stream)), status_text(status));
+        LOG_ERR("invalid consumer is not restored",
+                "account=%.*s stream=%.*s status=%s "
+                "next=\"no message is lost; create the consumer again\"",
+                SLICE_ARG(account_name(set->stream->account)), SLICE_ARG(stream_name(set->stream)),
+                status_text(status));
 }
 
 Status consumer_set_load(ConsumerSet *set, Slice saved) {

@@ -392,8 +392,11 @@ static void take_report(Stream *stream, const uint64_t head[HEAD_FIELDS], Slice 
         status = read_item(&items, &item) ? take_item(hosting, &item, host) : ERR_CORRUPT;
     }
     if (status != OK)
-        LOG_ERR("report of another server's consumers not understood", "stream=%.*s status=%s",
-                SLICE_ARG(stream_name(stream)), status_text(status));
+        LOG_ERR("invalid report of another server's consumers is ignored",
+                "account=%.*s stream=%.*s status=%s "
+                "next=\"no data is lost; compare the releases of the servers\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                status_text(status));
     if (hosting->items.len)
         hosting_send_report(hosting);
 }

@@ -35,8 +35,11 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
         stream_config_completed(stream);
     StreamConfig *config, *old;
     if (stream_config_parse_stored(record->payload, &config)) {
-        LOG_ERR("stream config unreadable", "stream=%.*s index=%llu",
-                SLICE_ARG(stream_name(stream)), (unsigned long long)record->index);
+        LOG_ERR("stream config unreadable",
+                "account=%.*s stream=%.*s index=%llu "
+                "next=\"the previous config stays; repeat the update\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (unsigned long long)record->index);
         if (call)
             api_reply_error(call, api_error_with(stream->group.home->turn, JSStreamUpdateErrF,
                                                  LIT("stored configuration is unreadable")));
@@ -246,8 +249,12 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     case RECORD_CONSUMER_RESTORE:
         return apply_prepared(stream, entry);
     default: /* an entry of a later version does nothing here */
-        LOG_WARNING("unknown entry of a stream", "stream=%.*s type=%d",
-                    SLICE_ARG(stream_name(stream)), (int)record->type);
+        LOG_WARNING("unknown entry of a stream is skipped",
+                    "account=%.*s stream=%.*s type=%d "
+                    "next=\"this replica may lack a change; run holdwater check-store, and compare "
+                    "the releases of the servers\"",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                    (int)record->type);
     }
     return true;
 }

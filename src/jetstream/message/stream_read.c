@@ -100,9 +100,11 @@ bool stream_mark_damaged(Stream *stream, uint64_t seq) {
     msg_index_edit(stream->index, seq)->size |= MSG_DAMAGED;
     stream->state.damaged++;
     tell_damaged(stream, seq, true);
-    LOG_ERR("message damaged on disk", "stream=%.*s seq=%llu place=%llx",
-            SLICE_ARG(stream_name(stream)), (unsigned long long)seq,
-            (unsigned long long)slot->place);
+    LOG_ERR("message damaged on disk",
+            "account=%.*s stream=%.*s seq=%llu place=%llx "
+            "next=\"another replica repairs it; without any, it is lost: restore a backup\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+            (unsigned long long)seq, (unsigned long long)slot->place);
     return true;
 }
 
@@ -143,7 +145,10 @@ static void note_unreadable(Stream *stream, uint64_t seq, Status status) {
     Unreadable *trouble = find_unreadable(messages, seq);
     if (trouble == NULL) {
         trouble = add_unreadable(messages, seq);
-        LOG_ERR("message not read", "stream=%.*s seq=%llu why=%s", SLICE_ARG(stream_name(stream)),
+        LOG_ERR("message not read",
+                "account=%.*s stream=%.*s seq=%llu why=%s "
+                "next=\"check the disk; the message counts as corrupt if this persists\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                 (unsigned long long)seq, status_text(status));
     }
     trouble->until_ns = clock_mono_ns() + UNREADABLE_NS;
@@ -230,8 +235,9 @@ static Status unless_repairing(const Stream *stream, Status status) {
 /* The disk gives it again, or its blob has come anew. */
 static void mark_healed(Stream *stream, uint64_t seq) {
     stream_mark_whole(stream, seq);
-    LOG_INFO("message damaged on disk is whole again", "stream=%.*s seq=%llu",
-             SLICE_ARG(stream_name(stream)), (unsigned long long)seq);
+    LOG_INFO("message damaged on disk is whole again", "account=%.*s stream=%.*s seq=%llu",
+             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+             (unsigned long long)seq);
 }
 
 static Status read_ref(Stream *stream, uint64_t seq, const MsgSlot *slot, StoredMsg *out_msg,

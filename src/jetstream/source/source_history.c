@@ -82,8 +82,8 @@ static void wait_because(SourceOrigin *source, const char *why) {
                                                             : JSSourceConsumerSetupFailedErrF,
                                           slice_of_text(why));
     if (!slice_equal(buf_slice(&source->error), error.text))
-        LOG_OF_SOURCE(LOG_ERR, source, "mirror or source stopped, as its origin went back", ": %s",
-                      why);
+        LOG_OF_SOURCE(LOG_ERR, source, "mirror or source stopped, as its origin was rolled back",
+                      ": %s", why);
     source->is_ahead = true;
     source_note_error(source, error.http, error.code, error.text);
     mirror_direct_configure(source_stream(source));
@@ -123,10 +123,11 @@ void source_on_origin_diverged(SourceOrigin *source, uint64_t seq, int64_t time_
         if (!source_has_diverged(source))
             source_propose_position(source, &position, SOURCE_BEFORE_ANY);
     } else if (stream->is_replicated && !jetstream_has_level(stream->js, OPERATIONS_LEVEL)) {
-        wait_because(source, "the origin went back, as after a restore. The source resumes when "
-                             "all servers of this cluster are upgraded");
+        wait_because(source,
+                     "the origin was rolled back, as after a restore. The source resumes when "
+                     "all servers of this cluster are upgraded");
     } else {
-        LOG_OF_SOURCE(LOG_WARNING, source, "source resumes by time, as its origin went back",
+        LOG_OF_SOURCE(LOG_WARNING, source, "source resumes by time, as its origin was rolled back",
                       ": %s", "it keeps the copies of messages that the origin has lost");
         const bool starts_over = precedes_start(source->config, seq, time_ns);
         position.seq = starts_over ? 0 : seq;

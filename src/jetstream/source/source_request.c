@@ -346,7 +346,8 @@ static void on_error(SourceOrigin *source, const Answer *answer) {
         source->has_forgotten = true;
     else
         source_note_error(source, (uint16_t)answer->http, (uint16_t)answer->code, answer->text);
-    LOG_DEBUG("source consumer refused", "stream=%.*s origin=%.*s error=%.*s",
+    LOG_DEBUG("source consumer refused", "account=%.*s stream=%.*s origin=%.*s error=%.*s",
+              SLICE_ARG(account_name(source_stream(source)->account)),
               SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
               SLICE_ARG(answer->text));
     source_origin_restart(source);

@@ -119,12 +119,14 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
         LOG_INFO("unfinished last write dropped", "bytes=%llu",
                  (unsigned long long)report->torn_bytes);
     if (damaged || report->damaged_records)
-        LOG_ERR("messages damaged on disk", "messages=%llu records=%llu",
+        LOG_ERR("messages damaged on disk",
+                "messages=%llu records=%llu "
+                "next=\"other replicas repair them; without any, they are lost: restore a backup\"",
                 (unsigned long long)damaged, (unsigned long long)report->damaged_records);
     Slice rest = buf_slice(&report->text), line;
     while (slice_cut(&rest, '\n', &line))
         if (line.len)
-            LOG_WARNING("store", "%.*s", SLICE_ARG(line));
+            LOG_WARNING("store:", "%.*s", SLICE_ARG(line));
 }
 
 static Status open_store(const JetStreamOptions *options, Worker **all, JournalRecovery *callbacks,

@@ -59,8 +59,11 @@ void clock_step_on_entry(Stream *stream, const Record *record) {
             stream->applied_ns = time_ns;
         return;
     }
-    LOG_WARNING("clock was ahead and went back", "stream=%.*s seconds=%lld",
-                SLICE_ARG(stream_name(stream)), (long long)(back_ns / 1000000000));
+    LOG_WARNING("clock was ahead and was set back",
+                "account=%.*s stream=%.*s seconds=%lld "
+                "next=\"messages from the future count as stored now\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (long long)(back_ns / 1000000000));
     step->seq = stream->state.last_seq;
     step->at_ns = time_ns;
     step->keeps_times = record->type == RECORD_EXPIRE && record->flags & RECORD_KEEPS_TIMES;

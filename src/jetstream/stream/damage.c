@@ -54,7 +54,8 @@ static void advise(Walk *walk, Stream *stream) {
     const ScrubDamage *damage = &walk->damage;
     Buf tail = {0}, fields = {0};
     LOG_ERR("messages damaged on disk",
-            "account=%.*s stream=%.*s messages=%llu segment=%llu offset=%llu",
+            "account=%.*s stream=%.*s messages=%llu segment=%llu offset=%llu "
+            "next=\"other replicas repair them; without any, they are lost: restore a backup\"",
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
             (unsigned long long)walk->hits, (unsigned long long)damage->file.number,
             (unsigned long long)damage->offset);
@@ -285,7 +286,8 @@ static void end_walk(Walk *walk) {
     if (!is_segment || walk->messages || end > log_floor(journal_log(watch->first->journal)))
         journal_request_checkpoints(store);
     if (is_segment)
-        LOG_WARNING("damage looked at", "segment=%llu offset=%llu streams=%llu messages=%llu",
+        LOG_WARNING("streams were checked for corrupt messages",
+                    "segment=%llu offset=%llu streams=%llu messages=%llu",
                     (unsigned long long)damage->file.number, (unsigned long long)damage->offset,
                     (unsigned long long)walk->streams, (unsigned long long)walk->messages);
     watch->under_way = NULL;

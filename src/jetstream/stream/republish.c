@@ -182,7 +182,8 @@ static void catch_up(Wait *wait, WaitEnd end) {
             stored_msg_done(&msg);
         } else {
             LOG_WARNING("a message cannot be read and is not republished",
-                        "account=%.*s stream=%.*s seq=%llu",
+                        "account=%.*s stream=%.*s seq=%llu "
+                        "next=\"subscribers miss it; check the disk\"",
                         SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                         (unsigned long long)seq);
         }

@@ -424,8 +424,11 @@ static Status rebuild_without(Stream *stream, const char *path, const BasePart *
     uint64_t lost = index_file_read_places(path, rebuild_one, &rebuild);
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);
-    LOG_ERR("index run damaged: the log is read instead", "stream=%.*s path=%s places_lost=%lld",
-            SLICE_ARG(stream_name(stream)), path, (long long)lost);
+    LOG_ERR("index file is corrupt: the log is read instead",
+            "account=%.*s stream=%.*s path=%s places_lost=%lld "
+            "next=\"check the disk; lost messages, if any, are logged separately\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), path,
+            (long long)lost);
     Status status = stream_load_messages(stream, from);
     if (lost) { /* the first message may be among them */
         uint64_t first = msg_index_next(stream->index, 0);

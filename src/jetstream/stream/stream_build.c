@@ -191,8 +191,10 @@ bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *s
     if (cut < msg_index_base_end(stream->index))
         cut = msg_index_base_end(stream->index);
     if (stream->index->base && index_file_is_failing(stream->index->base->file))
-        LOG_WARNING("index file fails on the disk: it is written anew", "stream=%.*s",
-                    SLICE_ARG(stream_name(stream)));
+        LOG_WARNING("index file fails on the disk: it is written again",
+                    "account=%.*s stream=%.*s "
+                    "next=\"no data is lost; check the disk\"",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
     stream->group.wants_index_file = false;
     begin_index_file(build, cut);
     return true;
@@ -222,8 +224,11 @@ static void on_written(Worker *here, OffloadJob *job) {
         return;
     }
     if (build->status)
-        LOG_WARNING("index run not written", "stream=%.*s path=%s why=%s",
-                    SLICE_ARG(stream_name(stream)), build->path, status_text(build->status));
+        LOG_WARNING("index file not written",
+                    "account=%.*s stream=%.*s path=%s why=%s "
+                    "next=\"no data is lost; check the disk and its free space\"",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                    build->path, status_text(build->status));
     if (build->is_void) {
         if (!build->status)
             stream->group.index_file = build->freeze->generation;

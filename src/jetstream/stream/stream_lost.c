@@ -80,9 +80,13 @@ static void expire(Stream *stream, const Record *record) {
 }
 
 static void log_loss(const Stream *stream, const Record *record, uint64_t first) {
-    LOG_ERR("entry lost by the disk", "stream=%.*s index=%llu type=%d first_seq=%llu messages=%llu",
-            SLICE_ARG(stream_name(stream)), (unsigned long long)record->index, (int)record->type,
-            (unsigned long long)first, (unsigned long long)(stream->state.last_seq + 1 - first));
+    LOG_ERR("entry lost by the disk",
+            "account=%.*s stream=%.*s index=%llu type=%d first_seq=%llu messages=%llu "
+            "next=\"this server lacks that write; check the disk, and restore a backup if no other "
+            "replica has it\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+            (unsigned long long)record->index, (int)record->type, (unsigned long long)first,
+            (unsigned long long)(stream->state.last_seq + 1 - first));
 }
 
 static void add_members(Stream *stream, const Record *batch, LogPosition place) {

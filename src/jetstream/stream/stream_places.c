@@ -308,9 +308,11 @@ static void settle_unseen(Stream *stream) {
         time_ns = slot->time_ns;
     }
     if (count)
-        LOG_ERR("messages lost by the disk", "stream=%.*s messages=%llu first_seq=%llu",
-                SLICE_ARG(stream_name(stream)), (unsigned long long)count,
-                (unsigned long long)first_damaged);
+        LOG_ERR("messages lost by the disk",
+                "account=%.*s stream=%.*s messages=%llu first_seq=%llu "
+                "next=\"other replicas repair them; without any, they are lost: restore a backup\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (unsigned long long)count, (unsigned long long)first_damaged);
     stream->unseen = 0;
     counters_settle(stream);
     schedules_settle(stream);

@@ -113,7 +113,7 @@ bool takeover_restore_plan(ClusterTakeover *takeover, Buf *why) {
     if (failed)
         buf_printf(why,
                    "stream '%.*s > %.*s' cannot be restored: %.*s. Correct that, or restart with "
-                   "`takeover: partial` in the jetstream block to go on without it",
+                   "`takeover: partial` in the jetstream block to continue without it",
                    SLICE_ARG(item_of(takeover, failed)->account),
                    SLICE_ARG(item_of(takeover, failed)->stream),
                    SLICE_ARG(buf_slice(&failed->failure)));

@@ -89,7 +89,7 @@ static void log_stream(const TakeoverStream *stream) {
              (unsigned long long)stream->messages, (unsigned long long)stream->report.consumers,
              (unsigned long long)stream->bytes);
     if (stream->replicas > 1)
-        LOG_INFO("stream has one copy here", "account=%.*s name=%.*s before=%lld",
+        LOG_INFO("stream has one replica here", "account=%.*s name=%.*s before=%lld",
                  SLICE_ARG(stream->dir->account), SLICE_ARG(stream->dir->name),
                  (long long)stream->replicas);
     if (stream->report.torn_bytes)

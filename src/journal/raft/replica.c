@@ -391,7 +391,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     }
     ConsensusMessage whole = *message;
     if (!read_entries(replica, message, records)) {
-        replica_log(replica, LOG_WARN, "entries of another server are not understood",
+        replica_log(replica, LOG_WARN, "invalid entries from another server are refused",
                     "server=%.*s index=%llu", SLICE_ARG(replica_peer_name(replica, message->from)),
                     (unsigned long long)message->index + 1);
         return;

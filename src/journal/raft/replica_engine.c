@@ -54,8 +54,8 @@ static void await_repair(Replica *replica, const char *why) {
     if (replica->group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, true);
     replica_log(replica, replica_damage_level(replica, LOG_ERROR),
-                "a copy is damaged and takes part in nothing until it is healed",
-                "why=\"%s\" next=\"keep the other servers online: it heals by itself\"", why);
+                "replica is damaged, and neither votes nor leads until it is repaired",
+                "why=\"%s\" next=\"keep the other servers online: they repair it\"", why);
     replica_look(replica);
 }
 

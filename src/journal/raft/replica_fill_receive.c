@@ -341,7 +341,7 @@ static Status begin(FillReceiver *receiver) {
     }
     replica->fills.is_worthless &= receiver->position != 0;
     receiver->is_begun = true;
-    replica_log(replica, LOG_INFO_LEVEL, "replica is being filled", "from=%.*s after_seq=%llu",
+    replica_log(replica, LOG_INFO_LEVEL, "snapshot transfer started", "from=%.*s after_seq=%llu",
                 SLICE_ARG(replica_peer_name(replica, receiver->source)),
                 (unsigned long long)receiver->position);
     return OK;
@@ -426,11 +426,12 @@ static Status install(FillReceiver *receiver) {
 /* The checkpoint is durable. Frees receiver. */
 static void finish(FillReceiver *receiver) {
     Replica *replica = receiver->replica;
-    replica_log(
-        replica, LOG_INFO_LEVEL, receiver->is_healing ? "replica is healed" : "replica is filled",
-        "from=%.*s bytes=%llu ms=%llu", SLICE_ARG(replica_peer_name(replica, receiver->source)),
-        (unsigned long long)receiver->bytes,
-        (unsigned long long)((clock_mono_ns() - receiver->started_ns) / NS_PER_MS));
+    replica_log(replica, LOG_INFO_LEVEL,
+                receiver->is_healing ? "replica is repaired" : "snapshot transfer finished",
+                "from=%.*s bytes=%llu ms=%llu",
+                SLICE_ARG(replica_peer_name(replica, receiver->source)),
+                (unsigned long long)receiver->bytes,
+                (unsigned long long)((clock_mono_ns() - receiver->started_ns) / NS_PER_MS));
     if (replica->group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, false);
     /* By this note a start from an older checkpoint sees what it lacks. */

@@ -71,7 +71,7 @@ static void replay_fill(Replica *replica, const ReplicaNote *note) {
     if (replica_take_state(replica, &state, buf_slice(&replica->fill)) == OK)
         replica_tail_begin(&replica->tail, state.index, state.term);
     else
-        replica_forgot(replica, "the state of another server is not understood");
+        replica_forgot(replica, "another server sent an invalid state");
     remember(&replica->durable, note);
     replica->noted = replica->durable;
     vec_done(&members);

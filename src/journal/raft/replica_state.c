@@ -132,7 +132,7 @@ void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes) {
 
 void replica_install(Replica *replica, const ConsensusState *state) {
     if (replica_take_state(replica, state, buf_slice(&replica->fill)) != OK) {
-        replica_forgot(replica, "the state of another server is not understood");
+        replica_forgot(replica, "another server sent an invalid state");
         return;
     }
     replica_tail_replace(&replica->tail, state->index, state->term);

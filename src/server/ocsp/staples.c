@@ -305,7 +305,7 @@ void staples_configure(Staples *staples, const Options *options) {
             if (may_wait)
                 show(staple, buf_slice(&staple->fetched), staple->response.next_update_s);
             else
-                LOG_WARNING("The reload goes on without an OCSP staple for", "'%s': %s",
+                LOG_WARNING("The reload continues without an OCSP staple for", "'%s': %s",
                             staple->own.file, buf_text(&staple->why));
         }
         on_timer(&staple->timer);

@@ -72,7 +72,7 @@ Status log_cipher_save_key(const Log *log) {
     Status status = log->cipher.cipher ? key_file_write(log->dir, &log->super.key) : OK;
     if (status != ERR_FULL || log->cipher.is_key_changed)
         return status;
-    LOG_WARNING("KEY is lost, and the disk is full: a later start writes it anew", "dir=%s",
+    LOG_WARNING("KEY is lost, and the disk is full: a later start writes it again", "dir=%s",
                 log->dir);
     return OK;
 }

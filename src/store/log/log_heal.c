@@ -38,7 +38,9 @@ static void on_heal(Worker *here, Mail *mail) {
         if (status == OK)
             status = disk_sync(file);
         disk_close(file);
-        LOG_WARNING("flipped bits on disk set right", "segment=%llu offset=%llu bits=%u status=%s",
+        LOG_WARNING("flipped bits on disk corrected",
+                    "segment=%llu offset=%llu bits=%u status=%s "
+                    "next=\"no data is lost; check the disk\"",
                     (unsigned long long)segment, (unsigned long long)log_position_offset(heal->at),
                     heal->bits, status_text(status));
     }

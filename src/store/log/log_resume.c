@@ -72,7 +72,7 @@ void log_tried_resume(Log *log, Status status) {
         log_publish_head(log);
         atomic_count_publish(&log->is_failed, LOG_FAILURE_NONE);
         log_end_waits(log);
-        LOG_INFO("log goes on: writes are accepted", "dir=%s sealed=%llu", log->dir,
+        LOG_INFO("log has recovered: writes are accepted", "dir=%s sealed=%llu", log->dir,
                  (unsigned long long)log_head_segment(log)->number);
         if (log->spares.len == 0 && log->is_threaded)
             log_ask_for_spare(log, 0);
@@ -85,7 +85,7 @@ void log_tried_resume(Log *log, Status status) {
     if (log->resume_wait_ns > (uint64_t)LOG_RESUME_MS_MAX * NS_PER_MS)
         log->resume_wait_ns = (uint64_t)LOG_RESUME_MS_MAX * NS_PER_MS;
     log->resume_at_ns = clock_mono_ns() + log->resume_wait_ns;
-    LOG_DEBUG("log does not go on yet", "dir=%s why=%s", log->dir, status_text(status));
+    LOG_DEBUG("log has not recovered yet", "dir=%s why=%s", log->dir, status_text(status));
 }
 
 /* --- what was acknowledged --- */
@@ -144,10 +144,12 @@ static Status give_up(Tail *tail, uint64_t at, uint64_t *out_next) {
     while (next < tail->end && !is_whole(tail, tail->bytes, next, &head) &&
            !is_whole(tail, tail->cached, next, &head))
         next += BLOCK_ALIGN;
-    LOG_ERR("acknowledged and not yet synced when the disk failed: lost",
-            "dir=%s segment=%llu offset=%llu bytes=%llu", tail->log->dir,
-            (unsigned long long)tail->segment, (unsigned long long)at,
-            (unsigned long long)(next - at));
+    LOG_ERR(
+        "acknowledged writes were lost on this server: the disk failed before sync_interval ended",
+        "dir=%s segment=%llu offset=%llu bytes=%llu "
+        "next=\"check the disk; sync_interval: always prevents such a loss\"",
+        tail->log->dir, (unsigned long long)tail->segment, (unsigned long long)at,
+        (unsigned long long)(next - at));
     memset(tail->bytes + at, 0, next - at);
     *out_next = next;
     return write_back(tail, at, next - at);

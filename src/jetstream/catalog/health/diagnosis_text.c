@@ -162,7 +162,7 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
     else if (replaced.len)
         buf_append_lit(out, " If the old data is lost, run `nats req '$JS.API.META.RESCUE' "
                             "'{\"quorum_needed\":1}'` in the system account; all such streams "
-                            "then go on from the replicas that are left.");
+                            "then continue from the replicas that are left.");
 }
 
 /* awaited: the stream that a held one waits for. */
@@ -235,7 +235,7 @@ static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
         if (count_with(awaited, FAULT_OFFLINE) || count_with(awaited, FAULT_OTHER_STORE))
             buf_append_lit(out,
                            " Only if their data is lost for good, run `nats server cluster rescue` "
-                           "in the system account; it goes on from what is left.");
+                           "in the system account; it continues from what is left.");
     }
 }
 

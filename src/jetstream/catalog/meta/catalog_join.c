@@ -52,7 +52,8 @@ bool join_is_outnumbered(const CatalogCluster *cluster) {
 static void write_conflict(const CatalogCluster *cluster, const Neighbour *other, Buf *out) {
     if (!slice_equal(other->facts.cluster_name, neighbours_own_facts(cluster).cluster_name)) {
         buf_printf(out,
-                   "JetStream of cluster \"%.*s\" was founded apart from this one, so no messages "
+                   "JetStream of cluster \"%.*s\" was bootstrapped separately from this one, so no "
+                   "messages "
                    "pass through the gateway. Take the gateway out, and choose the cluster to "
                    "keep. Copy the other's streams to it with `holdwater move`, then start the "
                    "other's servers with empty store directories and the gateway. To keep two "
@@ -61,7 +62,8 @@ static void write_conflict(const CatalogCluster *cluster, const Neighbour *other
         return;
     }
     buf_printf(out,
-               "JetStream of another server was founded apart from this one: the store of \"%.*s\" "
+               "JetStream of another server was bootstrapped separately from this one: the store "
+               "of \"%.*s\" "
                "does not belong with this server's, so no messages pass between them. Choose the "
                "side to keep. On the other, run `nats account backup`, restart its servers with "
                "empty store directories, then run `nats account restore`. If the route is a "

@@ -193,7 +193,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
 
     (void)cookie;
     if (status != OK)
-        LOG_ERR("JetStream cannot be part of a cluster", "%s", status_text(status));
+        LOG_ERR("JetStream cannot be part of a cluster:", "%s", status_text(status));
     else
         LOG_INFO("JetStream is part of a cluster", "servers=%zu", count);
     neighbours_tell_report(catalog->cluster); /* placement knows of it from now on */
@@ -326,7 +326,9 @@ void catalog_apply_promise(Catalog *catalog, const Record *record) {
         give_up_promise(catalog);
     Slice promise = record->payload;
     if (catalog_load_promise(catalog, &promise, true) != OK) {
-        LOG_ERR("promise to a cluster not understood", "index=%llu",
+        LOG_ERR("invalid record of joining a cluster is skipped",
+                "index=%llu "
+                "next=\"run holdwater check-store, and compare the releases of the servers\"",
                 (unsigned long long)record->index);
     } else if (catalog->cluster) {
         promise_judge(catalog->cluster);

@@ -118,7 +118,7 @@ static void rescue(Catalog *catalog, bool is_requested) {
     catalog->seat.rescue_due_ns = 0;
     bool is_restored = !is_requested && journal_is_restoring(catalog->js->journal);
     LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
-           is_restored ? "the meta group goes on from the backup of this server"
+           is_restored ? "the meta group continues from the backup of this server"
                        : "the meta group is rescued: the newest changes of streams may be missing",
            "servers=%zu left_out=%zu", forced.kept.count + 1, forced.draft_count);
 }

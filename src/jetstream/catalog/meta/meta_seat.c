@@ -78,7 +78,8 @@ static void on_removed(Catalog *catalog) {
     catalog->seat.is_removed = true;
     if (members_have_had_leader(catalog->members)) {
         LOG_ERR("JetStream is disabled: this server was removed from the cluster.", "%s",
-                "Stop it now. If it is started again, it sets its store aside and joins anew");
+                "Stop it now. If it is started again, it sets its store aside and joins as a new "
+                "server");
     } else {
         LOG_WARNING("JetStream cannot use its store:", "%s",
                     "this server was removed from the cluster, and joins again as a new one");
@@ -103,9 +104,10 @@ static void take_seat(Catalog *catalog, uint64_t replica) {
 
     catalog->seat.request = 0;
     if (status == OK)
-        LOG_INFO("JetStream has a new seat in the meta group", "seat=%u", replica_life(replica));
+        LOG_INFO("JetStream has a new replica of the meta group", "incarnation=%u",
+                 replica_life(replica));
     else
-        LOG_ERR("JetStream cannot be part of a cluster", "%s", status_text(status));
+        LOG_ERR("JetStream cannot be part of a cluster:", "%s", status_text(status));
 }
 
 void meta_seat_on_message(Catalog *catalog, Slice body) {

@@ -164,7 +164,7 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
 
     bool is_restored = !is_empty && journal_is_restoring(catalog->js->journal);
     LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
-           is_restored ? "stream goes on from its newest replica"
+           is_restored ? "stream continues from its newest replica"
            : is_empty  ? "stream has lost all its replicas and begins empty"
                        : "stream is rescued from one replica: newer messages may be missing",
            "account=%.*s stream=%.*s server=%.*s", SLICE_ARG(asset_account(asset)),

@@ -130,7 +130,7 @@ bool restore_points_write_trouble(const RestorePoints *points, Buf *out) {
         return false;
     buf_append_lit(out, "The stores were restored to different points in time. Restore all with "
                         "the same --at (`holdwater restore --plan` finds one), or run `nats server "
-                        "cluster rescue` and answer 1 to go on from the newest");
+                        "cluster rescue` and answer 1 to continue from the newest");
     for (size_t i = 0; (member = members_at(points->catalog->members, i)) != NULL; i++) {
         if (!find_point(points, member, &point))
             continue;

@@ -116,8 +116,9 @@ static void on_confirmed(JournalRead *read) {
 
 static void doubt_until_healed(StartWait *wait) {
     if (wait->has_streams)
-        LOG_WARNING("JetStream serves no stream with one replica until the catalog is healed", "%s",
-                    "the store may have forgotten that they were moved or scaled");
+        LOG_WARNING(
+            "JetStream serves no stream with one replica until the catalog is repaired:", "%s",
+            "the store may have forgotten that they were moved or scaled. Start the other servers");
     run_on_workers(wait->catalog, wait->phase == START_WAITING ? end_start : renew_doubts);
     wait->phase = START_DAMAGED;
 }
@@ -132,7 +133,7 @@ static void give_up(StartWait *wait) {
 
     if (!journal_is_damaged(&catalog->group) && !has_lost_creation(catalog)) {
         if (wait->has_streams)
-            LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
+            LOG_WARNING("JetStream serves streams with one replica without a meta leader:", "%s",
                         "they may have been deleted meanwhile");
         serve_streams(wait, wait->has_streams ? START_UNCONFIRMED : START_OVER);
     } else if (wait->phase == START_WAITING) {

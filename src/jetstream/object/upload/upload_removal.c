@@ -74,7 +74,8 @@ static void on_expired(UploadRequest *request, ObjectResult result) {
         return;
     }
     if (session->head.stage == UPLOAD_OPEN)
-        LOG_INFO("idle multipart upload removed", "stream=%.*s upload=%.*s parts=%zu",
+        LOG_INFO("idle multipart upload removed", "account=%.*s stream=%.*s upload=%.*s parts=%zu",
+                 SLICE_ARG(account_name(session->stream->account)),
                  SLICE_ARG(stream_name(session->stream)), SLICE_ARG(session->id),
                  session->parts.len);
     upload_request_answer(request, UPLOAD_DONE, (Slice){0});

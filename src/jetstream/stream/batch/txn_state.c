@@ -278,8 +278,12 @@ static void store_messages(Stream *stream, const Entry *entry) {
 }
 
 static ApiError not_understood(const Stream *stream, const Record *record) {
-    LOG_ERR("transaction entry not understood", "stream=%.*s index=%llu",
-            SLICE_ARG(stream_name(stream)), (unsigned long long)record->index);
+    LOG_ERR("invalid transaction entry is skipped",
+            "account=%.*s stream=%.*s index=%llu "
+            "next=\"this stream does not store its part; run holdwater check-store, and compare "
+            "the releases of the servers\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+            (unsigned long long)record->index);
     return api_error(JSBadRequestErr);
 }
 

@@ -293,10 +293,11 @@ static void finish(struct Sweep *sweep) {
     stream->parts->piece_sweep.shared = sweep->shared;
     sweep->shared = (Map64){0};
     if (old->uploads)
-        LOG_INFO("pieces of unfinished uploads removed",
-                 "stream=%.*s uploads=%llu messages=%llu bytes=%llu",
-                 SLICE_ARG(stream_name(stream)), (unsigned long long)old->uploads,
-                 (unsigned long long)old->messages, (unsigned long long)old->bytes);
+        LOG_INFO("chunks of unfinished uploads removed",
+                 "account=%.*s stream=%.*s uploads=%llu messages=%llu bytes=%llu",
+                 SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                 (unsigned long long)old->uploads, (unsigned long long)old->messages,
+                 (unsigned long long)old->bytes);
     end(stream);
 }
 

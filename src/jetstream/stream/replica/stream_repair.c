@@ -265,9 +265,12 @@ static void give_up_request(StreamRepair *repair, size_t count) {
     Stream *stream = repair->stream;
     bool is_unanswered = !are_all_lacking(repair);
     if (is_unanswered && stream->is_repairing)
-        LOG_WARNING("damaged messages wait for a replica that does not answer",
-                    "stream=%.*s messages=%llu", SLICE_ARG(stream_name(stream)),
-                    (unsigned long long)stream->state.damaged);
+        LOG_WARNING(
+            "damaged messages wait for a replica that does not answer",
+            "account=%.*s stream=%.*s messages=%llu "
+            "next=\"start its server; removing that peer or deleting the messages gives them up\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+            (unsigned long long)stream->state.damaged);
     repair->is_unanswered |= is_unanswered;
     repair->wanted.len -= count;
     repair->tries = 0;

@@ -84,8 +84,10 @@ void stream_repair_apply(Stream *stream, const Record *note, LogPosition place) 
         count++;
     }
     repair->has_news |= count > 0;
-    LOG_INFO("damaged messages repaired from another replica", "stream=%.*s messages=%zu left=%llu",
-             SLICE_ARG(stream_name(stream)), count, (unsigned long long)stream->state.damaged);
+    LOG_INFO("damaged messages repaired from another replica",
+             "account=%.*s stream=%.*s messages=%zu left=%llu",
+             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), count,
+             (unsigned long long)stream->state.damaged);
     repair->tries = 0;
     repair_run_in(repair, 0);
     stream_wake_for_repair(stream);

@@ -64,9 +64,11 @@ Status schedules_read_zone(Stream *stream, ActiveSchedule *active, const Schedul
     Status status =
         ask->has_zone ? zones_get(&schedules_of(stream)->zones, ask->zone, out_zone) : OK;
     if (status && !active->is_zone_reported)
-        LOG_WARNING("schedule waits for its time zone", "stream=%.*s subject=%.*s zone=%.*s",
-                    SLICE_ARG(stream_name(stream)), (int)active->subject_len, active->subject,
-                    SLICE_ARG(ask->zone));
+        LOG_WARNING("schedule waits for its time zone",
+                    "account=%.*s stream=%.*s subject=%.*s zone=%.*s "
+                    "next=\"install tzdata on this server\"",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                    (int)active->subject_len, active->subject, SLICE_ARG(ask->zone));
     active->is_zone_reported = status != OK;
     return status;
 }
@@ -83,9 +85,12 @@ int64_t schedules_first_due(Stream *stream, ActiveSchedule *active, const Schedu
         active->recurs = schedule.kind != SCHEDULE_AT;
         return due_ns;
     }
-    LOG_WARNING("schedule not understood", "stream=%.*s subject=%.*s pattern=%.*s zone=%.*s",
-                SLICE_ARG(stream_name(stream)), (int)active->subject_len, active->subject,
-                SLICE_ARG(ask->pattern), SLICE_ARG(ask->zone));
+    LOG_WARNING("schedule is invalid and will not fire",
+                "account=%.*s stream=%.*s subject=%.*s pattern=%.*s zone=%.*s "
+                "next=\"publish it again with a valid pattern\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (int)active->subject_len, active->subject, SLICE_ARG(ask->pattern),
+                SLICE_ARG(ask->zone));
     return INT64_MAX;
 }
 

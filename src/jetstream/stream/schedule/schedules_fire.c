@@ -98,7 +98,8 @@ static bool may_store(Stream *stream, ActiveSchedule *active, const Record *mess
         error = stream_check_server(stream, message);
     if (api_failed(error) && !active->is_refusal_reported)
         LOG_WARNING("schedule cannot store its message, and waits",
-                    "stream=%.*s subject=%.*s why=%.*s", SLICE_ARG(stream_name(stream)),
+                    "account=%.*s stream=%.*s subject=%.*s why=%.*s",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                     (int)active->subject_len, active->subject, SLICE_ARG(error.text));
     active->is_refusal_reported = api_failed(error);
     return !api_failed(error);
