@@ -14,8 +14,8 @@ function bundle(entry) {
     // Calls of h() are shorter than those of the JSX runtime that tsconfig.json names for the types.
     tsconfigRaw: { compilerOptions: { jsxFactory: "h", jsxFragmentFactory: "Fragment" } },
     inject: entry.endsWith(".tsx") ? ["preact"] : [],
-    // The main entry only exports the names of this one again, at a cost of 4 KB.
-    alias: { "@nats-io/nats-core": "@nats-io/nats-core/internal" },
+    // The package is CommonJS, so its own entry would bring all its modules.
+    alias: { "@nats-io/nats-core": "./src/nats-core.ts" },
     charset: "utf8",
     legalComments: "none",
     metafile: true,

@@ -22,8 +22,8 @@ export default {
     await user.visit("consumers", { item: "ORDERS.billing" });
     await user.seesFact("Pending", "50");
     await user.reads(user.page.locator("main button:not(th *)"), ["Sign in"]);
-    await user.follow("Buckets");
-    await user.seesColumn("Buckets", ["config"]);
+    await user.follow("Key-value");
+    await user.seesColumn("Key-value", ["config"]);
     assert.doesNotMatch(server.log, /authentication error/i);
     await user.press("Sign in");
     await user.fill("User", "reader");

@@ -135,8 +135,8 @@ export default {
     await user.seesValue("b: Somebody changed this key first.", "To delete");
     await user.confirm("Cancel");
     await user.seesColumn("Keys", ["b"]);
-    await user.follow("Buckets");
-    await user.seesColumn("Buckets", ["200 d"], 4);
+    await user.follow("Key-value");
+    await user.seesColumn("Key-value", ["200 d"], 4);
   },
 
   async "objects are sorted, uploaded and deleted by folder"({ start }) {

@@ -18,38 +18,60 @@ export default {
     const user = await browse(n0.url);
     const banner = user.the("region", "Cluster health");
     await user.visit("buckets");
-    await user.seesColumn("Buckets", ["3", "1"], 8);
-    await user.seesColumn("Buckets", /^n\d\|n2$/, 9);
+    await user.seesColumn("Key-value", ["3", "1"], 8);
+    await user.seesColumn("Key-value", /^n\d\|n2$/, 9);
     await user.press("Keys");
-    await user.seesColumn("Buckets", ["one", "all"]);
+    await user.seesColumn("Key-value", ["one", "all"]);
     await user.press("Keys");
-    await user.seesColumn("Buckets", ["all", "one"]);
+    await user.seesColumn("Key-value", ["all", "one"]);
     await user.follow("Overview");
     await user.sees(/^Healthy$/);
 
     await n2.kill();
     await user.reads(banner, /^Outage.*n2 is offline.*2 of 3 online/);
     assert.equal(await user.page.locator(".notice.good").count(), 0);
-    await user.follow("Buckets");
-    await user.seesColumn("Buckets", /^one +offline: n2\|all +under-replicated: n2$/);
-    await user.seesColumn("Buckets", ["–", "2"], 2);
+    await user.follow("Key-value");
+    await user.seesColumn("Key-value", /^one +offline: n2\|all +under-replicated: n2$/);
+    await user.seesColumn("Key-value", ["–", "2"], 2);
     await user.seesNo("never");
     await user.visit("buckets", { name: "one" });
     await user.reads(user.the("region", "Stream health"), /offline: n2.*Start or reconnect n2/);
     await user.follow("Show the cluster");
-    await user.seesColumn("Degraded streams", /^KV_one.*peer-remove n2.*\|KV_all/);
+    await user.seesColumn("Degraded streams", /^offline.*peer-remove n2.*KV_one.*\|.*KV_all/);
     await user.seesColumn("Servers", ["online", "online", "offline"], 2);
 
     await n1.kill();
     await user.reads(banner, /no majority: n1 and n2 are offline.*nats server cluster rescue/);
     await user.follow("Overview");
     await user.seesColumn("Servers", ["no leader", "offline", "offline"], 3);
-    await user.follow("Buckets");
+    await user.follow("Key-value");
     await user.sees("cannot answer this during the outage");
 
     await Promise.all([n1.start(), n2.start()]);
-    await user.seesColumn("Buckets", ["2", "1"], 2);
+    await user.seesColumn("Key-value", ["2", "1"], 2);
     await banner.waitFor({ state: "detached" });
+  },
+
+  async "servers come first, under their advertised names, and each cause has one row"({
+    serve,
+    browse,
+  }) {
+    const [n0, n1, n2] = await serveCluster(({ conf }) =>
+      serve({ conf: `${conf}\nclient_advertise: "localhost"` }),
+    );
+    for (const name of "abcde")
+      await until(() => n0.kvm.create(name, { replicas: 3 }).catch(() => null));
+    const user = await browse(n0.url);
+    await n2.kill();
+    await user.visit("cluster");
+    await user.seesColumn("Degraded streams", ["5"], 2);
+    await user.reads(user.page.locator("h2"), ["Servers", "5 degraded streams"]);
+    await user.page.locator("summary").click();
+    await user.sees("KV_e");
+    assert.equal(
+      await user.the("link", "n1").getAttribute("href"),
+      `http://localhost:${n1.httpPort}/#/cluster`,
+    );
   },
 
   async "a super-cluster shows its regions, and the one that is away"({ serve, browse }) {
@@ -57,7 +79,7 @@ export default {
     await until(() => west.kvm.create("far").catch(() => null));
     const user = await browse(east.url);
     await user.visit("buckets");
-    await user.seesColumn("Buckets", ["west"], 10);
+    await user.seesColumn("Key-value", ["west"], 10);
     await user.follow("Cluster");
     await user.seesColumn("Regions", ["east", "south", "west"]);
     await user.seesColumn("Regions", /^this one\|\d.*s\|\d.*s$/, 5);
@@ -80,7 +102,7 @@ export default {
     await n2.kill();
     await user.visit("buckets");
     await user.sees("You see monitoring figures only");
-    await user.seesColumn("Buckets", /^one +offline: n2\|all +under-replicated: n2$/);
+    await user.seesColumn("Key-value", /^one +offline: n2\|all +under-replicated: n2$/);
     await user.follow("Cluster");
     await user.seesColumn("Servers", [hw_release, hw_release, "–"], 7);
     await user.follow("Overview");

@@ -53,7 +53,7 @@ export default {
     const { user } = await start({ hasStore: false });
     await user.visit("overview");
     await user.sees("JetStream is off");
-    await user.follow("Buckets");
+    await user.follow("Key-value");
     await user.reads(user.page.getByRole("alert"), /JetStream/);
   },
 

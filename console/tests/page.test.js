@@ -80,7 +80,7 @@ export default {
     await user.visit("overview");
     for (const [link, text] of [
       ["Overview", "Stored on"],
-      ["Buckets", "config"],
+      ["Key-value", "config"],
       ["config", "flags."],
       ["shop.", "banner"],
       ["checkout", "timeout_ms"],

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "proto/url.h"
+#include "server/config/public_host.h"
 #include "server/config/version.h"
 #include "server/server_private.h"
 #include "server/system/accountz.h"
@@ -51,7 +52,9 @@ static void share_identity(Server *server) {
 
     if (server->http) {
         buf_append(&url, server->options->https_port ? LIT("https://") : LIT("http://"));
-        url_write_address(&url, slice_of_text(http_server_host(server->http)),
+        const Slice host = slice_of_text(http_server_host(server->http));
+        url_write_address(&url,
+                          public_host(server->options, host, server->options->https_port != 0),
                           server->varz.http_port);
         buf_append(&url, base_path_of(server));
         buf_append_char(&url, '/');

@@ -26,7 +26,12 @@ export interface Pages {
     s3?: {
       host: string;
       port: number;
+      public_host: string;
+      domain?: string;
       tls_required?: boolean;
+      tls_verify?: boolean;
+      unsigned_access?: "refused" | "user" | "open";
+      unsigned_user?: string;
       warning?: string;
       requests: number;
       client_errors: number;

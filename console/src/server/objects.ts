@@ -25,6 +25,7 @@ interface Description {
   deleted?: boolean;
   metadata?: Record<string, string> | null;
   headers?: Record<string, string[]> | null;
+  hw_s3?: { etag?: string; tags?: Record<string, string> };
   options?: { max_chunk_size?: number; link?: { bucket: string; name?: string } };
 }
 

@@ -10,6 +10,7 @@ import {
 import { Cell } from "../lib/cell";
 import { errorText } from "../lib/format";
 import { reloadAll, rest } from "../lib/load";
+import type { AccessKey } from "../lib/presign";
 import { page, PageError, type Pages } from "./monitoring";
 
 const CONNECT_MS = 20_000;
@@ -19,6 +20,8 @@ export interface Login {
   name: string;
   authenticator?: Authenticator;
   inboxPrefix?: string;
+  /** A password or token is also an S3 access key. */
+  accessKey?: AccessKey;
 }
 
 export type Session =

@@ -28,7 +28,7 @@ import { streams } from "./streams/streams";
 const VIEWS = [
   ["overview", "Overview"],
   ["cluster", "Cluster"],
-  ["buckets", "Buckets"],
+  ["buckets", "Key-value"],
   ["objects", "Objects"],
   ["streams", "Streams"],
   ["consumers", "Consumers"],

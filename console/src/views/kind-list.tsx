@@ -79,11 +79,15 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
   const loaded = useLoad(listStreams, [], { everyMs: 2000 });
   const cluster = useCell(diagnosis);
   const nameOf = ({ name }: Listed) => name.slice(kind.prefix.length);
+  const labelOf = (listed: Listed) => {
+    const alias = kind.alias?.(nameOf(listed));
+    return alias ? `${alias} (${nameOf(listed)})` : nameOf(listed);
+  };
   const all =
     loaded.data?.filter(({ name }) => (/^(KV|OBJ)_(?=.)/.exec(name)?.[0] ?? "") === kind.prefix) ??
     [];
   const rows = all
-    .filter((stream) => nameOf(stream).toLowerCase().includes(filter.toLowerCase()))
+    .filter((stream) => labelOf(stream).toLowerCase().includes(filter.toLowerCase()))
     .map(rowOf)
     .sort((a, b) => rankOf(a) - rankOf(b));
   return (
@@ -132,7 +136,7 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                     "Name",
                     (stream) => (
                       <>
-                        {nameOf(stream)} {stream.account && <Badge>{stream.account}</Badge>}{" "}
+                        {labelOf(stream)} {stream.account && <Badge>{stream.account}</Badge>}{" "}
                         {stream.trouble && <TroubleBadge of={stream.trouble} />}
                       </>
                     ),

@@ -20,6 +20,8 @@ export interface Kind {
   purpose: string;
   /** Of its streams' names. */
   prefix: "KV_" | "OBJ_" | "";
+  /** Another name under which clients know it, if there is one. */
+  alias?: (name: string) => string | undefined;
   columns: Column<Stream>[];
   summary: (stream: Stream) => string;
   /** These need a connection. */

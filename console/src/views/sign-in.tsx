@@ -37,8 +37,9 @@ export function SignIn({ url }: { url: string }) {
         : user
           ? { name: user, authenticator: usernamePasswordAuthenticator(user, secret) }
           : { name: "Token", authenticator: tokenAuthenticator(secret) };
+    const accessKey = secret ? { id: login.name, secret } : undefined;
     try {
-      await signIn(url, { ...login, inboxPrefix: inbox?.trim() || undefined });
+      await signIn(url, { ...login, accessKey, inboxPrefix: inbox?.trim() || undefined });
     } catch (error) {
       if (error instanceof ConnectionError)
         throw new Error(

@@ -35,6 +35,7 @@ options_sources = files(
   'options_tls.c',
   'options_url.c',
   'options_websocket.c',
+  'public_host.c',
 )
 build_id = vcs_tag(
   command: ['git', 'describe', '--always', '--dirty', '--exclude=*'],

@@ -1,5 +1,6 @@
 #include "server/system/varz.h"
 
+#include "auth/access_key.h"
 #include "cluster/cluster.h"
 #include "front/client/clients.h"
 #include "io/clock.h"
@@ -11,6 +12,7 @@
 #include "monitor/gather.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/config/public_host.h"
 #include "server/system/server_stats.h"
 #include "server/system/varz_settings.h"
 
@@ -68,6 +70,27 @@ static void write_jetstream(Buf *out, const Varz *varz, bool has_dir) {
     buf_append_char(out, '}');
 }
 
+/* What the S3 port's login decides about a request without a signature. */
+static void write_unsigned_access(Buf *out, const Credentials *credentials,
+                                  const S3Options *options) {
+    const KeyHolder holder = access_key_find_anonymous(credentials);
+    const AuthUser *user;
+    Slice account;
+    Buf why = {0};
+
+    if (holder.kind == KEY_UNKNOWN || (options->refuses_client_logins && !holder.is_of_s3) ||
+        access_key_admit(credentials, &holder, &(AuthClaim){0}, &user, &account, &why) !=
+            AUTH_GRANTED) {
+        json_add_text(out, "unsigned_access", LIT("refused"));
+    } else if (holder.kind == KEY_OPEN) {
+        json_add_text(out, "unsigned_access", LIT("open"));
+    } else {
+        json_add_text(out, "unsigned_access", LIT("user"));
+        json_add_text(out, "unsigned_user", user->name);
+    }
+    buf_done(&why);
+}
+
 /* Frees the counters. */
 static void write_s3(Buf *out, Varz *varz) {
     const VarzFacts *facts = varz->facts;
@@ -80,6 +103,10 @@ static void write_s3(Buf *out, Varz *varz) {
     json_add_u64(out, "port", facts->s3_port);
     json_add_text_unless_empty(out, "domain", options->domain);
     json_add_text_unless_empty(out, "no_auth_user", options->no_auth_user);
+    json_add_text(out, "public_host",
+                  public_host(facts->options, options->host, options->tls.is_set));
+    if (varz->gather.main->clients)
+        write_unsigned_access(out, clients_credentials(varz->gather.main->clients), options);
     if (options->warning)
         json_add_text(out, "warning", slice_of_text(options->warning));
     if (options->replicas > 0)

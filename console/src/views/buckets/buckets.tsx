@@ -12,7 +12,7 @@ import { PutKey } from "./write";
 
 export const buckets: Kind = {
   view: "buckets",
-  title: "Buckets",
+  title: "Key-value",
   noun: "bucket",
   purpose: "Keys and values with their history",
   prefix: "KV_",

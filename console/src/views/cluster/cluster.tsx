@@ -1,13 +1,13 @@
-// The degraded streams of all accounts, then the regions and the servers.
+// The servers and regions, then the degraded streams of all accounts.
 import { useCell } from "../../lib/cell";
-import { count, plural, size } from "../../lib/format";
-import { type ClusterServer, type Diagnosis, diagnosis, STATES } from "../../server/cluster";
+import { count, size } from "../../lib/format";
+import { type ClusterServer, type Diagnosis, diagnosis } from "../../server/cluster";
 import { addresses, isReachable, samples } from "../../server/samples";
 import { Badge, Card, Heading } from "../../ui/parts";
 import { Empty, Loading } from "../../ui/states";
-import { type Column, PagedTable, Table } from "../../ui/table";
+import { type Column, Table } from "../../ui/table";
+import { DegradedStreams } from "./degraded";
 import { Regions } from "./regions";
-import { Explanation, TroubleBadge } from "./trouble";
 
 const FAULTS: Record<string, string> = {
   other_store: "store replaced",
@@ -60,42 +60,6 @@ function ServerTable({ of, own }: { of: Diagnosis; own: string }) {
   );
 }
 
-function DegradedStreams({ of }: { of: Diagnosis }) {
-  const total = STATES.reduce((sum, state) => sum + of[state], 0);
-  return (
-    <Card title={plural(total, "degraded stream")}>
-      {total > of.streams.length && (
-        <p class="muted">
-          These are the worst {count(of.streams.length)}.{" "}
-          <a href={`clusterz?limit=${total}`}>/clusterz</a> has all.
-        </p>
-      )}
-      <PagedTable
-        label="Degraded streams"
-        rows={of.streams}
-        id={({ account, name }) => `${account} ${name}`}
-        columns={[
-          [
-            "Stream",
-            (stream) => (
-              <>
-                <b>{stream.name}</b> {stream.account !== "$G" && <Badge>{stream.account}</Badge>}{" "}
-                <TroubleBadge of={stream} />
-                <p class="muted">
-                  <Explanation of={stream} />
-                </p>
-              </>
-            ),
-            "grow wrap",
-          ],
-          ["Replicas", ({ current, replicas }) => `${current} of ${replicas}`, "number wide"],
-          ["Leader", ({ leader }) => leader ?? "none", "wide"],
-        ]}
-      />
-    </Card>
-  );
-}
-
 export function Cluster() {
   const now = useCell(diagnosis);
   const isCurrent = useCell(isReachable);
@@ -110,11 +74,11 @@ export function Cluster() {
       {isCurrent && now.status === "ok" && (
         <p class="notice good">All servers are online, and all streams have their replicas.</p>
       )}
-      {now.streams.length > 0 && <DegradedStreams of={now} />}
-      {now.clusters && <Regions of={now.clusters} own={varz.cluster.name} />}
       <Card title="Servers">
         <ServerTable of={now} own={varz.server_name} />
       </Card>
+      {now.clusters && <Regions of={now.clusters} own={varz.cluster.name} />}
+      {now.streams.length > 0 && <DegradedStreams of={now} />}
     </>
   );
 }

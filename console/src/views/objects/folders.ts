@@ -18,6 +18,7 @@ export function entriesOf(objects: StoredObject[], folder: string, filter: strin
     const { name, size, mtime, options } = object;
     const isMatch = name.slice(folder.length).toLowerCase().includes(filter.toLowerCase());
     if (!name.startsWith(folder) || !isMatch) continue;
+    if (name === folder && !size && !options?.link) continue; // it marks the open folder
     const path = name.slice(0, name.indexOf("/", folder.length) + 1);
     const entry = { name, size, mtime, objects: [object] };
     const known = folders.get(path);

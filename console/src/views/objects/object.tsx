@@ -3,10 +3,12 @@ import { plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { go, href, hrefWith } from "../../lib/route";
 import { deleteObject, getObject, readObject, type StoredObject } from "../../server/objects";
+import { etagOf, s3Port } from "../../server/s3";
 import { Dialog, show } from "../../ui/dialog";
 import { Detail, Facts, Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
 import { Preview } from "./preview";
+import { Share } from "./share";
 import { queueTransfer } from "./transfers";
 
 const URL_LIFE_MS = 60_000;
@@ -63,12 +65,18 @@ export function ObjectDetail({
     ...Object.entries(object?.metadata ?? {}),
     ...Object.entries(object?.headers ?? {}),
   ];
+  const tags = Object.entries(content?.hw_s3?.tags ?? {});
+  const etag = content && etagOf(content);
+  const s3 = s3Port();
   return (
     <Detail
       title={name}
       actions={
         <>
           {content && <button onClick={() => download(name, content)}>Download</button>}
+          {content && s3 && (
+            <button onClick={() => show(<Share s3={s3} store={store} name={name} />)}>Share</button>
+          )}
           {object && (
             <button class="danger" onClick={() => show(<Delete object={object} />)}>
               Delete
@@ -102,8 +110,15 @@ export function ObjectDetail({
                   ],
                   ["Written", <Time of={object.mtime} />],
                   ["Digest", content && <span class="mono">{content.digest}</span>],
+                  ["ETag", etag && <span class="mono">{etag}</span>],
                 ]}
               />
+              {tags.length > 0 && (
+                <>
+                  <h3>Tags</h3>
+                  <Facts of={tags.map(([name, value]) => [name, String(value)])} />
+                </>
+              )}
               {metadata.length > 0 && (
                 <>
                   <h3>Metadata</h3>

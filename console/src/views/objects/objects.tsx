@@ -4,7 +4,7 @@ import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
 import { deleteObject, listObjects } from "../../server/objects";
-import { samples } from "../../server/samples";
+import { endpointOf, s3Name, s3Port } from "../../server/s3";
 import { Icon } from "../../ui/icon";
 import { Input } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
@@ -14,7 +14,10 @@ import { PagedTable } from "../../ui/table";
 import type { Kind, TabProps } from "../kind";
 import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
 import { entriesOf } from "./folders";
+import { NewFolderButton } from "./new-folder";
 import { ObjectDetail } from "./object";
+import { OpenUploads } from "./open-uploads";
+import { S3Access } from "./s3-access";
 import { DropZone, UploadButton } from "./upload";
 
 const OBJECTS_AT_ONCE = 5000;
@@ -111,11 +114,8 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
 }
 
 function s3Address(store: string) {
-  const s3 = samples.value.at(-1)?.varz.s3;
-  if (!s3) return;
-  const named = s3.host.includes(":") ? `[${s3.host}]` : s3.host;
-  const host = ["0.0.0.0", "[::]"].includes(named) ? location.hostname : named;
-  return `S3: http${s3.tls_required ? "s" : ""}://${host}:${s3.port}/${store}`;
+  const s3 = s3Port();
+  return s3 && `S3: ${endpointOf(s3)}/${s3Name(store)}`;
 }
 
 export const objects: Kind = {
@@ -124,14 +124,20 @@ export const objects: Kind = {
   noun: "object store",
   purpose: "Files of any size",
   prefix: "OBJ_",
+  alias: (name) => (s3Port() && s3Name(name) !== name ? s3Name(name) : undefined),
   columns: [["Description", ({ config }) => config.description, "grow wide muted"]],
   summary: ({ state, config }) =>
     [size(state.bytes), config.description, s3Address(config.name.slice("OBJ_".length))]
       .filter(Boolean)
       .join(" · "),
-  tabs: { Objects },
+  tabs: { Objects, "Open uploads": OpenUploads, "S3 access": S3Access },
   Actions: ({ stream, name, at }) =>
-    !stream.config.sealed && <UploadButton store={name} folder={at.folder ?? ""} />,
+    !stream.config.sealed && (
+      <>
+        <NewFolderButton store={name} folder={at.folder ?? ""} />
+        <UploadButton store={name} folder={at.folder ?? ""} />
+      </>
+    ),
   settings: [DESCRIPTION, MAX_AGE, ...STORAGE],
   subjects: (name) => [`$O.${name}.C.>`, `$O.${name}.M.>`],
   defaults: {

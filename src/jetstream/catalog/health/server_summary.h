@@ -25,7 +25,7 @@ typedef struct __attribute__((packed)) GroupHold {
 
 typedef struct ServerIdentity {
     Slice release, build;
-    Slice monitor_url; /* with the address that it listens on; empty: no monitoring port */
+    Slice monitor_url; /* may have a wildcard address; empty: no monitoring port */
 } ServerIdentity;
 
 /* Borrows from the last message of that server. */
