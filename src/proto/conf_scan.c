@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
+#include "base/utf8.h"
 #include "proto/timefmt.h"
 
 void scan_step(ConfScan *scan) {
@@ -62,9 +63,45 @@ bool scan_quoted(ConfScan *scan, char quote, Slice *out_text) {
     return true;
 }
 
-/* Behind the backslash. */
+/* Passes prefix and four hexadecimal digits, if they are next. */
+static bool scan_code_unit(ConfScan *scan, Slice prefix, uint32_t *out_unit) {
+    const Slice text = slice_from(scan->at, (size_t)(scan->end - scan->at));
+    const size_t len = prefix.len + 4;
+    uint32_t unit = 0;
+
+    if (text.len < len || !slice_equal(slice_first(text, prefix.len), prefix))
+        return false;
+    for (size_t i = prefix.len; i < len; i++) {
+        const int digit = hex_digit_value(text.ptr[i]);
+        if (digit < 0)
+            return false;
+        unit = unit * 16 + (uint32_t)digit;
+    }
+    scan->at += len;
+    *out_unit = unit;
+    return true;
+}
+
+/* JSON writes a character beyond U+FFFF as two UTF-16 surrogates. */
+static bool scan_unicode(ConfScan *scan, Buf *out) {
+    enum { HIGH = 0xD800, LOW = 0xDC00, END = 0xE000 };
+    uint32_t rune, low;
+
+    if (!scan_code_unit(scan, LIT("u"), &rune))
+        return scan_fail(scan, "Expected four hexadecimal digits after '\\u'.");
+    if (rune >= HIGH && rune < END) {
+        if (rune >= LOW || !scan_code_unit(scan, LIT("\\u"), &low) || low < LOW || low >= END)
+            return scan_fail(scan, "'\\u%04x' is half of a surrogate pair.", rune);
+        rune = 0x10000 + ((rune - HIGH) << 10) + (low - LOW);
+    }
+    utf8_append_rune(out, rune);
+    return true;
+}
+
+/* Behind the backslash. It takes all escapes of JSON; the error is nats-server's, which has fewer.
+ */
 static bool scan_escape(ConfScan *scan, Buf *out) {
-    static const char names[] = "tnr\"\\", bytes[] = "\t\n\r\"\\";
+    static const char names[] = "/bftnr\"\\", bytes[] = "/\b\f\t\n\r\"\\";
     char shown[8];
     int c = scan_peek(scan);
     const char *known = c > 0 ? strchr(names, c) : NULL;
@@ -74,6 +111,8 @@ static bool scan_escape(ConfScan *scan, Buf *out) {
         scan->at++;
         return true;
     }
+    if (c == 'u')
+        return scan_unicode(scan, out);
     if (c != 'x')
         return scan_fail(
             scan,

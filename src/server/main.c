@@ -56,11 +56,17 @@ static int check(const CommandLine *line, const Options *options, const Buf *war
         return die(line, warnings);
     print(stderr, &options->oddities);
     warn_of_ignored(line, options);
-    /* nats-server calls such a file valid too, and a start may have other flags or another build.
-     */
-    if (server_check_all(options, errors) != OK)
-        (void)fprintf(stderr, "%s: warning: a start would fail: %.*s\n", line->program,
-                      SLICE_ARG(slice_trim(buf_slice(errors))));
+    /* nats-server calls a file valid that its start refuses, and scripts rely on that. It has no
+     * S3. */
+    if (options_check_s3(options, errors) != OK)
+        return die(line, errors);
+    if (server_check_all(options, errors) != OK) {
+        if (line->is_strict)
+            return die(line, errors);
+        (void)fprintf(stderr,
+                      "%s: warning: a start would fail: %.*s (--strict makes this an error)\n",
+                      line->program, SLICE_ARG(slice_trim(buf_slice(errors))));
+    }
     (void)fprintf(stderr, "%s: configuration file %.*s is valid (%s)\n", line->program,
                   SLICE_ARG(line->config_file), options->digest);
     return 0;
@@ -74,6 +80,9 @@ static int load_and_run(const CommandLine *line) {
     if (line->is_check && line->config_file.len == 0) {
         buf_append_lit(&errors,
                        "must specify [-c, --config] option to check configuration file syntax");
+        code = die(line, &errors);
+    } else if (line->is_strict && !line->is_check) {
+        buf_append_lit(&errors, "--strict needs -t");
         code = die(line, &errors);
     } else if (options_load(line, NULL, &errors, &warnings, &options) != OK) {
         buf_append(&errors, buf_slice(&warnings));

@@ -36,7 +36,7 @@ def every_promised_option_is_taken(context):
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "all.conf")
         Certs(folder).make("server")
-        names = "reference/configuration.md", "operations/accounts.md", "operations/cluster.md"
+        names = "reference/configuration.md", "operations/accounts.md", "operations/cluster.md", "operations/regions.md"
         for text in blocks("".join(map(page, names)), "conf"):
             with open(path, "w", encoding="utf-8") as file:
                 file.write(text.replace("/etc/holdwater", folder))

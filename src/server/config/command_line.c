@@ -44,6 +44,7 @@ static const Flag flags[] = {
     IN_LINE("v|version", BOOL, wants_version),
     IN_LINE("help_tls", BOOL, wants_tls_help),
     IN_LINE("t", BOOL, is_check),
+    IN_LINE("strict", BOOL, is_strict),
     IN_LINE("c|config", TEXT, config_file),
     IN_LINE("sl|signal", TEXT, signal),
     IN_OPTIONS("a|addr|net", TEXT, host),
@@ -357,6 +358,7 @@ static const char USAGE[] =
     "        --console                    Let the console on that port read and write data\n"
     "    -c, --config <file>              Configuration file\n"
     "    -t                               Test configuration and exit\n"
+    "        --strict                     With -t: also fail on what a start would refuse\n"
     "    -sl,--signal <signal>[=<pid>]    Send signal to a running server (ldm, stop, quit, "
     "term, reopen, reload)\n"
     "                                     <pid> can be either a PID (e.g. 1) or the path to a "

@@ -106,6 +106,7 @@ typedef struct ServerUrl {
     Slice path;                         /* the same, or "/x" */
     uint16_t port;
     bool has_password;
+    const char *hint; /* ends an error message; "" unless the login seems to contain a "/" */
 } ServerUrl;
 /* port: for a URL without one. False: it is none. out_shown: the part that messages may show. */
 bool reader_url(OptionsReader *reader, Slice text, uint16_t port, ServerUrl *out, Slice *out_shown);

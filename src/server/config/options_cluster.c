@@ -115,9 +115,11 @@ static bool add_route(OptionsReader *reader, const ConfValue *at, Slice text, Cl
     Slice shown;
     if (!reader_url(reader, text, CLUSTER_PORT_DEFAULT, &parts, &shown)) {
         if (at)
-            reader_fail(reader, at, "error parsing route url [\"%.*s\"]", SLICE_ARG(shown));
+            reader_fail(reader, at, "error parsing route url [\"%.*s\"]%s", SLICE_ARG(shown),
+                        parts.hint);
         else
-            buf_printf(reader->errors, "error parsing route url [\"%.*s\"]\n", SLICE_ARG(shown));
+            buf_printf(reader->errors, "error parsing route url [\"%.*s\"]%s\n", SLICE_ARG(shown),
+                       parts.hint);
         return false;
     }
     const ClusterUrl url = {parts.host, parts.user, parts.password, parts.port};
@@ -179,6 +181,10 @@ static Status apply_listen(OptionsReader *reader, Slice text) {
     ServerUrl url;
     Slice address;
     (void)reader_url(reader, text, 0, &url, &address); /* for the user: it knows no port -1 */
+    if (url.hint[0]) { /* else the port would open without its password */
+        buf_printf(reader->errors, "--cluster: error parsing url%s\n", url.hint);
+        return ERR_SYNTAX;
+    }
     size_t scheme = slice_find_slice(address, LIT("://")), colon = address.len;
     if (scheme < address.len)
         address = slice_from_at(address, scheme + 3);

@@ -105,7 +105,8 @@ static void add_urls(OptionsReader *reader, const ConfValue *at, TextList texts,
         ServerUrl url;
         Slice shown;
         if (!reader_url(reader, texts.at[i], GATEWAY_PORT_DEFAULT, &url, &shown))
-            reader_fail(reader, at, "error parsing gateway url [\"%.*s\"]", SLICE_ARG(shown));
+            reader_fail(reader, at, "error parsing gateway url [\"%.*s\"]%s", SLICE_ARG(shown),
+                        url.hint);
         else if (has_url(urls, remote->url_count, &url))
             reader_warn(reader, at,
                         "invalid use of field \"%.*s\": Duplicate gateway entry detected",

@@ -176,7 +176,8 @@ static void read_url(OptionsReader *reader, const ConfValue *at, Slice text, Lea
     bool is_whole = reader_url(reader, text, LEAF_PORT_DEFAULT, &parts, &shown);
     bool is_secure_socket = slice_equal_ignoring_case(parts.scheme, LIT("wss"));
     if (!is_whole || parts.scheme.len == 0)
-        reader_fail(reader, at, "error parsing leafnode url [\"%.*s\"]", SLICE_ARG(shown));
+        reader_fail(reader, at, "error parsing leafnode url [\"%.*s\"]%s", SLICE_ARG(shown),
+                    parts.hint);
     *url = (LeafUrl){
         .host = parts.host,
         .user = parts.user,
@@ -230,7 +231,7 @@ static void read_proxy(OptionsReader *reader, const ConfValue *value, void *targ
         reader_fail(reader, value, "proxy URL scheme must be http or https, got: %.*s",
                     SLICE_ARG(url.scheme));
     if (!has_host)
-        reader_fail(reader, value, "proxy URL must specify a host");
+        reader_fail(reader, value, "proxy URL must specify a host%s", url.hint);
     if (block.timeout_ns < 0)
         reader_fail(reader, value, "proxy timeout must be >= 0");
     if ((block.user.len == 0) != (block.password.len == 0))

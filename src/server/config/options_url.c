@@ -2,6 +2,8 @@
 #include "base/bytes.h"
 #include "server/config/directive.h"
 
+#define SLASH_HINT ": a \"/\" in its user or password must be escaped as %2F"
+
 static Slice unescape(OptionsReader *reader, Slice text) {
     char *to = arena_alloc(reader->options->arena, text.len + 1);
     size_t len = 0;
@@ -74,5 +76,14 @@ bool reader_url(OptionsReader *reader, Slice text, uint16_t port, ServerUrl *out
         out->password = unescape(reader, slice_from_at(user, colon + 1));
         rest = slice_from_at(rest, user_len);
     }
-    return split_host(rest, out);
+    /* The first "/" ends the host, so a login that has one leaves its "@" in the path. */
+    const bool is_login_cut = slice_find(out->path, '@') < out->path.len;
+    out->hint = is_login_cut ? SLASH_HINT : "";
+    if (!split_host(rest, out))
+        return false;
+    if (is_login_cut)
+        buf_printf(&reader->options->oddities,
+                   "the URL that ends in \"%.*s\" leads to another host%s\n", SLICE_ARG(*out_shown),
+                   out->hint);
+    return true;
 }
