@@ -98,7 +98,7 @@ def application_folder(servers):
         (programs.folder / "node_modules").symlink_to(ROOT / "tests/s3/javascript/node_modules")
         printed = dict(re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / "examples/README.md").read_text(), re.S | re.M))
         (programs.folder / "printed.py").write_text("import os\n" + printed["python"])
-        (programs.folder / "printed.mjs").write_text(printed["js"])
+        (programs.folder / "printed.mjs").write_text(printed["js"].replace("timeout: 2000", f"timeout: {HANG_S * 1000}"))
         programs.env |= {"NATS_URL": servers[0].url, "NATS_USER": USER, "NATS_PASSWORD": PASSWORD, "HANG_S": str(HANG_S)}
         yield programs
 
