@@ -3,6 +3,7 @@ fuzz_names = []
 foreach name : [
   'archive_fuzz',
   'asset_facts_fuzz',
+  'backup_fuzz',
   'base64_fuzz',
   'bucket_fuzz',
   'bus_frame_fuzz',
@@ -66,7 +67,7 @@ foreach name : fuzz_names
   fuzzers += executable(
     name,
     name + '.c',
-    dependencies: [jetstream_dep, client_dep, s3_dep, redis_codec_dep],
+    dependencies: [jetstream_dep, client_dep, s3_dep, backup_dep, redis_codec_dep],
     c_args: '-Wno-missing-prototypes',
     link_args: ['-fsanitize=fuzzer'],
     build_by_default: false,

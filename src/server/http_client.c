@@ -8,12 +8,17 @@
 #include <openssl/http.h>
 #include <openssl/ssl.h>
 
-#include "io/atomic_count.h"
+#include "base/mem.h"
 #include "io/clock.h"
 #include "tls/tls_codec.h"
 #include "tls/tls_verify.h"
 
-enum { REDIRECTS_MAX = 10 };
+enum {
+    REDIRECTS_MAX = 10,
+    CONNECT_S_MAX = 15,
+    STALL_S_MAX = 30, /* a session's request fails after so long below STALL_BYTES_PER_S */
+    STALL_BYTES_PER_S = 1024,
+};
 
 /* ---- what is loaded once, and stays ---- */
 
@@ -21,6 +26,7 @@ enum { REDIRECTS_MAX = 10 };
 #define FUNCTIONS(X) \
     X(global_init) X(version_info) X(free) \
     X(easy_init) X(easy_setopt) X(easy_perform) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) \
+    X(easy_reset) X(slist_append) X(slist_free_all) \
     X(url) X(url_set) X(url_get) X(url_cleanup)
 /* clang-format on */
 
@@ -57,9 +63,10 @@ Status http_client_load(Buf *out_error) {
     (void)CRYPTO_THREAD_run_once(&once, load_curl);
     if (load_error.len == 0)
         return OK;
-    buf_printf(out_error,
-               "a URL resolver and OCSP need libcurl: %.*s. Install the package libcurl4",
-               SLICE_ARG(buf_slice(&load_error)));
+    buf_printf(
+        out_error,
+        "backups to S3, a URL resolver and OCSP need libcurl: %.*s. Install the package libcurl4",
+        SLICE_ARG(buf_slice(&load_error)));
     return ERR_UNSUPPORTED;
 }
 
@@ -78,6 +85,7 @@ void http_client_give_up(void) {
 typedef struct Transfer {
     const HttpFetch *request;
     CURL *handle;
+    const AtomicCount *is_stopped; /* may be NULL */
     Buf url;
     struct curl_slist header;
     Buf body;
@@ -136,7 +144,8 @@ static size_t on_body(char *bytes, size_t size, size_t count, void *cookie) {
 
 static int on_progress(void *cookie, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
                        curl_off_t sent) {
-    return atomic_count_get(&is_given_up) != 0;
+    const AtomicCount *is_stopped = ((const Transfer *)cookie)->is_stopped;
+    return atomic_count_get(&is_given_up) || (is_stopped && atomic_count_get(is_stopped));
 }
 
 /* "": none. Unlike libcurl, OpenSSL also reads HTTP_PROXY in capitals, as Go does. */
@@ -160,8 +169,9 @@ static bool set_tls(Transfer *transfer) {
 /* QUICK_EXIT: a transfer that ends does not wait for a silent name server. */
 static bool set_limits(Transfer *transfer, long timeout_ms) {
     return SET(TIMEOUT_MS, timeout_ms) && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
-           SET(XFERINFOFUNCTION, on_progress) && SET(NOPROGRESS, 0L) &&
-           SET(PROTOCOLS_STR, "http,https") && SET(MAXREDIRS, (long)REDIRECTS_MAX);
+           SET(XFERINFOFUNCTION, on_progress) && SET(XFERINFODATA, transfer) &&
+           SET(NOPROGRESS, 0L) && SET(PROTOCOLS_STR, "http,https") &&
+           SET(MAXREDIRS, (long)REDIRECTS_MAX);
 }
 
 /* Go takes a bare "@" in a user or password, and libcurl does not. */
@@ -187,6 +197,12 @@ static bool set_request(Transfer *transfer) {
            SET(WRITEDATA, transfer) && SET(ERRORBUFFER, transfer->error);
 }
 
+static const char *failure_of(const Transfer *transfer, CURLcode result) {
+    if (result == CURLE_OK || transfer->refusal)
+        return transfer->refusal;
+    return transfer->error[0] ? transfer->error : curl.easy_strerror(result);
+}
+
 /* NULL, or why there is no response. */
 static const char *perform(Transfer *transfer, long *out_code) {
     const uint64_t now_ns = clock_mono_ns(), deadline_ns = transfer->request->deadline_ns;
@@ -199,9 +215,7 @@ static const char *perform(Transfer *transfer, long *out_code) {
     CURLcode result = curl.easy_perform(transfer->handle);
     if (result == CURLE_OK)
         result = curl.easy_getinfo(transfer->handle, CURLINFO_RESPONSE_CODE, out_code);
-    if (result == CURLE_OK || transfer->refusal)
-        return transfer->refusal;
-    return transfer->error[0] ? transfer->error : curl.easy_strerror(result);
+    return failure_of(transfer, result);
 }
 
 /* Goes by the last "@", so that it also hides the password of a URL that is malformed. */
@@ -233,4 +247,63 @@ Status http_fetch(const HttpFetch *request, Buf *out_body, Buf *out_error) {
     buf_done(&transfer.body);
     ERR_clear_error();
     return code == 200 ? OK : code == 404 ? ERR_NOT_FOUND : ERR_IO;
+}
+
+/* ---- sessions ---- */
+
+struct HttpSession {
+    Transfer transfer; /* the TLS context of an open connection points to it */
+};
+
+Status http_session_open(const AtomicCount *is_stopped, Buf *out_error, HttpSession **out_session) {
+    Status status = http_client_load(out_error);
+    if (status != OK)
+        return status;
+    HttpSession *session = mem_alloc(sizeof *session);
+    session->transfer = (Transfer){.handle = curl.easy_init(), .is_stopped = is_stopped};
+    ASSERT(session->transfer.handle != NULL);
+    *out_session = session;
+    return OK;
+}
+
+void http_session_close(HttpSession *session) {
+    if (session)
+        curl.easy_cleanup(session->transfer.handle);
+    mem_free(session);
+}
+
+/* The first takes away the type of a form, which libcurl gives to any body. */
+static struct curl_slist *list_headers(Slice lines) {
+    struct curl_slist *list = curl.slist_append(NULL, "Content-Type:");
+    for (Slice line; slice_cut(&lines, '\n', &line);) {
+        char *text = slice_to_text(line);
+        list = curl.slist_append(list, text);
+        ASSERT(list != NULL);
+        mem_free(text);
+    }
+    return list;
+}
+
+Status http_session_send(HttpSession *session, const char *method, const HttpFetch *request,
+                         Slice headers, long *out_code, Buf *out_body, Buf *out_error) {
+    Transfer *transfer = &session->transfer;
+    struct curl_slist *list = list_headers(headers);
+    CURLcode result = CURLE_UNKNOWN_OPTION;
+    buf_clear(out_body);
+    *transfer = (Transfer){request, transfer->handle, transfer->is_stopped, .body = *out_body};
+    if (set_tls(transfer) && set_limits(transfer, 0) && set_request(transfer) &&
+        SET(CUSTOMREQUEST, method) && SET(HTTPHEADER, list) && SET(FOLLOWLOCATION, 0L) &&
+        SET(CONNECTTIMEOUT, (long)CONNECT_S_MAX) && SET(LOW_SPEED_TIME, (long)STALL_S_MAX) &&
+        SET(LOW_SPEED_LIMIT, (long)STALL_BYTES_PER_S))
+        result = curl.easy_perform(transfer->handle);
+    (void)curl.easy_getinfo(transfer->handle, CURLINFO_RESPONSE_CODE, out_code);
+    const Status status = result == CURLE_OK ? OK : result == CURLE_WRITE_ERROR ? ERR_FULL : ERR_IO;
+    if (status == ERR_IO)
+        buf_append(out_error, slice_of_text(failure_of(transfer, result)));
+    *out_body = transfer->body;
+    curl.easy_reset(transfer->handle);
+    curl.slist_free_all(list);
+    buf_done(&transfer->url);
+    ERR_clear_error();
+    return status;
 }

@@ -1,8 +1,9 @@
-/* The HTTP client of the URL resolver and of OCSP. It loads libcurl when it is first needed: with
- * the thirty libraries that come along, linking it would cost every server time and memory. */
+/* The HTTP client of the URL resolver, OCSP and backups. It loads libcurl when it is first needed:
+ * with the thirty libraries that come along, linking it would cost every server time and memory. */
 #pragma once
 
 #include "base/buf.h"
+#include "io/atomic_count.h"
 #include "tls/tls_context.h"
 
 typedef struct HttpFetch {
@@ -22,6 +23,18 @@ MUST_CHECK Status http_client_load(Buf *out_error);
  * response with status 200. ERR_IO, and ERR_NOT_FOUND for status 404: out_error gets the cause and
  * the URL without user and password. */
 MUST_CHECK Status http_fetch(const HttpFetch *request, Buf *out_body, Buf *out_error);
+
+/* Requests of one thread that share a connection. They fail within a second of *is_stopped (may be
+ * NULL), and when they stall; they have no deadline. */
+typedef struct HttpSession HttpSession;
+MUST_CHECK Status http_session_open(const AtomicCount *is_stopped, Buf *out_error,
+                                    HttpSession **out_session);
+void http_session_close(HttpSession *session); /* NULL-safe */
+/* Blocks, and follows no redirect. headers: one in a line. Replaces out_body, whatever the status
+ * code. ERR_FULL: the body is too long. ERR_IO: out_error says why there is no response. */
+MUST_CHECK Status http_session_send(HttpSession *session, const char *method,
+                                    const HttpFetch *request, Slice headers, long *out_code,
+                                    Buf *out_body, Buf *out_error);
 
 /* The process ends: running requests fail within a second, and later ones at once. */
 void http_client_give_up(void);

@@ -1,13 +1,37 @@
 # resolver/: Finds, stores and serves the JWTs of accounts.
 # system/: The system account: its events and services, /varz and /accountz.
 # ocsp/: OCSP: staples, and the certificates of peers.
+# backup/: Backups into a repository in S3 or a folder, their retention, and restores from there.
 # command/: The commands other than serving.
 subdir('config')
 
 # http_client.c loads libcurl when it is needed, so only its header is used here.
 curl_header = dependency('libcurl', version: '>=7.87').partial_dependency(compile_args: true)
 
-server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
+backup_lib = static_library(
+  'backup',
+  'backup/aws_settings.c',
+  'backup/backup_job.c',
+  'backup/download.c',
+  'backup/manifest.c',
+  'backup/repository.c',
+  'backup/restore_choice.c',
+  'backup/retention.c',
+  'backup/s3_listing.c',
+  'backup/target.c',
+  'backup/target_folder.c',
+  'backup/target_s3.c',
+  'backup/upload.c',
+  'backup/verify.c',
+  'http_client.c',
+  dependencies: [s3_dep, curl_header],
+)
+backup_dep = declare_dependency(link_with: backup_lib, dependencies: s3_dep)
+foreach name : ['restore_choice_test', 'retention_test']
+  test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
+endforeach
+
+server_deps = [backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
 foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command', 'store_dir']
@@ -22,7 +46,6 @@ endforeach
 server_sources = files(
   'certificates.c',
   'hand_over.c',
-  'http_client.c',
   'log_sink.c',
   'main.c',
   'server.c',
@@ -54,6 +77,7 @@ server_sources = files(
   'command/client_command.c',
   'command/healthcheck_command.c',
   'command/import_command.c',
+  'command/repository_command.c',
   'command/restore_plan.c',
   'command/signal_command.c',
   'command/store_command.c',
@@ -92,7 +116,7 @@ holdwater = executable(
   'holdwater',
   server_sources,
   include_directories: inc,
-  dependencies: server_deps + [curl_header, openssl],
+  dependencies: server_deps + [openssl],
   link_depends: custom_target(output: 'helpers.stamp', command: ['touch', '@OUTPUT@'], depends: helpers),
   install: true,
 )

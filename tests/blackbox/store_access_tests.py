@@ -189,7 +189,7 @@ def a_url_is_no_folder_and_a_report_has_the_absolute_path(context):
         assert f"backed up to {home.path}/target\n" in said and "same file system" in said, said
         assert f"restored to {home.path}/new\n" in home.run("restore", "target", "new")
         files = sorted(home.path.iterdir())
-        for url in "s3://offsite/hw", "sftp://me:secret@localhost/hw", "me@localhost:/srv/hw", "me@127.0.0.10:2026", "remote:hw", "file:///hw":
+        for url in "gs://offsite/hw", "sftp://me:secret@localhost/hw", "me@localhost:/srv/hw", "me@127.0.0.10:2026", "remote:hw", "file:///hw":
             for line in (
                 "backup store URL", "backup URL other", "restore target URL", "restore URL other", "restore --plan target URL",
                 "check-store URL", "import URL", "import store -sd URL", "decrypt-archive store URL",

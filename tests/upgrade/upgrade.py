@@ -24,7 +24,7 @@ cluster-transactions (as killed; a checkpoint has a held stream, and the log beh
 cluster-s3 (as killed, at level 9: objects and unfinished uploads of the S3 port, before the checkpoints and behind them),
 level10-cluster-s3 (the same with receipts of writes, a lifted TTL, and a bucket that is marked for deletion),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
-named-target is a plain target whose BACKUP names its server and streams.
+named-target is a plain target whose BACKUP names its server and streams. repository-target has chunks and manifests.
 Of single servers, only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
 compressed ones, in the checkpoint and in the log behind it."""
 import argparse, base64, datetime, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
@@ -388,7 +388,7 @@ def make_target(binary, name):
     """The plain one keeps a segment that the store has recycled, and that only the earlier time needs."""
     with tempfile.TemporaryDirectory() as folder, Server(binary, jetstream=lines_of(name), monitor=True) as server:
         def back_up():
-            assert not tool(binary, name, "backup", f"{server.dir}/store", f"{folder}/store")
+            assert not tool(binary, name, "backup", f"{server.dir}/store", f"{folder}/store", *(["--keep", "14d"] if "-repository-" in name else []))
 
         with Wire(server.port) as wire:
             fill(wire, 1)
@@ -474,12 +474,12 @@ def check(binary, name):
 
 def check_target(binary, name, folder, want):
     target, earlier = f"{folder}/store", want["earlier"]
-    yield from tool(binary, name, "check-store", target)
+    yield from tool(binary, name, "backup", "--verify", target)
     for where, point, answers in ((f"{folder}/earlier", ["--at", earlier["time"]], earlier["answers"]), (f"{folder}/newest", [], want["newest"])):
         yield from tool(binary, name, "restore", target, f"{where}/store/jetstream", *point)
         yield from check_store(binary, name, where, answers)
     yield from tool(binary, name, "backup", f"{folder}/newest/store", target)
-    yield from tool(binary, name, "check-store", target)
+    yield from tool(binary, name, "backup", "--verify", target)
     yield from tool(binary, name, "restore", target, f"{folder}/again", "--at", earlier["time"])
 
 

@@ -127,7 +127,7 @@ static bool needs_rescue(const Plan *plan) {
 
 /* ---- the report ---- */
 
-static void write_shell_word(Buf *out, Slice word) {
+void restore_plan_write_word(Buf *out, Slice word) {
     bool is_plain = true;
     for (size_t i = 0; i < word.len; i++)
         is_plain &= isalnum((unsigned char)word.ptr[i]) || strchr("/._-", word.ptr[i]);
@@ -141,15 +141,15 @@ static void write_shell_word(Buf *out, Slice word) {
 static void write_command(Buf *out, const Plan *plan, const Target *target) {
     const Slice dir = target->summary.names.store_dir;
     buf_append_lit(out, "holdwater restore");
-    write_shell_word(out, slice_of_text(target->path));
-    write_shell_word(out, dir.len ? dir : LIT("STORE_DIR"));
+    restore_plan_write_word(out, slice_of_text(target->path));
+    restore_plan_write_word(out, dir.len ? dir : LIT("STORE_DIR"));
     if (plan->time_ns) {
         buf_append_lit(out, " --at ");
         time_write(out, plan->time_ns);
     }
     if (plan->request->key_file) {
         buf_append_lit(out, " --key-file");
-        write_shell_word(out, slice_of_text(plan->request->key_file));
+        restore_plan_write_word(out, slice_of_text(plan->request->key_file));
     }
 }
 
@@ -223,8 +223,7 @@ static void write_text(Buf *out, const Plan *plan) {
         buf_append_lit(out, "latest common point: ");
         time_write(out, plan->time_ns);
     }
-    buf_append_lit(out,
-                   "\nStop all servers and move their stores away. Run these, then start all:\n");
+    buf_append_lit(out, "\n" RESTORE_PLAN_STEPS "\n");
     for (size_t i = 0; i < plan->targets.len; i++) {
         buf_append_lit(out, "  # on server ");
         json_go_quote(out, plan->targets.at[i].summary.names.server);

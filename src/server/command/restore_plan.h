@@ -17,3 +17,7 @@ typedef struct RestorePlanRequest {
 /* Returns the exit code (check_command.h). out gets the report, or with STORE_NOT_DONE the reason.
  */
 int restore_plan_write(const RestorePlanRequest *request, Buf *out);
+
+#define RESTORE_PLAN_STEPS "Stop all servers and move their stores away. Run these, then start all:"
+/* A blank and the word, quoted for a shell. */
+void restore_plan_write_word(Buf *out, Slice word);

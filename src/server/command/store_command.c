@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/disk.h"
 #include "io/file_owner.h"
 #include "jetstream/catalog/store_summary.h"
@@ -16,7 +17,10 @@
 #include "proto/timefmt.h"
 #include "server/command/check_command.h"
 #include "server/command/import_command.h"
+#include "server/command/repository_command.h"
 #include "server/command/restore_plan.h"
+#include "server/config/command_line.h"
+#include "server/store_dir.h"
 #include "store/format/archive_dir.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
@@ -30,8 +34,10 @@ enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
-    bool is_json, is_repair, is_plan, is_standalone, is_bad;
+    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_bad;
     const char *at, *seq, *key_file;
+    const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
+    const RepositoryCommand *repository; /* NULL: the target is a plain backup */
     Slice key;
     Buf *out;                      /* gets the report; NULL: it is printed */
     const AtomicCount *is_stopped; /* may be NULL */
@@ -48,14 +54,19 @@ static void print(const Words *words, FILE *to, Buf *text) {
 }
 
 static int usage(void) {
-    (void)fprintf(stderr, "usage: holdwater backup DIR TARGET [--repair] [--json]\n"
-                          "       holdwater backup --cluster URL [--creds FILE] [--json]\n"
-                          "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
-                          "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
-                          " [--standalone]"
-                          " [--key-file FILE] [--json]\n"
-                          "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
-                          "       holdwater check-store DIR [--key-file FILE] [--json]\n");
+    (void)fprintf(
+        stderr, "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
+                "       holdwater backup --list | --verify TARGET [--json]\n"
+                "       holdwater backup --cluster URL [--creds FILE] [--json]\n"
+                "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
+                "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
+                " [--standalone]"
+                " [--key-file FILE] [--json]\n"
+                "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
+                "       holdwater check-store DIR [--key-file FILE] [--json]\n"
+                "TARGET is a folder or s3://bucket/prefix, with [--server NAME] [--endpoint URL]\n"
+                "[--region NAME] [--ca-file FILE] [--credentials-file FILE].\n"
+                "-c FILE takes TARGET, DIR and these from a server's configuration.\n");
     return STORE_NOT_DONE;
 }
 
@@ -86,6 +97,16 @@ static int not_done(const Words *words, Status status, const char *why) {
     print(words, words->is_json ? stdout : stderr, &out);
     buf_done(&text);
     return STORE_NOT_DONE;
+}
+
+/* Takes text: the report, or with STORE_NOT_DONE the reason. */
+static int conclude(const Words *words, int code, Buf *text) {
+    if (code == STORE_NOT_DONE)
+        (void)not_done(words, ERR_RANGE, buf_text(text));
+    else
+        print(words, stdout, text);
+    buf_done(text);
+    return code;
 }
 
 /* These two report a refusal. */
@@ -269,8 +290,7 @@ static int backup(const Words *words, const char *dir) {
     write_destination(words, "target", "backed up", &out);
     if (path_is_on_same_file_system(dir, words->words[2]))
         buf_append(&out, words->is_json ? LIT(",\"same_file_system\":true")
-                                        : LIT("warning: the backup is on the same file system as "
-                                              "the store, so one failed disk loses both\n"));
+                                        : LIT("warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n"));
     if (words->is_repair)
         write_repairs(words, &report, &out);
     return finish(words, words->words[2],
@@ -331,18 +351,49 @@ static int plan(const Words *words) {
     Buf out = {0};
     if (words->count < 2 || words->at || words->seq || words->is_standalone)
         return usage();
+    if (words->repository)
+        return words->count == 2
+                   ? conclude(words, repository_command_plan(words->repository, &out), &out)
+                   : not_done(words, ERR_SYNTAX,
+                              "give only the target that holds the folders of all servers");
     for (int i = 1; i < words->count; i++)
         if (!can_read_backup(words, words->words[i]))
             return STORE_NOT_DONE;
     const RestorePlanRequest request = {words->words + 1, (size_t)words->count - 1, words->key,
                                         words->key_file, words->is_json};
-    const int code = restore_plan_write(&request, &out);
-    if (code == STORE_NOT_DONE)
-        (void)not_done(words, ERR_RANGE, buf_text(&out));
-    else
-        print(words, stdout, &out);
-    buf_done(&out);
-    return code;
+    return conclude(words, restore_plan_write(&request, &out), &out);
+}
+
+static int list_plain(const Words *words, const char *dir) {
+    StoreSummary summary;
+    Buf out = {0};
+    if (!can_use(words, dir, PATH_READ))
+        return STORE_NOT_DONE;
+    Status status = store_summary_read(dir, words->key, NULL, &summary);
+    if (status == OK && words->is_json) {
+        buf_append_lit(&out, "{\"done\":true,\"backups\":[{");
+        json_add_time(&out, "time", summary.time_ns);
+        store_summary_write_json(&out, &summary, true);
+        buf_append_lit(&out, "}]}\n");
+    } else if (status == OK) {
+        store_summary_write_text(&out, &summary);
+    }
+    store_summary_done(&summary);
+    return status == OK ? conclude(words, STORE_WHOLE, &out) : not_done(words, status, NULL);
+}
+
+static int list_or_verify(const Words *words) {
+    Buf out = {0};
+    if (words->count != 2 || words->is_repair || words->keep)
+        return usage();
+    if (words->repository)
+        return conclude(words, repository_command_list(words->repository, words->is_verify, &out),
+                        &out);
+    CLEANUP(path_free) char *mark = path_join(words->words[1], "BACKUP");
+    if (path_state(mark) != PATH_ABSENT)
+        return (words->is_verify ? check : list_plain)(words, words->words[1]);
+    buf_printf(&out, "no finished backup there: %s is missing", mark);
+    return conclude(words, STORE_NOT_DONE, &out);
 }
 
 /* Says so if the point lies behind the backup's end. */
@@ -362,19 +413,31 @@ static void write_reach(const Words *words, const RestorePoint *point, const Res
     }
 }
 
+/* Returns the exit code so far, and reports a failure. out_notes gets more for the report. */
+static int restore_files(const Words *words, const RestorePoint *point, RestoreReport *out_report,
+                         Buf *out_notes) {
+    const char *target = words->words[1], *dir = words->words[2];
+    if ((!words->repository && !can_read_backup(words, target)) || !can_use(words, dir, PATH_WRITE))
+        return STORE_NOT_DONE;
+    if (words->repository) {
+        int code = repository_command_restore(words->repository, dir, point, out_report, out_notes);
+        return code == STORE_NOT_DONE ? conclude(words, code, out_notes) : code;
+    }
+    Status status = backup_restore(target, dir, point, out_report);
+    return status == OK ? STORE_WHOLE : not_restored(words, status, out_report);
+}
+
 static int restore(const Words *words) {
     RestorePoint point;
     RestoreReport report;
-    Buf out = {0}, time = {0};
+    Buf out = {0}, time = {0}, notes = {0};
     if (words->count != 3 || !read_point(words, &point))
         return usage();
-    if (!can_read_backup(words, words->words[1]) || !can_use(words, words->words[2], PATH_WRITE))
-        return STORE_NOT_DONE;
     point.key = words->key;
     point.needs_key = words->is_standalone;
-    Status status = backup_restore(words->words[1], words->words[2], &point, &report);
-    if (status != OK)
-        return not_restored(words, status, &report);
+    const int code = restore_files(words, &point, &report, &notes);
+    if (code == STORE_NOT_DONE)
+        return code;
     bool is_time_known = report.last_time_ns != 0; /* not without the key */
     if (is_time_known && !words->is_json)
         buf_append_lit(&time, ", newest entry of ");
@@ -391,33 +454,53 @@ static int restore(const Words *words) {
                (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
     buf_done(&time);
     write_destination(words, "directory", "restored", &out);
+    buf_append(&out, buf_slice(&notes));
+    buf_done(&notes);
     write_reach(words, &point, &report, &out);
     if (report.is_mark_lost)
         buf_append(
             &out, words->is_json
                       ? LIT(",\"damaged_mark\":true")
                       : LIT("damaged: the file BACKUP, which tells whether the log has its end\n"));
-    return finish(words, words->words[2], report.damaged_blocks || report.is_mark_lost, &out);
+    return finish(words, words->words[2],
+                  code == STORE_DAMAGED || report.damaged_blocks || report.is_mark_lost, &out);
 }
 
 static Words parse(int argc, char **argv) {
     Words words = {0};
+    const struct {
+        const char *name;
+        const char **value;
+        bool *is_set;
+    } flags[] = {
+        {"--at", &words.at},
+        {"--seq", &words.seq},
+        {"--key-file", &words.key_file},
+        {"-c", &words.config_file},
+        {"--config", &words.config_file},
+        {"--server", &words.server},
+        {"--keep", &words.keep},
+        {"--endpoint", &words.endpoint},
+        {"--region", &words.region},
+        {"--ca-file", &words.ca_file},
+        {"--credentials-file", &words.credentials_file},
+        {"--json", NULL, &words.is_json},
+        {"--repair", NULL, &words.is_repair},
+        {"--plan", NULL, &words.is_plan},
+        {"--standalone", NULL, &words.is_standalone},
+        {"--list", NULL, &words.is_list},
+        {"--verify", NULL, &words.is_verify},
+        {NULL},
+    };
     for (int i = 1; i < argc; i++) {
-        const char **value = strcmp(argv[i], "--at") == 0         ? &words.at
-                             : strcmp(argv[i], "--seq") == 0      ? &words.seq
-                             : strcmp(argv[i], "--key-file") == 0 ? &words.key_file
-                                                                  : NULL;
-        if (value && i + 1 < argc)
-            *value = argv[++i];
-        else if (strcmp(argv[i], "--json") == 0)
-            words.is_json = true;
-        else if (strcmp(argv[i], "--repair") == 0)
-            words.is_repair = true;
-        else if (strcmp(argv[i], "--plan") == 0)
-            words.is_plan = true;
-        else if (strcmp(argv[i], "--standalone") == 0)
-            words.is_standalone = true;
-        else if (value || argv[i][0] == '-' || argv[i][0] == '\0' || words.count == WORDS_MAX)
+        size_t k = 0;
+        while (flags[k].name && strcmp(argv[i], flags[k].name) != 0)
+            k++;
+        if (flags[k].value && i + 1 < argc)
+            *flags[k].value = argv[++i];
+        else if (flags[k].is_set)
+            *flags[k].is_set = true;
+        else if (argv[i][0] == '-' || argv[i][0] == '\0' || words.count == WORDS_MAX)
             words.is_bad = true;
         else
             words.words[words.count++] = argv[i];
@@ -465,25 +548,134 @@ static int decrypt_archive(const Words *words) {
     return status == OK ? STORE_WHOLE : not_done(words, status, why);
 }
 
+static int back_up_to_repository(const Words *words, const char *dir) {
+    RepositoryCommand command = *words->repository;
+    Buf out = {0};
+    command.job.dir = dir;
+    return conclude(words, repository_command_back_up(&command, &out), &out);
+}
+
+static bool makes_backup(const Words *words) {
+    return strcmp(words->words[0], "backup") == 0 && !words->is_list && !words->is_verify;
+}
+
+/* Which word is TARGET. */
+static int target_index(const Words *words) {
+    return makes_backup(words) ? 2 : 1;
+}
+
 static int run(const Words *words) {
     for (int i = 1; i < words->count; i++)
-        if (!is_local(words, words->words[i]))
+        if (!(words->repository && i == target_index(words)) && !is_local(words, words->words[i]))
             return STORE_NOT_DONE;
     file_owner_follow_folders();
     if (strcmp(words->words[0], "decrypt-archive") == 0)
         return decrypt_archive(words);
     if (strcmp(words->words[0], "restore") == 0)
         return words->is_plan ? plan(words) : restore(words);
-    bool is_backup = strcmp(words->words[0], "backup") == 0;
+    if (words->is_list || words->is_verify)
+        return list_or_verify(words);
+    bool is_backup = makes_backup(words);
     if (words->count != (is_backup ? 3 : 2))
         return usage();
     char *dir = store_path_find(words->words[1]);
     int code = restore_mark_find(dir) == OK
                    ? not_done(words, ERR_CORRUPT, BACKUP_UNFINISHED_RESTORE)
-               : is_backup ? backup(words, dir)
-                           : check(words, dir);
+               : words->repository ? back_up_to_repository(words, dir)
+               : is_backup         ? backup(words, dir)
+                                   : check(words, dir);
     mem_free(dir);
     return code;
+}
+
+static Slice flag_or(const char *flag, Slice configured) {
+    return flag ? slice_of_text(flag) : configured;
+}
+
+static bool read_keep(Slice text, int64_t *out_ns) {
+    uint64_t days;
+    if (slice_ends_with(text, LIT("d")) &&
+        slice_parse_u64(slice_first(text, text.len - 1), &days) == OK)
+        return !__builtin_mul_overflow(days, INT64_C(86400) * NS_PER_S, out_ns);
+    return duration_parse(text, out_ns) == OK && *out_ns >= 0;
+}
+
+/* Flags go before the block. */
+static int run_on_repository(Words words, const BackupBlock *block, Slice server) {
+    RepositoryCommand command = {.config_file = words.config_file, .is_json = words.is_json};
+    BackupJob *job = &command.job;
+    *job = (BackupJob){
+        .target = {.to = slice_of_text(words.words[target_index(&words)]),
+                   .endpoint = flag_or(words.endpoint, block->endpoint),
+                   .region = flag_or(words.region, block->region),
+                   .ca_file = flag_or(words.ca_file, block->ca_file),
+                   .credentials_file = flag_or(words.credentials_file, block->credentials_file)},
+        .server = flag_or(words.server, server),
+        .keep_ns = block->keep_ns,
+        .every_ns = block->every_ns,
+        .key = words.key,
+        .is_repair = words.is_repair,
+    };
+    if (!words.credentials_file) {
+        job->target.access_key = block->access_key;
+        job->target.secret_key = block->secret_key;
+    }
+    if (words.keep && !read_keep(slice_of_text(words.keep), &job->keep_ns))
+        return not_done(&words, ERR_SYNTAX, "--keep takes a duration such as 36h or 14d");
+    words.repository = &command;
+    return run(&words);
+}
+
+/* The options give TARGET and the key, and DIR unless the command line has one. */
+static int run_with_options(Words words, const Options *options) {
+    const bool has_dir = !words.is_list && !words.is_verify && !words.is_plan;
+    const Slice name = options->server_name.len ? options->server_name : LIT("server");
+    CLEANUP(path_free) char *target = slice_to_text(options->backup.to);
+    Buf dir = {0};
+    if (words.count > 1 + has_dir)
+        return usage();
+    if (!target[0])
+        return not_done(&words, ERR_NOT_FOUND, "the configuration has no backup block");
+    store_dir_choose(options, false, &dir, &(bool){0});
+    words.words[1] = words.words[2] = words.count == 2 ? words.words[1] : buf_text(&dir);
+    words.words[target_index(&words)] = target;
+    words.count = 2 + has_dir;
+    words.key = words.key.len ? words.key : options->jetstream.key;
+    const int code = run_on_repository(words, &options->backup, has_dir ? name : (Slice){0});
+    buf_done(&dir);
+    return code;
+}
+
+static int run_with_config_file(const Words *words) {
+    const CommandLine line = {.config_file = slice_of_text(words->config_file)};
+    Buf errors = {0}, warnings = {0};
+    Options *options = NULL;
+    Status status = options_load(&line, NULL, &errors, &warnings, &options);
+    errors.len -= slice_ends_with(buf_slice(&errors), LIT("\n"));
+    const int code = status == OK ? run_with_options(*words, options)
+                                  : not_done(words, ERR_SYNTAX, buf_text(&errors));
+    options_free(options);
+    buf_done(&errors);
+    buf_done(&warnings);
+    return code;
+}
+
+static int choose_target_and_run(const Words *words) {
+    const char *target = words->words[target_index(words)];
+    const bool has_s3_flags =
+        words->endpoint || words->region || words->ca_file || words->credentials_file;
+    if (strcmp(words->words[0], "backup") != 0 && strcmp(words->words[0], "restore") != 0)
+        return words->config_file || words->server || has_s3_flags ? usage() : run(words);
+    if (words->config_file)
+        return run_with_config_file(words);
+    if (!target || (has_s3_flags && !target_is_s3(slice_of_text(target))))
+        return usage();
+    if (!words->keep && !words->server && !repository_command_is_for(target))
+        return run(words);
+    if (store_path_may_have(target) && !target_is_s3(slice_of_text(target)))
+        return not_done(words, ERR_EXISTS,
+                        "--keep and --server are not for a store or a plain backup");
+    return run_on_repository(*words, &(BackupBlock){0}, (Slice){0});
 }
 
 int store_command_run(int argc, char **argv) {
@@ -492,7 +684,8 @@ int store_command_run(int argc, char **argv) {
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
     if ((!is_restore && (words.at || words.seq || words.is_plan || words.is_standalone)) ||
-        (words.is_repair && strcmp(words.words[0], "backup") != 0))
+        ((words.is_repair || words.is_list || words.is_verify || words.keep) &&
+         strcmp(words.words[0], "backup") != 0))
         return usage();
     char *key;
     Status status = store_command_read_key(words.key_file, &key);
@@ -502,7 +695,7 @@ int store_command_run(int argc, char **argv) {
     }
     if (key)
         words.key = slice_of_text(key);
-    int code = run(&words);
+    int code = choose_target_and_run(&words);
     mem_free(key);
     return code;
 }

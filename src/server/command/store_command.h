@@ -1,5 +1,6 @@
 /* StoreCommand: what is done with a store without a server:
  *   backup DIR TARGET [--json]
+ *   backup --list | --verify TARGET [--json]
  *   restore TARGET DIR [--at TIME | --seq BLOCK] [--key-file FILE] [--json]
  *   check-store DIR [--key-file FILE] [--json]
  * The key of an encrypted store is the text in FILE, without a line's end behind it, or that of the

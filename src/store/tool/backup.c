@@ -28,13 +28,11 @@ typedef struct Backup {
     StoreScan scan;
     const char *target;
     BackupReport *report;
-    uint64_t checkpoint;    /* the newest when this attempt began; 0 = none */
-    LogProgress resume;     /* the last segment with blocks: earlier ones cannot grow */
-    BlockHead previous;     /* the last block that was seen; number 0: none */
-    uint64_t durable;       /* the newest block that is known to have been synced */
+    uint64_t checkpoint; /* the newest when this attempt began; 0 = none */
+    LogProgress resume;  /* the last segment with blocks: earlier ones cannot grow */
+    LogWalk walk;
     bool has_missed;        /* the store has recycled a listed segment before it was read */
     bool is_end_unreadable; /* of the log: it may hide acknowledged blocks */
-    bool has_unknown_files;
     BackupOptions options;
 } Backup;
 
@@ -153,38 +151,6 @@ static Status copy_index_files(Backup *backup) {
     return status == OK ? OK : fail(backup, status, "index file not copied");
 }
 
-/* Where the blocks of the segment end; blocks that are being written are left out. */
-static uint64_t end_of_blocks(Backup *backup, bool is_last) {
-    ScanBlock block;
-    BlockHead previous;
-    uint64_t at = 0, end = 0, bad = 0;
-    for (bool is_first = true;
-         store_scan_next(&backup->scan, at, is_first ? NULL : &previous, &block);
-         is_first = false) {
-        previous = block.head;
-        at = scan_block_end(&block);
-        bad += scan_blocks_missing(&backup->previous, &block.head);
-        backup->previous = block.head;
-        if (block.head.durable > backup->durable)
-            backup->durable = block.head.durable;
-        if (!block.is_body_good) {
-            bad++;
-            continue;
-        }
-        backup->report->damaged_blocks += bad; /* followed by a good one */
-        bad = 0;
-        end = at;
-        if (block.head.number > backup->report->last_block)
-            backup->report->last_block = block.head.number;
-    }
-    if (store_scan_end_segment(&backup->scan, at))
-        backup->previous = (BlockHead){0};
-    if (is_last || !bad)
-        return end;
-    backup->report->damaged_blocks += bad;
-    return at;
-}
-
 /* The size of the target's file if it is a prefix of the store's, judged by its last block; else 0.
  */
 static uint64_t common_prefix_bytes(const Backup *backup, DiskFile *to, uint64_t end) {
@@ -255,9 +221,9 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     if (status != OK)
         return fail(backup, status, "log not read");
     backup_recall_pages(&backup->scan, path);
-    const LogProgress before = {number, backup->report->segments, backup->report->damaged_blocks,
-                                backup->previous};
-    uint64_t end = end_of_blocks(backup, is_last);
+    const LogProgress before = {number, backup->report->segments, backup->walk.damaged_blocks,
+                                backup->walk.previous};
+    uint64_t end = log_walk_segment(&backup->walk, &backup->scan, is_last);
     backup->is_end_unreadable =
         store_scan_has_unreadable(&backup->scan, end, backup->scan.bytes_len);
     if (end == 0)
@@ -273,9 +239,9 @@ static Status copy_log(Backup *backup) {
     BackupReport *report = backup->report;
     const LogProgress from = backup->resume;
     report->segments = from.segments;
-    report->damaged_blocks = from.damaged_blocks;
-    backup->previous = from.previous;
-    backup->durable = backup->scan.super.durable;
+    LogWalk *walk = &backup->walk;
+    *walk =
+        (LogWalk){from.previous, backup->scan.super.durable, walk->last_block, from.damaged_blocks};
     for (size_t i = 0; i < backup->scan.segments.len; i++) {
         if (backup->scan.segments.at[i] < from.segment)
             continue;
@@ -286,33 +252,41 @@ static Status copy_log(Backup *backup) {
         if (status != OK)
             return status;
     }
-    if (backup->durable > report->last_block) /* the end is lost, not unfinished */
-        report->damaged_blocks += backup->durable - report->last_block;
+    report->last_block = walk->last_block;
+    report->damaged_blocks = walk->damaged_blocks;
+    if (walk->durable > report->last_block) /* the end is lost, not unfinished */
+        report->damaged_blocks += walk->durable - report->last_block;
     else
         report->damaged_blocks += backup->is_end_unreadable;
     return OK;
 }
 
+typedef struct FolderSearch {
+    const char *dir;
+    BackupReport *report;
+    bool has_unknown_files;
+} FolderSearch;
+
 static void note_unknown_file(void *cookie, const char *name, bool is_dir) {
-    Backup *backup = cookie;
-    backup->has_unknown_files |= !is_dir;
+    FolderSearch *search = cookie;
+    search->has_unknown_files |= !is_dir;
 }
 
 /* A later version may keep data in a folder that this one would leave out. The accounts of
  * nats-server, which stay beside the store after a takeover, hold only further folders. */
 static void check_folder(void *cookie, const char *name, bool is_dir) {
     static const char *const known[] = {"log", "bad", "idx", "ocsp", "lost+found"};
-    Backup *backup = cookie;
-    if (!is_dir || backup->has_unknown_files)
+    FolderSearch *search = cookie;
+    if (!is_dir || search->has_unknown_files)
         return;
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
         if (strcmp(name, known[i]) == 0)
             return;
-    CLEANUP(path_free) char *path = path_join(backup->scan.dir, name);
-    if (disk_list(path, note_unknown_file, backup) != OK)
-        backup->has_unknown_files = true;
-    if (backup->has_unknown_files)
-        (void)snprintf(backup->report->unknown_folder, sizeof backup->report->unknown_folder, "%s",
+    CLEANUP(path_free) char *path = path_join(search->dir, name);
+    if (disk_list(path, note_unknown_file, search) != OK)
+        search->has_unknown_files = true;
+    if (search->has_unknown_files)
+        (void)snprintf(search->report->unknown_folder, sizeof search->report->unknown_folder, "%s",
                        name);
 }
 
@@ -498,11 +472,7 @@ static Status check_repaired(Backup *backup) {
 
 static Status run(Backup *backup) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
-    Status status = disk_list(backup->scan.dir, check_folder, backup);
-    if (status == OK && backup->has_unknown_files)
-        return fail(backup, ERR_VERSION, "the store has a directory that is not known");
-    if (status == OK)
-        status = check_target(backup);
+    Status status = check_target(backup);
     if (status == OK)
         status = disk_make_dirs(log);
     if (status != OK)
@@ -526,18 +496,31 @@ static Status run(Backup *backup) {
     return status;
 }
 
+Status backup_open_store(const char *dir, StoreScan *out_scan, BackupReport *report) {
+    Status status = store_scan_open(dir, out_scan);
+    if (status == ERR_NOT_FOUND)
+        report->why = "no store there";
+    if (status != OK)
+        return status;
+    if (out_scan->is_super_lost) {
+        report->why = "SUPER is damaged: start the server once to mend it";
+        return ERR_CORRUPT;
+    }
+    FolderSearch search = {out_scan->dir, report};
+    status = disk_list(search.dir, check_folder, &search);
+    if (status != OK || !search.has_unknown_files)
+        return status;
+    report->why = "the store has a directory that is not known";
+    return ERR_VERSION;
+}
+
 Status backup_run_with(const char *dir, const char *target, const BackupOptions *options,
                        BackupReport *out_report) {
     Backup backup = {.target = target, .report = out_report, .options = *options};
     *out_report = (BackupReport){.time_ns = clock_wall_ns()};
-    Status status = store_scan_open(dir, &backup.scan);
-    if (status == ERR_NOT_FOUND)
-        out_report->why = "no store there";
-    if (status != OK)
-        return status;
-    status = backup.scan.is_super_lost
-                 ? fail(&backup, ERR_CORRUPT, "SUPER is damaged: start the server once to mend it")
-                 : run(&backup);
+    Status status = backup_open_store(dir, &backup.scan, out_report);
+    if (status == OK)
+        status = run(&backup);
     store_scan_done(&backup.scan);
     return status;
 }

@@ -24,6 +24,9 @@ enum { BACKUP_HISTORY_SHIFT = 32 };
 #define BACKUP_UNFINISHED_RESTORE                                                                  \
     "a restore into it did not finish: empty the directory and restore again"
 
+#define BACKUP_ON_SAME_FILE_SYSTEM                                                                 \
+    "the backup is on the same file system as the store, so one failed disk loses both"
+
 typedef struct BackupReport {
     int64_t time_ns; /* when the run began */
     uint64_t segments, segments_written, bytes_written, last_block;
@@ -51,12 +54,22 @@ typedef struct BackupOptions {
 MUST_CHECK Status backup_run_with(const char *dir, const char *target, const BackupOptions *options,
                                   BackupReport *out_report);
 
+typedef struct StoreScan StoreScan;
+/* Opens a store, unless a backup would not have all of it. Fails as backup_run does;
+ * store_scan_done is due even then. */
+MUST_CHECK Status backup_open_store(const char *dir, StoreScan *out_scan, BackupReport *report);
+
 typedef struct RestorePoint {
     bool has_time;
     int64_t time_ns;     /* up to the first entry of the log with a later time, without it */
     uint64_t last_block; /* up to that block (commit) with it; 0 = all */
     Slice key;      /* of the store, when it was encrypted: needed for a point in time or a block */
     bool needs_key; /* also for the newest state */
+    uint64_t early_block; /* the blocks up to it were written before time_ns, whatever they say */
+    int64_t cluster_ns;   /* the point that a member tells the others, without has_time */
+    /* The target is a temporary folder in dir, and loses its segments. The caller sets and clears
+     * the file RESTORING. */
+    bool is_download;
 } RestorePoint;
 typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;
@@ -73,6 +86,8 @@ typedef struct RestoreReport {
     char loss[64]; /* with ERR_RANGE: what the target has lost, as "log/3.log is missing", if that
                       is in the way; else empty */
 } RestoreReport;
+/* ERR_EXISTS, with report->why: a restore would refuse dir. */
+MUST_CHECK Status backup_check_empty(const char *dir, RestoreReport *report);
 /* Makes dir, which must not exist or be empty. ERR_EXISTS; ERR_NOT_FOUND: no finished backup;
  * ERR_CORRUPT: it has no readable SUPER. ERR_DENIED: encrypted, and the key is missing or wrong.
  * ERR_RANGE: the backup's history does not reach back so far, has a gap there, or begins later.

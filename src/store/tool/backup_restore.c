@@ -95,7 +95,8 @@ static Status walk_records(Restoring *restoring, const ScanBlock *block) {
     }
     rest = all;
     while (rest.len && record_parse(rest, &record, &used) == OK) {
-        if (!restoring->cut.is_there && point->has_time && record.time_ns > point->time_ns)
+        if (!restoring->cut.is_there && point->has_time && record.time_ns > point->time_ns &&
+            block->head.number > point->early_block)
             restoring->cut = (Cut){true,
                                    block->head.segment,
                                    block->head.offset,
@@ -403,6 +404,14 @@ static Status copy_segment(Restoring *restoring, const char *log, uint64_t numbe
     return status;
 }
 
+/* For a segment that stays whole. */
+static Status move_segment(Restoring *restoring, const char *log, uint64_t number) {
+    CLEANUP(path_free) char *from = store_scan_path(&restoring->scan, number);
+    CLEANUP(path_free) char *to = path_numbered(log, "", number, ".log");
+    restoring->report->segments++;
+    return disk_rename(from, to);
+}
+
 static Status copy_log(Restoring *restoring) {
     const StoreScan *scan = &restoring->scan;
     CLEANUP(path_free) char *log = path_join(restoring->dir, "log");
@@ -411,7 +420,9 @@ static Status copy_log(Restoring *restoring) {
         last = restoring->cut.segment;
     Status status = disk_make_dirs(log);
     for (size_t i = 0; status == OK && i < scan->segments.len && scan->segments.at[i] <= last; i++)
-        status = copy_segment(restoring, log, scan->segments.at[i]);
+        status = restoring->point->is_download && scan->segments.at[i] < last
+                     ? move_segment(restoring, log, scan->segments.at[i])
+                     : copy_segment(restoring, log, scan->segments.at[i]);
     return status == OK ? disk_sync_dir(log) : status;
 }
 
@@ -437,9 +448,18 @@ static void count_name(void *cookie, const char *name, bool is_dir) {
     *(size_t *)cookie += !is_dir || strcmp(name, "lost+found") != 0;
 }
 
+Status backup_check_empty(const char *dir, RestoreReport *report) {
+    size_t names = 0;
+    Status status = disk_list(dir, count_name, &names);
+    if (status != OK || names == 0)
+        return status == ERR_NOT_FOUND ? OK : status;
+    report->why =
+        restore_mark_find(dir) == OK ? BACKUP_UNFINISHED_RESTORE : "the directory is not empty";
+    return ERR_EXISTS;
+}
+
 static Status check_dirs(Restoring *restoring) {
     CLEANUP(path_free) char *mark = path_join(restoring->scan.dir, "BACKUP");
-    size_t names = 0;
     Status status = path_file_bytes(mark, &(uint64_t){0});
     if (status != OK)
         return fail(restoring, status,
@@ -447,14 +467,9 @@ static Status check_dirs(Restoring *restoring) {
     if (restoring->scan.is_super_lost)
         return fail(restoring, ERR_CORRUPT,
                     "SUPER is damaged: copy the backup, and start a server on the copy to mend it");
-    if (!restoring->dir)
-        return OK;
-    if (restore_mark_find(restoring->dir) == OK)
-        return fail(restoring, ERR_EXISTS, BACKUP_UNFINISHED_RESTORE);
-    status = disk_list(restoring->dir, count_name, &names);
-    if (status != OK && status != ERR_NOT_FOUND)
-        return status;
-    return names ? fail(restoring, ERR_EXISTS, "the directory is not empty") : OK;
+    return !restoring->dir || restoring->point->is_download
+               ? OK
+               : backup_check_empty(restoring->dir, restoring->report);
 }
 
 /* The time tells two restores of one target apart. */
@@ -471,7 +486,7 @@ static Status write_super(Restoring *restoring) {
         super.hole_end = restoring->gap_end;
     if (restoring->epoch > super.epoch)
         super.epoch = restoring->epoch;
-    if (restoring->cut.is_there || restoring->has_unfinished)
+    if (restoring->cut.is_there || restoring->has_unfinished || restoring->point->is_download)
         super.epoch = epoch_of_new_history(super.epoch);
     super.durable = restoring->has_run ? restoring->run.last_number : 0;
     super.durable_end = restoring->has_run ? restoring->run.end : 0;
@@ -483,7 +498,7 @@ static Status write_point(const Restoring *restoring) {
     const RestorePoint *point = restoring->point;
     RestoreReport *report = restoring->report;
     RestoredFile file = {.time_ns = report->last_time_ns,
-                         .at_ns = point->has_time ? point->time_ns : 0,
+                         .at_ns = point->has_time ? point->time_ns : point->cluster_ns,
                          .block = point->last_block};
     if (!restoring->cut.is_there) {
         if (restoring->scan.mark.time_ns > file.time_ns)
@@ -515,7 +530,7 @@ static Status run(Restoring *restoring) {
     if (!restoring->dir)
         return OK;
     status = disk_make_dirs(restoring->dir);
-    if (status == OK)
+    if (status == OK && !restoring->point->is_download)
         status = restore_mark_set(restoring->dir);
     if (status == OK)
         status = copy_log(restoring);
@@ -532,7 +547,7 @@ static Status run(Restoring *restoring) {
         status = write_point(restoring);
     if (status == OK)
         status = write_super(restoring);
-    if (status == OK)
+    if (status == OK && !restoring->point->is_download)
         status = restore_mark_clear(restoring->dir);
     restoring->report->last_block = restoring->has_run ? restoring->run.last_number : 0;
     return status;

@@ -11,6 +11,7 @@ store_sources += files(
   'store_check_files.c',
   'store_path.c',
   'store_scan.c',
+  'store_snapshot.c',
 )
 store_tests += files(
   'backup_test.c',

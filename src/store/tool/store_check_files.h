@@ -1,5 +1,4 @@
-/* The part of StoreCheck that is not the log: index files, files that are not the store's, bad/.
- * Private to store/. */
+/* The part of StoreCheck that is not the log: index files, files that are not the store's, bad/. */
 #pragma once
 
 #include "store/tool/store_check.h"

@@ -269,6 +269,36 @@ bool store_scan_end_segment(StoreScan *scan, uint64_t end) {
            scan->segment < log_position_segment(scan->super.floor);
 }
 
+uint64_t log_walk_segment(LogWalk *walk, StoreScan *scan, bool is_last) {
+    ScanBlock block;
+    BlockHead previous;
+    uint64_t at = 0, end = 0, bad = 0;
+    for (bool is_first = true; store_scan_next(scan, at, is_first ? NULL : &previous, &block);
+         is_first = false) {
+        previous = block.head;
+        at = scan_block_end(&block);
+        bad += scan_blocks_missing(&walk->previous, &block.head);
+        walk->previous = block.head;
+        if (block.head.durable > walk->durable)
+            walk->durable = block.head.durable;
+        if (!block.is_body_good) {
+            bad++;
+            continue;
+        }
+        walk->damaged_blocks += bad; /* followed by a good one */
+        bad = 0;
+        end = at;
+        if (block.head.number > walk->last_block)
+            walk->last_block = block.head.number;
+    }
+    if (store_scan_end_segment(scan, at))
+        walk->previous = (BlockHead){0};
+    if (is_last || !bad)
+        return end;
+    walk->damaged_blocks += bad;
+    return at;
+}
+
 bool store_scan_is_unfinished(const StoreScan *scan, const BlockHead *previous,
                               const ScanBlock *block) {
     return scan->mark_status == OK && previous->number &&

@@ -68,6 +68,16 @@ bool store_scan_may_be_recycled(const StoreScan *scan, uint64_t segment);
 /* The blocks of the segment read last end at `end`: sets is_found in the mark. True: a backup may
  * never have copied the rest, as the store recycled the segment first. */
 bool store_scan_end_segment(StoreScan *scan, uint64_t end);
+
+/* What a backup has seen of the log so far. */
+typedef struct LogWalk {
+    BlockHead previous; /* the last block; number 0: none */
+    uint64_t durable;   /* the newest block that is known to have been synced */
+    uint64_t last_block, damaged_blocks;
+} LogWalk;
+/* Where the blocks of the segment read last end; blocks that are being written are left out. */
+uint64_t log_walk_segment(LogWalk *walk, StoreScan *scan, bool is_last);
+
 /* In a target: from block on the log is that of a run that did not finish, and is of no use. */
 bool store_scan_is_unfinished(const StoreScan *scan, const BlockHead *previous,
                               const ScanBlock *block);

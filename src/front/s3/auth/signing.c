@@ -30,11 +30,15 @@ void signing_derive_key(Slice secret, Slice scope, SigningKey4 *out_key) {
     buf_done(&key);
 }
 
-bool signing_matches_v4(const SigningKey4 *key, Slice text, Slice signature) {
+void signing_write_v4(Buf *out, const SigningKey4 *key, Slice text) {
     uint8_t mac[SIGNING_HASH_LEN];
-    Buf expected = {0};
     hmac(EVP_sha256(), slice_from(key->bytes, sizeof key->bytes), text, mac);
-    digest_write_hex(&expected, slice_from(mac, sizeof mac));
+    digest_write_hex(out, slice_from(mac, sizeof mac));
+}
+
+bool signing_matches_v4(const SigningKey4 *key, Slice text, Slice signature) {
+    Buf expected = {0};
+    signing_write_v4(&expected, key, text);
     const bool matches = secret_equal(buf_slice(&expected), signature);
     buf_done(&expected);
     return matches;

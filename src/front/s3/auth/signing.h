@@ -17,7 +17,8 @@ void signing_derive_key(Slice secret, Slice scope, SigningKey4 *out_key);
 bool signing_matches_v4(const SigningKey4 *key, Slice text, Slice signature);
 bool signing_matches_v2(Slice secret, Slice text, Slice signature);
 
-/* Appends it in lower-case hexadecimal. */
+/* Both append it in lower-case hexadecimal. */
+void signing_write_v4(Buf *out, const SigningKey4 *key, Slice text);
 void signing_write_sha256(Buf *out, Slice bytes);
 /* Appends text with "%XX" for each byte but letters, digits, "-._~", and in a path "/". */
 void signing_write_encoded(Buf *out, Slice text, bool is_path);

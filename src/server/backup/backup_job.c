@@ -1,0 +1,256 @@
+#include "server/backup/backup_job.h"
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "io/disk.h"
+#include "io/folder_claim.h"
+#include "jetstream/catalog/store_summary.h"
+#include "proto/json_members.h"
+#include "server/backup/retention.h"
+#include "server/backup/upload.h"
+#include "server/command/check_command.h"
+#include "store/format/path.h"
+#include "store/format/restored_file.h"
+#include "store/tool/backup.h"
+#include "store/tool/store_access.h"
+
+typedef struct Run {
+    const BackupJob *job;
+    BackupResult *result;
+    Target *target;
+    Repository repository;
+    StoreScan scan;
+    Series series;
+    BackupIdentity identity;
+    bool is_restoring, has_lost_files;
+} Run;
+
+/* A restored or copied store keeps its id, and has another history or another folder. */
+static Status find_series(Run *run) {
+    CLEANUP(path_free) char *path = path_join(run->scan.dir, "log");
+    DiskFile *folder;
+    Status status = disk_open(path, DISK_READ, &folder);
+    if (status != OK)
+        return status;
+    const uint64_t facts[] = {run->scan.super.epoch >> BACKUP_HISTORY_SHIFT, disk_birth_ns(folder)};
+    run->series =
+        (Series){bytes_get_u64(run->scan.super.store_id), hash_checksum(facts, sizeof facts)};
+    disk_close(folder);
+    return OK;
+}
+
+/* Without the key, the previous backup or else the cluster's name has to do. */
+static Status read_identity(Run *run) {
+    const BackupName *previous = repository_newest(&run->repository, run->series);
+    StoreSummary summary;
+    Status status = store_summary_read(run->scan.dir, run->job->key, NULL, &summary);
+    const Slice cluster = summary.names.cluster;
+    run->identity.has_streams = summary.is_locked || summary.streams.len > 0;
+    if (summary.members)
+        run->identity.cluster_id = members_cluster(summary.members);
+    else if (summary.is_locked && cluster.len)
+        run->identity.cluster_id = previous && previous->origin != run->series.store
+                                       ? previous->origin
+                                       : hash_checksum(cluster.ptr, cluster.len);
+    store_summary_done(&summary);
+    return status;
+}
+
+/* Before the upload, so that the two do not hold a segment each. */
+static Status examine_store(Run *run) {
+    const char *dir = run->scan.dir;
+    StoreLosses losses;
+    Status status = check_command_find_losses(dir, run->job->key, false, &losses);
+    buf_done(&losses.report);
+    run->has_lost_files = losses.is_any;
+    if (status == ERR_AGAIN || status == ERR_DENIED) /* too busy to tell; another key */
+        status = OK;
+    if (run->job->identity)
+        run->identity = *run->job->identity;
+    else if (status == OK)
+        status = read_identity(run);
+    run->is_restoring =
+        run->identity.cluster_id && restored_file_read(dir, &(RestoredFile){0}) == OK;
+    return status == OK ? OK
+                        : target_fail(run->target, status, "cannot read the store %s: %s", dir,
+                                      status_text(status));
+}
+
+static void complete_name(const Run *run, BackupName *name) {
+    const BackupNames *all = &run->repository.backups;
+    name->number = all->len ? all->at[all->len - 1].number + 1 : 1;
+    name->origin = run->identity.cluster_id ? run->identity.cluster_id : run->series.store;
+    if (run->is_restoring)
+        name->state = BACKUP_RESTORING;
+    else if (run->has_lost_files)
+        name->state = BACKUP_DAMAGED;
+    else if (!run->identity.has_streams && name->state == BACKUP_OK)
+        name->state = BACKUP_EMPTY;
+}
+
+static Status check_chunks(Run *run, const Manifest *manifest) {
+    ChunkSet stored = {0};
+    Status status = repository_list_chunks(&run->repository, run->series, &stored);
+    for (size_t i = 0; i < manifest->files.len; i++) {
+        const ManifestFile *file = &manifest->files.at[i];
+        for (size_t k = 0; k < file->chunks.len && status == OK; k++)
+            if (!chunk_set_has(&stored, file->path, &file->chunks.at[k]))
+                status =
+                    target_fail(run->target, ERR_IO, "%s has lost a chunk of %s during the backup",
+                                buf_text(&run->result->target), file->path);
+    }
+    map_done_with_values(&stored);
+    return status;
+}
+
+/* A clone of this machine has the same series, and no lock reaches it. */
+static Status check_alone(Run *run, const BackupName *name) {
+    Status status = repository_list(&run->repository);
+    for (size_t i = 0; i < run->repository.backups.len && status == OK; i++) {
+        const BackupName *other = &run->repository.backups.at[i];
+        if (other->number >= name->number && other->time_ns != name->time_ns)
+            status =
+                target_fail(run->target, ERR_EXISTS,
+                            "another server writes backups to %s: give each its own name or target",
+                            buf_text(&run->result->target));
+    }
+    return status;
+}
+
+static Status commit(Run *run, const Manifest *manifest) {
+    Repository *repository = &run->repository;
+    const BackupName *name = &manifest->name;
+    Buf text = {0};
+    Status status = check_alone(run, name);
+    if (status == OK)
+        status = check_chunks(run, manifest);
+    if (status == OK && repository->backups.len == 0)
+        status = repository_write_index(repository, &repository->backups);
+    if (status != OK)
+        return status;
+    manifest_write(&text, manifest);
+    status = target_put(run->target, repository_manifest_path(repository, name), buf_slice(&text));
+    run->result->bytes_written += text.len;
+    buf_done(&text);
+    if (status == OK)
+        status = check_alone(run, name);
+    if (status == ERR_EXISTS)
+        (void)!target_remove(run->target, repository_manifest_path(repository, name));
+    return status;
+}
+
+static Status back_up(Run *run) {
+    BackupResult *result = run->result;
+    const UploadRequest request = {&run->repository, &run->scan, run->series, run->job->is_repair};
+    Manifest manifest;
+    Status status = examine_store(run);
+    if (status == OK)
+        status = upload_run(&request, &result->bytes_written, &manifest);
+    if (status != OK)
+        return status;
+    const bool is_damaged = run->has_lost_files || manifest.name.state == BACKUP_DAMAGED;
+    complete_name(run, &manifest.name);
+    status = commit(run, &manifest);
+    if (status == OK) {
+        result->code = is_damaged ? STORE_DAMAGED : STORE_WHOLE;
+        result->time_ns = manifest.name.time_ns;
+        result->bytes = manifest.name.bytes;
+        result->last_block = manifest.last_block;
+    }
+    if (result->code == STORE_DAMAGED)
+        buf_printf(&result->error,
+                   "the store is damaged, and so is this backup; the earlier ones are kept. "
+                   "`holdwater check-store %s` names the streams",
+                   run->job->dir);
+    manifest_done(&manifest);
+    return status;
+}
+
+/* Retention also follows a failure, so that a lower `keep` makes room in a full target. */
+static void back_up_and_expire(Run *run) {
+    BackupResult *result = run->result;
+    const RetentionRule rule = {run->job->keep_ns, run->job->every_ns};
+    Status status = repository_list(&run->repository);
+    if (status == OK)
+        status = back_up(run);
+    if (status != OK)
+        buf_append(&result->error, slice_of_text(target_error(run->target)));
+    if (run->repository.backups.len == 0 || status == ERR_EXISTS)
+        return;
+    status = retention_run(&run->repository, run->series, rule, &result->backups_removed);
+    if (status != OK && status != ERR_CLOSED && result->code == STORE_WHOLE) {
+        result->code = STORE_DAMAGED;
+        buf_printf(&result->error, "the backup is complete, but old ones were not removed: %s",
+                   target_error(run->target));
+    }
+}
+
+static Status open_store(Run *run) {
+    const char *dir = run->job->dir;
+    Buf *error = &run->result->error;
+    BackupReport report = {0};
+    if (store_access_check(dir, PATH_READ, error) != OK)
+        return ERR_IO;
+    Status status = backup_open_store(dir, &run->scan, &report);
+    if (status == OK)
+        status = find_series(run);
+    if (status != OK)
+        buf_printf(error, "%s: %s%s%s", dir, report.why ? report.why : status_text(status),
+                   report.unknown_folder[0] ? ": " : "", report.unknown_folder);
+    return status;
+}
+
+static void run_alone(Run *run) {
+    Buf *target = &run->result->target;
+    int claim;
+    Status status = folder_claim(run->scan.dir, hash_checksum(target->ptr, target->len), &claim);
+    if (status != OK) {
+        buf_append(&run->result->error, status == ERR_BUSY
+                                            ? LIT("another backup of this store writes there")
+                                            : LIT("cannot lock the store's folder"));
+        return;
+    }
+    back_up_and_expire(run);
+    folder_release(claim);
+}
+
+void backup_job_run(const BackupJob *job, BackupResult *out_result) {
+    Run run = {job, out_result};
+    Buf folder = {0};
+    *out_result = (BackupResult){.code = STORE_NOT_DONE};
+    if (target_open(&job->target, job->is_stopped, &out_result->error, &run.target) != OK)
+        return;
+    repository_write_folder(&folder, job->server);
+    repository_init(&run.repository, run.target, buf_slice(&folder));
+    buf_printf(&out_result->target, "%s/%s", target_name(run.target), buf_text(&folder));
+    if (open_store(&run) == OK)
+        run_alone(&run);
+    out_result->is_on_same_file_system =
+        !target_is_s3(job->target.to) &&
+        path_is_on_same_file_system(job->dir, target_name(run.target));
+    store_scan_done(&run.scan);
+    repository_done(&run.repository);
+    target_close(run.target);
+    buf_done(&folder);
+}
+
+void backup_result_write_json(Buf *out, const BackupResult *result) {
+    buf_append_char(out, '{');
+    json_add_bool(out, "done", result->code != STORE_NOT_DONE);
+    json_add_text_unless_empty(out, "error", buf_slice(&result->error));
+    json_add_text_unless_empty(out, "target", buf_slice(&result->target));
+    json_add_u64(out, "bytes_written", result->bytes_written);
+    json_add_u64(out, "backups_removed", result->backups_removed);
+    if (result->code != STORE_NOT_DONE) {
+        json_add_time(out, "time", result->time_ns);
+        json_add_u64(out, "bytes", result->bytes);
+        json_add_u64(out, "last_block", result->last_block);
+        json_add_true_if(out, "same_file_system", result->is_on_same_file_system);
+    }
+    buf_append_char(out, '}');
+}
+
+void backup_result_done(BackupResult *result) {
+    buf_done(&result->error);
+    buf_done(&result->target);
+}

@@ -1,0 +1,41 @@
+/* BackupJob: one backup of a store into a repository (repository.h), then retention. The store may
+ * be in use: the job only reads its files. Blocks, on any thread but a worker. */
+#pragma once
+
+#include "server/backup/target.h"
+
+/* What the store's catalog says. A restore tells by it which backups belong together. */
+typedef struct BackupIdentity {
+    uint64_t cluster_id; /* members_cluster; 0: the catalog has no members */
+    bool has_streams;    /* in any account, on any server */
+} BackupIdentity;
+
+typedef struct BackupJob {
+    const char *dir; /* of the store */
+    TargetSettings target;
+    Slice server;     /* its name, as configured; may be empty */
+    int64_t keep_ns;  /* 0: no backup expires */
+    int64_t every_ns; /* 0: there is no schedule */
+    /* A server must give it. NULL: it is read from the store, which needs the key and reads the log
+     * since the last checkpoint. */
+    const BackupIdentity *identity;
+    Slice key;                     /* of an encrypted store; may be empty */
+    bool is_repair;                /* reads the chunks that it would reuse */
+    const AtomicCount *is_stopped; /* may be NULL */
+} BackupJob;
+
+typedef struct BackupResult {
+    int code;        /* STORE_WHOLE; STORE_DAMAGED: the backup is made, but the store is damaged or
+                        retention has failed; STORE_NOT_DONE */
+    Buf error;       /* one line, unless the code is STORE_WHOLE */
+    Buf target;      /* "<to>/<server>" */
+    int64_t time_ns; /* the backup has all that the store had by then */
+    uint64_t bytes, bytes_written, last_block, backups_removed;
+    bool is_on_same_file_system;
+} BackupResult;
+
+/* Always sets *out_result. */
+void backup_job_run(const BackupJob *job, BackupResult *out_result);
+/* The object that "holdwater backup --json" prints: done, error, time, target, bytes_written... */
+void backup_result_write_json(Buf *out, const BackupResult *result);
+void backup_result_done(BackupResult *result);

@@ -1,0 +1,250 @@
+#include "server/backup/download.h"
+
+#include <errno.h>
+
+#include "io/disk.h"
+#include "proto/timefmt.h"
+#include "store/format/path.h"
+#include "store/format/restore_mark.h"
+#include "store/tool/store_scan.h"
+
+static void add_line(Buf *out, const char *before, int64_t time_ns, const char *after) {
+    buf_append(out, slice_of_text(before));
+    time_write(out, time_ns);
+    buf_printf(out, "%s\n", after);
+}
+
+/* Passes the target's failures on, and notes its damages. */
+static Status tolerate(Download *download, Status status) {
+    const char *error = target_error(download->repository->target);
+    if (repository_is_damage(status))
+        buf_printf(&download->damages, "%s\n", error);
+    else if (status != OK)
+        download->report.why = error;
+    return repository_is_damage(status) ? OK : status;
+}
+
+/* ---- the temporary folder ---- */
+
+static void remove_tree(void *parent, const char *name, bool is_dir) {
+    CLEANUP(path_free) char *path = path_join(parent, name);
+    if (is_dir)
+        (void)!disk_list(path, remove_tree, path);
+    (void)!disk_remove(path); /* else the removal of the parent fails */
+}
+
+static Status remove_folder(char *folder) {
+    Status status = disk_list(folder, remove_tree, folder);
+    return status == OK ? disk_remove(folder) : status;
+}
+
+/* Zeros stand for what is missing. */
+static Status fetch_file(Download *download, Series series, const ManifestFile *file,
+                         const char *folder) {
+    CLEANUP(path_free) char *path = path_join(folder, file->path);
+    Buf bytes = {0};
+    DiskFile *to = NULL;
+    Status status = disk_open(path, DISK_WRITE | DISK_EXCLUSIVE, &to);
+    for (size_t i = 0; i < file->chunks.len && status == OK; i++) {
+        const Chunk *chunk = &file->chunks.at[i];
+        status = tolerate(download, repository_read_chunk(download->repository, series, file->path,
+                                                          chunk, &bytes));
+        memset(buf_reserve(&bytes, chunk->bytes - bytes.len), 0, chunk->bytes - bytes.len);
+        if (status == OK)
+            status = disk_write(to, &(struct iovec){bytes.ptr, chunk->bytes}, 1, chunk->offset);
+    }
+    if (status == OK)
+        status = disk_sync(to);
+    disk_close(to);
+    buf_done(&bytes);
+    return status;
+}
+
+/* Leaves out the files of `but`. */
+static Status fetch_files(Download *download, const Manifest *manifest, const Manifest *but,
+                          const char *folder) {
+    Status status = OK;
+    for (size_t i = 0; i < manifest->files.len && status == OK; i++)
+        if (!manifest_find(but, manifest->files.at[i].path))
+            status = fetch_file(download, manifest->name.series, &manifest->files.at[i], folder);
+    return status;
+}
+
+/* A plain backup has the file BACKUP, and a SUPER that calls no block durable. */
+static Status mark_as_backup(Download *download, const Manifest *manifest, const char *folder) {
+    BackupMark mark = {.time_ns = manifest->name.time_ns, .last_block = manifest->last_block};
+    Super super;
+    Status status = super_read(folder, &super, &(bool){0});
+    if (status != OK) {
+        download->report.why = "the backup's SUPER is corrupt, or of a later release";
+        return status;
+    }
+    for (size_t i = 0; i < manifest->files.len; i++) {
+        const ManifestFile *file = &manifest->files.at[i];
+        uint64_t generation;
+        if (manifest_file_segment(file))
+            vec_push(&mark.segments, ((MarkedSegment){manifest_file_segment(file), file->bytes}));
+        else if (path_number_of(file->path, "checkpoint.", "", &generation))
+            mark.checkpoint = generation;
+    }
+    super.durable = super.durable_end = 0;
+    status = super_write(folder, &super, true);
+    if (status == OK)
+        status = backup_mark_write(folder, &mark);
+    backup_mark_done(&mark);
+    return status;
+}
+
+static Status fetch(Download *download, const Manifest *manifest, const char *folder) {
+    CLEANUP(path_free) char *log = path_join(folder, "log");
+    CLEANUP(path_free) char *idx = path_join(folder, "idx");
+    Status status = disk_make_dirs(log);
+    if (status == OK)
+        status = disk_make_dirs(idx);
+    if (status == OK)
+        status = fetch_files(download, manifest, &(Manifest){0}, folder);
+    return status == OK ? mark_as_backup(download, manifest, folder) : status;
+}
+
+/* ---- restoring ---- */
+
+static Status restore_to(Download *download, const char *folder, RestorePoint point) {
+    point.key = download->key;
+    point.needs_key = download->needs_key;
+    point.cluster_ns = download->choice.is_shared ? download->choice.time_ns : 0;
+    point.is_download = true;
+    return backup_restore(folder, download->dir, &point, &download->report);
+}
+
+/* previous has what the store has recycled since, and an older checkpoint. It may be empty. */
+static Status restore_to_time(Download *download, const Manifest *manifest,
+                              const Manifest *previous, const char *folder) {
+    RestorePoint point = {.has_time = true, .time_ns = download->choice.time_ns};
+    Status status = OK;
+    if (manifest->parent == previous->name.number) {
+        point.early_block = previous->end_ns <= point.time_ns ? previous->last_block : 0;
+        if (manifest->name.time_ns > point.time_ns)
+            status = fetch_files(download, previous, manifest, folder);
+    }
+    return status == OK ? restore_to(download, folder, point) : status;
+}
+
+/* Where the log does not reach the time, the operator who wants the latest state gets the backup
+ * after it, and the one who goes back in time gets the backup before. */
+static Status restore_near_time(Download *download, const Manifest *manifest,
+                                const Manifest *previous, char *folder) {
+    const RestoreChoice *choice = &download->choice;
+    Status status = restore_to_time(download, manifest, previous, folder);
+    const bool lacks_key = status == ERR_DENIED && !download->key.len && !download->needs_key;
+    if ((status == ERR_RANGE || lacks_key) &&
+        (choice->is_latest || manifest->name.time_ns <= choice->time_ns)) {
+        if (manifest->name.time_ns > choice->time_ns)
+            add_line(&download->warnings,
+                     lacks_key
+                         ? "without the key, this server is restored to its backup of "
+                         : "this server's log does not reach that point, so it is restored to ",
+                     manifest->name.time_ns, ". A transaction in between may be incomplete");
+        return restore_to(download, folder, (RestorePoint){0});
+    }
+    if (status != ERR_RANGE || previous->files.len == 0)
+        return status;
+    add_line(&download->damages,
+             "no backup has the log of that time, so this server is restored to ",
+             previous->name.time_ns, "");
+    download->report = (RestoreReport){0};
+    status = remove_folder(folder);
+    if (status == OK)
+        status = fetch(download, previous, folder);
+    return status == OK ? restore_to(download, folder, (RestorePoint){0}) : status;
+}
+
+static Status fetch_and_restore(Download *download, const Manifest *manifest, char *folder) {
+    const RestoreChoice *choice = &download->choice;
+    Manifest previous = {0};
+    Status status = fetch(download, manifest, folder);
+    if (status != OK)
+        return status;
+    if (choice->time_ns >= manifest->end_ns ||
+        (!choice->is_shared && choice->time_ns == manifest->name.time_ns))
+        return restore_to(download, folder, (RestorePoint){0});
+    if (choice->before && choice->after)
+        status = tolerate(
+            download, repository_read_manifest(download->repository, choice->before, &previous));
+    if (status == OK)
+        status = restore_near_time(download, manifest, &previous, folder);
+    manifest_done(&previous);
+    return status;
+}
+
+/* A failure leaves the directory empty, unless files of the store are in it already. */
+static Status restore_into_dir(Download *download, const Manifest *manifest) {
+    CLEANUP(path_free) char *folder = path_join(download->dir, "download");
+    CLEANUP(path_free) char *log = path_join(download->dir, "log");
+    Status status = disk_make_dirs(download->dir);
+    if (status == OK)
+        status = restore_mark_set(download->dir);
+    if (status != OK)
+        return status;
+    status = fetch_and_restore(download, manifest, folder);
+    const int cause = errno;
+    Status cleanup = remove_folder(folder);
+    if (cleanup == OK && (status == OK || path_file_bytes(log, &(uint64_t){0}) == ERR_NOT_FOUND))
+        cleanup = restore_mark_clear(download->dir);
+    if (status == OK)
+        return cleanup;
+    errno = cause;
+    return status;
+}
+
+/* Names the lost manifests that the choice would have considered. */
+static Status note_lost(Download *download) {
+    const RestoreChoice *choice = &download->choice;
+    Repository *repository = download->repository;
+    BackupNames lost = {0};
+    Status status = tolerate(download, repository_find_lost(repository, &lost));
+    for (size_t i = 0; i < lost.len; i++)
+        if ((!choice->before || lost.at[i].number > choice->before->number) &&
+            (choice->is_latest || !choice->after || lost.at[i].number < choice->after->number))
+            buf_printf(&download->damages, "%s/%s is missing\n", target_name(repository->target),
+                       repository_manifest_path(repository, &lost.at[i]));
+    vec_done(&lost);
+    return status;
+}
+
+static void suggest_earlier(Download *download, const BackupName *name) {
+    while (name > download->repository->backups.at)
+        if ((--name)->state == BACKUP_OK) {
+            add_line(&download->warnings, "for the last good backup before it, use --at ",
+                     name->time_ns, "");
+            return;
+        }
+}
+
+Status download_run(Download *download) {
+    const RestoreChoice *choice = &download->choice;
+    const BackupName *name = choice->after ? choice->after : choice->before;
+    Manifest manifest;
+    Status status = note_lost(download);
+    if (status != OK)
+        return status;
+    status = repository_read_manifest(download->repository, name, &manifest);
+    if (repository_is_damage(status) || name->state == BACKUP_DAMAGED)
+        suggest_earlier(download, name);
+    if (status != OK) {
+        download->report.why = target_error(download->repository->target);
+        return status;
+    }
+    if (name->state == BACKUP_DAMAGED)
+        add_line(&download->damages, "the store was damaged at its backup of ", name->time_ns, "");
+    if (choice->passed_over)
+        buf_printf(&download->warnings,
+                   "%zu later backups are not used: the store was empty, or just restored\n",
+                   choice->passed_over);
+    if (choice->is_shared && !choice->after)
+        add_line(&download->warnings, "this server's backup is of ", name->time_ns,
+                 ". Its replicas catch up from the others; streams that only it had lose what was "
+                 "written later");
+    status = restore_into_dir(download, &manifest);
+    manifest_done(&manifest);
+    return status;
+}

@@ -1,0 +1,21 @@
+/* Download: restores a store from a repository. It fetches the files into a folder of the new
+ * store, in the form of a plain backup, from which backup_restore moves them into place. */
+#pragma once
+
+#include "server/backup/restore_choice.h"
+#include "store/tool/backup.h"
+
+typedef struct Download {
+    Repository *repository;
+    RestoreChoice choice;
+    const char *dir; /* absent or empty */
+    Slice key;       /* these two as in RestorePoint */
+    bool needs_key;
+    /* The results. The caller frees both texts, which have a sentence in each line. */
+    RestoreReport report;
+    Buf warnings, damages;
+} Download;
+
+/* A missing or corrupt chunk is a damage, and the rest is restored. After a failure report.why has
+ * the reason, until the target is used again. */
+MUST_CHECK Status download_run(Download *download);

@@ -1,0 +1,93 @@
+/* Manifest: the files of one backup and the chunks that hold them, and the names that manifests and
+ * chunks have in a repository (docs/internals/format.md). Codec only. */
+#pragma once
+
+#include "base/buf.h"
+#include "base/vec.h"
+
+enum {
+    CHUNK_BYTES_MAX = 4 * 1024 * 1024,
+    MANIFEST_BYTES_MAX = 256 * 1024 * 1024, /* a longer one counts as corrupt */
+    MANIFEST_PATH_BYTES = 56,
+};
+
+/* The backups of one store on one disk. They share chunks. */
+typedef struct Series {
+    uint64_t store, copy;
+} Series;
+
+/* From the least valuable to the most. */
+typedef enum BackupState {
+    BACKUP_EMPTY,     /* there were no streams */
+    BACKUP_RESTORING, /* of a restored member that waits for its cluster */
+    BACKUP_DAMAGED,   /* the store was */
+    BACKUP_OK,
+    BACKUP_STATES,
+} BackupState;
+
+/* The name of a manifest's file, so that a listing is enough to choose a backup. */
+typedef struct BackupName {
+    Series series;
+    uint64_t number; /* rises with each backup of the server, whatever its clock does */
+    int64_t time_ns;
+    uint64_t origin; /* the cluster's id, or that of a single server's store */
+    uint64_t bytes;
+    BackupState state;
+} BackupName;
+
+typedef struct Chunk {
+    uint64_t since; /* no backup with a lower number has it */
+    uint64_t offset, bytes, checksum;
+} Chunk;
+
+typedef struct ManifestFile {
+    char path[MANIFEST_PATH_BYTES]; /* in the store */
+    uint64_t bytes;
+    uint64_t fingerprint; /* of a part that has checksums of the rest */
+    uint64_t damages;
+    uint64_t first_block, last_block; /* of a segment */
+    VEC(Chunk) chunks;                /* in order, without gaps */
+} ManifestFile;
+
+typedef struct Manifest {
+    BackupName name;
+    uint64_t parent; /* the backup whose log this one continues; 0: none */
+    int64_t end_ns;  /* it has nothing that was written later */
+    uint64_t last_block;
+    VEC(ManifestFile) files; /* sorted by manifest_sort */
+} Manifest;
+
+static inline bool series_equal(Series a, Series b) {
+    return a.store == b.store && a.copy == b.copy;
+}
+void series_write(Buf *out, Series series);
+bool series_parse(Slice text, Series *out_series);
+
+const char *backup_state_name(BackupState state);
+void backup_name_write(Buf *out, const BackupName *name);
+bool backup_name_parse(Slice text, BackupName *out_name);
+
+void chunk_name_write(Buf *out, const char *path, const Chunk *chunk);
+/* A name does not have the chunk's size. */
+bool chunk_name_parse(Slice text, char out_path[MANIFEST_PATH_BYTES], Chunk *out_chunk);
+
+/* The files that a backup has besides segments, checkpoints and index files. Ends with NULL. */
+extern const char *const MANIFEST_SMALL_FILES[];
+
+/* Segments end up in the order of the log. */
+void manifest_sort(Manifest *manifest);
+/* NULL: it has no such file. */
+const ManifestFile *manifest_find(const Manifest *manifest, const char *path);
+bool manifest_has_chunk(const Manifest *manifest, const char *path, const Chunk *chunk);
+/* The number of a segment; 0 for other files. */
+uint64_t manifest_file_segment(const ManifestFile *file);
+
+/* out must be empty. */
+void manifest_write(Buf *out, const Manifest *manifest);
+/* ERR_CORRUPT, ERR_VERSION. No path of the result leads out of a store. */
+MUST_CHECK Status manifest_parse(Slice text, Manifest *out_manifest);
+void manifest_done(Manifest *manifest);
+
+/* A last line with the checksum of all before it. False: it is not there, or does not fit. */
+void checksum_line_append(Buf *text);
+bool checksum_line_cut(Slice *text);

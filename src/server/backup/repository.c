@@ -1,0 +1,304 @@
+#include "server/backup/repository.h"
+
+#include <ctype.h>
+
+#include "base/hash.h"
+#include "base/sort.h"
+
+void repository_write_folder(Buf *out, Slice server) {
+    const Slice name = server.len ? server : LIT("server");
+    for (size_t i = 0; i < name.len; i++) {
+        const unsigned char c = (unsigned char)name.ptr[i];
+        if (isalnum(c) || c == '-' || c == '_' || (c == '.' && i > 0))
+            buf_append_char(out, (char)c);
+        else
+            buf_printf(out, "%%%02X", c);
+    }
+}
+
+void repository_init(Repository *repository, Target *target, Slice folder) {
+    *repository = (Repository){.target = target, .folder = slice_to_text(folder)};
+}
+
+void repository_done(Repository *repository) {
+    mem_free(repository->folder);
+    vec_done(&repository->backups);
+    vec_done(&repository->unknown);
+    buf_done(&repository->path);
+}
+
+static const char *path_of(Repository *repository, const char *name) {
+    buf_clear(&repository->path);
+    buf_printf(&repository->path, "%s/%s", repository->folder, name);
+    return buf_text(&repository->path);
+}
+
+const char *repository_manifest_path(Repository *repository, const BackupName *name) {
+    (void)path_of(repository, "manifests/");
+    backup_name_write(&repository->path, name);
+    return buf_text(&repository->path);
+}
+
+const char *repository_chunk_path(Repository *repository, Series series, Slice chunk_name) {
+    (void)path_of(repository, "chunks/");
+    series_write(&repository->path, series);
+    buf_printf(&repository->path, "/%.*s", SLICE_ARG(chunk_name));
+    return buf_text(&repository->path);
+}
+
+/* Of the file that was read last. */
+static Status refuse_file(Repository *repository, Status status) {
+    return target_fail(repository->target, status, "%s/%s is %s", target_name(repository->target),
+                       buf_text(&repository->path),
+                       status == ERR_VERSION ? "of a later release" : "corrupt");
+}
+
+/* ---- manifests ---- */
+
+static void on_manifest(void *cookie, const TargetEntry *entry) {
+    Repository *repository = cookie;
+    BackupName name;
+    if (entry->is_folder || slice_ends_with(entry->name, LIT(".tmp")))
+        return;
+    if (backup_name_parse(entry->name, &name))
+        vec_push(&repository->backups, name);
+    else if (series_parse(slice_first(entry->name, slice_find(entry->name, '_')), &name.series))
+        vec_push(&repository->unknown, name.series);
+}
+
+static int compare_backups(const void *left, const void *right) {
+    const BackupName *a = left, *b = right;
+    return a->number != b->number ? compare_u64(&a->number, &b->number)
+                                  : compare_u64(&a->time_ns, &b->time_ns);
+}
+
+Status repository_list(Repository *repository) {
+    vec_clear(&repository->backups);
+    vec_clear(&repository->unknown);
+    Status status =
+        target_list(repository->target, path_of(repository, "manifests/"), on_manifest, repository);
+    sort_vec(&repository->backups, compare_backups);
+    return status;
+}
+
+const BackupName *repository_newest(const Repository *repository, Series series) {
+    for (size_t i = repository->backups.len; i-- > 0;)
+        if (series_equal(repository->backups.at[i].series, series))
+            return &repository->backups.at[i];
+    return NULL;
+}
+
+static bool has_name(const BackupNames *names, const BackupName *name) {
+    return names->len && bsearch(name, names->at, names->len, sizeof *name, compare_backups);
+}
+
+bool repository_has(const Repository *repository, const BackupName *name) {
+    return has_name(&repository->backups, name);
+}
+
+Status repository_read_manifest(Repository *repository, const BackupName *name,
+                                Manifest *out_manifest) {
+    Buf text = {0};
+    Status status = target_get(repository->target, repository_manifest_path(repository, name),
+                               MANIFEST_BYTES_MAX, &text);
+    if (status == OK) {
+        status = manifest_parse(buf_slice(&text), out_manifest);
+        if (status == OK && compare_backups(name, &out_manifest->name) != 0) {
+            manifest_done(out_manifest);
+            status = ERR_CORRUPT;
+        }
+        if (status != OK)
+            (void)refuse_file(repository, status);
+    }
+    buf_done(&text);
+    return status;
+}
+
+/* ---- all servers ---- */
+
+static void on_part(void *is_repository, const TargetEntry *entry) {
+    *(bool *)is_repository |=
+        slice_equal(entry->name, entry->is_folder ? LIT("manifests") : LIT("INDEX"));
+}
+
+Status repository_is_at(Target *target, const char *folder, bool *out_is) {
+    *out_is = false;
+    return target_list(target, folder, on_part, out_is);
+}
+
+static void on_server(void *cookie, const TargetEntry *entry) {
+    Repositories *all = cookie;
+    Repository repository;
+    if (!entry->is_folder || entry->name.ptr[0] == '.' ||
+        slice_equal(entry->name, LIT("lost+found")))
+        return;
+    repository_init(&repository, NULL, entry->name);
+    vec_push(all, repository);
+}
+
+static int compare_folders(const void *a, const void *b) {
+    return strcmp(((const Repository *)a)->folder, ((const Repository *)b)->folder);
+}
+
+Status repositories_list(Target *target, Repositories *out) {
+    Status status = target_list(target, "", on_server, out);
+    sort_vec(out, compare_folders);
+    for (size_t i = out->len; status == OK && i-- > 0;) {
+        bool is_repository;
+        out->at[i].target = target;
+        status = repository_is_at(target, path_of(&out->at[i], ""), &is_repository);
+        if (status == OK && is_repository) {
+            status = repository_list(&out->at[i]);
+        } else {
+            repository_done(&out->at[i]);
+            vec_remove_ordered(out, i);
+        }
+    }
+    return status;
+}
+
+void repositories_done(Repositories *all) {
+    for (size_t i = 0; i < all->len; i++)
+        repository_done(&all->at[i]);
+    vec_done(all);
+}
+
+/* ---- chunks ---- */
+
+Status repository_read_chunk(Repository *repository, Series series, const char *path,
+                             const Chunk *chunk, Buf *out) {
+    (void)repository_chunk_path(repository, series, LIT(""));
+    chunk_name_write(&repository->path, path, chunk);
+    Status status = target_get(repository->target, buf_text(&repository->path), chunk->bytes, out);
+    if (status == OK &&
+        (out->len != chunk->bytes || hash_checksum(out->ptr, out->len) != chunk->checksum))
+        return refuse_file(repository, ERR_CORRUPT);
+    return status;
+}
+
+typedef struct SizedName {
+    uint64_t bytes;
+    char name[];
+} SizedName;
+
+void chunk_set_add(ChunkSet *set, Slice name, uint64_t bytes) {
+    SizedName *entry = mem_alloc(sizeof *entry + name.len);
+    entry->bytes = bytes;
+    memcpy(entry->name, name.ptr, name.len);
+    mem_free(map_put(set, slice_from(entry->name, name.len), entry));
+}
+
+bool chunk_set_has(const ChunkSet *set, const char *path, const Chunk *chunk) {
+    Buf name = {0};
+    chunk_name_write(&name, path, chunk);
+    const SizedName *entry = map_get(set, buf_slice(&name));
+    buf_done(&name);
+    return entry && entry->bytes == chunk->bytes;
+}
+
+static void on_chunk(void *set, const TargetEntry *entry) {
+    if (!entry->is_folder)
+        chunk_set_add(set, entry->name, entry->bytes);
+}
+
+Status repository_list_chunks(Repository *repository, Series series, ChunkSet *set) {
+    return target_list(repository->target, repository_chunk_path(repository, series, LIT("")),
+                       on_chunk, set);
+}
+
+static void on_series(void *cookie, const TargetEntry *entry) {
+    SeriesList *list = cookie;
+    Series series;
+    if (entry->is_folder && series_parse(entry->name, &series))
+        vec_push(list, series);
+}
+
+Status repository_list_series(Repository *repository, SeriesList *out) {
+    return target_list(repository->target, path_of(repository, "chunks/"), on_series, out);
+}
+
+/* disk_write_file calls them "<name>.<pid>.tmp". */
+static void on_unfinished(void *set, const TargetEntry *entry) {
+    char path[MANIFEST_PATH_BYTES];
+    if (!slice_ends_with(entry->name, LIT(".tmp")))
+        return;
+    const char *dot = memrchr(entry->name.ptr, '.', entry->name.len - strlen(".tmp"));
+    const Slice name = slice_first(entry->name, dot ? (size_t)(dot - entry->name.ptr) : 0);
+    if (slice_equal(name, LIT("INDEX")) || backup_name_parse(name, &(BackupName){0}) ||
+        chunk_name_parse(name, path, &(Chunk){0}))
+        on_chunk(set, entry);
+}
+
+static Status remove_unfinished_in(Target *target, const char *folder) {
+    ChunkSet names = {0};
+    Slice name;
+    void *unused;
+    Status status = target_list(target, folder, on_unfinished, &names);
+    for (size_t at = 0; status == OK && map_next(&names, &at, &name, &unused);) {
+        Buf path = {0};
+        buf_printf(&path, "%s%.*s", folder, SLICE_ARG(name));
+        status = target_remove(target, buf_text(&path));
+        buf_done(&path);
+    }
+    map_done_with_values(&names);
+    return status;
+}
+
+Status repository_remove_unfinished(Repository *repository, Series series) {
+    Target *target = repository->target;
+    if (target_is_s3(slice_of_text(target_name(target))))
+        return OK;
+    Status status =
+        remove_unfinished_in(target, repository_chunk_path(repository, series, LIT("")));
+    if (status == OK)
+        status = remove_unfinished_in(target, path_of(repository, "manifests/"));
+    return status == OK ? remove_unfinished_in(target, path_of(repository, "")) : status;
+}
+
+/* ---- INDEX ---- */
+
+Status repository_write_index(Repository *repository, const BackupNames *names) {
+    Buf text = {0};
+    for (size_t i = 0; i < names->len; i++) {
+        backup_name_write(&text, &names->at[i]);
+        buf_append_char(&text, '\n');
+    }
+    checksum_line_append(&text);
+    Status status = target_put(repository->target, path_of(repository, "INDEX"), buf_slice(&text));
+    buf_done(&text);
+    return status;
+}
+
+static Status read_index(Repository *repository, BackupNames *out) {
+    Buf text = {0};
+    BackupName name;
+    Status status =
+        target_get(repository->target, path_of(repository, "INDEX"), MANIFEST_BYTES_MAX, &text);
+    Slice rest = buf_slice(&text), line;
+    if (status == OK && !checksum_line_cut(&rest))
+        status = refuse_file(repository, ERR_CORRUPT);
+    while (status == OK && slice_cut(&rest, '\n', &line))
+        if (backup_name_parse(line, &name))
+            vec_push(out, name);
+    buf_done(&text);
+    return status;
+}
+
+/* A name enters INDEX after its manifest is written, and leaves before that is removed. */
+Status repository_find_lost(Repository *repository, BackupNames *out) {
+    BackupNames before = {0}, after = {0};
+    Repository now;
+    repository_init(&now, repository->target, slice_of_text(repository->folder));
+    Status status = read_index(&now, &before);
+    if (status == OK)
+        status = repository_list(&now);
+    if (status == OK)
+        status = read_index(&now, &after);
+    for (size_t i = 0; status == OK && i < before.len; i++)
+        if (has_name(&after, &before.at[i]) && !repository_has(&now, &before.at[i]))
+            vec_push(out, before.at[i]);
+    repository_done(&now);
+    vec_done(&before);
+    vec_done(&after);
+    return status;
+}

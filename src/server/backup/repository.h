@@ -1,0 +1,71 @@
+/* Repository: the backups of one server in a Target.
+ *
+ *   <server>/chunks/<series>/<chunk>   parts of the store's files; immutable
+ *   <server>/manifests/<name>          one for each backup, written after its chunks; immutable
+ *   <server>/INDEX                     the manifests that must be there, so that a loss shows
+ *
+ * A backup reuses only the chunks of the one before it in its series. So the backups that have a
+ * chunk follow each other, from the first whose number is at least Chunk.since.
+ *
+ * All functions block. After a failure target_error has the reason. */
+#pragma once
+
+#include "base/map.h"
+#include "server/backup/manifest.h"
+#include "server/backup/target.h"
+
+typedef VEC(BackupName) BackupNames;
+typedef VEC(Series) SeriesList;
+
+typedef struct Repository {
+    Target *target;      /* borrowed */
+    char *folder;        /* the server's name, escaped */
+    BackupNames backups; /* by number */
+    SeriesList unknown;  /* these have manifests whose names this release cannot read */
+    Buf path;            /* of the file that was used last */
+} Repository;
+typedef VEC(Repository) Repositories;
+
+/* Any name becomes one folder, and no two the same. */
+void repository_write_folder(Buf *out, Slice server);
+void repository_init(Repository *repository, Target *target, Slice folder);
+void repository_done(Repository *repository);
+/* Fills backups anew. */
+MUST_CHECK Status repository_list(Repository *repository);
+/* NULL: the series has no backup. */
+const BackupName *repository_newest(const Repository *repository, Series series);
+bool repository_has(const Repository *repository, const BackupName *name);
+
+/* Adds those of all servers, listed and by name. Also after a failure repositories_done is due. */
+MUST_CHECK Status repositories_list(Target *target, Repositories *out);
+void repositories_done(Repositories *all);
+/* Whether that folder of the target, as in target_list, is one server's repository. */
+MUST_CHECK Status repository_is_at(Target *target, const char *folder, bool *out_is);
+
+/* Paths in the target, borrowed until the next call with the repository. */
+const char *repository_manifest_path(Repository *repository, const BackupName *name);
+const char *repository_chunk_path(Repository *repository, Series series, Slice chunk_name);
+
+/* The target works, and the file is missing or corrupt. */
+static inline bool repository_is_damage(Status status) {
+    return status == ERR_NOT_FOUND || status == ERR_CORRUPT;
+}
+MUST_CHECK Status repository_read_manifest(Repository *repository, const BackupName *name,
+                                           Manifest *out_manifest);
+/* With ERR_CORRUPT out has what was read, and at most chunk->bytes. */
+MUST_CHECK Status repository_read_chunk(Repository *repository, Series series, const char *path,
+                                        const Chunk *chunk, Buf *out);
+
+/* Names of files, with their sizes. Free it with map_done_with_values. */
+typedef Map ChunkSet;
+void chunk_set_add(ChunkSet *set, Slice name, uint64_t bytes);
+bool chunk_set_has(const ChunkSet *set, const char *path, const Chunk *chunk);
+MUST_CHECK Status repository_list_chunks(Repository *repository, Series series, ChunkSet *set);
+/* Adds those that have chunks. */
+MUST_CHECK Status repository_list_series(Repository *repository, SeriesList *out);
+/* Removes the temporary files that a killed backup has left in a folder. */
+MUST_CHECK Status repository_remove_unfinished(Repository *repository, Series series);
+
+MUST_CHECK Status repository_write_index(Repository *repository, const BackupNames *names);
+/* Adds the manifests that INDEX has and the target lacks. Backups may run meanwhile. */
+MUST_CHECK Status repository_find_lost(Repository *repository, BackupNames *out);

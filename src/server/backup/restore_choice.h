@@ -1,0 +1,25 @@
+/* RestoreChoice: the point in time and the backups that one server is restored from. It depends
+ * only on the names of the manifests, so all hosts of a cluster come to the same point. No I/O. */
+#pragma once
+
+#include "server/backup/repository.h"
+
+typedef struct RestoreWish {
+    bool has_time;
+    int64_t time_ns;
+    bool is_alone; /* the other servers do not matter */
+} RestoreWish;
+
+typedef struct RestoreChoice {
+    int64_t time_ns;
+    bool is_latest; /* no later point is to be had */
+    bool is_shared; /* with the other members of a cluster */
+    /* The last backup before that time and the first from it on. One of them may be NULL. */
+    const BackupName *before, *after;
+    size_t passed_over; /* later backups of an empty or just restored store */
+} RestoreChoice;
+
+/* own is one of all. ERR_NOT_FOUND: it has no backup. ERR_EXISTS: the operator must choose between
+ * two histories. out_error says so. */
+MUST_CHECK Status restore_choose(const Repositories *all, const Repository *own, RestoreWish wish,
+                                 Buf *out_error, RestoreChoice *out_choice);

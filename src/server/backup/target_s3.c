@@ -1,0 +1,281 @@
+/* A Target in an S3 bucket: PutObject, GetObject, DeleteObject and ListObjectsV2. */
+#include <ctype.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "front/s3/auth/signing.h"
+#include "front/s3/s3_xml.h"
+#include "io/clock.h"
+#include "io/thread.h"
+#include "proto/json.h"
+#include "server/backup/aws_settings.h"
+#include "server/backup/s3_listing.h"
+#include "server/backup/target_private.h"
+#include "server/http_client.h"
+
+enum {
+    ATTEMPTS_MAX = 5,
+    PAUSE_MS = 200,    /* after the first attempt; it doubles */
+    PAGES_MAX = 10000, /* a longer listing fails */
+    ERROR_BYTES_MAX = 64 * 1024,
+    MESSAGE_BYTES_MAX = 300, /* the rest is cut */
+};
+
+struct S3Client {
+    Arena *arena;
+    AwsSettings aws;
+    TlsContext *tls;
+    HttpSession *session;
+    const char *scheme;
+    Buf host;
+    Buf root;   /* "/bucket", or empty if the host names the bucket */
+    Buf prefix; /* empty, or with a slash at its end */
+};
+
+typedef struct S3Call {
+    const char *method;
+    const char *path;
+    Slice query; /* of a listing, in canonical form; then the request goes to the bucket */
+    Slice body;
+    size_t bytes_max;
+} S3Call;
+
+/* ---- requests ---- */
+
+/* Appends the request's headers, one in a line. */
+static void sign(S3Client *s3, const S3Call *call, Slice path, Buf *out) {
+    const time_t now_s = clock_wall_ns() / NS_PER_S;
+    const AwsSettings *aws = &s3->aws;
+    Buf hash = {0}, names = {0}, scope = {0}, canonical = {0}, text = {0};
+    SigningKey4 key;
+    char date[32];
+    (void)strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &(struct tm){0}));
+    signing_write_sha256(&hash, call->body);
+    buf_printf(out, "host:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n", buf_text(&s3->host),
+               buf_text(&hash), date);
+    buf_append_lit(&names, "host;x-amz-content-sha256;x-amz-date");
+    if (aws->session_token.len) {
+        buf_printf(out, "x-amz-security-token:%.*s\n", SLICE_ARG(aws->session_token));
+        buf_append_lit(&names, ";x-amz-security-token");
+    }
+    buf_printf(&canonical, "%s\n%.*s\n%.*s\n%s\n%s\n%s", call->method, SLICE_ARG(path),
+               SLICE_ARG(call->query), buf_text(out), buf_text(&names), buf_text(&hash));
+    buf_printf(&scope, "%.8s/%.*s/s3/aws4_request", date, SLICE_ARG(aws->region));
+    buf_printf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n", date, buf_text(&scope));
+    signing_write_sha256(&text, buf_slice(&canonical));
+    signing_derive_key(aws->secret_key, buf_slice(&scope), &key);
+    buf_printf(out,
+               "Authorization: AWS4-HMAC-SHA256 Credential=%.*s/%s, SignedHeaders=%s, Signature=",
+               SLICE_ARG(aws->access_key), buf_text(&scope), buf_text(&names));
+    signing_write_v4(out, &key, buf_slice(&text));
+    buf_done(&hash);
+    buf_done(&names);
+    buf_done(&scope);
+    buf_done(&canonical);
+    buf_done(&text);
+}
+
+static bool contains(Slice text, Slice part) {
+    return part.len && slice_find_slice(text, part) < text.len;
+}
+
+/* ERR_AGAIN: another attempt may succeed. Only NoSuchKey says that a file is absent. */
+static Status read_refusal(const S3Client *s3, long code, Slice body, Buf *out_why) {
+    Arena *arena = arena_new();
+    const XmlElement *root;
+    if (xml_parse(body, arena, &root) != OK)
+        root = NULL;
+    const XmlElement *parts[] = {xml_child(root, "Code"), xml_child(root, "Message")};
+    const Slice name = parts[0] ? parts[0]->text : (Slice){0};
+    buf_printf(out_why, "status %ld", code);
+    for (size_t i = 0; i < 2 && parts[i] && !contains(parts[i]->text, s3->aws.session_token); i++) {
+        buf_append_lit(out_why, ": ");
+        json_go_escape(out_why, slice_first(parts[i]->text, MESSAGE_BYTES_MAX));
+    }
+    if (code / 100 == 3)
+        buf_append_lit(out_why, " (check region and endpoint)");
+    Status status = ERR_IO;
+    if (code == 404 && slice_equal(name, LIT("NoSuchKey")))
+        status = ERR_NOT_FOUND;
+    else if (code >= 500 || code == 408 || code == 429 || slice_equal(name, LIT("RequestTimeout")))
+        status = ERR_AGAIN;
+    arena_free(arena);
+    return status;
+}
+
+static Status send_once(Target *target, const S3Call *call, Buf *out) {
+    S3Client *s3 = target->s3;
+    Buf path = {0}, url = {0}, headers = {0}, why = {0};
+    long code = 0;
+    buf_append(&path, buf_slice(&s3->root));
+    if (!call->query.len || !path.len)
+        buf_append_char(&path, '/');
+    if (!call->query.len) {
+        signing_write_encoded(&path, buf_slice(&s3->prefix), true);
+        signing_write_encoded(&path, slice_of_text(call->path), true);
+    }
+    buf_printf(&url, "%s%s%s%s%.*s", s3->scheme, buf_text(&s3->host), buf_text(&path),
+               call->query.len ? "?" : "", SLICE_ARG(call->query));
+    sign(s3, call, buf_slice(&path), &headers);
+    const HttpFetch request = {.url = buf_text(&url),
+                               .tls = s3->tls,
+                               .body = call->body,
+                               .bytes_max = call->bytes_max + ERROR_BYTES_MAX};
+    Status status = http_session_send(s3->session, call->method, &request, buf_slice(&headers),
+                                      &code, out, &why);
+    if (status == ERR_IO)
+        status = ERR_AGAIN;
+    else if (code / 100 != 2)
+        status = read_refusal(s3, code, buf_slice(out), &why);
+    else if (status == ERR_FULL || out->len > call->bytes_max)
+        status = ERR_CORRUPT;
+    if (status != OK)
+        (void)target_fail(target, status, "%s %s/%s at %s%s failed: %s", call->method,
+                          target_name(target), call->path, s3->scheme, buf_text(&s3->host),
+                          buf_text(&why));
+    buf_done(&path);
+    buf_done(&url);
+    buf_done(&headers);
+    buf_done(&why);
+    return status;
+}
+
+/* Each of the calls can be repeated. */
+static Status send_call(Target *target, const S3Call *call, Buf *out) {
+    Status status = send_once(target, call, out);
+    for (int attempt = 1; attempt < ATTEMPTS_MAX && status == ERR_AGAIN; attempt++) {
+        for (int i = 0; i < 1 << (attempt - 1); i++) {
+            if (target_check_stop(target) != OK)
+                return ERR_CLOSED;
+            thread_sleep((uint64_t)PAUSE_MS * NS_PER_MS);
+        }
+        status = send_once(target, call, out);
+    }
+    return status == ERR_AGAIN ? ERR_IO : status;
+}
+
+static Status change(Target *target, const char *method, const char *path, Slice body) {
+    Buf response = {0};
+    Status status = send_call(
+        target, &(S3Call){method, path, .body = body, .bytes_max = ERROR_BYTES_MAX}, &response);
+    buf_done(&response);
+    return status;
+}
+
+static Status put_object(Target *target, const char *path, Slice bytes) {
+    return change(target, "PUT", path, bytes);
+}
+
+static Status remove_object(Target *target, const char *path) {
+    return change(target, "DELETE", path, LIT(""));
+}
+
+static Status get_object(Target *target, const char *path, size_t bytes_max, Buf *out) {
+    return send_call(target, &(S3Call){"GET", path, .body = LIT(""), .bytes_max = bytes_max}, out);
+}
+
+static Status list_objects(Target *target, const char *folder, TargetEach *each, void *cookie) {
+    Buf prefix = {0}, token = {0}, query = {0}, page = {0};
+    Status status = OK;
+    buf_printf(&prefix, "%s%s", buf_text(&target->s3->prefix), folder);
+    for (int pages = 0; status == OK && (pages == 0 || token.len); pages++) {
+        buf_clear(&query);
+        if (token.len) {
+            buf_append_lit(&query, "continuation-token=");
+            signing_write_encoded(&query, buf_slice(&token), false);
+            buf_append_char(&query, '&');
+        }
+        buf_append_lit(&query, "delimiter=%2F&list-type=2&prefix=");
+        signing_write_encoded(&query, buf_slice(&prefix), false);
+        const S3Call call = {"GET", folder, buf_slice(&query), LIT(""), S3_XML_BYTES_MAX};
+        status = pages < PAGES_MAX ? send_call(target, &call, &page) : ERR_CORRUPT;
+        if (status == OK)
+            status = s3_listing_parse(buf_slice(&page), buf_slice(&prefix), each, cookie, &token);
+    }
+    if (status == ERR_CORRUPT)
+        status = target_fail(target, ERR_IO, "%s gives no valid S3 listing of %s/%s",
+                             buf_text(&target->s3->host), target_name(target), folder);
+    buf_done(&prefix);
+    buf_done(&token);
+    buf_done(&query);
+    buf_done(&page);
+    return status;
+}
+
+/* ---- settings ---- */
+
+static bool is_word(Slice text, const char *signs) {
+    for (size_t i = 0; i < text.len; i++)
+        if (!isalnum((unsigned char)text.ptr[i]) && !(text.ptr[i] && strchr(signs, text.ptr[i])))
+            return false;
+    return text.len > 0;
+}
+
+static bool fits_header(Slice text) {
+    return !contains(text, LIT("\n")) && !contains(text, LIT("\r"));
+}
+
+/* AWS's certificates do not cover a bucket with a dot as a part of the host. */
+static bool set_address(S3Client *s3, Slice bucket) {
+    Slice host = s3->aws.endpoint;
+    s3->scheme = slice_starts_with(host, LIT("http://")) ? "http://" : "https://";
+    if (host.len || !is_word(bucket, "-"))
+        buf_printf(&s3->root, "/%.*s", SLICE_ARG(bucket));
+    else
+        buf_printf(&s3->host, "%.*s.", SLICE_ARG(bucket));
+    if (!host.len)
+        buf_printf(&s3->host, "s3.%.*s.amazonaws.com", SLICE_ARG(s3->aws.region));
+    if (slice_starts_with(host, slice_of_text(s3->scheme)))
+        host = slice_from_at(host, strlen(s3->scheme));
+    host.len -= slice_ends_with(host, LIT("/"));
+    buf_append(&s3->host, host);
+    return is_word(buf_slice(&s3->host), "-._:[]");
+}
+
+static bool set_prefix(S3Client *s3, Slice prefix) {
+    for (Slice part; slice_cut(&prefix, '/', &part);) {
+        if (slice_starts_with(LIT(".."), part) || !xml_can_hold(part))
+            return false;
+        buf_printf(&s3->prefix, "%.*s/", SLICE_ARG(part));
+    }
+    return true;
+}
+
+Status target_s3_open(Target *target, const TargetSettings *settings) {
+    static const TargetOps ops = {put_object, get_object, remove_object, list_objects};
+    S3Client *s3 = target->s3 = mem_zalloc(sizeof *s3);
+    const AwsSettings *aws = &s3->aws;
+    Slice prefix = slice_from_at(settings->to, strlen("s3://")), bucket;
+    target->ops = &ops;
+    s3->arena = arena_new_small();
+    if (!slice_cut(&prefix, '/', &bucket) || !is_word(bucket, "-._") || !set_prefix(s3, prefix))
+        return target_fail(target, ERR_SYNTAX, "the target must look like s3://bucket/prefix");
+    buf_append(&target->name, settings->to);
+    Status status = aws_settings_find(settings, s3->arena, &target->error, &s3->aws);
+    if (status != OK)
+        return status;
+    if (!is_word(aws->region, "-_.") || !fits_header(aws->access_key) ||
+        !fits_header(aws->session_token))
+        return target_fail(target, ERR_SYNTAX,
+                           "the region, access key or session token has an invalid character");
+    if (!set_address(s3, bucket))
+        return target_fail(target, ERR_SYNTAX,
+                           "the endpoint must look like https://host:port, without login or path");
+    if (aws->ca_file.len)
+        status = tls_context_new(&(TlsOptions){.is_set = true, .ca_file = aws->ca_file},
+                                 &target->error, &s3->tls);
+    return status == OK ? http_session_open(target->is_stopped, &target->error, &s3->session)
+                        : status;
+}
+
+void target_s3_close(S3Client *s3) {
+    if (!s3)
+        return;
+    http_session_close(s3->session);
+    tls_context_unref(s3->tls);
+    buf_done(&s3->host);
+    buf_done(&s3->root);
+    buf_done(&s3->prefix);
+    arena_free(s3->arena);
+    mem_free(s3);
+}

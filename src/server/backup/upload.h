@@ -1,0 +1,21 @@
+/* Upload: sends the chunks of one backup, and makes its manifest.
+ *
+ * A pass takes a snapshot of the store and sends what the target lacks of it. The server goes on
+ * meanwhile. If it recycles a segment before that is read, another pass follows, which reuses all
+ * that was sent. Takes memory for one segment and one chunk. */
+#pragma once
+
+#include "server/backup/repository.h"
+#include "store/tool/store_scan.h"
+
+typedef struct UploadRequest {
+    Repository *repository; /* is listed anew before the first chunk is sent */
+    StoreScan *scan;
+    Series series;
+    bool is_repair;
+} UploadRequest;
+
+/* Of the manifest's name it sets series, time, bytes, and the state to BACKUP_OK or BACKUP_DAMAGED.
+ * Adds to *out_bytes_written, also after a failure; then target_error has the reason. */
+MUST_CHECK Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
+                             Manifest *out_manifest);

@@ -1,0 +1,412 @@
+#include "server/command/repository_command.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "io/disk.h"
+#include "io/path_check.h"
+#include "io/process.h"
+#include "proto/json.h"
+#include "proto/json_members.h"
+#include "proto/timefmt.h"
+#include "proto/url.h"
+#include "server/backup/download.h"
+#include "server/backup/verify.h"
+#include "server/command/check_command.h"
+#include "server/command/restore_plan.h"
+#include "store/format/path.h"
+#include "store/format/server_file.h"
+#include "store/tool/store_path.h"
+
+/* An open target. */
+typedef struct Source {
+    const RepositoryCommand *command;
+    Arena *arena;
+    Target *target;
+    Repositories all;
+    Repository *chosen; /* those that the command is about */
+    size_t chosen_count;
+} Source;
+
+static Slice server_of(const Source *source, const Repository *repository) {
+    return url_unescape(slice_of_text(repository->folder), false, source->arena);
+}
+
+static void write_servers(const Source *source, Buf *out) {
+    for (size_t i = 0; i < source->all.len; i++) {
+        buf_append(out, i ? LIT(", ") : LIT(""));
+        json_go_quote(out, server_of(source, &source->all.at[i]));
+    }
+}
+
+/* "<to>/<server>" stands for that server in <to>: rewrites job so. */
+static Status resolve_server_folder(BackupJob *job, Arena *arena, Buf *out_error) {
+    Target *target;
+    bool is_server;
+    Status status = target_open(&job->target, NULL, out_error, &target);
+    if (status != OK)
+        return status;
+    const Slice name = arena_copy(arena, slice_of_text(target_name(target)));
+    const char *last = strrchr(name.ptr, '/') + 1;
+    status = repository_is_at(target, "", &is_server);
+    if (status != OK) {
+        buf_append(out_error, slice_of_text(target_error(target)));
+    } else if (is_server) {
+        job->target.to = slice_first(name, (size_t)(last - name.ptr));
+        job->server = url_unescape(slice_of_text(last), false, arena);
+    }
+    target_close(target);
+    return status;
+}
+
+static Status choose_server(Source *source, Slice server, Buf *out_error) {
+    source->chosen = source->all.at;
+    source->chosen_count = server.len ? 0 : source->all.len;
+    for (size_t i = 0; i < source->all.len; i++)
+        if (slice_equal(server, server_of(source, &source->all.at[i]))) {
+            source->chosen = &source->all.at[i];
+            source->chosen_count = 1;
+        }
+    if (source->chosen_count)
+        return OK;
+    buf_printf(out_error, "%s has no backup", target_name(source->target));
+    if (source->all.len) {
+        buf_printf(out_error, " of server \"%.*s\", only of ", SLICE_ARG(server));
+        write_servers(source, out_error);
+        buf_append_lit(out_error, ". A member without a backup can start with an empty store");
+    }
+    return ERR_NOT_FOUND;
+}
+
+/* source_close is due in any case. */
+static Status source_open(const RepositoryCommand *command, Buf *out_error, Source *source) {
+    BackupJob job = command->job;
+    *source = (Source){command, arena_new_small()};
+    Status status = job.server.len ? OK : resolve_server_folder(&job, source->arena, out_error);
+    if (status == OK)
+        status = target_open(&job.target, NULL, out_error, &source->target);
+    if (status != OK)
+        return status;
+    status = repositories_list(source->target, &source->all);
+    if (status != OK)
+        buf_append(out_error, slice_of_text(target_error(source->target)));
+    return status == OK ? choose_server(source, job.server, out_error) : status;
+}
+
+static void source_close(Source *source) {
+    repositories_done(&source->all);
+    target_close(source->target);
+    arena_free(source->arena);
+}
+
+typedef struct Search {
+    const char *path;
+    bool is_found;
+} Search;
+
+static void look_for_repository(void *cookie, const char *name, bool is_dir) {
+    Search *search = cookie;
+    CLEANUP(path_free) char *folder = path_join(search->path, name);
+    CLEANUP(path_free) char *manifests = path_join(folder, "manifests");
+    CLEANUP(path_free) char *index = path_join(folder, "INDEX");
+    CLEANUP(path_free) char *chunks = path_join(folder, "chunks");
+    search->is_found |=
+        path_state(index) == PATH_PRESENT ||
+        (path_state(manifests) == PATH_PRESENT && path_state(chunks) == PATH_PRESENT);
+}
+
+bool repository_command_is_for(const char *target) {
+    if (target_is_s3(slice_of_text(target)))
+        return true;
+    CLEANUP(path_free) char *store = store_path_find(target);
+    Search search = {target};
+    look_for_repository(&search, ".", true);
+    return !store_path_may_have(store) && disk_list(target, look_for_repository, &search) == OK &&
+           search.is_found;
+}
+
+/* Each line with that label, or as the JSON member `name`. */
+static void write_lines(Buf *out, bool is_json, const char *name, const char *label,
+                        const Buf *lines) {
+    VEC(Slice) list = {0};
+    for (Slice rest = buf_slice(lines), line; rest.len && slice_cut(&rest, '\n', &line);)
+        vec_push(&list, line);
+    if (is_json)
+        json_add_list(out, name, list.at, list.len);
+    for (size_t i = 0; i < list.len && !is_json; i++)
+        buf_printf(out, "%s: %.*s\n", label, SLICE_ARG(list.at[i]));
+    vec_done(&list);
+}
+
+/* ---- backup ---- */
+
+static void write_result(Buf *out, const BackupResult *result) {
+    buf_printf(out, "backed up to %.*s, as of ", SLICE_ARG(buf_slice(&result->target)));
+    time_write(out, result->time_ns);
+    buf_printf(out,
+               "\n%" PRIu64 " bytes, %" PRIu64 " bytes written, %" PRIu64
+               " expired backups removed\n",
+               result->bytes, result->bytes_written, result->backups_removed);
+    if (result->is_on_same_file_system)
+        buf_append_lit(out, "warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n");
+    write_lines(out, false, NULL, "error", &result->error);
+}
+
+int repository_command_back_up(const RepositoryCommand *command, Buf *out) {
+    Arena *arena = arena_new_small();
+    BackupJob job = command->job;
+    BackupResult result = {.code = STORE_NOT_DONE};
+    (void)process_raise_file_limit(); /* all index files are open at once */
+    if (job.server.len || resolve_server_folder(&job, arena, out) == OK) {
+        job.server = job.server.len ? job.server : server_file_read(job.dir, arena).server;
+        backup_job_run(&job, &result);
+    }
+    if (result.code == STORE_NOT_DONE) {
+        buf_append(out, buf_slice(&result.error));
+    } else if (command->is_json) {
+        backup_result_write_json(out, &result);
+        buf_append_char(out, '\n');
+    } else {
+        write_result(out, &result);
+    }
+    backup_result_done(&result);
+    arena_free(arena);
+    return result.code;
+}
+
+/* ---- --list and --verify ---- */
+
+static void write_backup(Buf *out, bool is_json, Slice server, const BackupName *name,
+                         bool is_intact) {
+    const char *state = is_intact ? backup_state_name(name->state) : "corrupt";
+    Buf time = {0}, series = {0};
+    time_write(&time, name->time_ns);
+    series_write(&series, name->series);
+    if (is_json) {
+        buf_append(out, slice_ends_with(buf_slice(out), LIT("[")) ? LIT("{") : LIT(",{"));
+        json_add_text(out, "server", server);
+        json_add_text(out, "time", buf_slice(&time));
+        json_add_u64(out, "bytes", name->bytes);
+        json_add_text(out, "state", slice_of_text(state));
+        json_add_text(out, "series", buf_slice(&series));
+        buf_append_char(out, '}');
+    } else {
+        buf_printf(out, "%-12.*s %-30s %14" PRIu64 "  %-9s %s\n", SLICE_ARG(server),
+                   buf_text(&time), name->bytes, state, buf_text(&series));
+    }
+    buf_done(&time);
+    buf_done(&series);
+}
+
+static Status list_server(const Source *source, Repository *repository, Verified *verified,
+                          Buf *out) {
+    const BackupNames *backups = &repository->backups;
+    const Slice server = server_of(source, repository);
+    Status status = verified ? verify_repository(repository, verified) : OK;
+    for (size_t i = 0; i < backups->len && status == OK; i++)
+        write_backup(out, source->command->is_json, server, &backups->at[i],
+                     !verified || verified->is_intact.at[i]);
+    if (!verified)
+        return OK;
+    if (backups->len == 0 || backups->at[backups->len - 1].state == BACKUP_DAMAGED)
+        buf_printf(&verified->damages, "server \"%.*s\" %s\n", SLICE_ARG(server),
+                   backups->len ? "had a damaged store at its last backup"
+                                : "has no complete backup");
+    vec_done(&verified->is_intact);
+    return status;
+}
+
+/* verified NULL: it only lists. */
+static int list(const Source *source, Verified *verified, Buf *out) {
+    const bool is_json = source->command->is_json;
+    if (is_json)
+        buf_append_lit(out, "{\"done\":true,\"backups\":[");
+    else
+        buf_printf(out, "%-12s %-30s %14s  %-9s %s\n", "SERVER", "TIME", "BYTES", "STATE",
+                   "SERIES");
+    for (size_t i = 0; i < source->chosen_count; i++)
+        if (list_server(source, &source->chosen[i], verified, out) != OK) {
+            buf_clear(out);
+            buf_append(out, slice_of_text(target_error(source->target)));
+            return STORE_NOT_DONE;
+        }
+    buf_append(out, is_json ? LIT("]") : LIT(""));
+    if (verified) {
+        buf_printf(out, is_json ? ",\"bytes_read\":%" PRIu64 : "%" PRIu64 " bytes read\n",
+                   verified->bytes);
+        write_lines(out, is_json, "errors", "error", &verified->damages);
+        if (!is_json && verified->damages.len == 0)
+            buf_append_lit(out, "no file is missing or corrupt\n");
+    }
+    buf_append(out, is_json ? LIT("}\n") : LIT(""));
+    return verified && verified->damages.len ? STORE_DAMAGED : STORE_WHOLE;
+}
+
+int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out) {
+    Source source;
+    Verified verified = {0};
+    const int code = source_open(command, out, &source) == OK
+                         ? list(&source, is_verify ? &verified : NULL, out)
+                         : STORE_NOT_DONE;
+    buf_done(&verified.damages);
+    source_close(&source);
+    return code;
+}
+
+/* ---- restore --plan ---- */
+
+static void write_option(Buf *out, const char *name, Slice value) {
+    if (value.len == 0)
+        return;
+    buf_printf(out, " %s", name);
+    restore_plan_write_word(out, value);
+}
+
+static void write_command(Buf *out, const Source *source, Slice server, int64_t time_ns) {
+    const TargetSettings *settings = &source->command->job.target;
+    buf_append_lit(out, "holdwater restore");
+    write_option(out, "-c", slice_of_text(source->command->config_file));
+    if (!source->command->config_file) {
+        restore_plan_write_word(out, slice_of_text(target_name(source->target)));
+        write_option(out, "STORE_DIR --server", server);
+        write_option(out, "--endpoint", settings->endpoint);
+        write_option(out, "--region", settings->region);
+        write_option(out, "--ca-file", settings->ca_file);
+        write_option(out, "--credentials-file", settings->credentials_file);
+    }
+    buf_append_lit(out, " --at ");
+    time_write(out, time_ns);
+}
+
+/* False: the server does not reach the point, or its store was damaged. */
+static bool write_step(Buf *out, const Source *source, Slice server, const RestoreChoice *choice) {
+    const BackupName *name = choice->after ? choice->after : choice->before;
+    Buf command = {0};
+    write_command(&command, source, server, choice->time_ns);
+    if (source->command->is_json) {
+        buf_append(out, out->len ? LIT(",{") : LIT("{"));
+        json_add_text(out, "server", server);
+        json_add_time(out, "to", name->time_ns);
+        json_add_text(out, "state", slice_of_text(backup_state_name(name->state)));
+        json_add_bool(out, "behind", !choice->after);
+        json_add_text(out, "command", buf_slice(&command));
+        buf_append_char(out, '}');
+    } else {
+        buf_append_lit(out, "  # on server ");
+        json_go_quote(out, server);
+        buf_append_lit(out, ", from its backup of ");
+        time_write(out, name->time_ns);
+        buf_printf(out, " (%s%s)\n  %s\n", backup_state_name(name->state),
+                   choice->after ? "" : ", but behind the others; skip it if it was removed",
+                   buf_text(&command));
+    }
+    buf_done(&command);
+    return choice->after && name->state != BACKUP_DAMAGED;
+}
+
+static int plan(const Source *source, Buf *steps, Buf *out) {
+    int64_t time_ns = 0;
+    bool is_whole = true;
+    for (size_t i = 0; i < source->chosen_count; i++) {
+        RestoreChoice choice;
+        if (restore_choose(&source->all, &source->chosen[i], (RestoreWish){0}, out, &choice) != OK)
+            return STORE_NOT_DONE;
+        is_whole &= write_step(steps, source, server_of(source, &source->chosen[i]), &choice);
+        time_ns = choice.time_ns > time_ns ? choice.time_ns : time_ns;
+    }
+    if (source->command->is_json) {
+        buf_append_lit(out, "{\"done\":true");
+        json_add_time(out, "time", time_ns);
+        buf_printf(out, ",\"targets\":[%s]}\n", buf_text(steps));
+    } else {
+        buf_append_lit(out, "latest common point: ");
+        time_write(out, time_ns);
+        buf_printf(out, "\n" RESTORE_PLAN_STEPS "\n%s", buf_text(steps));
+    }
+    return is_whole ? STORE_WHOLE : STORE_DAMAGED;
+}
+
+int repository_command_plan(const RepositoryCommand *command, Buf *out) {
+    Source source;
+    Buf steps = {0};
+    const int code =
+        source_open(command, out, &source) == OK ? plan(&source, &steps, out) : STORE_NOT_DONE;
+    buf_done(&steps);
+    source_close(&source);
+    return code;
+}
+
+/* ---- restore ---- */
+
+static void write_point(Buf *out, const Source *source, const RestoreChoice *choice) {
+    const Slice server = server_of(source, source->chosen);
+    if (source->command->is_json) {
+        buf_append_lit(out, ",\"server\":");
+        json_write_string(out, server);
+        json_add_time(out, "time", choice->time_ns);
+        return;
+    }
+    buf_printf(out, "server \"%.*s\", point in time: ", SLICE_ARG(server));
+    time_write(out, choice->time_ns);
+    buf_append(out,
+               choice->is_shared ? LIT(" (the same on all servers of the cluster)\n") : LIT("\n"));
+}
+
+static void write_failure(Buf *out, Status status, const Download *download) {
+    if (download->report.why)
+        buf_append(out, slice_of_text(download->report.why));
+    else
+        buf_printf(out, "cannot write to %s: %s", download->dir,
+                   status == ERR_IO || status == ERR_FULL ? strerror(errno) : status_text(status));
+    if (status == ERR_RANGE && !download->choice.before) {
+        buf_append_lit(out, "; the oldest backup is of ");
+        time_write(out, download->choice.after->time_ns);
+    }
+    buf_append_char(out, '\n');
+}
+
+static int restore(const Source *source, RestoreWish wish, Download *download, Buf *out) {
+    if (source->chosen_count > 1) {
+        buf_append_lit(out, "choose a server with --server: ");
+        write_servers(source, out);
+        return STORE_NOT_DONE;
+    }
+    download->repository = source->chosen;
+    if (restore_choose(&source->all, source->chosen, wish, out, &download->choice) != OK)
+        return STORE_NOT_DONE;
+    const Status status = download_run(download);
+    const bool is_json = source->command->is_json && status == OK;
+    if (status == OK)
+        write_point(out, source, &download->choice);
+    else
+        write_failure(out, status, download);
+    write_lines(out, is_json, "errors", "error", &download->damages);
+    write_lines(out, is_json, "warnings", "warning", &download->warnings);
+    out->len -= status != OK; /* a reason has no line end */
+    return status != OK ? STORE_NOT_DONE : download->damages.len ? STORE_DAMAGED : STORE_WHOLE;
+}
+
+int repository_command_restore(const RepositoryCommand *command, const char *dir,
+                               const RestorePoint *point, RestoreReport *out_report, Buf *out) {
+    const RestoreWish wish = {point->has_time, point->time_ns, point->needs_key};
+    Download download = {.dir = dir, .key = point->key, .needs_key = point->needs_key};
+    Source source;
+    if (point->last_block) {
+        buf_append_lit(out, "--seq is for plain backups: use --at");
+        return STORE_NOT_DONE;
+    }
+    if (backup_check_empty(dir, &download.report) != OK) {
+        buf_printf(out, "%s: %s. Stop the server, and move what is there away", dir,
+                   download.report.why ? download.report.why : strerror(errno));
+        return STORE_NOT_DONE;
+    }
+    const int code = source_open(command, out, &source) == OK
+                         ? restore(&source, wish, &download, out)
+                         : STORE_NOT_DONE;
+    *out_report = download.report;
+    out_report->why = NULL;
+    buf_done(&download.warnings);
+    buf_done(&download.damages);
+    source_close(&source);
+    return code;
+}

@@ -1,0 +1,23 @@
+/* The commands on a repository of backups (server/backup/repository.h). Each returns the exit code
+ * (check_command.h). out gets the report, or with STORE_NOT_DONE the reason. */
+#pragma once
+
+#include "server/backup/backup_job.h"
+#include "store/tool/backup.h"
+
+typedef struct RepositoryCommand {
+    BackupJob job;           /* but for a backup, only target, server and key count */
+    const char *config_file; /* that they are from; may be NULL */
+    bool is_json;
+} RepositoryCommand;
+
+/* It is in S3, or is a folder with repositories and no plain backup. */
+bool repository_command_is_for(const char *target);
+
+int repository_command_back_up(const RepositoryCommand *command, Buf *out);
+int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out);
+int repository_command_plan(const RepositoryCommand *command, Buf *out);
+/* out gets only what *out_report lacks, as lines or as JSON members that each begin with a comma.
+ * With point->needs_key the other servers do not matter. */
+int repository_command_restore(const RepositoryCommand *command, const char *dir,
+                               const RestorePoint *point, RestoreReport *out_report, Buf *out);

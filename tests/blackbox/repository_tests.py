@@ -1,0 +1,336 @@
+"""Backups into a repository in S3 or a folder: what is sent, what is kept, and what comes back."""
+
+import base64
+import contextlib
+import datetime
+import itertools
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+
+from fake_s3 import FakeS3, error
+from run import test
+from server import Server, free_port, until
+from wire import Wire
+
+SMALL = "segment_bytes: 1M\ncheckpoint_bytes: 1000000\n"
+SECRET = "the/secret+key"
+TO = "s3://bucket/hw"
+KEEP_TWO = "--keep", "1ns"
+
+
+class Site:
+    """A server with one stream, whose backups go to TO. That lies in `folder`."""
+
+    def __init__(self, server, s3):
+        self.server, self.s3, self.values = server, s3, {}
+        self.store, self.folder = Path(server.dir, "store"), s3.root / "bucket/hw"
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+        self.env.update(HOME=str(s3.root), AWS_ENDPOINT_URL=s3.url, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY=SECRET)
+
+    def put(self, *keys, size=100):
+        with Wire(self.server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "max_msgs_per_subject": 1})
+            for key in keys:
+                self.values[f"s.{key}"] = value = os.urandom(size)
+                assert "error" not in json.loads(wire.request(f"s.{key}", value).data)
+
+    def segments(self):
+        return sorted(self.store.glob("**/log/*.log"), key=lambda path: int(path.stem))
+
+    def recycle(self):
+        """Overwrites a key until the segments of now have gone."""
+        old = self.segments()
+        until(lambda: self.put("hot", size=200_000) or not any(path.exists() for path in old), "recycling")
+
+    def run(self, *words, code=0):
+        done = subprocess.run([self.server.binary, *words], capture_output=True, text=True, env=self.env)
+        assert done.returncode == code and SECRET not in done.stdout + done.stderr, done
+        return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
+
+    def back_up(self, *words, to=TO, code=0):
+        return self.run("backup", self.store, to, "--json", *words, code=code)
+
+    def backups(self):
+        return self.run("backup", "--list", TO, "--json")["backups"]
+
+    def files(self, pattern="*"):
+        return sorted(path for path in self.folder.rglob(pattern) if path.is_file())
+
+    def restored(self, *words, to=TO, code=0, says=""):
+        with tempfile.TemporaryDirectory() as folder:
+            said = self.run("restore", to, f"{folder}/store", *words, code=code)
+            assert says in said and not os.path.exists(f"{folder}/store/download"), said
+            with Server(self.server.binary, jetstream=self.server.jetstream, directory=folder) as server, Wire(server.port) as wire:
+                subjects = wire.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"]
+                assert not server.damage_lines(), server.log_text()
+                return {one: base64.b64decode(wire.api("STREAM.MSG.GET.S", {"last_by_subj": one})["message"]["data"]) for one in subjects}
+
+    def lose_store(self):
+        self.server.kill()
+        shutil.rmtree(self.store)
+        self.values = {}
+
+
+@contextlib.contextmanager
+def new_site(context, jetstream=SMALL):
+    with Server(context.binary, "server_name: n1\n", jetstream=jetstream) as server, FakeS3(f"{server.dir}/s3") as s3:
+        yield Site(server, s3)
+
+
+def now():
+    return datetime.datetime.now(datetime.timezone.utc).isoformat()
+
+
+def flip(path, at):
+    data = bytearray(path.read_bytes())
+    data[at:at + 8] = bytes(byte ^ 0x55 for byte in data[at:at + 8])
+    path.write_bytes(data)
+
+
+@test()
+def another_holdwater_takes_backups_and_only_what_is_new(context):
+    port, to = free_port(), "s3://offsite/a b+c/"
+    conf = f'''authorization {{ users: [{{user: u, password: p}}] }}
+        s3 {{ listen: "127.0.0.1:{port}", keys: [{{id: id, secret: "{SECRET}", user: u}}] }}'''
+    with new_site(context, SMALL + "key: hush\n") as site, Server(context.binary, conf) as remote:
+        site.env["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{port}"
+        site.put(*range(12), size=250_000)
+        assert "NoSuchBucket" in site.back_up(to=to, code=2)["error"]
+        with Wire(remote.port, {"user": "u", "pass": "p"}) as wire:
+            wire.api("STREAM.CREATE.OBJ_offsite", {"name": "OBJ_offsite", "subjects": ["$O.offsite.C.>", "$O.offsite.M.>"], "allow_rollup_hdrs": True, "discard": "new"})
+        assert site.back_up(to=to)["bytes_written"] > 3_000_000
+        site.put("between")
+        values, time = dict(site.values), now()
+        site.put("last")
+        assert site.back_up(to=to)["bytes_written"] < 1_000_000
+        assert not any(site.values["s.last"] in path.read_bytes() for path in Path(remote.dir).rglob("*.log"))
+        assert site.restored(to=to + "n1") == site.values
+        assert "key is needed" in site.run("restore", to, site.store.with_name("new"), "--at", time, code=2)
+        assert not os.listdir(site.store.with_name("new"))
+        site.env["HOLDWATER_KEY"] = "hush"
+        assert site.restored("--at", time, to=to) == values
+        assert site.back_up(*KEEP_TWO, to=to)["backups_removed"] == 1
+        assert len(site.run("backup", "--verify", to, "--json")["backups"]) == 2
+        site.env["AWS_SECRET_ACCESS_KEY"] += "x"
+        assert "SignatureDoesNotMatch" in site.back_up(to=to, code=2)["error"]
+
+
+@test()
+def credentials_for_backups_come_from_a_file_or_the_variables(context):
+    seen = []
+    with new_site(context) as site, site.s3.intercepted(lambda request: seen.append(request.headers)):
+        file = site.store.with_name("credentials")
+        file.write_text("[default]\naws_access_key_id=wrong\n[hw]\r\naws_access_key_id = filed\r\naws_secret_access_key = x\r\n")
+        site.env.update(AWS_SESSION_TOKEN="token", AWS_REGION="eu-west-3", AWS_PROFILE="hw")
+        site.back_up()
+        assert seen[-1]["x-amz-security-token"] == "token" and "/eu-west-3/" in seen[-1]["Authorization"]
+        site.back_up("--credentials-file", file)
+        assert "x-amz-security-token" not in seen[-1] and "Credential=filed/" in seen[-1]["Authorization"]
+        seen.clear()
+        assert "must look like" in site.back_up("--endpoint", site.s3.url.replace("//", f"//id:{SECRET}@"), code=2)["error"]
+        for to in "s3://", f"s3://id:{SECRET}@bucket", "s3://bucket/../other":
+            assert "must look like" in site.back_up(to=to, code=2)["error"]
+        del site.env["AWS_ACCESS_KEY_ID"]
+        assert "no credentials" in site.back_up(code=2)["error"] and not seen
+
+
+def back_up_until_killed(site, method, count):
+    """Kills it at that request. Returns whether it came so far."""
+    requests, started = itertools.count(), []
+
+    def before(request):
+        if request.command == method and next(requests) == count:
+            until(lambda: started)[0].kill()
+            return error(500, "InternalError")
+        return None
+
+    with site.s3.intercepted(before):
+        started.append(subprocess.Popen([site.server.binary, "backup", site.store, TO, *KEEP_TWO], env=site.env, stdout=subprocess.DEVNULL))
+        assert started[0].wait() in (0, -signal.SIGKILL)
+    return started[0].returncode != 0
+
+
+@test()
+def the_last_complete_backup_restores_after_a_kill_in_backup_or_retention(context):
+    rand = random.Random(int(os.environ.get("CHECK_SEED", 1)))
+    with new_site(context) as site:
+        site.put("first")
+        site.back_up()
+        states, killed = {site.back_up()["time"]: dict(site.values)}, set()
+        for turn, (method, most) in enumerate([("PUT", 8), ("DELETE", 5), ("GET", 24)] * 4):
+            site.put(*rand.choices("abc", k=4), size=rand.randrange(300_000))
+            if back_up_until_killed(site, method, rand.randrange(most) if turn > 2 else 0):
+                killed.add(method)
+            newest = site.run("backup", "--verify", site.folder, "--json")["backups"][-1]["time"]
+            assert site.restored(to=site.folder) == states.setdefault(newest, dict(site.values)), turn
+        assert len(killed) == 3, killed
+
+
+@test()
+def a_backup_resumes_and_repeats_a_failed_request(context):
+    with new_site(context) as site:
+        site.put(*range(20), size=250_000)
+        site.server.stop()
+        assert back_up_until_killed(site, "PUT", 4)
+        failures = [error(503, "SlowDown")]
+        with site.s3.intercepted(lambda request: request.command == "PUT" and failures and failures.pop()):
+            report = site.back_up()
+        assert not failures and report["bytes_written"] < report["bytes"] - 2_000_000, report
+        assert site.restored() == site.values
+
+
+@test()
+def a_slow_backup_finishes_although_the_store_recycles_its_segments(context):
+    with new_site(context) as site:
+        site.put(*"abcdefgh", size=250_000)
+        second = []
+
+        def before(request):
+            if request.command == "PUT" and not second:
+                second.append(site.back_up(code=2)["error"])
+                site.put(*"abcdefgh")
+                site.recycle()
+
+        with site.s3.intercepted(before):
+            site.back_up()
+        assert "another backup" in second[0] and site.restored() == site.values
+
+
+@test()
+def a_repository_stays_bounded_and_keeps_files_of_others(context):
+    with new_site(context) as site:
+        written = 0
+        for turn in range(8):
+            site.put(*["object"] * 10, size=300_000)
+            written += site.back_up(*KEEP_TWO, to=site.folder)["bytes_written"]
+            if turn == 0:
+                others = {path.with_name("notes.tmp") for path in site.files()}
+                unfinished = Path(f"{site.files('log-*')[0]}.123.tmp")
+                for path in *others, unfinished:
+                    path.touch()
+                site.recycle()
+        first, last = site.backups()
+        assert sum(path.stat().st_size for path in site.files()) < first["bytes"] + last["bytes"] + 10_000
+        assert sum(path.stat().st_size for path in site.files()) < written and not site.files("log-1.log_*")
+        assert others <= set(site.files()) and not unfinished.exists()
+        assert site.restored(to=site.folder) == site.values
+
+
+@test()
+def a_missing_or_corrupt_file_of_a_repository_is_named(context):
+    with new_site(context) as site:
+        site.put(*range(5), size=250_000)
+        site.server.stop()
+        site.back_up()
+        for path in site.files():
+            data = path.read_bytes()
+            flip(path, len(data) // 2)
+            assert f"{path} is corrupt" in site.run("backup", "--verify", site.folder, code=1)
+            path.unlink()
+            assert f"{path} is missing" in site.run("backup", "--verify", site.folder, code=1)
+            path.write_bytes(data)
+        lost, corrupt = site.files("log-*")[:2]
+        lost.unlink(), flip(corrupt, 5000)
+        said = site.run("restore", TO, site.store.with_name("new"), code=1)
+        assert f"{lost.name} is missing" in said and f"{corrupt.name} is corrupt" in said, said
+        site.back_up()
+        assert lost.exists()
+        site.back_up("--repair")
+        site.run("backup", "--verify", TO)
+
+        files, newest = site.files(), site.files("*_ok")[-1]
+        flip(newest, 30)
+        assert f"{newest.name} is corrupt" in site.run("restore", TO, site.store.with_name("other"), code=2)
+        assert newest.name in site.back_up(*KEEP_TWO, code=1)["error"]
+        with site.s3.intercepted(lambda request: "chunks" in request.path and (200, b"<html/>")):
+            assert "listing" in site.back_up(*KEEP_TWO, code=2)["error"]
+        assert set(files) < set(site.files()) and site.restored() == site.values
+        newest = site.back_up(*KEEP_TWO) and site.files("*_ok")[-1]
+        newest.unlink()
+        assert site.restored(code=1, says=f"{newest.name} is missing") == site.values
+
+
+@test()
+def a_plain_backup_is_listed_and_verified(context):
+    with new_site(context) as site:
+        site.put("a")
+        plain = site.store.with_name("plain")
+        assert site.back_up(to=plain)["time"] in site.run("backup", "--list", plain)
+        site.run("backup", "--verify", plain)
+        assert "plain backup" in site.back_up(*KEEP_TWO, to=plain, code=2)["error"]
+        for name, text, code in ("log/1.log", "damaged: segment 1 ", 1), ("BACKUP", "BACKUP is missing", 2):
+            (plain / name).unlink()
+            said = site.run("backup", "--verify", plain, code=code)
+            assert text in said, said
+
+
+@test()
+def a_server_that_restarts_empty_neither_removes_nor_hides_its_backups(context):
+    with new_site(context) as site:
+        site.put("precious")
+        values, time = site.values, site.back_up()["time"]
+        site.lose_store(), site.server.start()
+        for _ in range(3):
+            site.back_up(*KEEP_TWO)
+        assert [one["state"] for one in site.backups()] == ["ok", "empty", "empty"]
+        assert site.restored(says="2 later backups are not used") == values
+        site.put("made-at-a-start")
+        site.back_up(*KEEP_TWO)
+        site.lose_store()
+        assert f"from before, add --at {time}" in site.run("restore", TO, site.store, code=2)
+        site.run("restore", TO, site.store, "--at", time)
+        site.server.start()
+        site.back_up()
+        assert len({one["series"] for one in site.backups()}) == 3 and site.restored() == values
+        site.back_up(*KEEP_TWO)
+        assert len({path.parent for path in site.files("SUPER*")}) == 1
+
+
+@test()
+def a_damaged_store_displaces_no_good_backup(context):
+    with new_site(context) as site:
+        site.put(*range(9), size=250_000)
+        site.server.stop()
+        time = site.back_up()["time"]
+        site.segments()[1].unlink()
+        for _ in range(3):
+            assert "the store is damaged" in site.back_up(*KEEP_TWO, code=1)["error"]
+        assert [one["state"] for one in site.backups()] == ["ok", "damaged", "damaged"]
+        assert f"--at {time}" in site.run("restore", TO, site.store.with_name("new"), code=1)
+        assert site.restored("--at", time) == site.values
+
+
+@test()
+def a_time_that_no_backup_has_gives_the_backup_before_it(context):
+    with new_site(context) as site:
+        early = now()
+        site.put("a")
+        values, backed_up = dict(site.values), site.back_up()["time"]
+        site.put("b")
+        time = now()
+        site.recycle()
+        site.back_up()
+        assert site.restored("--at", time, code=1, says=f"is restored to {backed_up}") == values
+        assert backed_up in site.run("restore", TO, site.store.with_name("new"), "--at", early, code=2)
+
+
+@test()
+def a_backup_fails_if_another_writer_changes_its_target(context):
+    with new_site(context) as site:
+        site.put("a")
+        site.back_up()
+        manifest = site.files("*_ok")[0]
+        chunk = site.files("SERVER*")[0]
+        clones = manifest.with_name(manifest.name.replace("_1_", "_2_"))
+        site.put("b")
+        with site.s3.intercepted(lambda request: request.command == "PUT" and chunk.unlink(missing_ok=True)):
+            assert "has lost a chunk" in site.back_up(code=2)["error"]
+        with site.s3.intercepted(lambda request: request.command == "PUT" and "manifests" in request.path and clones.touch()):
+            assert "another server" in site.back_up(code=2)["error"]
+        assert site.files("*_ok") == [manifest, clones]
