@@ -51,6 +51,7 @@ KeyHolder access_key_find(const Credentials *credentials, Slice id) {
                            .secret = key->secret,
                            .user = key->jwt.len ? NULL : access_key_user(credentials, key),
                            .jwt = key->jwt,
+                           .buckets = key->buckets,
                            .is_of_s3 = true};
     if (credentials->trust)
         return unknown("with an operator it needs an entry in the keys of s3");
@@ -63,6 +64,10 @@ KeyHolder access_key_find(const Credentials *credentials, Slice id) {
         return (KeyHolder){
             .kind = KEY_OPEN, .user = open_user(credentials), .is_unprotected = true};
     return unknown("no such key or user");
+}
+
+bool access_key_is_configured(const Credentials *credentials, Slice id) {
+    return map_get(&credentials->access_keys, id) || auth_find(credentials, id);
 }
 
 bool access_key_may_be_token(const Credentials *credentials) {
@@ -124,6 +129,20 @@ AuthVerdict access_key_admit(const Credentials *credentials, const KeyHolder *ho
         return deny(out_why, "connection type not allowed");
     *out_user = user;
     return AUTH_GRANTED;
+}
+
+AuthVerdict access_key_admit_account(const Credentials *credentials, Slice account, Buf *out_why) {
+    const AccountJwt *token;
+    size_t index;
+
+    if (!credentials->trust)
+        return AUTH_GRANTED;
+    const Status status = jwt_account_find(credentials->trust, account, clock_wall_ns() / NS_PER_S,
+                                           out_why, &token, &index);
+    if (status != OK)
+        return status == ERR_NOT_FOUND ? AUTH_ASK_ACCOUNT : AUTH_DENIED;
+    return token->claims.payload == 0 ? deny(out_why, "its account's limit on payloads is 0")
+                                      : AUTH_GRANTED;
 }
 
 bool access_key_account(const Credentials *credentials, const KeyHolder *holder, Arena *arena,

@@ -18,6 +18,7 @@ typedef struct KeyHolder {
     Slice secret;
     const AuthUser *user; /* NULL: it has a JWT */
     Slice jwt;
+    Slice buckets; /* as in AccessKey */
     bool is_of_s3; /* the s3 block names it, as a key or as its no_auth_user */
     /* A web page could use it, which the s3 block has not asked for: it takes no secret, or it is
      * the server's no_auth_user with its name for a password. */
@@ -26,6 +27,8 @@ typedef struct KeyHolder {
 } KeyHolder;
 
 KeyHolder access_key_find(const Credentials *credentials, Slice id);
+/* A key or a user of the configuration has that name. */
+bool access_key_is_configured(const Credentials *credentials, Slice id);
 /* The server has a token, which a client may give as its key too: keys must not be logged. */
 bool access_key_may_be_token(const Credentials *credentials);
 /* Who sends requests without a signature: the no_auth_user (KEY_SIGNS, without a secret), anybody
@@ -39,6 +42,9 @@ KeyHolder access_key_find_anonymous(const Credentials *credentials);
 AuthVerdict access_key_admit(const Credentials *credentials, const KeyHolder *holder,
                              const AuthClaim *claim, const AuthUser **out_user, Slice *out_account,
                              Buf *out_why);
+/* The same for a key that belongs to an account, and to no user: with an operator, the account
+ * needs a valid JWT. */
+AuthVerdict access_key_admit_account(const Credentials *credentials, Slice account, Buf *out_why);
 /* The index of the holder's account, without any check. False: it is not known here. */
 bool access_key_account(const Credentials *credentials, const KeyHolder *holder, Arena *arena,
                         size_t *out_index);

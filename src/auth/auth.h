@@ -69,6 +69,7 @@ typedef struct AccessKey {
     Slice id, secret;
     Slice user; /* a name or a public key */
     Slice jwt;
+    Slice buckets; /* proto/bucket_grants.h; empty = all that the user may use */
 } AccessKey;
 
 typedef struct AuthOptions {

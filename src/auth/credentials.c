@@ -132,6 +132,7 @@ static Status add_key(Credentials *credentials, const AccessKey *from, Buf *out_
     *key = (AccessKey){.id = arena_copy(arena, from->id),
                        .secret = arena_copy(arena, from->secret),
                        .user = arena_copy(arena, from->user),
+                       .buckets = arena_copy(arena, from->buckets),
                        .jwt = arena_copy(arena, slice_trim(from->jwt))};
     Buf why = {0};
     const Status status = check_key(credentials, key, &why);

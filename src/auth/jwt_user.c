@@ -171,6 +171,21 @@ Slice jwt_user_account_key(const UserClaims *claims) {
     return claims->issuer_account.len ? claims->issuer_account : claims->jwt.issuer;
 }
 
+Status jwt_account_find(const Trust *trust, Slice key, int64_t now_s, Buf *out_why,
+                        const AccountJwt **out_account, size_t *out_index) {
+    const AccountJwt *account = trust_find_account(trust, key, out_index);
+    if (!account)
+        buf_append_lit(out_why, "Account is not known: push its JWT, or check the resolver");
+    if (!account || check_time(&account->claims.jwt, true, now_s, out_why) != OK)
+        return ERR_NOT_FOUND;
+    if (!trust_has_issuer(trust, account->claims.jwt.issuer)) {
+        buf_append_lit(out_why, "Account JWT not signed by trusted operator");
+        return ERR_DENIED;
+    }
+    *out_account = account;
+    return OK;
+}
+
 /* In steps, each of which may refuse. */
 static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Buf *why,
                    Slice *out_account, JwtUser *user) {
@@ -183,17 +198,14 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     Slice key = jwt_user_account_key(claims);
     if (!nkey_is_public(key, NKEY_ACCOUNT))
         return deny(why, "User JWT was issued by no account");
-    const AccountJwt *account = trust_find_account(trust, key, &index);
-    if (!account && claim->before && trust_is_configured(trust))
+    if (claim->before && trust_is_configured(trust) && !trust_find_account(trust, key, &index))
         return deny(why, "Account was removed from the configuration");
-    if (!account || check_time(&account->claims.jwt, true, claim->now_s, why) != OK) {
+    const AccountJwt *account;
+    status = jwt_account_find(trust, key, claim->now_s, why, &account, &index);
+    if (status == ERR_NOT_FOUND)
         *out_account = arena_copy(arena, key);
-        if (!account)
-            buf_append_lit(why, "Account is not known: push its JWT, or check the resolver");
-        return ERR_NOT_FOUND;
-    }
-    if (!trust_has_issuer(trust, account->claims.jwt.issuer))
-        return deny(why, "Account JWT not signed by trusted operator");
+    if (status != OK)
+        return status;
     if (check_issuer(trust, account, user, why) != OK ||
         check_time(&claims->jwt, false, claim->now_s, why) != OK)
         return ERR_DENIED;

@@ -50,6 +50,10 @@ MUST_CHECK Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_
 void jwt_user_vouch(JwtUser *user, Slice claimed, bool is_beside_callout);
 /* The public key of the account that the claims name. */
 Slice jwt_user_account_key(const UserClaims *claims);
+/* The account of that public key, if its users may log in now. ERR_NOT_FOUND: the resolver may have
+ * a JWT for it, or a newer one. ERR_DENIED. */
+MUST_CHECK Status jwt_account_find(const Trust *trust, Slice key, int64_t now_s, Buf *out_why,
+                                   const AccountJwt **out_account, size_t *out_index);
 /* When to compare until_s with the clock again, which may be set meanwhile. Its hours end on time.
  * For an expiry it counts whole seconds, as nats-server does, so that clients with the same one do
  * not all come back at one instant. */

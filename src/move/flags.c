@@ -11,8 +11,12 @@ int flags_read(const Flag *flags, int count, int argc, char **argv) {
     for (int i = 0; i < count; i++)
         table[i] = (struct option){flags[i].name,
                                    flags[i].is_switch ? no_argument : required_argument, NULL, i};
-    while ((at = getopt_long_only(argc, argv, "", table, NULL)) != -1 && at < count)
-        *flags[at].value = flags[at].is_switch ? "" : optarg;
+    while ((at = getopt_long_only(argc, argv, "", table, NULL)) != -1 && at < count) {
+        if (flags[at].values)
+            vec_push(flags[at].values, optarg);
+        else
+            *flags[at].value = flags[at].is_switch ? "" : optarg;
+    }
     mem_free(table);
     return at == -1 ? optind : -1;
 }

@@ -1,11 +1,15 @@
 /* The command line of a client command. */
 #pragma once
 
+#include "base/vec.h"
 #include "move/side.h"
+
+typedef VEC(const char *) FlagValues;
 
 typedef struct Flag {
     const char *name, **value; /* "" for a switch that is given */
     bool is_switch;
+    FlagValues *values; /* instead of value, for a flag that may be repeated */
 } Flag;
 
 /* Returns the index of the first word that is no flag, or -1 after a complaint on stderr. */

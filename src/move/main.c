@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "move/cluster_backup.h"
+#include "move/key_command.h"
 #include "move/move_command.h"
 #include "move/redis/copy_command.h"
 #include "move/side.h"
@@ -17,6 +18,7 @@ static const struct {
 } COMMANDS[] = {
     {"backup", cluster_backup_run},
     {"copy-redis", copy_command_run},
+    {"key", key_command_run},
     {"move", move_command_run},
     {"status", status_command_run},
 };

@@ -9,6 +9,7 @@ move_sources = files(
   'copy_mirror.c',
   'copy_snapshot.c',
   'flags.c',
+  'key_command.c',
   'main.c',
   'move_command.c',
   'move_consumers.c',

@@ -3,6 +3,7 @@ proto_sources = files(
   'archive_v1.c',
   'base64.c',
   'bucket.c',
+  'bucket_grants.c',
   'bus_frame.c',
   'conf_clean.c',
   'conf_parse.c',

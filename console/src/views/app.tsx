@@ -23,6 +23,7 @@ import { Messaging } from "./messaging/messaging";
 import { objects } from "./objects/objects";
 import { Transfers } from "./objects/transfers";
 import { Overview } from "./overview/overview";
+import { S3Keys } from "./s3-keys";
 import { streams } from "./streams/streams";
 
 const VIEWS = [
@@ -35,6 +36,7 @@ const VIEWS = [
   ["clients", "Clients"],
   ["messaging", "Messaging"],
   ["events", "Events"],
+  ["s3keys", "S3 keys"],
 ] as const;
 
 function View({ at }: { at: Route }) {
@@ -49,6 +51,7 @@ function View({ at }: { at: Route }) {
   if (at.view === "clients") return <Clients at={at} />;
   if (at.view === "messaging") return <Messaging at={at} />;
   if (at.view === "events") return <Events at={at} />;
+  if (at.view === "s3keys") return <S3Keys />;
   if (!kind) return <Empty title="There is no such page" />;
   return at.name ? (
     <KindPage kind={kind} name={at.name} at={at} />

@@ -22,6 +22,8 @@ typedef struct S3Options {
     TlsOptions tls;           /* a worker's copy has only is_set, verify, map and context */
     /* The client port's logins need TLS that this port lacks: only keys and no_auth_user count. */
     bool refuses_client_logins;
+    bool is_open; /* both as in S3PortFacts */
+    uint64_t keys_digest;
     const char *warning; /* NULL, or what is surprising about who may use the port; static */
     /* console_hosts: more names that a server without logins answers to. */
     const Slice *hosts;

@@ -4,6 +4,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/txn.h"
 #include "proto/subject.h"
@@ -70,6 +71,13 @@ static const ApiEndpoint endpoints[] = {
      LIT("hw_object_get_response"), NO_FIELDS, api_on_hw_object_get},
     {LIT("HW.TOUCH"), 1, 1, API_BODY_REQUIRED, API_STREAM, API_QUIET | API_WRITES,
      LIT("hw_touch_response"), NO_FIELDS, api_on_hw_touch},
+    {LIT("HW.S3KEY.CREATE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
+     LIT("hw_s3key_create_response"), NO_FIELDS, key_api_on_create},
+    {LIT("HW.S3KEY.LIST"), 0, 0, API_BODY_FREE, API_ANYWHERE,
+     API_OF_ACCOUNT | API_BODY_FIRST | API_QUIET | API_READS, LIT("hw_s3key_list_response"),
+     NO_FIELDS, key_api_on_list},
+    {LIT("HW.S3KEY.REVOKE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
+     LIT("hw_s3key_revoke_response"), NO_FIELDS, key_api_on_revoke},
 
     {LIT("STREAM.LEADER.STEPDOWN"), 1, 1, 0, API_STREAM, API_CLUSTER,
      LIT("stream_leader_stepdown_response"), NO_FIELDS, api_on_stream_step_down},

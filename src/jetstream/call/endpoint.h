@@ -32,7 +32,7 @@ enum {
     API_BODY_FIRST = 32,  /* the handler says 10039 itself, after it looked at the body */
     API_BY_CONSUMER = 64, /* the handler says everything, since nats-server's consumer does */
     API_INITIATED = 128,  /* success is called "initiated" */
-    API_OF_ACCOUNT = 256, /* asked in the system account, its own stats */
+    API_OF_ACCOUNT = 256, /* any account may ask, the system account too */
     API_WRITES = 512,   /* its body names subjects that are written: the client needs permission */
     API_NO_JSON = 1024, /* api/plain_call.h: every error is "no responders" */
     API_READS = 2048,   /* no change and one answer: it may be sent again (remote_reads.h) */

@@ -78,6 +78,7 @@ struct JetStream {
     List catalog_waits;               /* they end with is_starting */
     struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
     struct ObjectCalls *objects;      /* object/; NULL: the server starts or stops */
+    struct KeyCache *keys;            /* catalog/keys/key_cache.h */
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;

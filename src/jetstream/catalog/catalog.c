@@ -125,6 +125,8 @@ void catalog_free(Catalog *catalog) {
     catalog_drop_held(catalog);
     catalog_leave_cluster(catalog);
     tombstones_free(catalog);
+    key_table_done(&catalog->keys);
+    map64_done_with_values(&catalog->s3_ports);
     txns_free(catalog->txns);
     catalog_free_accounts(catalog);
     catalog_free_loads(catalog);

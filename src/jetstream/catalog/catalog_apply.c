@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -24,20 +25,22 @@ static void refuse(const Applied *applied, unsigned code) {
         api_reply_error(applied->call, api_error(code));
 }
 
-/* Until the next checkpoint, one entry decides whether a whole stream exists. A single server has
- * no other copy of it, so it writes the entry again, into a later block and ahead of any other
- * change of that stream. The second entry has an effect only if the first is corrupt. */
-static void write_again(const Applied *applied, const StreamConfig *config) {
-    Catalog *catalog = applied->catalog;
-    const Record *first = applied->record;
+/* Until the next checkpoint, one entry decides whether a stream or a key exists. A single server
+ * has no other copy of it, so it writes the entry again, into a later block and ahead of any other
+ * change of it. The second entry has an effect only if the first is corrupt. */
+void catalog_write_again(Catalog *catalog, const Record *first) {
     const Record draft = {.type = first->type,
                           .time_ns = first->time_ns,
                           .subject = first->subject,
                           .payload = first->payload};
 
-    if (catalog->is_started && !catalog->members && !catalog_is_founding(catalog) &&
-        config->storage == STORAGE_FILE)
+    if (catalog->is_started && !catalog->members && !catalog_is_founding(catalog))
         journal_append(catalog->js->journal, &catalog->group, &draft, &(ProposalContext){0}, true);
+}
+
+static void write_again(const Applied *applied, const StreamConfig *config) {
+    if (config->storage == STORAGE_FILE)
+        catalog_write_again(applied->catalog, applied->record);
 }
 
 static void apply_create(const Applied *applied, Asset *asset, const AssetFacts *facts,
@@ -206,6 +209,8 @@ void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalC
         super_cluster_apply(catalog, record);
     else if (record->type >= RECORD_LEVEL && record->type <= RECORD_LEVEL_10)
         cluster_level_apply(catalog, record);
+    else if (record->type == RECORD_S3_KEY)
+        catalog_apply_key(catalog, record, applied.call);
     else
         refuse(&applied, JSStreamInvalidErr);
 }

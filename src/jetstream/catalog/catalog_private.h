@@ -9,6 +9,7 @@
 #include "jetstream/catalog/asset_facts.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/health/diagnosis_log.h"
+#include "jetstream/catalog/keys/stored_key.h"
 #include "jetstream/catalog/meta/members.h"
 #include "jetstream/catalog/route/leads.h"
 #include "jetstream/catalog/stream_buckets.h"
@@ -33,6 +34,8 @@ typedef enum CatalogMessageType {
     CATALOG_ASK_SETTLED = 31,   /* settled_check.h */
     CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
     CATALOG_RESTORE_POINT = 41, /* restore_points.h */
+    CATALOG_ASK_KEYS = 50,      /* revocation.h */
+    CATALOG_S3_PORT = 51,       /* s3_ports.h */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -141,6 +144,9 @@ struct Catalog {
     Map summaries; /* by the name of their server (server_summary.c) */
     DiagnosisLog diagnosis_log;
 
+    KeyTable keys;  /* catalog_keys.h */
+    Map64 s3_ports; /* by the number of their member (s3_ports.c) */
+
     struct CatalogTakeover *takeover;      /* may be NULL */
     VEC(struct OwedDelete *) owed_deletes; /* catalog_forget.c */
 };
@@ -182,6 +188,8 @@ Stream *catalog_make_empty_stream(const Catalog *catalog, const Asset *asset);
 void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context);
 void catalog_refuse_entry(Catalog *catalog, const Record *record, const ProposalContext *context,
                           Status why);
+/* On a single server: appends a second copy of an entry that was just applied. */
+void catalog_write_again(Catalog *catalog, const Record *first);
 
 /* catalog_save.c: GroupOps.save, .freeze, .load, .give, .take. */
 void catalog_save(JournalGroup *group, Buf *out);

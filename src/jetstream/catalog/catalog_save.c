@@ -5,11 +5,13 @@
  * the members. Version 6 has that form in any cluster, and says that REGIONS_LEVEL is committed;
  * each later level has the next version. Then come the tombstones, up to the end:
  *   u64 index | u32 key_len | u32 facts_len | key | facts
- * A release without them stops reading before, so they need no version. */
+ * A release without them stops reading before, so they need no version.
+ * With STATE_HAS_KEYS in the version, key_table_save comes directly behind the streams. */
 #include <string.h>
 
 #include "base/bytes.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/tombstones.h"
 #include "store/log/blob_table.h"
@@ -65,7 +67,8 @@ static uint32_t lowest_version(const Catalog *catalog) {
 }
 
 static void save_head(const Catalog *catalog, Buf *out) {
-    bytes_append_u32(out, lowest_version(catalog));
+    bytes_append_u32(out,
+                     lowest_version(catalog) | (catalog_key_count(catalog) ? STATE_HAS_KEYS : 0));
     bytes_append_u32(out, catalog->group_last);
     bytes_append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
 }
@@ -83,6 +86,8 @@ static bool save_body(const Catalog *catalog, size_t *at, size_t bytes_max, Buf 
     bool is_whole = out->len - start < bytes_max;
     for (size_t i = 0; is_whole && map64_next(&catalog->hidden, &i, &hidden, &value);)
         save_asset(catalog, value, &facts, out);
+    if (is_whole && catalog_key_count(catalog))
+        key_table_save(&catalog->keys, out);
     if (is_whole && catalog->members) {
         catalog_save_promise(catalog, out);
         if (lowest_version(catalog) >= CLUSTERS_VERSION && !members_have_clusters(catalog->members))
@@ -231,6 +236,8 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
 
     if (!bytes_cut_u32(&state, &version))
         return ERR_CORRUPT;
+    const bool has_keys = version & STATE_HAS_KEYS;
+    version &= ~(uint32_t)STATE_HAS_KEYS;
     if (version == 0 || version > SAVED_VERSION)
         return ERR_VERSION;
     if (!bytes_cut_u32(&state, &group_last) || !bytes_cut_u32(&state, &count))
@@ -239,6 +246,8 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     for (uint32_t i = 0; i < count; i++)
         if (!cut_asset(&members, &key, &json))
             return ERR_CORRUPT;
+    if (catalog_load_keys(catalog, has_keys ? &members : NULL) != OK)
+        return ERR_CORRUPT;
     Status status =
         version >= 3 ? catalog_load_promise(catalog, &members, version >= CLUSTERS_VERSION) : OK;
     if (status == OK && version >= REGIONS_VERSION)

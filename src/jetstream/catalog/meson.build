@@ -4,6 +4,7 @@
 # meta/: The meta group: bootstrap, members, placement, scaling and rescue.
 # route/: Which worker or server answers a request, and how it gets there.
 # health/: What operators are told of the cluster.
+# keys/: The S3 keys that the catalog stores.
 jetstream_sources += files(
   'alternates.c',
   'asset_facts.c',
@@ -37,6 +38,12 @@ jetstream_sources += files(
   'health/leader_advisory.c',
   'health/server_summary.c',
   'health/settled_check.c',
+  'keys/catalog_keys.c',
+  'keys/key_api.c',
+  'keys/key_cache.c',
+  'keys/revocation.c',
+  'keys/s3_ports.c',
+  'keys/stored_key.c',
   'meta/barrier.c',
   'meta/catalog_assign.c',
   'meta/catalog_cluster.c',

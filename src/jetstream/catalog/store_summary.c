@@ -84,7 +84,10 @@ static void take_state(Reading *reading, Slice state) {
                     slice_first(slice_from_at(state, key_len), json_len));
         state = slice_from_at(state, (size_t)key_len + json_len);
     }
-    if (version >= MEMBERS_VERSION)
+    key_table_done(&reading->summary->s3_keys);
+    if (version & STATE_HAS_KEYS && key_table_load(&reading->summary->s3_keys, &state) != OK)
+        return;
+    if ((version & ~(uint32_t)STATE_HAS_KEYS) >= MEMBERS_VERSION)
         take_members(reading->summary, state);
 }
 
@@ -135,6 +138,8 @@ static void take_record(Reading *reading, const Record *record) {
         reading->summary->index = record->index;
     if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
         take_stream(reading, record->type, record->subject, payload);
+    else if (record->type == RECORD_S3_KEY)
+        (void)(key_table_apply(&reading->summary->s3_keys, record) == OK);
     else if (record->type == RECORD_CLUSTER)
         take_members(reading->summary, payload);
     else if (record->type == RECORD_MEMBER || record->type == RECORD_SERVER ||
@@ -255,6 +260,7 @@ Status store_summary_read(const char *dir, Slice key, const SummaryPoint *point,
 void store_summary_done(StoreSummary *summary) {
     members_free(summary->members);
     vec_done(&summary->streams);
+    key_table_done(&summary->s3_keys);
     arena_free(summary->arena);
 }
 

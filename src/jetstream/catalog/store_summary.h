@@ -4,6 +4,7 @@
 
 #include "base/map.h"
 #include "base/vec.h"
+#include "jetstream/catalog/keys/stored_key.h"
 #include "jetstream/catalog/meta/members.h"
 #include "store/format/cipher.h"
 #include "store/format/server_file.h"
@@ -25,6 +26,7 @@ typedef struct StoreSummary {
     bool is_backup;
     bool is_locked;               /* the key is missing, so members and streams are not known */
     VEC(StreamSummary *) streams; /* of the whole cluster, by account and name */
+    KeyTable s3_keys;
 } StoreSummary;
 
 /* The state at time_ns, which a restore would build on that checkpoint (0: on none). */

@@ -37,6 +37,13 @@ typedef struct JetStreamLinks {
     const struct ClusterClock *clock;
 } JetStreamLinks;
 
+/* What the configuration says about logins at the S3 port (catalog/keys/s3_ports.h). */
+typedef struct S3PortFacts {
+    bool exists;
+    bool is_open; /* it serves requests without a key, which the s3 block has not asked for */
+    uint64_t keys_digest; /* of the keys in the s3 block */
+} S3PortFacts;
+
 typedef struct JetStreamOptions {
     bool is_enabled;
     JournalOptions journal;                      /* and of the log in it */
@@ -62,6 +69,7 @@ typedef struct JetStreamOptions {
     Slice version; /* what clients are told, "2.15.1" */
     ConfigLimits limits;
     BatchLimits batch;
+    S3PortFacts s3_port;
     int64_t max_consumers_default; /* for streams with max_consumers -1; -1 = none (ours) */
     bool *account_is_enabled;      /* by account index */
     /* By account index: its default_js_domain is empty. NULL = no account's is. */

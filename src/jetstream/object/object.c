@@ -7,6 +7,7 @@
 #include "bus/rights.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
+#include "proto/bucket_grants.h"
 
 static Slice take(Arena *arena, Buf *text) {
     const Slice copy = arena_copy(arena, buf_slice(text));
@@ -76,7 +77,27 @@ bool object_read_needs_direct(const ObjectAccess *access) {
            !extensions_may_publish(access->user, request_subject(access, "CONSUMER.CREATE", ".>"));
 }
 
-bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name) {
+static bool key_permits(const ObjectAccess *access, ObjectRight right) {
+    const unsigned granted = bucket_grants_find(access->grants, access->bucket);
+
+    switch (right) {
+    case MAY_READ:
+        return granted & BUCKET_ACCESS_READ;
+    case MAY_WRITE:
+    case MAY_CREATE_BUCKET:
+        return granted & BUCKET_ACCESS_WRITE;
+    case MAY_DELETE_BUCKET:
+    case MAY_CONFIGURE_BUCKET:
+        return granted & BUCKET_ACCESS_OWN;
+    case MAY_LIST_BUCKETS:
+        return true;
+    case MAY_SEE_BUCKET:
+        return granted != 0;
+    }
+    return false;
+}
+
+static bool user_permits(const ObjectAccess *access, ObjectRight right, Slice name) {
     if (!port_rights(access->user))
         return true;
     Arena *turn = access->user->home->turn;
@@ -97,7 +118,12 @@ bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice na
     case MAY_CONFIGURE_BUCKET:
         return demand(access, request_subject(access, "STREAM.UPDATE", ""));
     case MAY_LIST_BUCKETS:
-        return demand(access, LIT("$JS.API.STREAM.NAMES"));
+    case MAY_SEE_BUCKET:
+        return access->grants.len || demand(access, LIT("$JS.API.STREAM.NAMES"));
     }
     return false;
+}
+
+bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name) {
+    return (!access->grants.len || key_permits(access, right)) && user_permits(access, right, name);
 }

@@ -46,6 +46,7 @@ typedef struct ObjectAccess {
     struct JetStream *js; /* of the caller's worker */
     Account *account;
     Port *user;   /* whose Rights apply */
+    Slice grants; /* of the user's key (proto/bucket_grants.h); empty: it is not limited */
     Slice bucket; /* the stream is OBJ_<bucket> */
     /* May be empty. Writes with the same id, name, condition and content take effect once. */
     Slice request_id;
@@ -58,9 +59,11 @@ typedef enum ObjectRight {
     MAY_DELETE_BUCKET,
     MAY_CONFIGURE_BUCKET,
     MAY_LIST_BUCKETS,
+    MAY_SEE_BUCKET, /* in that list */
 } ObjectRight;
 
-/* name: of the object, for MAY_WRITE. */
+/* Both the key's grants and the user's permissions must allow it. name: of the object, for
+ * MAY_WRITE. */
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
 /* The user has no other way to read the bucket than DIRECT.GET. */
 bool object_read_needs_direct(const ObjectAccess *access);

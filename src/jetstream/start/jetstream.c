@@ -12,6 +12,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/consumer/consumer_set.h"
@@ -49,6 +50,7 @@ static void new_on_worker(const JetStreamOptions *options, Worker *worker) {
     js->usage = mem_zalloc(js->account_count * sizeof *js->usage);
     js->held = usage_table_new(js->account_count);
     list_init(&js->catalog_waits);
+    js->keys = key_cache_new(js);
     worker->jetstream = js;
 }
 
@@ -297,6 +299,7 @@ static void free_on_worker(Worker *worker) {
     chores_abandon(worker, js);
     damage_watch_free(js->damage);
     catalog_free(js->catalog);
+    key_cache_free(js->keys);
     step_downs_done(js);
     alternates_done(js);
     for (size_t at = 0; map_next(&js->directory, &at, &key, &value);) {

@@ -109,6 +109,8 @@ static Status list_streams(Takeover *takeover, const char *from) {
     }
     for (size_t i = 0; i < store->streams.len; i++)
         vec_push(&takeover->streams, ((TakeoverStream){.dir = &store->streams.at[i]}));
+    takeover->s3_keys = summary.s3_keys;
+    summary.s3_keys = (KeyTable){0};
     store_summary_done(&summary);
     return status;
 }

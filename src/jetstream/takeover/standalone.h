@@ -1,5 +1,6 @@
-/* Standalone: copies the streams of a member's store into a new store of a single server. Two
- * JetStreams run for that: one makes a snapshot of each replica, and the other restores it. */
+/* Standalone: copies the streams and S3 keys of a member's store into a new store of a single
+ * server. Two JetStreams run for that: one makes a snapshot of each replica, and the other restores
+ * it. */
 #pragma once
 
 #include "jetstream/takeover/takeover.h"

@@ -1,6 +1,7 @@
 #include "jetstream/takeover/takeover.h"
 
 #include "base/mem.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/takeover/takeover_driver.h"
 #include "jetstream/takeover/takeover_world.h"
 #include "journal/progress.h"
@@ -14,6 +15,7 @@ Status takeover_begin(Takeover *takeover, const char *dir) {
 }
 
 void takeover_done(Takeover *takeover) {
+    key_table_done(&takeover->s3_keys);
     for (size_t i = 0; i < takeover->streams.len; i++) {
         nats_report_done(&takeover->streams.at[i].report);
         nats_stream_close(takeover->streams.at[i].reader);
@@ -116,12 +118,25 @@ static void run_in_turns(Run *run, Worker **others) {
     }
 }
 
+static Status store_keys(Worker **all, const KeyTable *keys) {
+    Catalog *catalog = all[0]->jetstream->catalog;
+    const StoredKey *key;
+
+    for (size_t at = 0; (key = key_table_next(keys, &at)) != NULL;)
+        catalog_propose_key(catalog, key, NULL);
+    while (catalog_group(catalog)->in_flight > 0)
+        takeover_turn_workers(all);
+    return catalog_key_count(catalog) == keys->by_id.len ? OK : ERR_IO;
+}
+
 Status takeover_run(Takeover *takeover) {
     Run *run = mem_zalloc(sizeof *run);
     begin_progress(takeover);
     Status status = takeover_world_open(&run->world, takeover, &run->driver.archives);
     if (status == OK)
         takeover_driver_init(&run->driver, takeover, run->world.all, on_ended);
+    if (status == OK && takeover->source_workers)
+        status = store_keys(run->world.all, &takeover->s3_keys);
     if (status == OK && takeover->source_workers)
         run_in_turns(run, takeover->source_workers);
     else if (status == OK)

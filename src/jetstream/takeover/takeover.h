@@ -7,6 +7,7 @@
 
 #include "io/atomic_count.h"
 #include "jetstream/archive/restore.h"
+#include "jetstream/catalog/keys/stored_key.h"
 #include "jetstream/start/jetstream.h"
 #include "jetstream/takeover/nats_stream.h"
 #include "journal/progress.h"
@@ -36,6 +37,7 @@ typedef struct Takeover {
     const JetStreamOptions *options; /* store_dir: where the streams go */
     JournalProgress *progress;       /* NULL: nobody asks */
     Worker **source_workers;         /* that make the given archives; NULL: none */
+    KeyTable s3_keys;                /* that the new store gets too; only with source_workers */
     bool is_partial;                 /* what is damaged is taken without its damaged parts */
     const AtomicCount *is_stopped;   /* not 0: it is given up as soon as possible. May be NULL */
     Status status;                   /* ERR_FULL, ERR_CLOSED... : why it ended early */

@@ -16,6 +16,7 @@ static const struct {
 } COMMANDS[] = {
     {"backup", "--cluster"},
     {"copy-redis", NULL},
+    {"key", NULL},
     {"move", NULL},
     {"status", NULL},
 };

@@ -140,6 +140,8 @@ void options_resolve_gateway(Options *options);
 DirectiveHandler read_s3;
 MUST_CHECK Status check_s3_logins(OptionsReader *reader);
 void options_resolve_s3(Options *options);
+/* When all users are known. */
+void options_note_s3_logins(Options *options);
 
 /* Of options_backup.c. */
 DirectiveHandler read_backup;

@@ -305,6 +305,7 @@ static void resolve(Options *options) {
         options->no_auth_user = user.name;
     }
     want_certificates(options);
+    options_note_s3_logins(options);
     options_resolve_callout(options);
     options_note_odd_operator(options);
     options_note_odd_ocsp(options);

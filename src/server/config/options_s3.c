@@ -1,6 +1,8 @@
 /* The s3 block. No message shows a secret. */
 #include "auth/claims.h"
+#include "base/hash.h"
 #include "io/clock.h"
+#include "proto/bucket_grants.h"
 #include "proto/conf_password.h"
 #include "server/config/directive.h"
 
@@ -9,7 +11,8 @@ enum { HEAD_TIMEOUT_S = 10, IDLE_TIMEOUT_S = 60, STALL_TIMEOUT_S = 30, REPLICAS_
 #define READ(name, handler, member, ...)                                                           \
     { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(S3Options, member), 0, 0, handler, __VA_ARGS__ }
 
-static DirectiveHandler read_listen, read_domain, read_keys, read_no_auth_user, read_timeout;
+static DirectiveHandler read_listen, read_domain, read_keys, read_buckets, read_no_auth_user,
+    read_timeout;
 
 static const Directive rows[] = {
     READ("listen", read_listen, host, "S3.Host", DIRECTIVE_TEXT),
@@ -30,6 +33,7 @@ static const Directive key_rows[] = {
     {"secret", DIRECTIVE_USER, offsetof(AccessKey, secret)},
     {"user", DIRECTIVE_USER, offsetof(AccessKey, user)},
     {"jwt", DIRECTIVE_USER, offsetof(AccessKey, jwt)},
+    {"buckets", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(AccessKey, buckets), 0, 0, read_buckets},
 };
 
 DirectiveTable options_s3_table(void) {
@@ -90,6 +94,22 @@ static bool is_valid_id(Slice id) {
         if (id.ptr[i] <= ' ' || id.ptr[i] > '~' || id.ptr[i] == '/' || id.ptr[i] == ',')
             return false;
     return true;
+}
+
+static void read_buckets(OptionsReader *reader, const ConfValue *value, void *target) {
+    Buf grants = {0}, why = {0};
+
+    if (value->type != CONF_MAP || value->list.count == 0) {
+        reader_fail(reader, value, "s3: expected buckets such as { photos: rw, logs: r }");
+        return;
+    }
+    for (const ConfValue *one = value->list.first; one != NULL && !why.len; one = one->next)
+        if (!bucket_grants_add(&grants, one->key, one->type == CONF_STRING ? one->text : LIT(""),
+                               &why))
+            reader_fail(reader, one, "s3: %s", buf_text(&why));
+    *(Slice *)target = arena_copy(reader->options->arena, buf_slice(&grants));
+    buf_done(&grants);
+    buf_done(&why);
 }
 
 static void read_key(OptionsReader *reader, const ConfValue *value, AccessKey *key) {
@@ -257,7 +277,8 @@ static const char *warning_of(const Options *options) {
 
     if (s3->refuses_client_logins)
         return has_own_logins(s3) ? NULL
-                                  : "The S3 port refuses all requests, because the client port "
+                                  : "The S3 port refuses all requests without a stored key, "
+                                    "because the client port "
                                     "requires TLS. Give the s3 block tls or keys.";
     if (inherits_no_auth_user(options))
         return "Unsigned S3 requests read and write with all rights of the server's no_auth_user, "
@@ -268,6 +289,38 @@ static const char *warning_of(const Options *options) {
         return "The S3 port admits clients without the certificate that the client port requires. "
                "Give the tls of the s3 block the same verify, verify_and_map and pinned_certs.";
     return NULL;
+}
+
+static bool is_open(const Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+    const S3Options *s3 = &options->s3;
+
+    if (s3->port == 0 || s3->refuses_client_logins || s3->tls.verify ||
+        operator_is_set(&options->operators))
+        return false;
+    if (slice_equal(options->no_auth_user, LIT(AUTH_IMPLICIT_USER)) ||
+        (auth->users.len == 0 && auth->token.len == 0))
+        return !has_own_logins(s3);
+    return inherits_no_auth_user(options);
+}
+
+/* The order of the keys does not matter. */
+static uint64_t digest_keys(const S3Options *s3) {
+    uint64_t digest = 0;
+    Buf text = {0};
+
+    for (size_t i = 0; i < s3->key_count; i++) {
+        const AccessKey *key = &s3->keys[i];
+        const Slice fields[] = {key->id, key->secret, key->user, key->jwt, key->buckets};
+        buf_clear(&text);
+        for (size_t k = 0; k < sizeof fields / sizeof fields[0]; k++) {
+            buf_append(&text, fields[k]);
+            buf_append_char(&text, '\n');
+        }
+        digest ^= hash_checksum(text.ptr, text.len);
+    }
+    buf_done(&text);
+    return digest;
 }
 
 void options_resolve_s3(Options *options) {
@@ -285,6 +338,11 @@ void options_resolve_s3(Options *options) {
     s3->host_count = options->console_hosts.count;
     s3->refuses_client_logins = refuses_client_logins(options);
     s3->warning = warning_of(options);
+}
+
+void options_note_s3_logins(Options *options) {
+    options->s3.is_open = is_open(options);
+    options->s3.keys_digest = digest_keys(&options->s3);
 }
 
 Status options_check_s3(const Options *options, Buf *out_error) {

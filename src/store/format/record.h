@@ -82,6 +82,7 @@ typedef enum RecordType {
     RECORD_LEVEL = 53, /* group 0: the cluster has level 8 (catalog/meta/cluster_level.c) */
     RECORD_LEVEL_9 = 54,
     RECORD_LEVEL_10 = 55,
+    RECORD_S3_KEY = 56, /* group 0. subject: an access key; payload: JSON, or empty to revoke it */
 } RecordType;
 
 /* A type that this version knows. */

@@ -3,6 +3,7 @@ s3_sources += files(
   'aws_chunked.c',
   'form_data.c',
   'form_policy.c',
+  'key_guard.c',
   's3_body.c',
   's3_form.c',
   's3_login.c',

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "front/http/http_host.h"
 #include "front/s3/auth/auth_private.h"
+#include "front/s3/auth/key_guard.h"
 #include "front/s3/auth/send_only.h"
 #include "front/s3/auth/signature.h"
 #include "front/s3/s3_connection.h"
@@ -29,6 +30,7 @@ typedef struct Attempt {
     KeyKind kind;
     bool is_unprotected; /* as in KeyHolder */
     bool has_asked_for_account;
+    uint64_t began_ns; /* mono */
 } Attempt;
 
 struct S3Login {
@@ -45,6 +47,9 @@ struct S3Login {
     ChunkSigning signing; /* its key is derived from secret_source for scope */
     const char *secret_source;
     Buf scope;
+    const StoredKey *stored_key; /* referenced; NULL: the last request had none */
+    Wait confirmation;           /* of the stored keys */
+    KeyGuard guard;
 };
 
 typedef enum Step { STEP_DONE, STEP_WAITS, STEP_REFUSED } Step;
@@ -124,6 +129,16 @@ static void forget_user(S3Login *login) {
     login->user_source = NULL;
 }
 
+/* What was derived from a key is recognised by its address, so it must not outlive the key. */
+static void set_stored_key(S3Login *login, const StoredKey *key) {
+    if (login->stored_key == key)
+        return;
+    forget_user(login);
+    login->secret_source = NULL;
+    stored_key_unref(login->stored_key);
+    login->stored_key = stored_key_ref(key);
+}
+
 static const AuthUser *copy_user(S3Login *login, const AuthUser *user) {
     login->copy = (AuthUser){.name = slice_from(slice_to_text(user->name), user->name.len),
                              .has_key = user->has_key,
@@ -192,7 +207,38 @@ static KeyHolder find_key(const Credentials *credentials, const Signature *signa
                                                 : access_key_find(credentials, signature->key_id);
 }
 
-/* With verify_and_map the certificate names the user. One that has a password must sign too. */
+static bool names_stored_key(const S3Request *request, const Signature *signature) {
+    return stored_key_is_id(signature->key_id) &&
+           !access_key_is_configured(credentials_of(request), signature->key_id);
+}
+
+static Step find_stored_key(S3Login *login, KeyHolder *out_holder) {
+    KeyCache *keys = login->port.home->jetstream->keys;
+    const Slice id = login->attempt.signature.key_id;
+
+    switch (key_cache_check(keys, id, login->attempt.began_ns)) {
+    case KEY_STATE_UNCONFIRMED:
+        key_cache_confirm(keys, &login->confirmation);
+        return STEP_WAITS;
+    case KEY_STATE_ABSENT:
+        return refuse(login, s3_fault(S3_InvalidAccessKeyId, NULL),
+                      "the key was revoked, or never existed");
+    case KEY_STATE_EXPIRED:
+        return refuse(login, s3_fault(S3_InvalidAccessKeyId, "The access key has expired."),
+                      "the key has expired");
+    case KEY_STATE_VALID:
+        break;
+    }
+    set_stored_key(login, key_cache_find(keys, id));
+    *out_holder = (KeyHolder){.kind = KEY_SIGNS,
+                              .secret = login->stored_key->secret,
+                              .buckets = login->stored_key->buckets,
+                              .is_of_s3 = true};
+    return STEP_DONE;
+}
+
+/* With verify_and_map the certificate names the user. One that has a password must sign too. A
+ * stored key needs the certificate of any user of its account. */
 static Step find_certified(const S3Login *login, KeyHolder *holder) {
     const S3Request *request = login->attempt.request;
     const AuthUser *user = NULL;
@@ -202,8 +248,13 @@ static Step find_certified(const S3Login *login, KeyHolder *holder) {
     if (!user)
         return refuse(login, s3_fault(S3_AccessDenied, "The client certificate names no user."),
                       "no user is called as its certificate");
-    if (user->password.len == 0)
-        *holder = (KeyHolder){.kind = KEY_OPEN, .user = user, .is_unprotected = true};
+    if (login->stored_key &&
+        slice_equal(login->stored_key->account,
+                    account_name(bus_account(request->home->bus, user->account))))
+        return STEP_DONE;
+    if (user->password.len == 0 && !login->stored_key)
+        *holder = (KeyHolder){
+            .kind = KEY_OPEN, .user = user, .buckets = holder->buckets, .is_unprotected = true};
     if (holder->kind != KEY_UNKNOWN && holder->user != user)
         return refuse(login,
                       s3_fault(S3_AccessDenied, "The client certificate names another user."),
@@ -211,11 +262,18 @@ static Step find_certified(const S3Login *login, KeyHolder *holder) {
     return STEP_DONE;
 }
 
-static Step find_holder(const S3Login *login, KeyHolder *out_holder) {
+static Step find_holder(S3Login *login, KeyHolder *out_holder) {
     const S3Request *request = login->attempt.request;
     const Signature *signature = &login->attempt.signature;
     const Credentials *credentials = credentials_of(request);
-    *out_holder = find_key(credentials, signature);
+    if (names_stored_key(request, signature)) {
+        const Step step = find_stored_key(login, out_holder);
+        if (step != STEP_DONE)
+            return step;
+    } else {
+        set_stored_key(login, NULL);
+        *out_holder = find_key(credentials, signature);
+    }
     if (request->options->tls.map && auth_goes_by_name(credentials, &(AuthClaim){0}) &&
         find_certified(login, out_holder) == STEP_REFUSED)
         return STEP_REFUSED;
@@ -294,19 +352,40 @@ static Step check_signature(S3Login *login, Slice secret) {
 
 /* ---- letting in ---- */
 
+/* A stored key acts as a user without permissions of its own, whom monitoring shows by its name. */
+static AuthVerdict admit_stored_key(const S3Login *login, AuthUser *out_user, Buf *out_why) {
+    const StoredKey *key = login->stored_key;
+    const AuthVerdict verdict =
+        access_key_admit_account(credentials_of(login->attempt.request), key->account, out_why);
+    const Account *account = jetstream_enabled_account(login->port.home->jetstream, key->account);
+
+    if (verdict != AUTH_GRANTED)
+        return verdict;
+    if (!account) {
+        buf_printf(out_why, "this server has no account %.*s with JetStream",
+                   SLICE_ARG(key->account));
+        return AUTH_DENIED;
+    }
+    *out_user = (AuthUser){.name = key->name, .account = account_index(account)};
+    return AUTH_GRANTED;
+}
+
 static Step take_user(S3Login *login, const KeyHolder *holder) {
     Attempt *attempt = &login->attempt;
     const void *source = holder->user ? (const void *)holder->user : holder->jwt.ptr;
-    if (login->user_source == source && !is_expired(login->user))
+    if (!login->stored_key && login->user_source == source && !is_expired(login->user))
         return STEP_DONE;
     const AuthClaim claim = {.address = slice_of_text(login->ip), .arena = attempt->request->arena};
-    const AuthUser *user;
-    Slice account;
+    AuthUser of_key = {0};
+    const AuthUser *user = &of_key;
+    Slice account = login->stored_key ? login->stored_key->account : (Slice){0};
     Buf why = {0};
     Step step = STEP_DONE;
     forget_user(login);
-    const AuthVerdict verdict =
-        access_key_admit(credentials_of(attempt->request), holder, &claim, &user, &account, &why);
+    const AuthVerdict verdict = login->stored_key
+                                    ? admit_stored_key(login, &of_key, &why)
+                                    : access_key_admit(credentials_of(attempt->request), holder,
+                                                       &claim, &user, &account, &why);
     if (verdict == AUTH_GRANTED) {
         login->user = user->token ? user : copy_user(login, user);
         login->user_source = source;
@@ -324,7 +403,7 @@ static Step take_user(S3Login *login, const KeyHolder *holder) {
     return step;
 }
 
-static Step join_account(S3Login *login) {
+static Step join_account(S3Login *login, const KeyHolder *holder) {
     S3Request *request = login->attempt.request;
     const S3Admission admission = s3_service_admit(request->connection, login->user);
     if (admission == S3_ADMISSION_PENDING)
@@ -333,6 +412,10 @@ static Step join_account(S3Login *login) {
         request->access.account = bus_account(request->home->bus, login->user->account);
         request->access.user = &login->port;
         request->owner = account_name(request->access.account);
+        if (holder->buckets.len)
+            request->access.grants = arena_copy(request->arena, holder->buckets);
+        if (login->stored_key)
+            key_guard_start(&login->guard, request, login->stored_key->id);
         return STEP_DONE;
     }
     s3_connection_close_when_idle(request->connection);
@@ -346,7 +429,8 @@ static Step join_account(S3Login *login) {
 /* After a wait it begins again, because the credentials may have changed. */
 static Step decide(S3Login *login) {
     const uint64_t id = credentials_id(credentials_of(login->attempt.request));
-    KeyHolder holder;
+    KeyHolder holder = {0};
+    wait_cancel(&login->confirmation);
     if (login->credentials_id != id) {
         forget_user(login);
         login->secret_source = NULL;
@@ -366,7 +450,7 @@ static Step decide(S3Login *login) {
         step = STEP_REFUSED;
     if (step == STEP_DONE)
         step = take_user(login, &holder);
-    return step == STEP_DONE ? join_account(login) : step;
+    return step == STEP_DONE ? join_account(login, &holder) : step;
 }
 
 /* fault: of the signature's syntax or time. A link that has expired is no news for the operator. */
@@ -389,16 +473,34 @@ static void pump(S3Login *login, S3Fault fault) {
     login->attempt.done(request);
 }
 
+/* A server that is starting or cut off calls a stored key neither valid nor unknown. */
+static void on_confirmation(Wait *wait, WaitEnd end) {
+    S3Login *login = CONTAINER_OF(wait, S3Login, confirmation);
+    S3Request *request = login->attempt.request;
+
+    if (end == WAIT_READY) {
+        pump(login, S3_NO_FAULT);
+        return;
+    }
+    s3_fail(request, S3_ServiceUnavailable,
+            "The server cannot check the access key, because it has no contact with a majority of "
+            "the cluster. Try again, or use another server.");
+    login->attempt.request = NULL;
+    login->attempt.done(request);
+}
+
 static S3Login *begin(S3Request *request, S3LoginDone *done) {
     S3Connection *connection = request->connection;
     S3Login *login = connection->login;
     if (!login) {
         login = connection->login = mem_zalloc(sizeof *login);
         login->port = (Port){.ops = &LOGIN_PORT_OPS, .home = request->home, .id = connection->id};
+        login->confirmation.done = on_confirmation;
+        link_init(&login->confirmation.link);
         /* Else the client has gone, and an empty address is in no network. */
         (void)(conn_peer(&connection->conn, login->ip, &login->peer_port) == OK);
     }
-    login->attempt = (Attempt){.request = request, .done = done};
+    login->attempt = (Attempt){.request = request, .done = done, .began_ns = clock_mono_ns()};
     return login;
 }
 
@@ -418,14 +520,18 @@ void s3_login_resume(S3Connection *connection) {
 }
 
 void s3_login_end(S3Login *login) {
-    if (login)
-        login->attempt = (Attempt){0};
+    if (!login)
+        return;
+    wait_cancel(&login->confirmation);
+    key_guard_stop(&login->guard);
+    login->attempt = (Attempt){0};
 }
 
 void s3_login_free(S3Login *login) {
     if (!login)
         return;
     forget_user(login);
+    stored_key_unref(login->stored_key);
     buf_done(&login->scope);
     explicit_bzero(&login->signing, sizeof login->signing);
     mem_free(login);
@@ -445,6 +551,10 @@ bool s3_login_chunk_signing(const S3Request *request, const ChunkSigning **out_s
 /* ---- web pages ---- */
 
 static Account *account_of(const S3Request *request, const Signature *signature) {
+    if (names_stored_key(request, signature)) {
+        const StoredKey *key = key_cache_find(request->home->jetstream->keys, signature->key_id);
+        return key ? jetstream_enabled_account(request->home->jetstream, key->account) : NULL;
+    }
     const Credentials *credentials = credentials_of(request);
     const KeyHolder holder = find_key(credentials, signature);
     size_t index;

@@ -13,10 +13,11 @@ enum { BUCKETS_PER_PAGE_MAX = 10000 };
 
 /* CreateBucket. */
 
-/* As in S3, creating one's own bucket again succeeds in the usual region, and nowhere else. */
+/* As in S3, creating one's own bucket again succeeds in the usual region, and nowhere else. A key
+ * that names its buckets is always told that the bucket exists. */
 static void on_created(S3Request *request, const BucketOp *op, ObjectResult result) {
-    const bool is_plain =
-        !op->wanted.settings[BUCKET_REGION].len && !op->wanted.settings[BUCKET_TAGS].len;
+    const bool is_plain = !request->access.grants.len && !op->wanted.settings[BUCKET_REGION].len &&
+                          !op->wanted.settings[BUCKET_TAGS].len;
     Buf location = {0};
 
     if (result.status == OBJECT_OK || (result.status == OBJECT_BUCKET_EXISTS && is_plain)) {
@@ -98,9 +99,23 @@ static bool check_header(S3Request *request, Slice name, Slice only_value) {
     return false;
 }
 
+/* For a key that may use the bucket, but not create it. */
+static void on_looked_up(S3Request *request, const BucketOp *op, ObjectResult result) {
+    if (result.status == OBJECT_OK)
+        result = (ObjectResult){OBJECT_BUCKET_EXISTS};
+    else if (result.status == OBJECT_NO_BUCKET)
+        result = (ObjectResult){OBJECT_DENIED};
+    s3_fail_with(request, result);
+}
+
 void s3_create_bucket(S3Request *request) {
-    if (s3_require(request, object_is_permitted(&request->access, MAY_CREATE_BUCKET, (Slice){0})) &&
-        s3_check_acl(request, request->headers) &&
+    const bool may_create = object_is_permitted(&request->access, MAY_CREATE_BUCKET, (Slice){0});
+
+    if (!may_create && request->access.grants.len) {
+        (void)s3_require(request, bucket_read(s3_bucket_op(request, on_looked_up), MAY_SEE_BUCKET));
+        return;
+    }
+    if (s3_require(request, may_create) && s3_check_acl(request, request->headers) &&
         check_header(request, LIT("x-amz-bucket-object-lock-enabled"), LIT("false")) &&
         check_header(request, LIT("x-amz-object-ownership"), LIT("BucketOwnerEnforced")) &&
         check_header(request, LIT("x-amz-bucket-namespace"), LIT("global")))

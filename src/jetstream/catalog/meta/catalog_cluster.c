@@ -8,6 +8,9 @@
 #include "jetstream/catalog/health/leader_advisory.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/health/settled_check.h"
+#include "jetstream/catalog/keys/key_cache.h"
+#include "jetstream/catalog/keys/revocation.h"
+#include "jetstream/catalog/keys/s3_ports.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
@@ -41,7 +44,9 @@ static void on_timer(Timer *timer) {
         tombstones_tick(cluster->catalog);
         cluster_level_tick(cluster->catalog);
         super_cluster_tick(cluster->catalog);
+        s3_ports_tick(cluster->catalog);
     }
+    key_cache_tick(cluster->catalog->js->keys);
     advise_lost_quorums(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
@@ -125,6 +130,10 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         restore_points_on_message(catalog->cluster->restore_points, server, body);
     else if (kind == CATALOG_ASK_SETTLED)
         settled_check_on_question(catalog, server, body);
+    else if (kind == CATALOG_ASK_KEYS)
+        revocation_on_question(catalog, server, body);
+    else if (kind == CATALOG_S3_PORT)
+        s3_ports_on_message(catalog, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {

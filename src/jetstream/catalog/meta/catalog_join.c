@@ -1,5 +1,6 @@
 /* Why a server has not joined its cluster, and what it does when it meets another JetStream. */
 #include "base/log.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/lone_member.h"
 #include "jetstream/catalog/meta/restore_points.h"
@@ -286,7 +287,8 @@ void join_tick(CatalogCluster *cluster) {
 void join_announce(const CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
     const RemoteOps *remote = catalog->js->remote_ops;
-    JetStreamIdentity identity = {.is_new = !catalog->members && catalog->group_last == 0,
+    JetStreamIdentity identity = {.is_new = !catalog->members && catalog->group_last == 0 &&
+                                            catalog_key_count(catalog) == 0,
                                   .store_fate = cluster->store_fate};
 
     if (catalog->members && neighbours_has_own_jetstream(cluster))

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/lone_member.h"
@@ -29,7 +30,8 @@ FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
         .cluster = catalog->members ? members_cluster(catalog->members) : 0,
         .index_last = catalog->group.index_last,
         .named = catalog->js->remote_ops->named(catalog->js->remote_ops->cookie),
-        .has_streams = catalog->assets.len + catalog->hidden.len > 0,
+        /* Keys count as streams: joining another meta group would lose them. */
+        .has_streams = catalog->assets.len + catalog->hidden.len + catalog_key_count(catalog) > 0,
         .cluster_name =
             jetstream_has_gateway(catalog->js) ? catalog->js->options->cluster_name : LIT(""),
         .other_clusters = (uint32_t)jetstream_other_cluster_count(catalog->js),

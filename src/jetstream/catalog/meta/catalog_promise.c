@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "journal/raft/replica.h"
 
@@ -131,7 +132,8 @@ void promise_check_founders(CatalogCluster *cluster) {
         uint32_t number = members_number_of(catalog->members, other->name, other->store);
         foreign += number && number <= catalog->founders && other->cluster &&
                    other->cluster != members_cluster(catalog->members);
-        if (foreign * 2 >= catalog->founders && catalog->assets.len == 0 && catalog->group.replica)
+        if (foreign * 2 >= catalog->founders &&
+            catalog->assets.len + catalog_key_count(catalog) == 0 && catalog->group.replica)
             join_yield(cluster, other->name);
     }
 }

@@ -5,15 +5,22 @@
 #include <assert.h>
 
 #include "base/log.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "journal/maintenance/share.h"
 
 static uint8_t committed_level(const Catalog *catalog) {
     return catalog->members ? members_committed_level(catalog->members) : 0;
 }
 
+/* A single server commits no level, and may bring keys into the cluster that it founds. */
+static uint8_t required_level(const Catalog *catalog) {
+    const uint8_t committed = committed_level(catalog);
+    return committed < RECOVERY_LEVEL && catalog_key_count(catalog) ? RECOVERY_LEVEL : committed;
+}
+
 uint8_t cluster_level_offered(const Catalog *catalog) {
     uint8_t allowed = jetstream_allowed_level(catalog->js->options);
-    return allowed > committed_level(catalog) ? allowed : committed_level(catalog);
+    return allowed > required_level(catalog) ? allowed : required_level(catalog);
 }
 
 /* 0: a member has never reported. */
@@ -77,10 +84,10 @@ void cluster_level_tick(Catalog *catalog) {
     if (allowed == catalog->cluster->logged_level)
         return;
     catalog->cluster->logged_level = allowed;
-    if (allowed < committed_level(catalog))
+    if (allowed < required_level(catalog))
         LOG_WARNING("max_cluster_level has no effect:",
                     "the cluster has level %u already, and cannot go back to %u",
-                    committed_level(catalog), allowed);
+                    required_level(catalog), allowed);
     else if (allowed < OWN_LEVEL)
         LOG_INFO("max_cluster_level holds the cluster back", "level=%u possible=%u", allowed,
                  OWN_LEVEL);
@@ -90,7 +97,7 @@ void cluster_level_tick(Catalog *catalog) {
 
 bool cluster_level_refuses(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
     const FoundingServer *server = &neighbour->facts;
-    const bool is_outdated = level < committed_level(catalog);
+    const bool is_outdated = level < required_level(catalog);
     const Member *member = members_find(
         catalog->members, members_number_of(catalog->members, server->name, server->store));
 
@@ -102,7 +109,7 @@ bool cluster_level_refuses(Catalog *catalog, Neighbour *neighbour, uint8_t level
         LOG_ERR("JetStream refuses a server:",
                 "\"%.*s\" has level %u, and the cluster has level %u. Upgrade it, or remove its "
                 "max_cluster_level",
-                SLICE_ARG(server->name), level, committed_level(catalog));
+                SLICE_ARG(server->name), level, required_level(catalog));
     neighbour->is_outdated = is_outdated;
     return is_outdated;
 }

@@ -315,16 +315,30 @@ static bool take_buckets(BucketOp *op, Slice body, uint64_t *out_has_more) {
     return true;
 }
 
+static void drop_unseen_buckets(BucketOp *op) {
+    ObjectAccess access = *op->access;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < op->buckets.len; i++) {
+        access.bucket = op->buckets.at[i].name;
+        if (object_is_permitted(&access, MAY_SEE_BUCKET, (Slice){0}))
+            op->buckets.at[kept++] = op->buckets.at[i];
+    }
+    op->buckets.len = kept;
+}
+
 static void on_buckets(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     BucketOp *op = op_of(call);
     uint64_t has_more = 0;
 
-    if (result.status == OBJECT_OK && !take_buckets(op, answer->body, &has_more))
+    if (result.status == OBJECT_OK && !take_buckets(op, answer->body, &has_more)) {
         op->done(op, (ObjectResult){OBJECT_CORRUPT, LIT("The list of buckets is not understood.")});
-    else if (has_more)
+    } else if (has_more) {
         ask(op, &BUCKETS_VERB, op->buckets.at[op->buckets.len - 1].name, on_buckets);
-    else
+    } else {
+        drop_unseen_buckets(op);
         op->done(op, result);
+    }
 }
 
 bool bucket_list(BucketOp *op) {

@@ -1,0 +1,209 @@
+#include "jetstream/catalog/keys/key_cache.h"
+
+#include "base/bytes.h"
+#include "base/mem.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "journal/raft/replica.h"
+
+/* The rest of a lease outlasts the election of a meta leader. */
+#define RENEW_AFTER_NS  ((uint64_t)1 * NS_PER_S)
+#define CONFIRM_WAIT_NS ((uint64_t)4 * NS_PER_S)
+
+struct KeyCache {
+    JetStream *js;
+    KeyTable table;
+    uint64_t confirmed_ns; /* when its last finished read began; 0: there was none */
+    bool is_reading;
+    List confirmations; /* Wait; the mark is when it began */
+    Timer timer;        /* for the first of them */
+    List watchers;      /* Wait */
+    List reads;         /* on the catalog's worker: the CatalogRead of each worker that has one */
+};
+
+/* Goes to the catalog's worker, and returns behind the changes that the read covers. */
+typedef struct CatalogRead {
+    Mail mail;
+    Worker *asker;
+    uint64_t began_ns;
+    Link link;
+    JournalRead read;
+    uint64_t repeat_ns;
+} CatalogRead;
+
+typedef struct ChangeMail {
+    Mail mail;
+    const StoredKey *key;
+    char id[STORED_KEY_ID_LEN];
+} ChangeMail;
+
+static void begin_read(KeyCache *cache);
+
+/* Ends the confirmations that are overdue, and serves the others. */
+static void pump_confirmations(KeyCache *cache) {
+    while (!list_is_empty(&cache->confirmations)) {
+        Wait *first = CONTAINER_OF(cache->confirmations.next, Wait, link);
+        if (clock_mono_ns() < first->mark + CONFIRM_WAIT_NS) {
+            timer_set(cache->js->home, &cache->timer, first->mark + CONFIRM_WAIT_NS);
+            begin_read(cache);
+            return;
+        }
+        wait_cancel(first);
+        first->done(first, WAIT_TIMED_OUT);
+    }
+}
+
+static void on_timer(Timer *timer) {
+    pump_confirmations(CONTAINER_OF(timer, KeyCache, timer));
+}
+
+KeyCache *key_cache_new(JetStream *js) {
+    KeyCache *cache = mem_zalloc(sizeof *cache);
+
+    cache->js = js;
+    list_init(&cache->confirmations);
+    list_init(&cache->watchers);
+    list_init(&cache->reads);
+    timer_init(&cache->timer, on_timer);
+    return cache;
+}
+
+void key_cache_free(KeyCache *cache) {
+    waits_end(&cache->confirmations, WAIT_ABANDONED);
+    waits_end(&cache->watchers, WAIT_ABANDONED);
+    LIST_FOR_EACH(link, &cache->reads) {
+        CatalogRead *read = CONTAINER_OF(link, CatalogRead, link);
+        list_remove(&read->read.link);
+        mem_free(read);
+    }
+    timer_cancel(cache->js->home, &cache->timer);
+    key_table_done(&cache->table);
+    mem_free(cache);
+}
+
+const StoredKey *key_cache_find(const KeyCache *cache, Slice id) {
+    return map_get(&cache->table.by_id, id);
+}
+
+KeyState key_cache_check(KeyCache *cache, Slice id, uint64_t since_ns) {
+    const StoredKey *key = key_cache_find(cache, id);
+    const uint64_t age_ns =
+        cache->confirmed_ns ? clock_mono_ns() - cache->confirmed_ns : UINT64_MAX;
+
+    if (!key)
+        return cache->confirmed_ns >= since_ns ? KEY_STATE_ABSENT : KEY_STATE_UNCONFIRMED;
+    if (age_ns >= KEY_LEASE_NS)
+        return KEY_STATE_UNCONFIRMED;
+    if (age_ns >= RENEW_AFTER_NS)
+        begin_read(cache);
+    return stored_key_is_expired(key, jetstream_now_ns(cache->js)) ? KEY_STATE_EXPIRED
+                                                                   : KEY_STATE_VALID;
+}
+
+void key_cache_confirm(KeyCache *cache, Wait *wait) {
+    wait_add_until(&cache->confirmations, wait, clock_mono_ns());
+    if (!timer_is_set(&cache->timer))
+        timer_set(cache->js->home, &cache->timer, wait->mark + CONFIRM_WAIT_NS);
+    begin_read(cache);
+}
+
+void key_cache_watch(KeyCache *cache, Wait *wait) {
+    wait_add(&cache->watchers, wait);
+}
+
+/* ---- reads ---- */
+
+static void on_read_back(Worker *here, Mail *mail) {
+    CatalogRead *read = CONTAINER_OF(mail, CatalogRead, mail);
+
+    if (here->jetstream) {
+        KeyCache *cache = here->jetstream->keys;
+        cache->is_reading = false;
+        cache->confirmed_ns = read->began_ns;
+        waits_reach(&cache->confirmations, read->began_ns);
+        pump_confirmations(cache);
+    }
+    mem_free(read);
+}
+
+static void on_read_ready(JournalRead *ready) {
+    CatalogRead *read = CONTAINER_OF(ready, CatalogRead, read);
+
+    list_remove(&read->link);
+    read->mail.arrive = on_read_back;
+    worker_post(read->asker->all[0], read->asker, &read->mail);
+}
+
+static void ask_meta_group(Catalog *catalog, CatalogRead *read) {
+    list_remove(&read->read.link);
+    /* The journal would take a server that has yet to get its replica for a single one. */
+    if (!catalog->group.replica && (catalog->members || catalog_is_founding(catalog)))
+        return;
+    read->repeat_ns = catalog->js->home->now_ns + KEY_LEASE_NS;
+    journal_confirm(catalog->js->journal, &catalog->group, &read->read);
+}
+
+static void on_read_arrived(Worker *here, Mail *mail) {
+    CatalogRead *read = CONTAINER_OF(mail, CatalogRead, mail);
+
+    if (!here->jetstream) {
+        mem_free(read);
+        return;
+    }
+    list_push_back(&here->jetstream->keys->reads, &read->link);
+    ask_meta_group(here->jetstream->catalog, read);
+}
+
+static void begin_read(KeyCache *cache) {
+    Worker *home = cache->js->home;
+
+    if (cache->is_reading)
+        return;
+    CatalogRead *read = mem_alloc(sizeof *read);
+    *read = (CatalogRead){.mail.arrive = on_read_arrived,
+                          .asker = home,
+                          .began_ns = clock_mono_ns(),
+                          .read.ready = on_read_ready};
+    link_init(&read->read.link);
+    cache->is_reading = true;
+    worker_post(home, home->all[0], &read->mail);
+}
+
+/* A replica that is replaced drops its reads, and a rescue may lose the index that one awaits. */
+void key_cache_tick(KeyCache *first) {
+    LIST_FOR_EACH(link, &first->reads) {
+        CatalogRead *read = CONTAINER_OF(link, CatalogRead, link);
+        if (!link_is_listed(&read->read.link) || first->js->home->now_ns >= read->repeat_ns)
+            ask_meta_group(first->js->catalog, read);
+    }
+}
+
+/* ---- changes ---- */
+
+static void on_change(Worker *here, Mail *mail) {
+    ChangeMail *change = CONTAINER_OF(mail, ChangeMail, mail);
+    KeyCache *cache = here->jetstream ? here->jetstream->keys : NULL;
+
+    if (cache && change->key) {
+        key_table_put(&cache->table, change->key);
+    } else if (cache) {
+        key_table_remove(&cache->table, slice_from(change->id, sizeof change->id));
+        waits_end(&cache->watchers, WAIT_READY);
+    }
+    stored_key_unref(change->key);
+    mem_free(change);
+}
+
+void key_cache_broadcast(KeyCache *first, Slice id, const StoredKey *key) {
+    Worker *home = first->js->home;
+
+    ASSERT(id.len == STORED_KEY_ID_LEN);
+    for (unsigned i = 0; i < home->count; i++) {
+        ChangeMail *change = mem_alloc(sizeof *change);
+        *change = (ChangeMail){.mail.arrive = on_change, .key = stored_key_ref(key)};
+        (void)bytes_put(change->id, id);
+        if (first->js->catalog->is_started)
+            worker_post(home, home->all[i], &change->mail);
+        else /* recovery: no worker runs */
+            on_change(home->all[i], &change->mail);
+    }
+}

@@ -1,0 +1,42 @@
+/* KeyCache: one worker's copy of the stored keys, and how current that is known to be.
+ *
+ * A worker confirms its copy by a linearizable read of the catalog. It accepts a key for
+ * KEY_LEASE_NS after it began such a read, so a revocation holds after that time even on a server
+ * that is cut off. It calls a key absent only after a read that began later than the request. Reads
+ * are made on demand: a cluster that uses no stored keys makes none. */
+#pragma once
+
+#include "jetstream/call/jetstream_root.h"
+#include "jetstream/catalog/keys/stored_key.h"
+
+#define KEY_LEASE_NS ((uint64_t)5 * NS_PER_S)
+
+typedef struct KeyCache KeyCache;
+
+typedef enum KeyState {
+    KEY_STATE_VALID,
+    KEY_STATE_EXPIRED,
+    KEY_STATE_ABSENT,
+    KEY_STATE_UNCONFIRMED, /* ask again after key_cache_confirm */
+} KeyState;
+
+KeyCache *key_cache_new(JetStream *js);
+/* Ends all waits with WAIT_ABANDONED. */
+void key_cache_free(KeyCache *cache);
+
+/* since_ns: clock_mono_ns when the request arrived. Renews the lease in the background. */
+KeyState key_cache_check(KeyCache *cache, Slice id, uint64_t since_ns);
+/* Without regard to the lease. Borrowed for the turn; NULL: none. */
+const StoredKey *key_cache_find(const KeyCache *cache, Slice id);
+/* Ends wait in a later turn, when the copy has all changes that were committed before this call; or
+ * after four seconds with WAIT_TIMED_OUT. */
+void key_cache_confirm(KeyCache *cache, Wait *wait);
+/* Ends wait when any key is removed. */
+void key_cache_watch(KeyCache *cache, Wait *wait);
+
+/* ---- for the catalog, with the cache of its worker ---- */
+
+/* Changes the copies of all workers. key NULL: the id is removed. */
+void key_cache_broadcast(KeyCache *first, Slice id, const StoredKey *key);
+/* Each second, in a cluster: repeats the reads that the meta group could not take. */
+void key_cache_tick(KeyCache *first);

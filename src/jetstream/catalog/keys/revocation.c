@@ -1,0 +1,123 @@
+#include "jetstream/catalog/keys/revocation.h"
+
+#include "base/bytes.h"
+#include "base/mem.h"
+#include "io/round.h"
+#include "jetstream/catalog/keys/key_cache.h"
+#include "jetstream/catalog/route/remote_ask.h"
+#include "proto/json_members.h"
+
+/* The margin allows for clocks that run at different rates. */
+#define LEASE_WAIT_NS (KEY_LEASE_NS + KEY_LEASE_NS / 10)
+
+typedef struct Revocation {
+    Round round;
+    RemoteAsk ask;
+    ApiCall *call;
+    VEC(const RemoteServer *) unconfirmed;
+} Revocation;
+
+typedef struct Question {
+    Wait wait;
+    Round round;
+    Worker *home;
+    Buf server, answer;
+} Question;
+
+static void on_answer(RemoteAsk *ask, Slice answer) {
+    Revocation *revocation = CONTAINER_OF(ask, Revocation, ask);
+    uint32_t number = 0;
+
+    (void)bytes_cut_u32(&answer, &number);
+    for (size_t i = 0; i < revocation->unconfirmed.len; i++) {
+        if (revocation->unconfirmed.at[i]->number == number) {
+            revocation->unconfirmed.at[i] =
+                revocation->unconfirmed.at[--revocation->unconfirmed.len];
+            return;
+        }
+    }
+    ask->waiting++; /* a repeated answer must not end the wait */
+}
+
+static void on_end(RemoteAsk *ask) {
+    Revocation *revocation = CONTAINER_OF(ask, Revocation, ask);
+    const size_t count = revocation->unconfirmed.len;
+    Slice *names = arena_alloc(api_arena(revocation->call), (count + 1) * sizeof *names);
+    Buf out;
+
+    for (size_t i = 0; i < count; i++)
+        names[i] = remote_server_name(revocation->unconfirmed.at[i]);
+    api_begin_success(revocation->call, &out);
+    json_add_list(&out, "unconfirmed", names, count);
+    api_finish(revocation->call, &out);
+    vec_done(&revocation->unconfirmed);
+    mem_free(revocation);
+}
+
+/* A server that was removed a moment ago may still have one. */
+static bool may_have_lease(const Member *member, uint64_t now_ns) {
+    const uint64_t reported_ns = atomic_count_get(&member->server->reported_ns);
+    return !member_is_gone(member) || (reported_ns && now_ns < reported_ns + 2 * KEY_LEASE_NS);
+}
+
+static void ask_members(Round *round) {
+    Revocation *revocation = CONTAINER_OF(round, Revocation, round);
+    const JetStream *js = revocation->call->js;
+    const Members *members = js->catalog->members;
+    const Member *member;
+
+    for (size_t i = 0; members && (member = members_at(members, i)) != NULL; i++)
+        if (member->server->number != members_own_number(members) &&
+            may_have_lease(member, js->home->now_ns))
+            vec_push(&revocation->unconfirmed, member->server);
+    const size_t count = revocation->unconfirmed.len;
+    const uint64_t id = remote_ask_await(&revocation->ask, js->catalog, count, LEASE_WAIT_NS);
+    if (count > 0)
+        js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_ASK_KEYS,
+                             slice_from(&id, sizeof id));
+}
+
+void revocation_finish(ApiCall *call) {
+    Revocation *revocation = mem_alloc(sizeof *revocation);
+
+    *revocation = (Revocation){.ask = {.answer = on_answer, .end = on_end}, .call = call};
+    round_begin(&revocation->round, call->home, ask_members);
+}
+
+/* ---- on the other servers ---- */
+
+static void question_free(Question *question) {
+    buf_done(&question->server);
+    buf_done(&question->answer);
+    mem_free(question);
+}
+
+static void send_answer(Round *round) {
+    Question *question = CONTAINER_OF(round, Question, round);
+    const JetStream *js = question->home->jetstream;
+
+    if (js)
+        js->remote_ops->tell(js->remote_ops->cookie, buf_slice(&question->server), CATALOG_ANSWER,
+                             buf_slice(&question->answer));
+    question_free(question);
+}
+
+static void on_confirmed(Wait *wait, WaitEnd end) {
+    Question *question = CONTAINER_OF(wait, Question, wait);
+
+    if (end == WAIT_READY)
+        round_begin(&question->round, question->home, send_answer);
+    else
+        question_free(question);
+}
+
+void revocation_on_question(Catalog *catalog, Slice server, Slice body) {
+    if (!catalog->members || body.len != sizeof(uint64_t))
+        return;
+    Question *question = mem_alloc(sizeof *question);
+    *question = (Question){.wait.done = on_confirmed, .home = catalog->js->home};
+    buf_append(&question->server, server);
+    buf_append(&question->answer, body);
+    bytes_append_u32(&question->answer, members_own_number(catalog->members));
+    key_cache_confirm(catalog->js->keys, &question->wait);
+}

@@ -1,0 +1,96 @@
+#include "jetstream/catalog/keys/s3_ports.h"
+
+#include "base/bytes.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "proto/json_members.h"
+
+enum { MESSAGE_BYTES = sizeof(uint64_t) + 1 };
+/* Servers are reloaded one after the other, so a short difference is not logged. */
+enum { DIFFERENT_MESSAGES_MIN = 5 };
+
+#define KEYS_DIFFER                                                                                \
+    "Servers %.*s and %.*s have different keys in their s3 blocks, so one may accept a key that "  \
+    "was removed from the other. Give them the same keys and reload them."
+
+typedef struct HeardPort {
+    S3PortFacts facts;
+    uint64_t heard_ns;
+    uint64_t different_messages; /* in a row */
+} HeardPort;
+
+void s3_ports_tick(Catalog *catalog) {
+    const JetStream *js = catalog->js;
+    char body[MESSAGE_BYTES];
+
+    if (!js->options->s3_port.exists || !jetstream_has_level(js, RECOVERY_LEVEL))
+        return;
+    bytes_put_u64(body, js->options->s3_port.keys_digest);
+    body[sizeof(uint64_t)] = (char)js->options->s3_port.is_open;
+    js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_S3_PORT,
+                         slice_from(body, sizeof body));
+}
+
+void s3_ports_on_message(Catalog *catalog, Slice server, Slice body) {
+    const JetStream *js = catalog->js;
+    const Member *member = catalog->members ? members_find_peer(catalog->members, server) : NULL;
+
+    if (!member || body.len < MESSAGE_BYTES)
+        return;
+    HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);
+    if (!port) {
+        port = mem_zalloc(sizeof *port);
+        map64_put(&catalog->s3_ports, member->server->number, port);
+    }
+    port->heard_ns = js->home->now_ns;
+    port->facts = (S3PortFacts){.exists = true,
+                                .is_open = body.ptr[sizeof(uint64_t)] != 0,
+                                .keys_digest = bytes_get_u64(body.ptr)};
+    /* Each region may have keys of its own. */
+    if (!js->options->s3_port.exists || jetstream_is_far(js, member->server->number) ||
+        port->facts.keys_digest == js->options->s3_port.keys_digest)
+        port->different_messages = 0;
+    else if (++port->different_messages == DIFFERENT_MESSAGES_MIN)
+        LOG_WARNING("Configured S3 keys differ:", KEYS_DIFFER, SLICE_ARG(js->options->server_name),
+                    SLICE_ARG(server));
+}
+
+static void move_to_list(Buf *text, Buf *out) {
+    if (!slice_ends_with(buf_slice(out), LIT("[")))
+        buf_append_char(out, ',');
+    json_write_string(out, buf_slice(text));
+    buf_done(text);
+}
+
+void s3_ports_write_warnings(const Catalog *catalog, Buf *out) {
+    const JetStream *js = catalog->js;
+    const Slice own = js->options->server_name;
+    const Member *member;
+    Buf open = {0}, text = {0};
+
+    json_add_name(out, "warnings");
+    buf_append_char(out, '[');
+    if (js->options->s3_port.is_open)
+        buf_append(&open, catalog->members ? own : LIT("this server"));
+    for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)); i++) {
+        const HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);
+        if (!port || js->home->now_ns >= port->heard_ns + SERVER_SILENCE_NS)
+            continue;
+        if (port->facts.is_open)
+            buf_printf(&open, "%s%.*s", open.len ? ", " : "", SLICE_ARG(member_name(member)));
+        if (port->different_messages) {
+            buf_printf(&text, KEYS_DIFFER, SLICE_ARG(own), SLICE_ARG(member_name(member)));
+            move_to_list(&text, out);
+        }
+    }
+    if (open.len) {
+        buf_printf(&text,
+                   "The S3 port is open on %s: anybody who reaches it can read and write without a "
+                   "key. To close it, give clients a login, and remove a top-level no_auth_user.",
+                   buf_text(&open));
+        move_to_list(&text, out);
+    }
+    buf_append_char(out, ']');
+    buf_done(&open);
+}
