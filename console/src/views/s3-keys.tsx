@@ -72,10 +72,10 @@ const bucketsOf = ({ buckets }: S3Key) =>
     .join(" ");
 
 const COLUMNS: Column<S3Key>[] = [
-  textColumn("Name", (key) => key.name, "name"),
+  textColumn("Name", (key) => key.name, "grow wrap"),
   textColumn("Access key", (key) => key.access_key, "wider muted"),
   textColumn("Account", (key) => key.account, "wider"),
-  textColumn("Buckets", bucketsOf, "name"),
+  textColumn("Buckets", bucketsOf, "grow wrap"),
   ["Expires", expiryOf, "wider muted", (key) => key.expires ?? "never"],
 ];
 
