@@ -7,6 +7,7 @@ export default {
     const kv = await server.kvm.create("b");
     await user.visit("overview");
     await user.sees("Healthy");
+    await user.reads(user.the("region", "Backups"), /No backups are configured/);
     await until(async () => {
       await Promise.all(Array.from({ length: 200 }, () => kv.put("k", "value")));
       return /peak [\d.]+ [µm]?s/.test(await user.the("region", "Mean sync latency").innerText());
@@ -40,6 +41,12 @@ export default {
     await whileAsking(user.the("table", "Clients"), /S3 client \d+/);
     await user.visit("objects", { name: "files" });
     await user.sees(`S3: ${address}`);
+  },
+
+  async "the overview shows that backups fail"({ start }) {
+    const { user } = await start({ conf: `backup { to: "/dev/null/b", every: "1s" }` });
+    await user.visit("overview");
+    await user.reads(user.the("table", "Backups"), /dev.null.b.*failednever1 s/);
   },
 
   async "an S3 port that takes unsigned requests says so"({ start }) {

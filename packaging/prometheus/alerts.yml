@@ -21,6 +21,33 @@ groups:
           description: Start it or repair its routes. Stop no other server meanwhile.
           runbook: docs/operations/recovery.md
 
+      - alert: HoldwaterBackupFailing
+        expr: holdwater_backup_failed == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Backups of {{ $labels.instance }} fail"
+          description: The log and /jsz of that server say why.
+          runbook: docs/operations/backup.md
+
+      - alert: HoldwaterBackupOverdue
+        expr: holdwater_backup_overdue == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has completed no backup for two intervals"
+          description: Check that its target is reachable, has room and is fast enough.
+          runbook: docs/operations/backup.md
+
+      - alert: HoldwaterNoBackups
+        expr: holdwater_backup_interval_seconds == 0 and time() - holdwater_backup_last_success_timestamp_seconds > 2 * 86400
+        for: 60m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has no backup schedule, and no backup of the last two days"
+          description: Add a backup block to its configuration and reload.
+          runbook: docs/operations/backup.md
+
       - alert: HoldwaterRegionUnreachable
         expr: max by (job, peer_cluster) (holdwater_gateway_connected_servers) == 0 or max by (job, peer_cluster) (holdwater_region_servers_online == 0)
         for: 1m

@@ -24,6 +24,60 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'holdwater_backup_failed{job="hw", instance="n1"}'
+        values: 0x4 1x11 0x9
+    alert_rule_test:
+      - { alertname: HoldwaterBackupFailing, eval_time: 14m }
+      - alertname: HoldwaterBackupFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, instance: n1 }
+            exp_annotations:
+              summary: Backups of n1 fail
+              description: The log and /jsz of that server say why.
+              runbook: docs/operations/backup.md
+      - { alertname: HoldwaterBackupFailing, eval_time: 18m }
+
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_backup_overdue{job="hw", instance="n1"}'
+        values: 0x4 1x6 0x9
+    alert_rule_test:
+      - { alertname: HoldwaterBackupOverdue, eval_time: 9m }
+      - alertname: HoldwaterBackupOverdue
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw, instance: n1 }
+            exp_annotations:
+              summary: n1 has completed no backup for two intervals
+              description: Check that its target is reachable, has room and is fast enough.
+              runbook: docs/operations/backup.md
+      - { alertname: HoldwaterBackupOverdue, eval_time: 13m }
+
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_backup_interval_seconds{job="hw", instance="n1"}'
+        values: 900x4 0x61 900x9
+      - series: 'holdwater_backup_last_success_timestamp_seconds{job="hw", instance="n1"}'
+        values: -200000x80
+      - series: 'holdwater_backup_interval_seconds{job="hw", instance="n2"}'
+        values: 0x80
+      - series: 'holdwater_backup_last_success_timestamp_seconds{job="hw", instance="n2"}'
+        values: 60x80
+    alert_rule_test:
+      - { alertname: HoldwaterNoBackups, eval_time: 64m }
+      - alertname: HoldwaterNoBackups
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, instance: n1 }
+            exp_annotations:
+              summary: n1 has no backup schedule, and no backup of the last two days
+              description: Add a backup block to its configuration and reload.
+              runbook: docs/operations/backup.md
+      - { alertname: HoldwaterNoBackups, eval_time: 68m }
+
+  - interval: 1m
+    input_series:
       - series: 'holdwater_cluster_peer_offline{job="hw", instance="n1", peer="n3"}'
         values: 0x4 1x3 0x9
       - series: 'holdwater_cluster_peer_offline{job="hw", instance="n2", peer="n3"}'

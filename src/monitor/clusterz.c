@@ -39,6 +39,10 @@ static void write_server(Buf *out, const ServerDiagnosis *server) {
     json_add_text(out, "release", server->identity.release);
     json_add_text(out, "build", server->identity.build);
     json_add_text_unless_empty(out, "monitor_url", server->identity.monitor_url);
+    if (server->backup.len) {
+        json_add_name(out, "backup");
+        buf_append(out, server->backup);
+    }
 }
 
 static void write_stream(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream) {
@@ -125,6 +129,7 @@ static void finish(Gather *gather) {
 
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
+    monitor_write_backup(out, all->facts);
     if (all->diagnosis)
         write_cluster(out, all->diagnosis, buf_slice(&all->settled.reason));
     buf_append_char(out, '}');

@@ -190,6 +190,8 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     Buf warning = {0};
     if (facts && facts->write_warning)
         facts->write_warning(facts->cookie, &warning);
+    if (all && all->facts->write_backup_warning)
+        all->facts->write_backup_warning(all->facts->cookie, &warning);
     if (all && all->journal == ERR_FULL)
         buf_printf(&warning, "%sJetStream store is out of space", warning.len ? "; " : "");
     if (all && all->damaged_bytes)

@@ -356,6 +356,7 @@ static void write_pieces(Jsz *all) {
     sort_vec(&all->texts, by_account_and_name);
     if (all->accounts)
         write_accounts(all, out, all->page->home->all[0]->bus);
+    monitor_write_backup(out, all->facts);
     buf_append_lit(out, ",\"scrub\":{");
     monitor_write_scrub(out, &all->scrub);
     buf_printf(out, "},\"total\":%llu}", (unsigned long long)accounts);

@@ -33,6 +33,13 @@ bool monitor_is_recovering(const MonitorFacts *facts) {
     return facts->jetstream && facts->recovery && !journal_progress_is_ready(facts->recovery);
 }
 
+void monitor_write_backup(Buf *out, const MonitorFacts *facts) {
+    if (!facts->jetstream || !facts->write_backup || monitor_is_recovering(facts))
+        return;
+    buf_append_lit(out, ",\"backup\":");
+    facts->write_backup(facts->cookie, out);
+}
+
 void monitor_write_head(Buf *out, const MonitorFacts *facts) {
     json_add_text(out, "server_id", facts->server_id);
     json_add_time(out, "now", clock_wall_ns());

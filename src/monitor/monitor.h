@@ -15,6 +15,9 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
     struct JournalProgress *recovery; /* of the start */
     /* What /healthz?details warns of besides; on the main worker. NULL: nothing. */
     void (*write_warning)(void *cookie, Buf *out);
+    /* The status of backups as a JSON object, and as a warning if any is due. The same. */
+    void (*write_backup)(void *cookie, Buf *out);
+    void (*write_backup_warning)(void *cookie, Buf *out);
     /* Whether the JWT of that account has expired; on the main worker. May be NULL. */
     bool (*is_expired)(void *cookie, Slice account);
     /* The resolver has yet to get the JWTs of its peers; on the main worker. May be NULL. */
@@ -35,6 +38,9 @@ bool monitor_is_recovering(const MonitorFacts *facts);
 
 /* "server_id":"...","now":"...", with a comma in front unless the object begins. */
 void monitor_write_head(Buf *out, const MonitorFacts *facts);
+
+/* The member "backup", if JetStream is on. On the main worker. */
+void monitor_write_backup(Buf *out, const MonitorFacts *facts);
 
 /* The jetstream parts that pages share: "config":{...} and "limits":{...}. */
 void monitor_write_js_config(Buf *out, const MonitorFacts *facts, bool has_dir);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "io/path_check.h"
-#include "move/side.h"
+#include "move/admin_connect.h"
 
 enum {
     NOT_DONE = 2,
@@ -48,19 +48,24 @@ static json_t *need_server(json_t *servers, const char *name) {
     return json_object_get(servers, name);
 }
 
-/* Returns whether the answer lists the members of the meta group. */
-static bool note_answer(json_t *servers, const json_t *jsz) {
-    const json_t *server = json_object_get(jsz, "server");
-    const json_t *meta = json_object_get(json_object_get(jsz, "data"), "meta_cluster");
+static const char *cluster_of(const json_t *jsz) {
+    return text_of(json_object_get(jsz, "server"), "cluster");
+}
+
+/* Adds the server that has answered, and the members of the meta group that it names. */
+static void note_answer(json_t *servers, const json_t *jsz) {
+    const json_t *server = json_object_get(jsz, "server"), *data = json_object_get(jsz, "data");
+    const json_t *meta = json_object_get(data, "meta_cluster");
     const json_t *peers = json_object_get(meta, "replicas");
 
-    if (json_is_true(json_object_get(server, "jetstream")))
-        json_object_set(need_server(servers, text_of(server, "name")), "id",
-                        json_object_get(server, "id"));
+    if (json_is_true(json_object_get(server, "jetstream"))) {
+        json_t *entry = need_server(servers, text_of(server, "name"));
+        json_object_set(entry, "id", json_object_get(server, "id"));
+        json_object_set(entry, "cluster", json_object_get(server, "cluster"));
+    }
     (void)need_server(servers, text_of(meta, "leader"));
     for (size_t i = 0; i < json_array_size(peers); i++)
         (void)need_server(servers, text_of(json_array_get(peers, i), "name"));
-    return peers != NULL;
 }
 
 static bool have_all_answered(json_t *servers) {
@@ -70,12 +75,34 @@ static bool have_all_answered(json_t *servers) {
     return true;
 }
 
-/* Leafnodes may bring the servers of other clusters into the system account. */
-static void gather(Side *side, const char *cluster, json_t *servers) {
+/* Adds all members of the meta group with their regions, also those that are offline. False: that
+ * server does not tell. */
+static bool note_members(Side *side, const char *id, const char *own_cluster, json_t *servers) {
+    json_auto_t *page = ask(side, id, "CLUSTERZ", 1);
+    const json_t *cluster = json_object_get(json_object_get(page, "data"), "cluster");
+    const json_t *members = json_object_get(cluster, "servers");
+
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        const char *region = text_of(member, "cluster");
+        json_object_set_new(need_server(servers, text_of(member, "name")), "cluster",
+                            json_string(region[0] ? region : own_cluster));
+    }
+    return json_array_size(members) > 0;
+}
+
+/* Leafnodes may bring the servers of other systems into the system account. */
+static bool is_member(json_t *servers, const char *own_cluster, const json_t *jsz) {
+    const json_t *known = json_object_get(servers, text_of(json_object_get(jsz, "server"), "name"));
+    const char *cluster = cluster_of(jsz), *expected = text_of(known, "cluster");
+    return strcmp(cluster, own_cluster) == 0 ||
+           (known && cluster[0] && (!expected[0] || strcmp(cluster, expected) == 0));
+}
+
+static void gather(Side *side, const char *own_cluster, bool has_list, json_t *servers) {
     natsSubscription *answers = NULL;
     natsInbox *inbox = NULL;
     natsMsg *reply;
-    bool has_list = false;
 
     bool is_asked = natsInbox_Create(&inbox) == NATS_OK &&
                     natsConnection_SubscribeSync(&answers, side->connection, inbox) == NATS_OK &&
@@ -85,54 +112,94 @@ static void gather(Side *side, const char *cluster, json_t *servers) {
                     natsSubscription_NextMsg(&reply, answers, QUIET_MS) == NATS_OK;
          i++) {
         json_auto_t *jsz = read_reply(side, "JSZ", reply);
-        if (strcmp(text_of(json_object_get(jsz, "server"), "cluster"), cluster) == 0)
-            has_list |= note_answer(servers, jsz);
+        if (is_member(servers, own_cluster, jsz))
+            note_answer(servers, jsz);
     }
     natsSubscription_Destroy(answers);
     natsInbox_Destroy(inbox);
 }
 
-static bool find_servers(Side *side, json_t *servers) {
+/* A server whose region is not known stays, so that it is reported. */
+static bool keep_region(Side *side, const char *region, json_t *servers) {
+    bool is_found = false;
+    for (void *at = json_object_iter(servers), *next; at; at = next) {
+        const char *cluster = text_of(json_object_iter_value(at), "cluster");
+        next = json_object_iter_next(servers, at);
+        if (strcmp(cluster, region) == 0)
+            is_found = true;
+        else if (cluster[0])
+            json_object_del(servers, json_object_iter_key(at));
+    }
+    return is_found || side_fail(side, "--region: no server is in a cluster named \"%s\"", region);
+}
+
+/* region NULL: all. */
+static bool find_servers(Side *side, const char *region, json_t *servers) {
     char id[128] = "";
     (void)natsConnection_GetConnectedServerId(side->connection, id, sizeof id);
     json_auto_t *jsz = ask(side, id, "JSZ", 1);
     if (!jsz)
         return side_fail(side,
                          "system requests get no answer: log in as a user of the system account");
-    const char *cluster = text_of(json_object_get(jsz, "server"), "cluster");
-    (void)note_answer(servers, jsz);
+    const char *cluster = cluster_of(jsz);
+    note_answer(servers, jsz);
+    if (cluster[0] && !note_members(side, id, cluster, servers))
+        gather(side, cluster, false, servers); /* the answer of the meta leader lists them */
     if (cluster[0])
-        gather(side, cluster, servers);
-    return json_object_size(servers) > 0 || side_fail(side, "no server has JetStream");
+        gather(side, cluster, true, servers);
+    if (json_object_size(servers) == 0)
+        return side_fail(side, "no server has JetStream");
+    return !region || keep_region(side, region, servers);
 }
 
 /* ---- the backups ---- */
+
+/* A scheduled backup may be running when the requested one is over. 0.2.0 has only the latter. */
+static bool is_awaited(const json_t *backupz) {
+    const json_t *requested = json_object_get(backupz, "requested");
+    return json_is_true(requested ? requested : json_object_get(backupz, "running"));
+}
+
+static bool check_answer(Side *side, const json_t *backupz) {
+    if (!is_awaited(backupz) && !json_object_get(backupz, "exit_code"))
+        return side_fail(side, "a reload has changed the target meanwhile");
+    buf_clear(side->error);
+    /* 0.2.0 takes a URL in backup_dir for a local folder. */
+    return json_object_get(backupz, "scheduled") ||
+           path_check_local(slice_of_text(text_of(backupz, "target")), side->error) == OK;
+}
 
 static void update(Side *side, json_t *server, const char *verb, int attempts) {
     const char *id = text_of(server, "id");
     json_auto_t *answer = id[0] ? ask(side, id, verb, attempts) : NULL;
     json_t *data = json_object_get(answer, "data");
-    if (answer) { /* 0.2.0 takes a URL in backup_dir for a local folder */
-        buf_clear(side->error);
-        if (path_check_local(slice_of_text(text_of(data, "target")), side->error) != OK)
-            data = NULL;
-    }
-    json_auto_t *failure =
-        json_pack("{sbsis{sbss}}", "running", false, "exit_code", NOT_DONE, "report", "done", false,
-                  "error", id[0] ? buf_text(side->error) : "the server is offline");
-    json_object_update(server, json_object_get(data, "target") ? data : failure);
+
+    json_object_del(server, "last_error");
+    if (answer && check_answer(side, data))
+        json_object_update(server, data);
+    else
+        json_object_update_new(server,
+                               json_pack("{sbsbsis{sbss}}", "running", false, "requested", false,
+                                         "exit_code", NOT_DONE, "report", "done", false, "error",
+                                         id[0] ? buf_text(side->error) : "the server is offline"));
 }
 
 static void print_result(const char *name, const json_t *server) {
     const json_t *report = json_object_get(server, "report");
     const json_int_t code = number_of(server, "exit_code");
+    const char *error = text_of(report, "error");
     if (code == NOT_DONE)
-        (void)printf("%s: NOT backed up: %s\n", name, text_of(report, "error"));
+        (void)printf("%s: NOT backed up: %s\n", name, error);
     else
         (void)printf("%s: backed up to %s as of %s, %lld bytes written%s\n", name,
                      text_of(server, "target"), text_of(report, "time"),
                      (long long)number_of(report, "bytes_written"),
-                     code ? "; DAMAGED: check-store says where" : "");
+                     code && !error[0] ? "; DAMAGED: check-store says where" : "");
+    if (code != NOT_DONE && error[0])
+        (void)printf("%s: error: %s\n", name, error);
+    if (text_of(server, "previous_target")[0])
+        (void)printf("%s: the backup of its earlier store is now in %s\n", name,
+                     text_of(server, "previous_target"));
     if (json_is_true(json_object_get(report, "same_file_system")))
         (void)printf("%s: warning: the backup is on the same file system as the store, so one "
                      "failed disk loses both\n",
@@ -145,7 +212,7 @@ static int back_up(Side *side, json_t *servers, bool is_json) {
         update(side, json_object_iter_value(at), "BACKUP", 1);
     for (void *at = json_object_iter(servers); at; at = json_object_iter_next(servers, at)) {
         json_t *server = json_object_iter_value(at);
-        while (json_is_true(json_object_get(server, "running"))) {
+        while (is_awaited(server)) {
             nats_Sleep(POLL_MS);
             update(side, server, "BACKUPZ", SIDE_ATTEMPTS);
         }
@@ -159,49 +226,43 @@ static int back_up(Side *side, json_t *servers, bool is_json) {
 
 /* ---- the command ---- */
 
-static bool parse(int argc, char **argv, Side *side, bool *out_is_json) {
-    for (int i = 2; i < argc; i++) {
-        const char **value = strcmp(argv[i], "--cluster") == 0   ? &side->urls
-                             : strcmp(argv[i], "--creds") == 0   ? &side->creds
-                             : strcmp(argv[i], "--nkey") == 0    ? &side->nkey
-                             : strcmp(argv[i], "--tlsca") == 0   ? &side->tls_ca
-                             : strcmp(argv[i], "--tlscert") == 0 ? &side->tls_cert
-                             : strcmp(argv[i], "--tlskey") == 0  ? &side->tls_key
-                                                                 : NULL;
-        if (value && i + 1 < argc)
-            *value = argv[++i];
-        else if (strcmp(argv[i], "--json") == 0)
-            *out_is_json = true;
-        else
-            return false;
-    }
-    return side->urls != NULL;
+static int usage(void) {
+    (void)fputs(
+        "usage: holdwater backup --cluster [URL] [--region NAME] [--json]\n"
+        "Each server backs up now, to the target of its backup block or to its backup_dir.\n"
+        "  --region NAME       only the servers of that cluster\n" ADMIN_USAGE,
+        stderr);
+    return NOT_DONE;
 }
 
 int cluster_backup_run(int argc, char **argv) {
-    Buf error = {0};
-    Side side = {.program = "holdwater backup", .error = &error};
-    bool is_json = false;
+    Admin admin = {.side.program = "holdwater backup"};
+    const char *cluster = NULL, *region = NULL, *json = NULL;
+    const Flag flags[] = {ADMIN_FLAGS(&admin),
+                          {"cluster", &cluster, true},
+                          {"region", &region, false},
+                          {"json", &json, true}};
+    const int read = flags_read(flags, sizeof flags / sizeof flags[0], argc - 1, argv + 1);
+    const int words = argc - 1 - read;
+    const bool is_json = json != NULL;
 
-    if (!parse(argc, argv, &side, &is_json)) {
-        (void)fprintf(stderr, "usage: holdwater backup --cluster URL [--creds FILE] [--tlsca FILE] "
-                              "[--nkey FILE] [--tlscert FILE] [--tlskey FILE] [--json]\n"
-                              "Each server writes to the backup_dir of its jetstream block.\n");
-        return NOT_DONE;
-    }
+    if (read < 0 || words > (admin.side.urls ? 0 : 1))
+        return usage();
+    if (words)
+        admin.side.urls = argv[argc - 1];
     json_auto_t *servers = json_object();
-    const bool has_servers = side_open(&side) && find_servers(&side, servers);
-    const int code = has_servers ? back_up(&side, servers, is_json) : NOT_DONE;
+    const bool has_servers =
+        admin_connect(&admin, ADMIN_SYSTEM) && find_servers(&admin.side, region, servers);
+    const int code = has_servers ? back_up(&admin.side, servers, is_json) : NOT_DONE;
     if (is_json) {
         json_auto_t *result = json_pack("{sbsOss*}", "done", code != NOT_DONE, "servers", servers,
-                                        "error", has_servers ? NULL : buf_text(&error));
+                                        "error", has_servers ? NULL : buf_text(&admin.error));
         (void)json_dumpf(result, stdout, JSON_COMPACT);
         (void)putchar('\n');
     } else if (!has_servers) {
-        (void)fprintf(stderr, "holdwater: backup: %s\n", buf_text(&error));
+        (void)fprintf(stderr, "holdwater: backup: %s\n", buf_text(&admin.error));
     }
-    side_close(&side);
+    admin_close(&admin);
     (void)nats_CloseAndWait(SIDE_ANSWER_MS);
-    buf_done(&error);
     return code;
 }

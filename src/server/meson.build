@@ -1,4 +1,5 @@
 # resolver/: Finds, stores and serves the JWTs of accounts.
+# schedule/: The backups that a running server makes, and their status.
 # system/: The system account: its events and services, /varz and /accountz.
 # ocsp/: OCSP: staples, and the certificates of peers.
 # backup/: Backups into a repository in S3 or a folder, their retention, and restores from there.
@@ -94,6 +95,8 @@ server_sources = files(
   'resolver/account_search.c',
   'resolver/account_sync.c',
   'resolver/claims_service.c',
+  'schedule/backup_status.c',
+  'schedule/backup_thread.c',
   'system/accountz.c',
   'system/accountz_exports.c',
   'system/events.c',

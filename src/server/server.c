@@ -198,12 +198,14 @@ void server_on_store(Server *server) {
     LOG_INFO("Server is ready", "%s", "");
     service_manager_tell("READY=1\nSTATUS=Serving clients");
     server_start_cluster(server);
+    server_configure_backup(server);
     server_write_files(server);
     server_resume_reload(server);
 }
 
 /* Closes everything in reverse order. A failed start may have left any part unopened. */
 static void stop(Server *server) {
+    server_stop_backup(server);
     http_client_give_up();
     server_end_store(server);
     if (server->workers_run)
@@ -212,7 +214,6 @@ static void stop(Server *server) {
     dial_give_up_lookups();
     offload_stop(server->lookups);
     offload_stop(server->reloader);
-    server_end_backup(server);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
     if (server->all != NULL && server->store != NULL) { /* pages that wait for other servers */
@@ -258,6 +259,7 @@ static void stop(Server *server) {
     services_free(server->services);
     if (server->recovery.try_lock)
         journal_progress_done(&server->recovery);
+    server_end_backup(server);
     server_remove_files(server);
     if (server->store_fate != STORE_IN_USE)
         server_set_store_aside(server);

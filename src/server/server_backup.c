@@ -1,116 +1,329 @@
-/* The system requests BACKUP and BACKUPZ: the server backs its store up into its folder of
- * backup_dir, on a thread of its own. A request cannot name a path. */
-#include <ctype.h>
-
+/* When the server backs its store up: at each multiple of the interval since 1970, so that all
+ * servers do it at the same time, and on the system request BACKUP, which cannot name a target.
+ * On the main worker. */
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/path_check.h"
-#include "io/thread.h"
+#include "io/clock.h"
+#include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/health/server_summary.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
-#include "server/command/store_command.h"
+#include "server/schedule/backup_thread.h"
 #include "server/server_private.h"
+#include "store/tool/backup.h"
+
+enum {
+    TICK_MS = 1000,
+    RUNNING_TICK_MS = 50,
+    CATCH_UP_S = 3,    /* from a start or a reload to a backup that was missed */
+    RETRY_FIRST_S = 5, /* doubles with each failure, */
+    RETRY_MAX_S = 600, /* up to this */
+    STOPPED_MAX = 4,   /* with so many threads that do not end, no further backup begins */
+};
+
+/* A backup that a reload has overtaken, until its thread has ended. */
+typedef struct Stopped {
+    BackupThread *thread;
+    uint64_t target; /* hash */
+} Stopped;
 
 typedef struct ServerBackup {
-    Thread *thread;
-    const char *dir;
-    Buf target;
-    AtomicCount is_stopped;
-    AtomicCount is_over; /* published: the thread has set the rest */
-    int code;
-    Buf report;
+    Server *server;
+    BackupStatus status;
+    uint64_t settings; /* hash of what a running backup depends on */
+    BackupThread *running, *last;
+    VEC(Stopped) stopped;
+    uint64_t runs;          /* that have ended since the server's start */
+    uint64_t requested_run; /* backups go on until so many have */
+    int64_t due_ns;         /* wall */
+    int64_t retry_s;        /* 0: the last backup has not failed */
+    Timer timer;
+    bool is_closed;
+
+    /* Each tick visits the catalog's worker, which owns these meanwhile. */
+    Gather visit;
+    bool is_visiting;
+    Buf shared; /* for the other servers */
+    BackupIdentity identity;
 } ServerBackup;
 
-static void run(void *cookie) {
-    ServerBackup *backup = cookie;
-    backup->code = store_command_back_up(backup->dir, backup->target.ptr, &backup->is_stopped,
-                                         &backup->report);
-    if (backup->code == STORE_WHOLE)
-        LOG_INFO("backup finished", "target=\"%s\"", backup->target.ptr);
+static bool is_busy(const ServerBackup *backup) {
+    return backup->running || backup->runs < backup->requested_run;
+}
+
+static uint64_t hash_of_target(const ServerBackup *backup) {
+    return hash_checksum(backup->status.target.ptr, backup->status.target.len);
+}
+
+static void tick_in(ServerBackup *backup, int64_t wait_ns) {
+    if (!backup->is_closed)
+        timer_set(backup->server->main, &backup->timer, clock_mono_ns() + (uint64_t)wait_ns);
+}
+
+/* ---- the schedule ---- */
+
+static int64_t next_multiple(const ServerBackup *backup, int64_t now_ns) {
+    const int64_t every_ns = backup->status.every_ns;
+    return every_ns ? (now_ns / every_ns + 1) * every_ns : INT64_MAX;
+}
+
+/* wait_s: unless the next multiple comes sooner; 0: at that multiple. */
+static void plan(ServerBackup *backup, int64_t wait_s) {
+    const int64_t now_ns = clock_wall_ns(), soon_ns = now_ns + wait_s * NS_PER_S;
+    backup->due_ns = next_multiple(backup, now_ns);
+    if (backup->status.every_ns && wait_s && soon_ns < backup->due_ns)
+        backup->due_ns = soon_ns;
+}
+
+static void log_outcome(const ServerBackup *backup, const BackupOutcome *outcome) {
+    const Slice target = buf_slice(&outcome->status.target);
+
+    if (outcome->previous_target.len)
+        LOG_WARNING("the backup of an earlier store was moved aside; remove it when it is no "
+                    "longer needed",
+                    "path=\"%.*s\"", SLICE_ARG(buf_slice(&outcome->previous_target)));
+    if (outcome->code == STORE_WHOLE)
+        LOG_INFO("backup finished", "target=\"%.*s\"", SLICE_ARG(target));
     else
-        LOG_ERR(backup->code == STORE_DAMAGED ? "backup has found damage" : "backup failed",
-                "target=\"%s\" report=%.*s", backup->target.ptr,
-                SLICE_ARG(slice_trim(buf_slice(&backup->report))));
-    atomic_count_publish(&backup->is_over, true);
+        LOG_ERR(outcome->code == STORE_DAMAGED ? "backup finished with an error" : "backup failed",
+                "target=\"%.*s\" why=\"%.*s\"", SLICE_ARG(target),
+                SLICE_ARG(buf_slice(&outcome->status.last_error)));
+    if (outcome->is_on_same_file_system && !backup->status.last_success_ns)
+        LOG_WARNING(BACKUP_ON_SAME_FILE_SYSTEM, "target=\"%.*s\"", SLICE_ARG(target));
+    if (outcome->saved != OK)
+        LOG_WARNING("the time of the last backup is not saved, so a restart forgets it",
+                    "why=\"%s\"", status_text(outcome->saved));
+}
+
+static void take_outcome(ServerBackup *backup) {
+    const BackupOutcome *outcome = backup->running ? backup_thread_outcome(backup->running) : NULL;
+    const int64_t every_ns = backup->status.every_ns; /* a reload may have changed it */
+
+    if (!outcome)
+        return;
+    log_outcome(backup, outcome);
+    backup_status_copy(&backup->status, &outcome->status);
+    backup->status.every_ns = every_ns;
+    (void)backup_thread_free(backup->last);
+    backup->last = backup->running;
+    backup->running = NULL;
+    backup->runs++;
+    if (outcome->code != STORE_NOT_DONE)
+        backup->retry_s = 0;
+    else if ((backup->retry_s = backup->retry_s ? 2 * backup->retry_s : RETRY_FIRST_S) >
+             RETRY_MAX_S)
+        backup->retry_s = RETRY_MAX_S;
+    plan(backup, backup->retry_s);
+}
+
+/* Frees those that have ended. Returns whether the others keep a backup from beginning. */
+static bool collect_stopped(ServerBackup *backup) {
+    bool has_same_target = false;
+    for (size_t i = backup->stopped.len; i-- > 0;) {
+        const Stopped *one = &backup->stopped.at[i];
+        if (backup_thread_outcome(one->thread) && backup_thread_free(one->thread))
+            vec_remove_unordered(&backup->stopped, i);
+        else
+            has_same_target |= one->target == hash_of_target(backup);
+    }
+    return has_same_target || backup->stopped.len >= STOPPED_MAX;
+}
+
+/* An empty server that has yet to join its cluster has nothing to back up. */
+static bool is_due(const ServerBackup *backup, int64_t now_ns) {
+    const bool is_joining = backup->server->jetstream_options.links &&
+                            !backup->identity.cluster_id && !backup->identity.has_streams;
+    return backup->runs < backup->requested_run || (now_ns >= backup->due_ns && !is_joining);
+}
+
+static void visit_catalog(Gather *visit, Worker *here) {
+    ServerBackup *backup = CONTAINER_OF(visit, ServerBackup, visit);
+    const Catalog *catalog = here->jetstream ? here->jetstream->catalog : NULL;
+
+    if (!catalog)
+        return;
+    const Members *members = catalog_members(catalog);
+    backup->identity = (BackupIdentity){.cluster_id = members ? members_cluster(members) : 0,
+                                        .has_streams = catalog_stream_count(catalog) > 0};
+    server_summary_set_backup(buf_slice(&backup->shared));
+}
+
+static void on_visited(Gather *visit) {
+    ServerBackup *backup = CONTAINER_OF(visit, ServerBackup, visit);
+    const Server *server = backup->server;
+    const int64_t now_ns = clock_wall_ns();
+
+    backup->is_visiting = false;
+    const bool is_blocked = collect_stopped(backup);
+    if (backup->is_closed || server->is_stopping || !backup->status.target.len)
+        return;
+    if (backup->due_ns > next_multiple(backup, now_ns)) /* the clock was set back */
+        plan(backup, 0);
+    if (!backup->running && !is_blocked && is_due(backup, now_ns))
+        backup->running = backup_thread_start(server->options, server->store_dir, backup->identity,
+                                              &backup->status);
+    const int64_t tick_ns = (int64_t)(is_busy(backup) ? RUNNING_TICK_MS : TICK_MS) * NS_PER_MS,
+                  left_ns = backup->due_ns - now_ns;
+    tick_in(backup, left_ns > 0 && left_ns < tick_ns ? left_ns : tick_ns);
+}
+
+static void on_tick(Timer *timer) {
+    ServerBackup *backup = CONTAINER_OF(timer, ServerBackup, timer);
+
+    if (backup->is_visiting) {
+        tick_in(backup, (int64_t)RUNNING_TICK_MS * NS_PER_MS);
+        return;
+    }
+    take_outcome(backup);
+    buf_clear(&backup->shared);
+    server_write_backup(backup->server, &backup->shared);
+    backup->is_visiting = true;
+    gather_start(&backup->visit, backup->server->main);
+}
+
+/* ---- start, reload and shutdown ---- */
+
+static uint64_t hash_of_settings(Slice target, const BackupBlock *block) {
+    const Slice texts[] = {
+        target,         block->to,         block->endpoint,   block->region,
+        block->ca_file, block->access_key, block->secret_key, block->credentials_file};
+    uint64_t hash = (uint64_t)block->keep_ns;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        hash = hash * 31 + hash_checksum(texts[i].ptr, texts[i].len);
+    return hash;
+}
+
+/* The backups of the target before do not count for this one. */
+static void change_target(ServerBackup *backup, Slice target, Slice endpoint) {
+    BackupStatus *status = &backup->status;
+
+    backup_status_done(status);
+    *status = (BackupStatus){.since_ns = clock_wall_ns()};
+    buf_append(&status->target, target);
+    buf_append(&status->endpoint, endpoint);
+    if (target.len)
+        backup_status_load(status, backup->server->store_dir);
+    else
+        backup->requested_run = 0;
+    (void)backup_thread_free(backup->last);
+    backup->last = NULL;
+}
+
+void server_configure_backup(Server *server) {
+    const BackupBlock *block = &server->options->backup;
+    ServerBackup *backup = server->backup;
+    BackupStatus *status = &backup->status;
+    Buf target = {0};
+
+    if (server->is_late_store || !server->store)
+        return;
+    take_outcome(backup);
+    backup_thread_write_target(&target, server->options);
+    const uint64_t settings = hash_of_settings(buf_slice(&target), block);
+    if (settings != backup->settings && backup->running) {
+        backup_thread_stop(backup->running);
+        vec_push(&backup->stopped, ((Stopped){backup->running, hash_of_target(backup)}));
+        backup->running = NULL;
+    }
+    backup->settings = settings;
+    if (!slice_equal(buf_slice(&target), buf_slice(&status->target)) ||
+        !slice_equal(block->endpoint, buf_slice(&status->endpoint)))
+        change_target(backup, buf_slice(&target), block->endpoint);
+    buf_done(&target);
+
+    const int64_t due_before_ns = status->every_ns == block->every_ns ? backup->due_ns : INT64_MAX;
+    status->every_ns = block->every_ns;
+    const bool has_missed =
+        status->last_error.len || !status->last_success_ns ||
+        next_multiple(backup, status->last_success_ns) != next_multiple(backup, clock_wall_ns());
+    backup->retry_s = 0;
+    plan(backup, has_missed ? CATCH_UP_S : 0);
+    if (status->every_ns && due_before_ns < backup->due_ns) /* no reload puts a backup off */
+        backup->due_ns = due_before_ns;
+    tick_in(backup, 0);
+}
+
+void server_stop_backup(Server *server) {
+    ServerBackup *backup = server->backup;
+    if (!backup)
+        return;
+    backup->is_closed = true;
+    timer_cancel(server->main, &backup->timer);
+    backup_thread_stop(backup->running);
 }
 
 void server_end_backup(Server *server) {
     ServerBackup *backup = server->backup;
     if (!backup)
         return;
-    atomic_count_set(&backup->is_stopped, true);
-    thread_join(backup->thread);
-    buf_done(&backup->target);
-    buf_done(&backup->report);
+    vec_push(&backup->stopped, ((Stopped){.thread = backup->running}));
+    for (size_t i = 0; i < backup->stopped.len; i++)
+        if (!backup_thread_free(backup->stopped.at[i].thread))
+            LOG_WARNING("the server ends without waiting for a backup whose target does not answer",
+                        "%s", "");
+    (void)backup_thread_free(backup->last);
+    vec_done(&backup->stopped);
+    backup_status_done(&backup->status);
+    buf_done(&backup->shared);
     mem_free(backup);
     server->backup = NULL;
 }
 
-/* Any name becomes one folder, and no two the same. */
-static void write_target(Buf *out, const Options *options) {
-    const Slice name = options->server_name.len ? options->server_name : LIT("server");
-    path_write_absolute(out, options->jetstream.backup_dir);
-    buf_append_char(out, '/');
-    for (size_t i = 0; i < name.len; i++) {
-        const unsigned char c = (unsigned char)name.ptr[i];
-        if (isalnum(c) || c == '-' || c == '_' || (c == '.' && i > 0))
-            buf_append_char(out, (char)c);
-        else
-            buf_printf(out, "%%%02X", c);
-    }
-    (void)buf_text(out);
+/* ---- pages ---- */
+
+static void write_head(Buf *out, const ServerBackup *backup) {
+    buf_append_char(out, '{');
+    json_add_bool(out, "running", is_busy(backup));
+    backup_status_write_json(out, &backup->status);
 }
 
-/* NULL: it has begun. */
-static const char *begin(Server *server, Buf *scratch) {
-    if (server->is_late_store || !server->store)
-        return "JetStream does not run on this server";
-    if (server->options->jetstream.backup_dir.len == 0)
-        return "the jetstream block has no backup_dir: add it and reload the server";
-    buf_append_lit(scratch, "backup_dir ");
-    if (path_check_local(server->options->jetstream.backup_dir, scratch) != OK) {
-        LOG_ERR("backup failed:", "%s", buf_text(scratch));
-        return buf_text(scratch);
-    }
-    if (server->backup && !atomic_count_observe(&server->backup->is_over))
-        return "a backup is running already";
-    server_end_backup(server);
-    ServerBackup *backup = server->backup = mem_zalloc(sizeof *backup);
-    backup->dir = server->store_dir;
-    write_target(&backup->target, server->options);
-    if (thread_start("backup", run, backup, &backup->thread) == OK)
-        return NULL;
-    server_end_backup(server);
-    return "the system gives the server no further thread";
+void server_write_backup(void *cookie, Buf *out) {
+    write_head(out, ((const Server *)cookie)->backup);
+    buf_append_char(out, '}');
 }
 
 static void backupz_page(Page *page, void *cookie) {
-    const ServerBackup *backup = ((const Server *)cookie)->backup;
-    const bool is_over = backup && atomic_count_observe(&backup->is_over);
-    buf_append_char(&page->body, '{');
-    json_add_bool(&page->body, "running", backup && !is_over);
-    if (backup)
-        json_add_text(&page->body, "target", buf_slice(&backup->target));
-    if (is_over) {
-        json_add_u64(&page->body, "exit_code", (uint64_t)backup->code);
-        json_add_name(&page->body, "report");
-        buf_append(&page->body, slice_trim(buf_slice(&backup->report)));
+    const ServerBackup *backup = cookie;
+    const BackupOutcome *outcome = backup->last ? backup_thread_outcome(backup->last) : NULL;
+    Buf *out = &page->body;
+
+    write_head(out, backup);
+    json_add_bool(out, "requested", backup->runs < backup->requested_run);
+    if (outcome && backup->runs >= backup->requested_run) {
+        json_add_text_unless_empty(out, "previous_target", buf_slice(&outcome->previous_target));
+        json_add_u64(out, "exit_code", (uint64_t)outcome->code);
+        json_add_name(out, "report");
+        buf_append(out, slice_trim(buf_slice(&outcome->report)));
     }
-    buf_append_char(&page->body, '}');
+    buf_append_char(out, '}');
     page_finish(page);
 }
 
+/* A backup that is running may lack what was written before the request, so another follows. */
 static void backup_page(Page *page, void *cookie) {
-    Buf scratch = {0};
-    const char *why = begin(cookie, &scratch);
-    if (why)
-        page_fail(page, 500, "%s", why);
-    else
-        backupz_page(page, cookie);
-    buf_done(&scratch);
+    ServerBackup *backup = cookie;
+    const Server *server = backup->server;
+
+    if (!server->is_ready || server->is_late_store || !server->store) {
+        page_fail(page, 500, "JetStream does not run on this server");
+    } else if (!backup->status.target.len) {
+        page_fail(page, 500,
+                  "the configuration has no backup block and no backup_dir: add one and reload");
+    } else {
+        backup->requested_run = backup->runs + (backup->running ? 2 : 1);
+        tick_in(backup, 0);
+        backupz_page(page, backup);
+    }
 }
 
-void server_add_backup_pages(Server *server) {
-    services_add_action(server->services, LIT("/backup"), backup_page, server);
-    services_add_action(server->services, LIT("/backupz"), backupz_page, server);
+void server_open_backup(Server *server) {
+    ServerBackup *backup = server->backup = mem_zalloc(sizeof *backup);
+
+    backup->server = server;
+    backup->visit = (Gather){.visit = visit_catalog, .finish = on_visited};
+    timer_init(&backup->timer, on_tick);
+    server->varz.backup = &backup->status;
+    services_add_action(server->services, LIT("/backup"), backup_page, backup);
+    services_add_action(server->services, LIT("/backupz"), backupz_page, backup);
 }

@@ -31,6 +31,11 @@ static void write_warning(void *cookie, Buf *out) {
     certificates_write_warning(server->options, out);
 }
 
+static void write_backup_warning(void *cookie, Buf *out) {
+    const Server *server = cookie;
+    backup_status_write_warning(out, server->varz.backup);
+}
+
 static bool is_expired(void *cookie, Slice account) {
     const Server *server = cookie;
     return accountz_is_expired(server->options, account);
@@ -81,6 +86,8 @@ Status server_open_monitoring(Server *server) {
         .config_load_ns = clock_wall_ns(),
         .recovery = &server->recovery,
         .write_warning = write_warning,
+        .write_backup = server_write_backup,
+        .write_backup_warning = write_backup_warning,
         .is_expired = is_expired,
         .lacks_accounts = lacks_accounts,
         .name_tag = name_tag,
@@ -101,7 +108,7 @@ Status server_open_monitoring(Server *server) {
     metrics_add_page(server->pages, &server->metrics);
     server->services = services_new(server->main, server->pages, &server->varz);
     services_add_action(server->services, LIT("/reload"), server_reload_page, server);
-    server_add_backup_pages(server);
+    server_open_backup(server);
     bool is_secure = options->https_port != 0;
     int64_t port = is_secure ? options->https_port : options->http_port;
     if (port == 0) {

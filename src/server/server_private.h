@@ -76,7 +76,7 @@ struct Server {
     JournalStore *store;
     char *store_dir;             /* owned */
     const char *nats_dir;        /* where nats-server would have its store */
-    struct ServerBackup *backup; /* the last one; may be NULL */
+    struct ServerBackup *backup; /* NULL until monitoring is opened */
     TakeoverFindings takeover_findings;
     ClusterTakeover *takeover; /* NULL without a cluster */
     JournalProgress recovery;
@@ -184,8 +184,13 @@ MUST_CHECK Status server_take_over(Server *server);
 void server_end_store(Server *server);
 
 /* server_backup.c */
-void server_add_backup_pages(Server *server);
-/* Stops a backup that runs, and waits for its thread. */
+void server_open_backup(Server *server);
+/* Once the store is open, and after each reload. */
+void server_configure_backup(Server *server);
+/* MonitorFacts.write_backup; cookie is the server. */
+void server_write_backup(void *cookie, Buf *out);
+/* Asks a backup that runs to end. server_end_backup waits for it, when no mail is under way. */
+void server_stop_backup(Server *server);
 void server_end_backup(Server *server);
 
 /* server_tls.c: the doors of the main worker take the certificates of options. Monitoring

@@ -97,6 +97,7 @@ void server_on_late_store(Server *server) {
         return;
     if (server->store_status != OK)
         server_tell_clients(server);
+    server_configure_backup(server);
     if (server->is_stopping) {
         server->is_stopping = false;
         server_shut_down(server);

@@ -264,6 +264,7 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
         buf_append(out_complaint, slice_trim(buf_slice(&reload->error)));
         options_free(now);
     } else {
+        server_configure_backup(server);
         server_send_accounts(server);
         server_reload_protocols(server,
                                 &(Reloaded){.has_new_route_permissions = has_new_permissions});

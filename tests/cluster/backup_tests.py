@@ -85,7 +85,9 @@ def one_command_backs_a_cluster_up_and_the_plan_restores_it(context):
         with n3.wire() as wire:
             until_on(wire, "ALL", "n1 n2 n3")
             assert messages_of(wire, "ALL") == [*messages, "later"]
-        assert "a backup of another store. Move it away" in back_up(context, n3, code=2)
+        earlier = back_up(context, n3, "--json")["servers"]["n3"]["previous_target"]
+        assert tool(context, "check-store", earlier, "--json")["time"] == mark["time"]
+        assert "earlier store" not in back_up(context, n3)
 
 
 @test(only_ours=True)

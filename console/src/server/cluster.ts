@@ -28,6 +28,16 @@ export interface Region {
   replicas: number;
 }
 
+export interface Backup {
+  running: boolean;
+  scheduled: boolean;
+  overdue: boolean;
+  target?: string;
+  every?: number;
+  last_success?: string;
+  last_error?: string;
+}
+
 export interface ClusterServer {
   name: string;
   cluster?: string;
@@ -38,6 +48,7 @@ export interface ClusterServer {
   release?: string;
   build?: string;
   monitor_url?: string;
+  backup?: Backup;
 }
 
 export interface Diagnosis extends Record<Trouble["state"], number> {

@@ -1,6 +1,6 @@
 // The JSON pages of the monitoring port. They need no login.
 import type { ClusterInfo, ConsumerInfo, StreamInfo } from "@nats-io/jetstream";
-import type { Diagnosis } from "./cluster";
+import type { Backup, Diagnosis } from "./cluster";
 
 const TIMEOUT_MS = 15_000;
 
@@ -84,7 +84,7 @@ export interface Pages {
       subscriptions_list?: string[];
     }[];
   };
-  clusterz: { cluster?: Diagnosis };
+  clusterz: { cluster?: Diagnosis; backup?: Backup };
   routez: { routes?: { remote_name: string; ip: string; rtt?: string }[] };
   gatewayz: {
     outbound_gateways: Record<string, { connection: { rtt?: string } }>;

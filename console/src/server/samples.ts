@@ -1,13 +1,13 @@
 // Samples the server's figures each second, in every view, so that the charts have a past.
 import { Cell } from "../lib/cell";
 import { rest } from "../lib/load";
-import { diagnosis, roundTrips } from "./cluster";
+import { type Backup, diagnosis, roundTrips } from "./cluster";
 import { page, type Pages } from "./monitoring";
 
 const SAMPLES_MAX = 300;
 const DEGRADED_STREAMS_MAX = 200;
 
-export type Sample = Pick<Pages, "varz" | "healthz"> & Pages["diskz"] & { ms: number };
+export type Sample = Pick<Pages, "varz" | "healthz"> & Pages["diskz"] & { ms: number; backup?: Backup };
 
 /** Oldest first, all of one run of the server: a restart resets its counters. */
 export const samples = new Cell<Sample[]>([]);
@@ -25,7 +25,7 @@ function noteGateways({ outbound_gateways, inbound_gateways }: Pages["gatewayz"]
 export async function keepSampling(): Promise<never> {
   for (;;) {
     try {
-      const [varz, healthz, { store }, { cluster }, routez, gatewayz] = await Promise.all([
+      const [varz, healthz, { store }, { cluster, backup }, routez, gatewayz] = await Promise.all([
         page("varz"),
         page("healthz", "?details=true"),
         page("diskz"),
@@ -38,7 +38,7 @@ export async function keepSampling(): Promise<never> {
       diagnosis.set(cluster);
       const kept = samples.value.filter((old) => old.varz.server_id === varz.server_id);
       samples.set(
-        [...kept, { varz, healthz, store, ms: Date.parse(varz.now) }].slice(-SAMPLES_MAX),
+        [...kept, { varz, healthz, store, backup, ms: Date.parse(varz.now) }].slice(-SAMPLES_MAX),
       );
       isReachable.set(true);
     } catch {

@@ -60,6 +60,22 @@ static Status is_stored(Upload *upload, const char *path, const Chunk *chunk, bo
     return repository_is_damage(status) ? OK : status;
 }
 
+/* A folder on the store's own file system must leave it a tenth of the space, or 2 GiB. */
+static Status check_room(const Upload *upload, uint64_t bytes) {
+    const uint64_t reserve_max = UINT64_C(2) << 30;
+    const char *name = target_name(upload->target), *dir = upload->scan->dir;
+    uint64_t free_bytes, total;
+
+    if (target_is_s3(slice_of_text(name)) || !path_is_on_same_file_system(dir, name) ||
+        disk_free_bytes(dir, &free_bytes, &total) != OK || total == 0 ||
+        free_bytes >= bytes + (total / 10 < reserve_max ? total / 10 : reserve_max))
+        return OK;
+    return target_fail(upload->target, ERR_FULL,
+                       "%s is on the store's file system, and only %llu MiB is left for the store. "
+                       "Back up to another disk, or lower \"keep\"",
+                       name, (unsigned long long)(free_bytes >> 20));
+}
+
 /* A known chunk keeps its name, so one that is sent again also repairs earlier backups. */
 static Status append_chunk(Upload *upload, ManifestFile *file, Slice bytes) {
     const UploadRequest *request = &upload->request;
@@ -75,6 +91,8 @@ static Status append_chunk(Upload *upload, ManifestFile *file, Slice bytes) {
     vec_push(&file->chunks, chunk);
     file->bytes += bytes.len;
     Status status = is_stored(upload, file->path, &chunk, &is_there);
+    if (status == OK && !is_there)
+        status = check_room(upload, bytes.len);
     if (status != OK || is_there)
         return status;
     Buf name = {0};

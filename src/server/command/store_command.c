@@ -41,6 +41,7 @@ typedef struct Words {
     Slice key;
     Buf *out;                      /* gets the report; NULL: it is printed */
     const AtomicCount *is_stopped; /* may be NULL */
+    bool *is_of_other_store;       /* as in BackupReport; may be NULL */
 } Words;
 
 static void print(const Words *words, FILE *to, Buf *text) {
@@ -57,7 +58,8 @@ static int usage(void) {
     (void)fprintf(
         stderr, "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
                 "       holdwater backup --list | --verify TARGET [--json]\n"
-                "       holdwater backup --cluster URL [--creds FILE] [--json]\n"
+                "       holdwater backup --cluster [URL] [--region NAME] [--json]\n"
+                "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
                 "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
                 "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
                 " [--standalone]"
@@ -272,6 +274,8 @@ static int backup(const Words *words, const char *dir) {
     if (!can_use(words, dir, PATH_READ) || !can_use(words, words->words[2], PATH_WRITE))
         return STORE_NOT_DONE;
     Status status = run_backup(words, dir, &report, &about);
+    if (words->is_of_other_store)
+        *words->is_of_other_store = report.is_of_other_store;
     if (status != OK)
         return not_backed_up(words, status, &report);
     buf_printf(&out,
@@ -299,9 +303,13 @@ static int backup(const Words *words, const char *dir) {
 }
 
 int store_command_back_up(const char *dir, const char *target, const AtomicCount *is_stopped,
-                          Buf *out) {
-    const Words words = {
-        .words = {"backup", dir, target}, .is_json = true, .out = out, .is_stopped = is_stopped};
+                          Buf *out, bool *out_is_of_other_store) {
+    *out_is_of_other_store = false;
+    const Words words = {.words = {"backup", dir, target},
+                         .is_json = true,
+                         .out = out,
+                         .is_stopped = is_stopped,
+                         .is_of_other_store = out_is_of_other_store};
     return backup(&words, dir);
 }
 

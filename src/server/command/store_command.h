@@ -20,4 +20,4 @@ int store_command_run(int argc, char **argv);
 MUST_CHECK Status store_command_read_key(const char *file, char **out_key);
 /* "backup --json" without a key, on any thread. Appends the report, and returns the exit code. */
 int store_command_back_up(const char *dir, const char *target, const AtomicCount *is_stopped,
-                          Buf *out);
+                          Buf *out, bool *out_is_of_other_store);

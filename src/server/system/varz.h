@@ -13,6 +13,7 @@
 #include "server/config/options.h"
 #include "server/ocsp/ocsp_peers.h"
 #include "server/resolver/account_directory.h"
+#include "server/schedule/backup_status.h"
 
 typedef struct VarzFacts { /* owned by the server; immutable but for what a reload replaces on the
                               main worker */
@@ -20,6 +21,7 @@ typedef struct VarzFacts { /* owned by the server; immutable but for what a relo
     const Options *options;       /* the newest */
     const ClientOptions *clients; /* as in use: what INFO says */
     const Pages *pages;
+    const BackupStatus *backup;
     const OcspPeers *ocsp_peers;
     const AccountDirectory *directory;
     const S3Port *s3;                                                         /* NULL: none */

@@ -195,8 +195,10 @@ static void write(void *state, Worker *main, Slice labels, Buf *out) {
     write_build(all->facts, labels, out);
     TermSeries series = {labels, out, false};
     certificates_each(all->facts->options, write_term, &series);
-    if (all->facts->monitor->jetstream)
+    if (all->facts->monitor->jetstream) {
         write_jetstream(all, labels, out);
+        backup_status_write_metrics(out, all->facts->backup, labels);
+    }
     if (all->facts->s3) {
         s3_port_add_stats(all->facts->s3, main, &all->s3);
         s3_stats_write_metrics(&all->s3, labels, out);

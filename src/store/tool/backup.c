@@ -409,6 +409,7 @@ static bool contradicts(const StoreScan *scan, const BlockHead *known) {
 }
 
 static Status refuse_other_history(Backup *backup) {
+    backup->report->is_of_other_store = true;
     return fail(backup, ERR_EXISTS,
                 "the target has entries that the store lacks, as after a restore to an earlier "
                 "time. Move the target away, or back up to a new directory");
@@ -451,10 +452,12 @@ static Status check_target(Backup *backup) {
         return fail(backup, status, "the target is of a later version, or of another program");
     if (status != OK && status != ERR_CORRUPT)
         return fail(backup, status, "target not read");
-    if (status == OK && memcmp(super.store_id, backup->scan.super.store_id, STORE_ID_BYTES) != 0)
+    if (status == OK && memcmp(super.store_id, backup->scan.super.store_id, STORE_ID_BYTES) != 0) {
+        backup->report->is_of_other_store = look_for(mark) == OK || look_for(begun) == OK;
         return fail(
             backup, ERR_EXISTS,
             "the target is a backup of another store. Move it away, or back up to a new directory");
+    }
     if (look_for(mark) != OK && look_for(begun) != OK)
         return fail(backup, ERR_EXISTS, "the target is a store");
     return status == OK ? check_history(backup, &super) : OK;

@@ -33,6 +33,7 @@ typedef struct BackupReport {
     uint64_t damaged_blocks, damaged_checkpoints;
     uint64_t repaired_files; /* this and the next: of backup_repair */
     bool is_target_damaged;  /* still, after the run */
+    bool is_of_other_store;  /* with ERR_EXISTS: the target backs up another store or history */
     const char *why;         /* of a failure */
     char unknown_folder[64]; /* with ERR_VERSION: the one that is in the way, if any; may be cut */
 } BackupReport;

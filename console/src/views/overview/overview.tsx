@@ -8,6 +8,7 @@ import { isReachable, type Sample, samples } from "../../server/samples";
 import { Card, Facts, Heading, Meter } from "../../ui/parts";
 import { Await, Loading } from "../../ui/states";
 import { Servers } from "../servers";
+import { Backups } from "./backups";
 import { Charts } from "./charts";
 
 const PAGES = [
@@ -147,6 +148,7 @@ export function Overview() {
           </>
         )}
       </Await>
+      <Backups name={name} sample={sample} />
       <small class="row links">
         {PAGES.map((path) => (
           <a href={path}>/{path}</a>

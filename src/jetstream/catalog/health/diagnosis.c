@@ -59,6 +59,7 @@ static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t rep
                           .identity = {arena_copy(diagnosis->arena, summary->identity.release),
                                        arena_copy(diagnosis->arena, summary->identity.build),
                                        arena_copy(diagnosis->arena, summary->identity.monitor_url)},
+                          .backup = arena_copy(diagnosis->arena, summary->backup),
                           .file_bytes = summary->file_bytes,
                           .memory_bytes = summary->memory_bytes};
 }

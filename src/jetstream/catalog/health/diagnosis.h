@@ -50,6 +50,7 @@ typedef struct ServerDiagnosis {
     uint32_t replicas;
     bool has_summary; /* else the rest is zero */
     ServerIdentity identity;
+    Slice backup; /* as in ServerSummary */
     uint64_t file_bytes, memory_bytes;
 } ServerDiagnosis;
 

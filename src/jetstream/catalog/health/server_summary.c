@@ -11,6 +11,7 @@
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
+#include "proto/json.h"
 
 /* If a server lists so many replicas, the rest of them count as catching up. */
 enum { FAULTS_MAX = 8192 };
@@ -18,11 +19,14 @@ enum { FAULTS_MAX = 8192 };
 enum { HOLDS_MAX = 1024 };
 /* Servers come and go under new names. Beyond so many, the silent ones are forgotten. */
 enum { SUMMARIES_MAX = 2 * META_SEATS_MAX };
+/* A longer status of backups is not sent. */
+enum { BACKUP_BYTES_MAX = 16 * 1024 };
 
 enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
 
 /* CATALOG_SUMMARY, little-endian. The parts follow, and then a u32 length and so many bytes of
- * GroupHold, sorted by group. Release 0.2.0 ends before these; a later one may append more. */
+ * GroupHold, sorted by group, and likewise the status of backups if there is one. Release 0.2.0
+ * ends before these; a later one may append more. */
 typedef struct __attribute__((packed)) SummaryHead {
     uint64_t file_bytes, memory_bytes;
     uint32_t lengths[PARTS];
@@ -48,9 +52,16 @@ typedef struct Sweep {
 } Sweep;
 
 static ServerIdentity own_identity;
+static char own_backup[BACKUP_BYTES_MAX];
+static size_t own_backup_len;
 
 void server_summary_set_identity(ServerIdentity identity) {
     own_identity = identity;
+}
+
+void server_summary_set_backup(Slice json) {
+    own_backup_len = json.len <= sizeof own_backup ? json.len : 0;
+    (void)bytes_put(own_backup, slice_first(json, own_backup_len));
 }
 
 /* Of GroupFault and GroupHold, which both begin with the group. */
@@ -82,11 +93,20 @@ void server_summary_forget(Catalog *catalog, Slice server) {
     mem_free(map_remove(&catalog->summaries, server));
 }
 
-/* rest: what follows the parts. */
-static Slice holds_in(Slice rest) {
-    if (rest.len < sizeof(uint32_t) || bytes_get_u32(rest.ptr) > rest.len - sizeof(uint32_t))
-        return (Slice){0};
-    return slice_from(rest.ptr + sizeof(uint32_t), bytes_get_u32(rest.ptr));
+/* Takes the next of those that follow the parts. Empty: there is none. */
+static Slice cut_appendix(Slice *rest) {
+    uint32_t len;
+    if (!bytes_cut_u32(rest, &len) || len > rest->len)
+        return *rest = (Slice){0};
+    const Slice appendix = slice_first(*rest, len);
+    *rest = slice_from_at(*rest, len);
+    return appendix;
+}
+
+static bool is_json_object(Slice text) {
+    size_t at = 0;
+    return slice_starts_with(text, LIT("{")) && json_check(text, &at, false, NULL) == OK &&
+           at == text.len;
 }
 
 void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
@@ -111,13 +131,16 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
     (void)bytes_put(received->bytes + server.len, body);
     for (size_t i = 0, at = server.len; i < PARTS; at += head.lengths[i++])
         parts[i] = slice_from(received->bytes + at, head.lengths[i]);
+    Slice rest = slice_from(received->bytes + server.len + length, body.len - length);
+    const Slice holds = cut_appendix(&rest), backup = cut_appendix(&rest);
     received->at_ns = catalog->js->home->now_ns;
     received->summary = (ServerSummary){
         .identity = {parts[PART_RELEASE], parts[PART_BUILD], parts[PART_MONITOR_URL]},
         .file_bytes = head.file_bytes,
         .memory_bytes = head.memory_bytes,
         .faults = parts[PART_FAULTS],
-        .holds = holds_in(slice_from(received->bytes + server.len + length, body.len - length)),
+        .holds = holds,
+        .backup = is_json_object(backup) ? backup : (Slice){0},
         .is_fresh = true};
     map_put(&catalog->summaries, slice_from(received->bytes, server.len), received);
 }
@@ -168,6 +191,10 @@ static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
         buf_append(&body, parts[i]);
     buf_append_bytes(&body, &(uint32_t){(uint32_t)holds.len}, sizeof(uint32_t));
     buf_append(&body, holds);
+    if (own_backup_len) {
+        buf_append_bytes(&body, &(uint32_t){(uint32_t)own_backup_len}, sizeof(uint32_t));
+        buf_append_bytes(&body, own_backup, own_backup_len);
+    }
     js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_SUMMARY, buf_slice(&body));
     server_summary_on_message(catalog, js->options->server_name, buf_slice(&body));
     buf_done(&body);

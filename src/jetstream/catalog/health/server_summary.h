@@ -34,11 +34,14 @@ typedef struct ServerSummary {
     uint64_t file_bytes, memory_bytes; /* of its messages */
     Slice faults;  /* for server_summary_fault; empty: its replicas are current */
     Slice holds;   /* for server_summary_hold */
+    Slice backup;  /* a JSON object; empty: it has not told */
     bool is_fresh; /* else all is zero */
 } ServerSummary;
 
 /* Of this process, before the workers start. The texts must live on. */
 void server_summary_set_identity(ServerIdentity identity);
+/* The status of its backups, a JSON object. Copies it. */
+void server_summary_set_backup(Slice json);
 
 /* Each second: asks the workers about their replicas that are not idle, then tells all servers. */
 void server_summary_share(Catalog *catalog);
