@@ -35,6 +35,8 @@ bool move_stream(const MoveOptions *options, const char *name);
 /* Its messages come from other streams. */
 bool config_is_derived(const json_t *config);
 json_t *move_info(const Move *move, Side *side);
+/* Until the stream of the new side has all its replicas. Needs only to and name. */
+bool move_await_replicas(const Move *move);
 
 /* copy_snapshot.c. The old stream is fenced, and there is no new one. */
 bool copy_snapshot(const Move *move);

@@ -110,7 +110,7 @@ static bool fence(const Move *move) {
 }
 
 /* Writes shall not be acknowledged by fewer replicas than the config promises. */
-static bool await_replicas(const Move *move) {
+bool move_await_replicas(const Move *move) {
     for (uint64_t begin_ns = clock_mono_ns();; nats_Sleep(SIDE_POLL_MS)) {
         json_auto_t *info = move_info(move, move->to);
         const json_t *cluster = json_object_get(info, "cluster");
@@ -156,8 +156,8 @@ static bool copy_fenced(const Move *move, bool is_mirrored) {
         return consumers_copy(move);
     if (is_mirrored)
         (void)printf("%s: %s; it goes as a snapshot\n", move->name, buf_text(move->to->error));
-    return discard(move) && copy_snapshot(move) && consumers_check(move) && await_replicas(move) &&
-           consumers_complete(move);
+    return discard(move) && copy_snapshot(move) && consumers_check(move) &&
+           move_await_replicas(move) && consumers_complete(move);
 }
 
 /* Keeps the error that led to it, and adds how it went. Returns false. */

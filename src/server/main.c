@@ -4,6 +4,7 @@
 #include "base/slice.h"
 #include "io/process.h"
 #include "server/command/client_command.h"
+#include "server/command/export_command.h"
 #include "server/command/healthcheck_command.h"
 #include "server/command/import_command.h"
 #include "server/command/signal_command.h"
@@ -111,6 +112,8 @@ int main(int argc, char **argv) {
         return client_command_run(argv);
     if (argc > 1 && healthcheck_command_is(argv[1]))
         return healthcheck_command_run(argc, argv);
+    if (argc > 1 && strcmp(argv[1], "export-stream") == 0)
+        return export_command_run(argc, argv);
     if (argc > 1 && store_command_is(argv[1]))
         return store_command_run(argc, argv);
     if (argc > 1 && import_command_is(argv[1]))

@@ -36,7 +36,7 @@ class Runbook:
         for member in self.cluster:
             text = text.replace(f"{member.name}.example:4222", member.client_url)
             text = text.replace(f"http://{member.name}.example:8222", member.monitor)
-        return ["bash", "-ec", text.replace(" /backup/", f" {self.folder}/backup/")]
+        return ["bash", "-ec", text.replace("/var/backups/holdwater", f"{self.folder}/backup")]
 
     def shell(self, text):
         """Repeats it while it fails, as the tool gives up when a leader changes."""

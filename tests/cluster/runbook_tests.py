@@ -98,10 +98,6 @@ def runbook_for_a_stream_that_was_deleted_by_mistake(context):
         runbook.run("Restore from backups")
         delete(wire, "ORDERS")
         runbook.run("Get one stream back")
-        spare = cluster.add("spare")
-        spare.text = lambda: f'jetstream {{ store_dir: "{runbook.folder}/spare/store" }}\n{spare.more}'
-        spare.start()
-        runbook.run("Get one stream back", 1)
         until_on(wire, "ORDERS", 3)
         assert messages_of(wire, "ORDERS") == messages
 

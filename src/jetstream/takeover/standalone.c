@@ -36,8 +36,7 @@ static void pack(Transfer *transfer) {
     for (size_t at = 0; at < plain.len; at += S2_WRITE_BYTES_MAX)
         s2_write_chunk_at(&part, slice_first(slice_from_at(plain, at), S2_WRITE_BYTES_MAX),
                           S2_STORED);
-    if (transfer->reader)
-        archive_reader_feed(transfer->reader, buf_slice(&part));
+    archive_reader_feed(transfer->reader, buf_slice(&part));
     buf_done(&part);
     buf_done(&transfer->snapshot.plain);
 }
@@ -60,7 +59,8 @@ static void fill(Task *task) {
     transfer->is_last_part = status != OK;
     if (transfer->is_last_part)
         archive_write_end(&snapshot->plain);
-    pack(transfer);
+    if (transfer->reader)
+        pack(transfer);
     transfer->is_filling = false;
 }
 
@@ -177,38 +177,129 @@ static Status apply_logs(Transfer *transfers, size_t count, TakeoverWorld *sourc
     return status;
 }
 
-static Status copy_streams(Takeover *takeover, TakeoverWorld *source) {
-    Transfer *transfers = mem_zalloc((takeover->streams.len + 1) * sizeof *transfers);
+/* The streams of a store, each with all of its log applied. */
+typedef struct Source {
+    JetStreamOptions options;
+    TakeoverWorld world;
+    Transfer *transfers; /* for each stream of the takeover */
+} Source;
 
-    journal_stop_replica(catalog_group(source->all[0]->jetstream->catalog), "it is being copied");
+/* After list_streams. source is zeroed; source_close is due in any case. */
+static Status source_open(Source *source, Takeover *takeover, const char *from) {
+    static const LocalArchives none = {0};
+    Takeover reading = *takeover;
+
+    source->options = *takeover->options;
+    source->options.journal.log.dir = from;
+    source->options.journal.is_cleaned = false;
+    reading.options = &source->options;
+    const Status status = takeover_world_open(&source->world, &reading, &none);
+    if (status != OK)
+        return status;
+    Worker *first = source->world.all[0];
+    source->transfers = mem_zalloc((takeover->streams.len + 1) * sizeof *source->transfers);
+    journal_stop_replica(catalog_group(first->jetstream->catalog), "it is being copied");
     for (size_t i = 0; i < takeover->streams.len; i++)
-        transfer_init(&transfers[i], &takeover->streams.at[i], source->all[0]);
-    takeover->source_workers = source->all;
-    Status status = apply_logs(transfers, takeover->streams.len, source);
-    if (status == OK)
-        status = takeover_run(takeover);
-    offload_stop(source->offload);
-    source->offload = NULL;
-    for (size_t i = 0; i < takeover->streams.len; i++)
-        transfer_done(&transfers[i]);
-    mem_free(transfers);
-    return status;
+        transfer_init(&source->transfers[i], &takeover->streams.at[i], first);
+    takeover->source_workers = source->world.all;
+    return apply_logs(source->transfers, takeover->streams.len, &source->world);
+}
+
+static void source_close(Source *source, const Takeover *takeover) {
+    offload_stop(source->world.offload);
+    source->world.offload = NULL;
+    for (size_t i = 0; source->transfers && i < takeover->streams.len; i++)
+        transfer_done(&source->transfers[i]);
+    mem_free(source->transfers);
+    takeover_world_close(&source->world);
 }
 
 Status standalone_copy(Takeover *takeover, const char *from) {
-    static const LocalArchives none = {0};
-    JetStreamOptions options = *takeover->options;
-    TakeoverWorld source = {0};
+    Source source = {0};
     Status status = list_streams(takeover, from);
-    Takeover reading = *takeover;
 
-    options.journal.log.dir = from;
-    options.journal.is_cleaned = false;
-    reading.options = &options;
     if (status == OK)
-        status = takeover_world_open(&source, &reading, &none);
+        status = source_open(&source, takeover, from);
     if (status == OK)
-        status = copy_streams(takeover, &source);
-    takeover_world_close(&source);
+        status = takeover_run(takeover);
+    source_close(&source, takeover);
     return status;
+}
+
+/* ---- one stream ---- */
+
+struct StoredStream {
+    Takeover takeover;
+    Source source;
+    Transfer *transfer;
+    uint64_t corrupt_messages; /* that the first reading has found */
+};
+
+bool stored_stream_read(StoredStream *stored, StoredStreamSink *sink, void *cookie) {
+    Transfer *transfer = stored->transfer;
+    SnapshotReader *snapshot = &transfer->snapshot;
+    bool is_good;
+
+    do {
+        transfer->is_filling = true;
+        worker_run_next_turn(transfer->stream->js->home, &transfer->fill);
+        while (transfer->is_filling)
+            takeover_turn_workers(stored->source.world.all);
+        is_good = !sink || (snapshot->damaged <= stored->corrupt_messages &&
+                            sink(cookie, buf_slice(&snapshot->plain)));
+        buf_clear(&snapshot->plain);
+    } while (is_good && !transfer->is_last_part);
+    snapshot_reader_done(snapshot);
+    transfer->has_snapshot = false;
+    return is_good;
+}
+
+static void describe(StoredStream *stored, StoredStreamFacts *facts) {
+    const Stream *stream = stored->transfer->stream;
+    const Catalog *catalog = stored->source.world.all[0]->jetstream->catalog;
+
+    facts->created_ns = stream->created_ns;
+    facts->last_time_ns = stream->state.last_time_ns;
+    facts->last_seq = stream->state.last_seq;
+    facts->index = stream->group.index_applied;
+    stream_config_write(&facts->config, catalog_config_of(catalog, stream->group.id), false);
+    buf_append(&facts->problems, buf_slice(&stored->transfer->report->problems));
+    (void)stored_stream_read(stored, NULL, NULL);
+    facts->corrupt_messages = stored->corrupt_messages = stored->transfer->snapshot.damaged;
+}
+
+Status stored_stream_open(const JetStreamOptions *options, Slice account, Slice name,
+                          StoredStreamFacts *facts, StoredStream **out_stream) {
+    StoredStream *stored = mem_zalloc(sizeof *stored);
+    Takeover *takeover = &stored->takeover;
+    size_t at = 0;
+
+    takeover->options = options;
+    Status status = list_streams(takeover, options->journal.log.dir);
+    while (at < takeover->streams.len &&
+           !(slice_equal(takeover->streams.at[at].dir->account, account) &&
+             slice_equal(takeover->streams.at[at].dir->name, name)))
+        at++;
+    if (status == OK && at == takeover->streams.len)
+        status = ERR_NOT_FOUND;
+    if (status == OK)
+        status = source_open(&stored->source, takeover, options->journal.log.dir);
+    if (status == OK && !stored->source.transfers[at].stream)
+        status = ERR_NOT_FOUND;
+    if (status != OK) {
+        stored_stream_close(stored);
+        return status;
+    }
+    stored->transfer = &stored->source.transfers[at];
+    describe(stored, facts);
+    *out_stream = stored;
+    return OK;
+}
+
+void stored_stream_close(StoredStream *stored) {
+    if (!stored)
+        return;
+    source_close(&stored->source, &stored->takeover);
+    takeover_done(&stored->takeover);
+    mem_free(stored);
 }

@@ -9,3 +9,25 @@
  * which name the new store. It then lists the streams that had a replica in from; takeover_done is
  * due in any case. Fails as takeover_run does. */
 MUST_CHECK Status standalone_copy(Takeover *takeover, const char *from);
+
+/* StoredStream: one stream of a restored store, read in the same way. */
+typedef struct StoredStream StoredStream;
+
+typedef struct StoredStreamFacts {
+    int64_t created_ns, last_time_ns;
+    uint64_t last_seq, index; /* index: of the last entry in its log */
+    uint64_t corrupt_messages;
+    Buf config;   /* JSON */
+    Buf problems; /* lines about transactions whose part it may lack */
+} StoredStreamFacts;
+
+/* Opens the store that options name, which is of no use afterwards, and reads all messages of the
+ * stream. Keeps the texts of options. ERR_NOT_FOUND: the store has no complete replica of it. */
+MUST_CHECK Status stored_stream_open(const JetStreamOptions *options, Slice account, Slice name,
+                                     StoredStreamFacts *facts, StoredStream **out_stream);
+/* Gives sink the plain bytes of the stream's archive (proto/archive.h), without the corrupt
+ * messages. False: sink has returned false, or a further message is corrupt; the archive has no
+ * end. */
+typedef bool StoredStreamSink(void *cookie, Slice bytes);
+bool stored_stream_read(StoredStream *stored, StoredStreamSink *sink, void *cookie);
+void stored_stream_close(StoredStream *stored); /* NULL-safe */

@@ -14,11 +14,8 @@ static const struct {
     const char *name;
     const char *flag; /* without it the command is the server's own; NULL: none is needed */
 } COMMANDS[] = {
-    {"backup", "--cluster"},
-    {"copy-redis", NULL},
-    {"key", NULL},
-    {"move", NULL},
-    {"status", NULL},
+    {"backup", "--cluster"}, {"copy-redis", NULL}, {"key", NULL},
+    {"move", NULL},          {"status", NULL},     {"restore", "--stream"},
 };
 
 static bool has_flag(int argc, char **argv, const char *flag) {

@@ -39,8 +39,7 @@ static void write_servers(const Source *source, Buf *out) {
     }
 }
 
-/* "<to>/<server>" stands for that server in <to>: rewrites job so. */
-static Status resolve_server_folder(BackupJob *job, Arena *arena, Buf *out_error) {
+Status repository_command_resolve(BackupJob *job, Arena *arena, Buf *out_error) {
     Target *target;
     bool is_server;
     Status status = target_open(&job->target, NULL, out_error, &target);
@@ -82,7 +81,8 @@ static Status choose_server(Source *source, Slice server, Buf *out_error) {
 static Status source_open(const RepositoryCommand *command, Buf *out_error, Source *source) {
     BackupJob job = command->job;
     *source = (Source){command, arena_new_small()};
-    Status status = job.server.len ? OK : resolve_server_folder(&job, source->arena, out_error);
+    Status status =
+        job.server.len ? OK : repository_command_resolve(&job, source->arena, out_error);
     if (status == OK)
         status = target_open(&job.target, NULL, out_error, &source->target);
     if (status != OK)
@@ -157,7 +157,7 @@ int repository_command_back_up(const RepositoryCommand *command, Buf *out) {
     BackupJob job = command->job;
     BackupResult result = {.code = STORE_NOT_DONE};
     (void)process_raise_file_limit(); /* all index files are open at once */
-    if (job.server.len || resolve_server_folder(&job, arena, out) == OK) {
+    if (job.server.len || repository_command_resolve(&job, arena, out) == OK) {
         job.server = job.server.len ? job.server : server_file_read(job.dir, arena).server;
         backup_job_run(&job, &result);
     }

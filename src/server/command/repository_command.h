@@ -2,6 +2,7 @@
  * (check_command.h). out gets the report, or with STORE_NOT_DONE the reason. */
 #pragma once
 
+#include "base/arena.h"
 #include "server/backup/backup_job.h"
 #include "store/tool/backup.h"
 
@@ -13,6 +14,8 @@ typedef struct RepositoryCommand {
 
 /* It is in S3, or is a folder with repositories and no plain backup. */
 bool repository_command_is_for(const char *target);
+/* "<to>/<server>" stands for that server in <to>: rewrites job so. */
+MUST_CHECK Status repository_command_resolve(BackupJob *job, Arena *arena, Buf *out_error);
 
 int repository_command_back_up(const RepositoryCommand *command, Buf *out);
 int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out);

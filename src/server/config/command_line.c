@@ -221,6 +221,7 @@ static const char COMMANDS[] =
     "Commands:\n"
     "    backup DIR TARGET [--repair]     Copy a store, also one in use\n"
     "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
+    "    restore TARGET --stream NAME     Bring one stream back into a running cluster\n"
     "    restore --plan TARGET...         Say how to restore a cluster to one point\n"
     "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
     "    decrypt-archive ARCHIVE TARGET   Copy a stream out of bad/ of an encrypted store\n"

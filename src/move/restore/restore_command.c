@@ -1,0 +1,187 @@
+#include "move/restore/restore_command.h"
+
+#include <string.h>
+
+#include "move/admin_connect.h"
+#include "move/restore/stream_restore.h"
+
+enum { RESTORED, INCOMPLETE, NOT_RESTORED };
+enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
+
+/* These go on to export-stream as they are. */
+static const char *const passed_flags[] = {"--config",   "--at",       "--from",
+                                           "--key-file", "--work-dir", "--endpoint",
+                                           "--region",   "--ca-file",  "--credentials-file"};
+enum { PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0], PASSED_CONFIG = 0 };
+
+typedef struct Command {
+    Admin admin;
+    const char *target, *stream, *account, *as, *json, *passed[PASSED_FLAGS];
+    StreamRename rename;
+    BackupReader reader;
+    StreamRestore restore;
+    json_t *login; /* what the server says of it; may be NULL */
+} Command;
+
+static int usage(void) {
+    (void)fputs(
+        "usage: holdwater restore (TARGET | -c FILE) --stream NAME [options]\n"
+        "Restores one stream (KV_<bucket>, OBJ_<bucket>) into the account of the login.\n"
+        "  --as NAME           under another name, beside the original\n"
+        "  --at TIME           as it was then, such as 2026-12-01T09:00:00Z\n"
+        "  --account NAME      its account in the backup (default: that of the login)\n"
+        "  --from SERVER       reads only that server's backup\n"
+        "  --replicas N        with so many replicas, on any servers\n"
+        "  --work-dir DIR      has room for two stores (default: $TMPDIR or /var/tmp)\n"
+        "  --key-file FILE     the key of an encrypted store (HOLDWATER_KEY)\n"
+        "  --endpoint URL, --region NAME, --ca-file FILE, --credentials-file FILE   for S3\n"
+        "  --json\n"
+        "  --to URLS           the same as --server\n" ADMIN_USAGE,
+        stderr);
+    return NOT_RESTORED;
+}
+
+static bool parse(Command *command, int argc, char **argv) {
+    const char *replicas = NULL;
+    Flag flags[] = {[PASSED_FLAGS] = ADMIN_FLAGS(&command->admin),
+                    {"to", &command->admin.side.urls, false},
+                    {"c", &command->passed[PASSED_CONFIG], false},
+                    {"stream", &command->stream, false},
+                    {"account", &command->account, false},
+                    {"as", &command->as, false},
+                    {"replicas", &replicas, false},
+                    {"json", &command->json, true}};
+
+    for (size_t i = 0; i < PASSED_FLAGS; i++)
+        flags[i] = (Flag){passed_flags[i] + strlen("--"), &command->passed[i], false};
+    const int first = flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
+    if (first < 0 || argc - first != (command->passed[PASSED_CONFIG] ? 0 : 1))
+        return false;
+    command->target = argv[first];
+    return command->stream && flag_number(replicas, 1, REPLICAS_MAX, &command->restore.replicas);
+}
+
+/* Empty: not known, as the user may not ask. */
+static const char *account_of_login(const Command *command) {
+    return text_of(json_object_get(command->login, "data"), "account");
+}
+
+/* One account's data goes to another only if the command line names both. */
+static bool choose_account(Command *command) {
+    Side *to = &command->admin.side;
+    natsMsg *reply = NULL;
+
+    if (natsConnection_RequestString(&reply, to->connection, "$SYS.REQ.USER.INFO", "",
+                                     SIDE_ANSWER_MS) == NATS_OK)
+        command->login = side_read(to, "USER.INFO", reply);
+    natsMsg_Destroy(reply);
+    const char *own = account_of_login(command), *of_folder = command->admin.app_account;
+    if (!command->account)
+        command->account = own[0] ? own : of_folder;
+    if (!command->account)
+        return side_fail(to, "the server does not tell the account of this login: add --account");
+    if (of_folder && to->user && strcmp(command->account, of_folder) != 0)
+        return side_fail(to,
+                         "the operator's folder has a login for account %s, not for %s. Add --to "
+                         "with a user of the account that is to get the stream",
+                         of_folder, command->account);
+    return true;
+}
+
+/* The server would refuse it too, but only after the backups are fetched. */
+static bool is_name_free(Command *command) {
+    Side *to = &command->admin.side;
+    if (succeeded(side_call(to, NULL, "STREAM.INFO.%s", command->rename.name.ptr)))
+        return side_fail(to, "a stream of that name exists. Choose another name with --as, or "
+                             "delete the stream first");
+    return to->code == CODE_NO_STREAM;
+}
+
+static bool open_backup(Command *command) {
+    enum { FIXED = 6 };
+    const char *words[FIXED + 2 * PASSED_FLAGS + 2] = {
+        "holdwater", "export-stream", "--stream", command->stream, "--account", command->account};
+    size_t count = FIXED;
+
+    for (size_t i = 0; i < PASSED_FLAGS; i++) {
+        if (!command->passed[i])
+            continue;
+        words[count++] = passed_flags[i];
+        words[count++] = command->passed[i];
+    }
+    words[count] = command->target;
+    if (backup_reader_open(&command->reader, words))
+        return true;
+    const char *error = text_of(command->reader.head, "error");
+    return side_fail(&command->admin.side, "%s", error[0] ? error : "the backup was not read");
+}
+
+static bool run(Command *command) {
+    Side *to = &command->admin.side;
+
+    to->error = &command->admin.error;
+    if (!stream_rename_init(&command->rename, command->stream,
+                            command->as ? command->as : command->stream))
+        return side_fail(to, "the name is not valid: use letters, digits, - and _");
+    if (!admin_connect(&command->admin, ADMIN_APP) || !choose_account(command) ||
+        !is_name_free(command) || !open_backup(command))
+        return false;
+    if (stream_restore_run(&command->restore))
+        return true;
+    if (to->code == CODE_NO_PEERS || to->code == CODE_NOT_CLUSTERED)
+        buf_append_lit(to->error, ". --replicas sets another number, and drops the placement");
+    return false;
+}
+
+/* error: NULL after a success. */
+static void print_json(const Command *command, const char *error) {
+    const StreamRestore *restore = &command->restore;
+    json_auto_t *report = json_pack("{sbss*}", "done", restore->exists, "error", error);
+
+    if (restore->exists)
+        json_object_update_new(report, json_pack("{sssIsIsIsI}", "stream", command->rename.name.ptr,
+                                                 "messages", restore->messages, "removed",
+                                                 restore->removed, "consumers", restore->consumers,
+                                                 "replicas", restore->replicas));
+    json_object_update_missing(report, command->reader.head);
+    (void)json_dumpf(report, stdout, JSON_COMPACT);
+    (void)putchar('\n');
+}
+
+static void print_text(const Command *command, const char *error) {
+    const StreamRestore *restore = &command->restore;
+    const json_t *head = command->reader.head, *problems = json_object_get(head, "problems");
+    const char *name = command->rename.name.ptr, *account = account_of_login(command);
+
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        (void)fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(problems, i)));
+    if (error) {
+        (void)fprintf(stderr, "holdwater: restore: %s %s: %s\n", name,
+                      restore->exists ? "is created, but not verified" : "is not restored", error);
+        return;
+    }
+    (void)printf("%s%s%s: restored as of %s from the backup of %s: %lld messages, %lld consumers, "
+                 "%lld replicas\n",
+                 account, account[0] ? " > " : "", name, text_of(head, "time"),
+                 text_of(head, "server"), restore->messages, restore->consumers, restore->replicas);
+    if (restore->removed)
+        (void)printf("%lld of these messages have since expired or been consumed\n",
+                     restore->removed);
+}
+
+int restore_command_run(int argc, char **argv) {
+    Command command = {.admin.side.program = "holdwater restore",
+                       .restore = {&command.admin.side, &command.reader, &command.rename}};
+
+    if (!parse(&command, argc - 1, argv + 1))
+        return usage();
+    const char *error = run(&command) ? NULL : buf_text(&command.admin.error);
+    const bool has_problems = json_array_size(json_object_get(command.reader.head, "problems")) > 0;
+    (command.json ? print_json : print_text)(&command, error);
+    backup_reader_close(&command.reader);
+    stream_rename_done(&command.rename);
+    json_decref(command.login);
+    admin_close(&command.admin);
+    (void)nats_CloseAndWait(SIDE_CLOSE_MS);
+    return !command.restore.exists ? NOT_RESTORED : error || has_problems ? INCOMPLETE : RESTORED;
+}

@@ -1,0 +1,190 @@
+#include "server/command/export_command.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "io/process.h"
+#include "proto/json_members.h"
+#include "proto/timefmt.h"
+#include "server/command/check_command.h"
+#include "server/command/store_command.h"
+#include "server/command/stream_search.h"
+#include "server/config/command_line.h"
+#include "server/config/options.h"
+#include "store/format/path.h"
+
+typedef struct Export {
+    StreamSearch search;
+    Slice config_file, at, key_file, work_dir; /* whole arguments */
+    Options *options;
+    char *key;
+    Buf error;
+} Export;
+
+/* A signal ends the search, so that the restored stores are removed. */
+static AtomicCount is_stopped;
+
+static void on_signal(int number) {
+    atomic_count_set(&is_stopped, true);
+}
+
+static void parse(Export *export, int argc, char **argv) {
+    StreamSearch *search = &export->search;
+    const struct {
+        const char *name;
+        Slice *value;
+    } flags[] = {
+        {"--stream", &search->name},
+        {"--account", &search->account},
+        {"--from", &search->server},
+        {"--config", &export->config_file},
+        {"--at", &export->at},
+        {"--key-file", &export->key_file},
+        {"--work-dir", &export->work_dir},
+        {"--endpoint", &search->target.endpoint},
+        {"--region", &search->target.region},
+        {"--ca-file", &search->target.ca_file},
+        {"--credentials-file", &search->target.credentials_file},
+        {NULL, &search->target.to},
+    };
+    for (int i = 2; i < argc; i++) {
+        size_t k = 0;
+        while (flags[k].name && (i + 1 == argc || strcmp(argv[i], flags[k].name) != 0))
+            k++;
+        *flags[k].value = slice_of_text(argv[flags[k].name ? ++i : i]);
+    }
+}
+
+static bool fail(Export *export, const char *why) {
+    buf_append(&export->error, slice_of_text(why));
+    return false;
+}
+
+static void default_to(Slice *setting, Slice value) {
+    if (!setting->len)
+        *setting = value;
+}
+
+static bool read_config(Export *export) {
+    const CommandLine line = {.config_file = export->config_file};
+    TargetSettings *target = &export->search.target;
+    Buf warnings = {0};
+    const Status status = options_load(&line, NULL, &export->error, &warnings, &export->options);
+
+    buf_done(&warnings);
+    if (status != OK)
+        return false;
+    const BackupBlock *block = &export->options->backup;
+    target->to = block->to.len ? block->to : export->options->jetstream.backup_dir;
+    default_to(&target->endpoint, block->endpoint);
+    default_to(&target->region, block->region);
+    default_to(&target->ca_file, block->ca_file);
+    if (!target->credentials_file.len) {
+        target->credentials_file = block->credentials_file;
+        target->access_key = block->access_key;
+        target->secret_key = block->secret_key;
+    }
+    default_to(&export->search.point.key, export->options->jetstream.key);
+    return target->to.len || fail(export, "the configuration has no backup block");
+}
+
+static bool prepare(Export *export) {
+    RestorePoint *point = &export->search.point;
+
+    *point = (RestorePoint){.has_time = export->at.ptr != NULL, .needs_key = true};
+    if (!export->search.name.len || !(export->search.target.to.len || export->config_file.len))
+        return fail(export, "holdwater restore --stream needs a target and a stream");
+    if (point->has_time && time_parse(export->at, &point->time_ns) != OK)
+        return fail(export, "--at takes a time such as 2026-12-01T09:00:00Z");
+    if (store_command_read_key(export->key_file.ptr, &export->key) != OK)
+        return fail(export, "the key file holds no key");
+    if (export->key)
+        point->key = slice_of_text(export->key);
+    default_to(&export->work_dir, slice_of_text(getenv("TMPDIR")));
+    default_to(&export->work_dir, LIT("/var/tmp")); /* /tmp is often in memory */
+    return !export->config_file.len || read_config(export);
+}
+
+static bool put(void *cookie, Slice bytes) {
+    return !atomic_count_get(&is_stopped) && fwrite(bytes.ptr, 1, bytes.len, stdout) == bytes.len &&
+           fflush(stdout) == 0;
+}
+
+static bool write_stream(const StreamSearch *search) {
+    VEC(Slice) problems = {0};
+    Buf head = {0};
+
+    for (Slice rest = buf_slice(&search->problems), line;
+         rest.len && slice_cut(&rest, '\n', &line);)
+        vec_push(&problems, line);
+    buf_append_char(&head, '{');
+    json_add_text(&head, "account", search->account);
+    json_add_text(&head, "server", slice_of_text(search->best.server));
+    json_add_time(&head, "time", search->best.time_ns);
+    json_add_list(&head, "problems", problems.at, problems.len);
+    buf_printf(&head, ",\"config\":%.*s}\n", SLICE_ARG(buf_slice(&search->best.facts.config)));
+    const bool is_written =
+        put(NULL, buf_slice(&head)) && stored_stream_read(search->best.stream, put, NULL);
+    vec_done(&problems);
+    buf_done(&head);
+    return is_written;
+}
+
+static bool explain_absence(Export *export) {
+    StreamSearch *search = &export->search;
+
+    if (search->absences.len)
+        buf_printf(
+            &export->error,
+            "no backup has a complete replica of %.*s > %.*s. If it was deleted, give a time "
+            "before that with --at\n%s",
+            SLICE_ARG(search->account), SLICE_ARG(search->name), buf_text(&search->absences));
+    else if (!search->problems.len)
+        buf_printf(&export->error, "the target has no backup%s",
+                   search->server.len ? " of that server" : "");
+    return fail(export, buf_text(&search->problems));
+}
+
+static bool run(Export *export) {
+    CLEANUP(path_free) char *dir = path_join(export->work_dir.ptr, "holdwater-restore-XXXXXX");
+    StreamSearch *search = &export->search;
+
+    search->work_dir = mkdtemp(dir);
+    if (!search->work_dir) {
+        buf_printf(&export->error, "cannot write to %s: %s. Name another folder with --work-dir",
+                   export->work_dir.ptr, strerror(errno));
+        return false;
+    }
+    stream_search_run(search);
+    const bool is_written = search->best.stream ? write_stream(search) : explain_absence(export);
+    stream_search_done(search);
+    (void)remove(dir);
+    return is_written;
+}
+
+int export_command_run(int argc, char **argv) {
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
+    Export export = {.search.is_stopped = &is_stopped};
+    Buf head = {0};
+
+    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+        (void)sigaction(signals[i], &(struct sigaction){.sa_handler = on_signal}, NULL);
+    (void)process_raise_file_limit();
+    log_set_level(LOG_FATAL); /* restored replicas call themselves damaged */
+    parse(&export, argc, argv);
+    const bool is_written = prepare(&export) && run(&export);
+    if (export.error.len) {
+        buf_append_char(&head, '{');
+        json_add_text(&head, "error", slice_trim(buf_slice(&export.error)));
+        buf_append_lit(&head, "}\n");
+        (void)put(NULL, buf_slice(&head));
+    }
+    options_free(export.options);
+    mem_free(export.key);
+    buf_done(&export.error);
+    buf_done(&head);
+    return is_written ? STORE_WHOLE : STORE_NOT_DONE;
+}

@@ -1,0 +1,33 @@
+/* StreamSearch: finds the best copy of one stream in the backups of all servers. It restores each
+ * store in turn, and keeps at most two at a time. Blocks. */
+#pragma once
+
+#include "jetstream/takeover/standalone.h"
+#include "server/backup/target.h"
+#include "store/tool/backup.h"
+
+typedef struct StreamCopy {
+    char *dir, *server;
+    int64_t time_ns; /* it is the stream as of then */
+    bool is_store_damaged;
+    StoredStream *stream; /* NULL: there is no copy */
+    StoredStreamFacts facts;
+} StreamCopy;
+
+typedef struct StreamSearch {
+    TargetSettings target; /* of all servers or of one; repositories or plain backups */
+    Slice server;          /* empty: all */
+    Slice account, name;
+    RestorePoint point;
+    const char *work_dir; /* exists, and is empty again after stream_search_done */
+    const AtomicCount *is_stopped;
+
+    /* Results. The texts are lines. */
+    StreamCopy best;
+    Buf problems; /* backups that cannot be read, and what the best copy may lack */
+    Buf absences; /* why other backups have no copy */
+    unsigned backups;
+} StreamSearch;
+
+void stream_search_run(StreamSearch *search);
+void stream_search_done(StreamSearch *search);
