@@ -14,5 +14,6 @@ export {
   TimeoutError,
 } from "../node_modules/@nats-io/nats-core/lib/errors";
 export { headers } from "../node_modules/@nats-io/nats-core/lib/headers";
+export { nkeys } from "../node_modules/@nats-io/nats-core/lib/nkeys";
 export { nuid } from "../node_modules/@nats-io/nats-core/lib/nuid";
 export { wsconnect } from "../node_modules/@nats-io/nats-core/lib/ws_transport";
