@@ -86,6 +86,23 @@ static void write_clusters(Buf *out, const Diagnosis *diagnosis) {
     }
 }
 
+static void write_single_copies(Buf *out, const Diagnosis *diagnosis) {
+    json_add_u64(out, "single_copy_count", diagnosis->single_copy_total);
+    buf_append_lit(out, ",\"single_copy_streams\":[");
+    for (size_t i = 0; i < diagnosis->single_copy_count; i++) {
+        buf_append(out, i ? LIT(",{") : LIT("{"));
+        json_add_text(out, "account", diagnosis->single_copies[i].account);
+        json_add_text(out, "stream", diagnosis->single_copies[i].name);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+    if (diagnosis->single_copy_total)
+        json_add_text(
+            out, "single_copy_remedy",
+            LIT("Run `holdwater replicate` for all of them, or `nats stream edit NAME --replicas "
+                "3` for one. Set `jetstream { min_replicas: 3 }` for new streams."));
+}
+
 static Slice status_of(const Diagnosis *diagnosis, Slice unsettled) {
     if (diagnosis->meta != META_HAS_LEADER || diagnosis->counts[CONDITION_OFFLINE] ||
         diagnosis->counts[CONDITION_NO_QUORUM] || diagnosis->counts[CONDITION_HELD])
@@ -106,6 +123,7 @@ static void write_cluster(Buf *out, const Diagnosis *diagnosis, Slice unsettled)
     json_add_text_unless_empty(out, "meta_leader", diagnosis->meta_leader);
     for (StreamCondition condition = 0; condition < CONDITION_HEALTHY; condition++)
         json_add_u64(out, stream_condition_name(condition), diagnosis->counts[condition]);
+    write_single_copies(out, diagnosis);
     write_clusters(out, diagnosis);
     buf_append_lit(out, ",\"servers\":[");
     for (size_t i = 0; i < diagnosis->server_count; i++) {

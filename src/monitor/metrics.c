@@ -12,6 +12,7 @@
 #include "monitor/gather.h"
 #include "monitor/metrics_assets.h"
 #include "monitor/metrics_cluster.h"
+#include "monitor/metrics_disk.h"
 #include "monitor/metrics_gateways.h"
 #include "monitor/metrics_store.h"
 #include "monitor/metrics_text.h"
@@ -64,6 +65,7 @@ static void begin_worker(Metrics *all, Worker *here) {
     }
     void *stream;
     uint64_t group;
+    all->failed_writes += js->former_failed_writes;
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
         all->failed_writes += ((const Stream *)stream)->failed_writes;
     asset_samples_begin(&all->assets, js);
@@ -111,8 +113,8 @@ static void write_server(Metrics *all, Slice labels, Buf *out) {
     metric_one(out, "jetstream_server_total_message_bytes", METRIC_GAUGE,
                "Total number of bytes stored in JetStream", labels, usage->bytes);
     metric_one(out, "nats_jetstream_server_store_failed_writes", METRIC_GAUGE,
-               "Entries that the store could not take, since the start", labels,
-               all->failed_writes);
+               "Writes that a stream, an account or the store could not take, since the start",
+               labels, all->failed_writes);
 }
 
 /* Consumers that came during the walk are not in the total. */
@@ -263,7 +265,7 @@ static void finish(Gather *gather) {
         return;
     }
     add_to_page(all, &all->tail);
-    page_finish(all->page);
+    disk_metrics_finish_page(all->page, all->facts->monitor);
     metrics_free(all);
 }
 

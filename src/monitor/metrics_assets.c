@@ -10,7 +10,7 @@
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
 
-enum { VALUES_MAX = 9 };
+enum { VALUES_MAX = 10 };
 enum { OF_STREAM, OF_MIRROR, OF_SOURCE, OF_CONSUMER, KINDS };
 
 /* A stream, a mirror, a source or a consumer, copied on its worker. */
@@ -45,7 +45,10 @@ static const Family stream_families[] = {
     {"jetstream_stream_limit_bytes", "Limit of bytes of a stream, -1 when there is none",
      METRIC_GAUGE},
     {"holdwater_stream_failed_writes_total",
-     "Entries of a stream that the store could not take, since the start", METRIC_COUNTER},
+     "Writes that a stream, its account or the store could not take", METRIC_COUNTER},
+    {"holdwater_stream_fill_ratio",
+     "Share of max_bytes or max_msgs in use, if the stream refuses writes there; else 0",
+     METRIC_GAUGE},
     {0},
 };
 static const Family consumer_families[] = {
@@ -140,6 +143,19 @@ static StreamSamples *need_current(AssetSamples *samples, const Stream *stream) 
     return of;
 }
 
+static double share_of(uint64_t used, int64_t limit) {
+    return limit > 0 ? (double)used / (double)limit : 0;
+}
+
+/* A stream that discards old messages is meant to be at its limit. */
+static double fill_ratio(const Stream *stream) {
+    if (stream->config->discard != DISCARD_NEW || stream->config->sealed)
+        return 0;
+    const double of_bytes = share_of(stream->state.bytes, stream->config->max_bytes);
+    const double of_messages = share_of(stream->state.messages, stream->config->max_msgs);
+    return of_bytes > of_messages ? of_bytes : of_messages;
+}
+
 static void add_stream(StreamSamples *of, const Stream *stream) {
     const StreamState *state = &stream->state;
     const Sample sample = {.values = {
@@ -152,6 +168,7 @@ static void add_stream(StreamSamples *of, const Stream *stream) {
                                (double)stream->config->max_msgs,
                                (double)stream->config->max_bytes,
                                (double)stream->failed_writes,
+                               fill_ratio(stream),
                            }};
     vec_push(&of->of[OF_STREAM], sample);
 }
@@ -326,7 +343,7 @@ static void write_sample(const Family *family, Slice common, const StreamSamples
         buf_append(out, slice_of_text(labels));
     }
     buf_append_lit(out, "} ");
-    if (value < 0x1p53) /* all are whole numbers, and printf is slow */
+    if (value < 0x1p53 && value == (double)(int64_t)value) /* most are whole, and printf is slow */
         buf_append_i64(out, (int64_t)value);
     else
         buf_printf(out, "%.17g", value);

@@ -108,6 +108,22 @@ static void write_degraded_streams(const Diagnosis *diagnosis, Slice common, Buf
     buf_done(&labels);
 }
 
+static void write_single_copies(const Diagnosis *diagnosis, Slice common, Buf *out) {
+    static const char name[] = "holdwater_cluster_stream_single_copy";
+    Buf labels = {0};
+
+    if (diagnosis->single_copy_count)
+        metric_family(out, name, METRIC_GAUGE, "1 for each of up to 100 streams with one replica");
+    for (size_t i = 0; i < diagnosis->single_copy_count; i++) {
+        buf_clear(&labels);
+        buf_append(&labels, common);
+        metric_label(&labels, "account", diagnosis->single_copies[i].account);
+        metric_label(&labels, "stream_name", diagnosis->single_copies[i].name);
+        metric_u64(out, name, buf_slice(&labels), 1);
+    }
+    buf_done(&labels);
+}
+
 void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *out) {
     const GroupView *meta = &stats->meta.group;
     const Diagnosis *diagnosis = stats->diagnosis;
@@ -141,6 +157,8 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
         {"holdwater_cluster_streams_held",
          "Streams of the cluster that wait for the outcome of a transaction",
          diagnosis->counts[CONDITION_HELD]},
+        {"holdwater_cluster_streams_single_copy", "Streams of the cluster that have one replica",
+         diagnosis->single_copy_total},
         {"holdwater_cluster_lag_max_entries",
          "Largest lag of a replica here, or of a follower of one", stats->lag_max},
     };
@@ -153,4 +171,5 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
     write_peers(diagnosis, labels, out);
     write_clusters(diagnosis, labels, out);
     write_degraded_streams(diagnosis, labels, out);
+    write_single_copies(diagnosis, labels, out);
 }

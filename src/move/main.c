@@ -8,18 +8,25 @@
 #include "move/key_command.h"
 #include "move/move_command.h"
 #include "move/redis/copy_command.h"
+#include "move/replicate_command.h"
 #include "move/restore/restore_command.h"
 #include "move/side.h"
 #include "move/status/status_command.h"
+#include "move/transfer_command.h"
 
 /* server/command/client_command.c lists the command lines that are sent here. */
 static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
 } COMMANDS[] = {
-    {"backup", cluster_backup_run},   {"copy-redis", copy_command_run},
-    {"key", key_command_run},         {"move", move_command_run},
-    {"restore", restore_command_run}, {"status", status_command_run},
+    {"backup", cluster_backup_run},
+    {"copy-redis", copy_command_run},
+    {"key", key_command_run},
+    {"move", move_command_run},
+    {"replicate", replicate_command_run},
+    {"restore", restore_command_run},
+    {"status", status_command_run},
+    {"transfer", transfer_command_run},
 };
 
 int main(int argc, char **argv) {

@@ -32,11 +32,13 @@ move_sources = files(
   'restore/stream_rename.c',
   'restore/stream_restore.c',
   'restore_upload.c',
+  'replicate_command.c',
   'side.c',
   'side_open.c',
   'status/status_command.c',
   'status/status_report.c',
   'status/status_screen.c',
+  'transfer_command.c',
 )
 move_deps = [base_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]
 

@@ -205,6 +205,7 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->journal.scrub_interval_ns = (uint64_t)js->scrub_interval_ns;
     out->journal.scrub_rate = js->scrub_rate > 0 ? (uint64_t)js->scrub_rate : 0;
     out->is_deduplicated = js->dedup;
+    out->min_replicas = (uint8_t)js->min_replicas;
     out->max_cluster_level = (uint8_t)js->max_cluster_level;
     out->max_in_flight = limit_of(js->max_buffered_msgs);
     out->upload_timeout_ns = js->upload_timeout_ns;

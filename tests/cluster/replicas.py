@@ -3,10 +3,11 @@
 import base64
 import contextlib
 import shutil
+import subprocess
 import threading
 
 from rig import SYSTEM, ask, store
-from server import until
+from server import HANG_S, until
 
 
 def configure(wire, verb, name, replicas, tags=(), **more):
@@ -75,6 +76,14 @@ def error_of(wire, subject, body=None):
 def administer(member, subject, body=None):
     with member.wire(**SYSTEM) as wire:
         return ask(wire, subject, body)
+
+
+def as_operator(server, command, *words, code=0, user="sys"):
+    """Runs a command of holdwater against the server, and returns all that it prints."""
+    url = f"nats://{user}:{user}@127.0.0.1:{server.port}"
+    end = subprocess.run([server.binary, command, "--server", url, *words], capture_output=True, text=True, timeout=HANG_S)
+    assert end.returncode == code, end
+    return end.stdout + end.stderr
 
 
 def until_meta(member, size, quorum):

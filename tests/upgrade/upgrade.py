@@ -10,6 +10,7 @@ plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (th
 unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
 logged-killed (a consumer came into the log when its stream got interest retention), restored-killed (a touch and a lease came from an archive),
 sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
+transferred-killed (behind the checkpoint, the streams went from another account to $G),
 erasing-stopped (only the checkpoint tells of a pending erasure),
 reset-keeps-killed, reset-removes-killed (a reset skipped messages of an interest stream, before and since its entry removes them),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
@@ -332,6 +333,17 @@ def settle(wire):
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
 
 
+def transfer_to_global(server):
+    """Returns the answers afterwards."""
+    server.stop()
+    server.conf = "accounts { $SYS { users: [{user: sys, password: sys}] } }"
+    server.start()
+    with Wire(server.port, {"user": "sys", "pass": "sys"}) as system, Wire(server.port) as wire:
+        assert system.api("ACCOUNT.TRANSFER", {"from": "OLD", "to": "$G"})["success"]
+        settle(wire)
+        return look(wire)
+
+
 def make(binary, name):
     is_clock_wrong = "-clock-" in name
     if is_clock_wrong:
@@ -339,6 +351,8 @@ def make(binary, name):
         server = FaultyServer(binary, layer, jetstream=lines_of(name))
     else:
         server = Server(binary, jetstream=lines_of(name), monitor=True)
+    if "-transferred-" in name:
+        server.conf = "accounts { OLD { jetstream: enabled, users: [{user: old, password: old}] } }\nno_auth_user: old"
     with tempfile.TemporaryDirectory() as folder:
         try:
             server.start()
@@ -351,7 +365,7 @@ def make(binary, name):
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-")) else 5)
+                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-", "-transferred-")) else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -372,6 +386,8 @@ def make(binary, name):
                     server.shift_clock(seconds)
                     assert "seq" in ask(wire, "$KV.big.clock", f"{seconds} s ahead")
                 answers = look(wire)
+            if "-transferred-" in name:
+                answers = transfer_to_global(server)
             server.kill() if name.endswith("-killed") else server.stop()
             shutil.move(f"{server.dir}/store", f"{folder}/store")
         finally:

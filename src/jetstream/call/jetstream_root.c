@@ -25,6 +25,22 @@ StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name) {
     return map_get(&js->directory, make_key(account, name, key));
 }
 
+uint8_t jetstream_min_replicas(const JetStream *js, Slice cluster) {
+    uint64_t highest =
+        slice_equal(cluster, js->options->cluster_name) ? js->options->min_replicas : 0;
+    uint64_t number;
+    void *value;
+
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);) {
+        const RemoteServer *server = value;
+        const uint64_t reported = atomic_count_get(&server->min_replicas);
+        if (reported > highest && !atomic_count_get(&server->has_left) &&
+            slice_equal(jetstream_cluster_of(js, (uint32_t)number), cluster))
+            highest = reported;
+    }
+    return (uint8_t)highest;
+}
+
 uint8_t jetstream_allowed_level(const JetStreamOptions *options) {
     const uint8_t max = options->max_cluster_level;
     return max && max < OWN_LEVEL ? max : OWN_LEVEL;

@@ -82,8 +82,9 @@ struct JetStream {
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;
-    bool lacks_room[2];      /* by Storage: catalog/meta/unfit.h */
-    struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
+    uint64_t former_failed_writes; /* of streams that have left this worker */
+    bool lacks_room[2];            /* by Storage: catalog/meta/unfit.h */
+    struct UsageTable *held;       /* usage.h: the bytes among it, as other workers may read them */
     struct BatchCounts *batch_counts; /* batch_counts.h; one for all workers */
     struct PrefixFilter *subjects;    /* of all streams; one for all workers */
     struct DamageWatch *damage;       /* damage.h; on worker 0 */
@@ -177,6 +178,9 @@ static inline bool jetstream_awaits_catalog(const JetStream *js) {
 static inline int64_t jetstream_now_ns(const JetStream *js) {
     return js->clock ? cluster_clock_now_ns(js->clock, js->home->now_ns) : clock_wall_ns();
 }
+
+/* The highest min_replicas of the members in that cluster; 0: none has the option. */
+uint8_t jetstream_min_replicas(const JetStream *js, Slice cluster);
 
 /* All other servers have that level, or a higher one. */
 bool jetstream_has_level(const JetStream *js, unsigned level);

@@ -37,6 +37,7 @@ typedef struct RemoteServer {
     AtomicCount required_level; /* of all members, as the catalog has committed it; 0: none */
     AtomicCount is_refused;     /* its last report has offered less */
     AtomicCount has_left;       /* it is removed or replaced, or about to be removed */
+    AtomicCount min_replicas;   /* the option, as of its last report */
     uint16_t name_len;
     char name[];
 } RemoteServer;

@@ -134,6 +134,7 @@ void catalog_free(Catalog *catalog) {
         asset_free(value);
     map_done(&catalog->assets);
     map64_done(&catalog->by_group);
+    map64_done(&catalog->single_copies);
     leads_done(&catalog->leads);
     catalog_hidden_done(catalog);
     catalog_owed_deletes_done(catalog);

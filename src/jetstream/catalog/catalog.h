@@ -76,8 +76,10 @@ void catalog_on_stream_list(ApiCall *call);
 void catalog_on_account_info(ApiCall *call);
 /* Deletes all streams of the account that the subject names; of one that is not configured none. */
 void catalog_on_account_purge(ApiCall *call);
+void catalog_on_account_transfer(ApiCall *call);
 /* The same, in a cluster. */
 void catalog_on_stream_move(ApiCall *call);
+void catalog_on_stream_scale(ApiCall *call);
 void catalog_on_cancel_move(ApiCall *call);
 void catalog_on_peer_remove(ApiCall *call);
 void catalog_on_peer_evacuate(ApiCall *call);

@@ -170,6 +170,10 @@ static void count_config(Catalog *catalog, Asset *asset, int sign) {
     reserve(&catalog->reserves, asset->config, sign);
     catalog_count_replicas(catalog, asset, sign);
     alternates_note(catalog, asset, sign > 0);
+    if (sign > 0 && asset->config->num_replicas == 1)
+        map64_put(&catalog->single_copies, asset->group, asset);
+    else
+        (void)map64_remove(&catalog->single_copies, asset->group);
 }
 
 void catalog_insert(Catalog *catalog, Asset *asset) {
@@ -186,7 +190,7 @@ void catalog_insert(Catalog *catalog, Asset *asset) {
         journal_progress_expect(catalog->js->options->journal.progress, asset_key(asset));
 }
 
-void catalog_erase(Catalog *catalog, Asset *asset) {
+void catalog_unlink(Catalog *catalog, Asset *asset) {
     list_remove(&asset->unsettled);
     unindex_subjects(catalog, asset);
     count_config(catalog, asset, -1);
@@ -196,6 +200,10 @@ void catalog_erase(Catalog *catalog, Asset *asset) {
         journal_progress_drop(catalog->js->options->journal.progress, asset_key(asset));
     map_remove(&catalog->assets, asset_key(asset));
     map64_remove(&catalog->by_group, asset->group);
+}
+
+void catalog_erase(Catalog *catalog, Asset *asset) {
+    catalog_unlink(catalog, asset);
     leads_forget(&catalog->leads, asset->group);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "jetstream/catalog/account_transfer.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
@@ -198,6 +199,8 @@ void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalC
         apply_put(&applied);
     else if (record->type == RECORD_STREAM_DELETE)
         apply_delete(&applied);
+    else if (record->type == RECORD_TRANSFER)
+        account_transfer_apply(catalog, record, applied.call);
     else if (record->type == RECORD_CLUSTER)
         catalog_apply_promise(catalog, record);
     else if (record->type == RECORD_SERVER ||

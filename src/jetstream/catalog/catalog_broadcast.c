@@ -29,6 +29,7 @@ typedef enum BroadcastKind {
     BROADCAST_REVEALED,
     BROADCAST_DROPPED,
     BROADCAST_LED,
+    BROADCAST_UNLISTED,
     BROADCAST_DISCARDED, /* a stream that this server kept without its account is deleted */
 } BroadcastKind;
 
@@ -199,6 +200,10 @@ void catalog_tell_removed(Catalog *catalog, const Asset *asset, const Removal *r
         api_begin_success(call, &answer);
         barrier_finish(call, &answer);
     }
+}
+
+void catalog_tell_listed(Catalog *catalog, const Asset *asset, bool is_listed) {
+    tell_others(catalog, is_listed ? BROADCAST_ADDED : BROADCAST_UNLISTED, asset, false);
 }
 
 void catalog_tell_led(Catalog *catalog, const Asset *asset) {
@@ -511,6 +516,9 @@ static void act(Broadcast *broadcast) {
         break;
     case BROADCAST_REMOVED:
         on_removed(js, account, broadcast);
+        break;
+    case BROADCAST_UNLISTED:
+        jetstream_remove_ref(js, account, slice_from(broadcast->name, broadcast->name_len));
         break;
     case BROADCAST_CONFIG:
         on_config(js, account, broadcast);

@@ -7,6 +7,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tiers.h"
@@ -249,6 +250,7 @@ void catalog_on_stream_create(ApiCall *call) {
     }
     Asset *existing = find_asset(call);
     s3_metadata_inherit(config, existing ? existing->config : NULL);
+    min_replicas_apply(call, existing, config);
     error = check_create(call, config, is_pedantic, existing);
     if (api_failed(error)) {
         catalog_refuse(call, error);
@@ -336,6 +338,7 @@ void catalog_on_stream_update(ApiCall *call) {
     }
     Assignment next = {0};
     s3_metadata_inherit(config, asset ? asset->config : NULL);
+    min_replicas_apply(call, asset, config);
     error = check_update(call, config, is_pedantic, asset);
     if (!api_failed(error))
         error = replicas_for_update(call->js->catalog, asset, config, &next);

@@ -56,6 +56,7 @@ typedef struct AccountAssets {
     NameOrder order;
     FilterIndex subjects; /* owners are Asset */
     Reserves reserves;
+    bool is_unserved; /* it had streams and no JetStream at the start, or the last reload */
     size_t name_len;
     char name[]; /* of the account */
 } AccountAssets;
@@ -131,6 +132,7 @@ struct Catalog {
     bool has_seen_repairs_end; /* since it started, or lost a replica (health.h) */
     bool has_changed_members;  /* its state needs a release of level 2 */
     Map64 by_group;            /* group -> Asset, of those in assets */
+    Map64 single_copies;       /* likewise, of those whose config has one replica */
     Leads leads;               /* of streams with several replicas */
     List asks;                 /* RemoteAsk */
     uint64_t last_ask;         /* its number */
@@ -292,6 +294,12 @@ bool catalog_server_lacks_account(const Catalog *catalog, uint32_t server, Slice
 /* catalog_take.c. Takes over one asset of the leader's snapshot. Takes config. */
 MUST_CHECK Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
                                      StreamConfig *config);
+/* Before that: the streams that the snapshot has in another account. Takes each asset. */
+typedef struct TransferredAsset {
+    Asset *asset;
+    Slice account;
+} TransferredAsset;
+void catalog_take_transfers(Catalog *catalog, const TransferredAsset *list, size_t count);
 /* Deletes the assets whose group is not in kept. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
@@ -383,6 +391,8 @@ void catalog_drop_held(Catalog *catalog);
 /* Adds an asset to the catalog's maps, and removes it. */
 void catalog_insert(Catalog *catalog, Asset *asset);
 void catalog_erase(Catalog *catalog, Asset *asset);
+/* As catalog_erase, for a stream that goes on: its leader stays known. */
+void catalog_unlink(Catalog *catalog, Asset *asset);
 /* At the start: its stream is ready. */
 void catalog_note_ready(Catalog *catalog, const Asset *asset);
 /* Takes config; frees the old one, which had the same name. */
@@ -427,6 +437,8 @@ void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config
 void catalog_tell_hidden(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_revealed(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_dropped(Catalog *catalog, const Asset *asset, unsigned code, ApiCall *call);
+/* Only adds the stream to the directories, or removes it from them. */
+void catalog_tell_listed(Catalog *catalog, const Asset *asset, bool is_listed);
 /* The stream's leader is another server now, or it has none. */
 void catalog_tell_led(Catalog *catalog, const Asset *asset);
 /* A create has found the stream as it asks for: its home only answers. */

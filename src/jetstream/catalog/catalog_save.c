@@ -230,6 +230,30 @@ static Status load_tombstone(Catalog *catalog, Slice *from, Arena *arena) {
     return OK;
 }
 
+/* These come first: a stream whose name another one has in the snapshot would count as deleted. */
+static void take_transfers(Catalog *catalog, Slice assets, uint32_t count, Arena *arena) {
+    VEC(TransferredAsset) list = {0};
+    Map64 listed = {0};
+    AssetFacts facts;
+    Slice key, json;
+
+    for (uint32_t i = 0; i < count && cut_asset(&assets, &key, &json); i++) {
+        Asset *known = asset_facts_read(json, arena, &facts) == OK && !facts.is_hidden
+                           ? map64_get(&catalog->by_group, facts.group)
+                           : NULL;
+        arena_reset(arena);
+        if (!known || slice_equal(asset_key(known), key) || known->created_ns != facts.created_ns ||
+            !asset_key_fits(key, known->config) || map64_get(&listed, known->group))
+            continue;
+        map64_put(&listed, known->group, known);
+        vec_push(&list, ((TransferredAsset){
+                            known, slice_first(key, key.len - known->config->name.len - 1)}));
+    }
+    catalog_take_transfers(catalog, list.at, list.len);
+    map64_done(&listed);
+    vec_done(&list);
+}
+
 static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     uint32_t version, count, group_last;
     Slice key, json;
@@ -253,6 +277,8 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     if (status == OK && version >= REGIONS_VERSION)
         cluster_level_raise(catalog, (uint8_t)(REGIONS_LEVEL + version - REGIONS_VERSION));
     Arena *arena = arena_new();
+    if (status == OK && kept && catalog->assets.len)
+        take_transfers(catalog, state, count, arena);
     for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
         status = load_asset(catalog, key, json, arena, kept);
         arena_reset(arena);

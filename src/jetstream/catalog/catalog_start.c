@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/lone_member.h"
 #include "jetstream/catalog/meta/start_wait.h"
@@ -40,10 +41,31 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
         stream_assign(stream, &asset->assignment, own, asset->origin, true);
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */
         return;
-    stream_start(stream);
+    if (!stream->is_started) /* else a transfer has parked it while it ran */
+        stream_start(stream);
     start_wait_hold(catalog, stream);
     if (!stream_config_equal(stream->config, asset->config))
         stream_propose_config(stream, stream_config_copy(asset->config), NULL);
+}
+
+static void note_unserved_accounts(const Catalog *catalog) {
+    Slice name;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->accounts, &at, &name, &value);) {
+        AccountAssets *assets = value;
+        const bool was_unserved = assets->is_unserved;
+        assets->is_unserved = assets->order.len && !jetstream_enabled_account(catalog->js, name);
+        if (!assets->is_unserved || was_unserved)
+            continue;
+        Buf command = {0};
+        diagnosis_write_transfer_command(&command, name);
+        LOG_WARNING("Streams are not served:",
+                    "account \"%.*s\" has %zu, and has no JetStream now. No data is lost. To give "
+                    "them to another account, run %s as a user of the system account",
+                    SLICE_ARG(name), assets->order.len, buf_text(&command));
+        buf_done(&command);
+    }
 }
 
 bool catalog_has_stuck(const Catalog *catalog, Slice account) {
@@ -80,6 +102,7 @@ void catalog_on_accounts(Catalog *catalog) {
                           bus_account(parked->js->home->bus, account_index(asset->account)));
         start_stream(catalog, asset);
     }
+    note_unserved_accounts(catalog);
 }
 
 /* The meta leader decides what becomes of an unfinished restore. A memory stream is empty until
@@ -107,6 +130,7 @@ void catalog_start(Catalog *catalog) {
         start_stream(catalog, value);
         catalog_note_ready(catalog, value);
     }
+    note_unserved_accounts(catalog);
     catalog->is_started = true;
     lone_member_start(catalog);
     if (catalog->js->remote_ops != NULL)

@@ -6,6 +6,8 @@
 # health/: What operators are told of the cluster.
 # keys/: The S3 keys that the catalog stores.
 jetstream_sources += files(
+  'account_change.c',
+  'account_transfer.c',
   'alternates.c',
   'asset_facts.c',
   'bucket_change.c',
@@ -63,6 +65,7 @@ jetstream_sources += files(
   'meta/meta_rescue.c',
   'meta/meta_seat.c',
   'meta/meta_view.c',
+  'meta/min_replicas.c',
   'meta/placement.c',
   'meta/reassign.c',
   'meta/reconciler.c',

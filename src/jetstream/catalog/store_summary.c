@@ -59,6 +59,33 @@ static void take_stream(Reading *reading, RecordType type, Slice key, Slice json
     }
 }
 
+static Slice key_in(Arena *arena, Slice account, const StreamSummary *stream) {
+    const size_t len = account.len + 1 + stream->name.len;
+    char *key = arena_alloc(arena, len);
+    (void)bytes_put(bytes_put(bytes_put(key, account), LIT(" ")), stream->name);
+    return slice_from(key, len);
+}
+
+static void take_transfer(Reading *reading, Slice from, Slice to) {
+    Arena *arena = reading->summary->arena;
+    VEC(StreamSummary *) streams = {0};
+    bool is_refused = false;
+    Slice key;
+    void *value;
+    for (size_t at = 0; map_next(&reading->streams, &at, &key, &value);) {
+        if (!slice_equal(((StreamSummary *)value)->account, from))
+            continue;
+        vec_push(&streams, value);
+        is_refused |= map_get(&reading->streams, key_in(arena, to, value)) != NULL;
+    }
+    for (size_t i = 0; i < streams.len && !is_refused; i++) {
+        map_remove(&reading->streams, key_in(arena, from, streams.at[i]));
+        streams.at[i]->account = arena_copy(arena, to);
+        map_put(&reading->streams, key_in(arena, to, streams.at[i]), streams.at[i]);
+    }
+    vec_done(&streams);
+}
+
 static void take_members(StoreSummary *summary, Slice promise) {
     if (promise.len < PROMISE_HEAD_BYTES)
         return;
@@ -140,6 +167,8 @@ static void take_record(Reading *reading, const Record *record) {
         take_stream(reading, record->type, record->subject, payload);
     else if (record->type == RECORD_S3_KEY)
         (void)(key_table_apply(&reading->summary->s3_keys, record) == OK);
+    else if (record->type == RECORD_TRANSFER)
+        take_transfer(reading, record->subject, payload);
     else if (record->type == RECORD_CLUSTER)
         take_members(reading->summary, payload);
     else if (record->type == RECORD_MEMBER || record->type == RECORD_SERVER ||

@@ -174,7 +174,7 @@ static ApiError check_replicas(Check *check) {
     if (replicas < 0)
         return api_error(JSReplicasCountCannotBeNegative);
     if (check->stream->retention != RETENTION_LIMITS && replicas != 0 &&
-        replicas != check->stream->num_replicas)
+        replicas >= check->limits->min_replicas && replicas != check->stream->num_replicas)
         return api_error(JSConsumerReplicasShouldMatchStream);
     return API_OK;
 }

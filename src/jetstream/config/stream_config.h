@@ -68,12 +68,16 @@ typedef struct ConfigLimits {
     int64_t max_ack_pending, max_request_batch; /* consumers; 0 = none */
     bool is_strict;                             /* unknown JSON fields are errors (default true) */
     bool max_bytes_required;
-    bool is_clustered; /* streams may have several replicas */
+    bool is_clustered;    /* streams may have several replicas */
+    uint8_t min_replicas; /* consumers: their stream may have more replicas than it asked for */
     /* The config of another stream of the account, NULL when there is none of that name: what a
      * mirror or source can be held against. NULL: no stream is known. */
     const StreamConfig *(*find)(const void *cookie, Slice name);
     const void *cookie;
 } ConfigLimits;
+
+/* False: a setting of it allows only one replica. config need not be checked. */
+bool stream_config_can_replicate(const StreamConfig *config);
 
 /* Parses a create/update request body (config plus "pedantic"). On error *out_config is untouched.
  * Gives exactly nats-server's errors for bad JSON: 10025 with Go's decoder texts. On OBJ_ names

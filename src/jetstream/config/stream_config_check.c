@@ -135,6 +135,11 @@ static ApiError check_discard(Check *check) {
     return API_OK;
 }
 
+bool stream_config_can_replicate(const StreamConfig *config) {
+    return !config->persist_async &&
+           !(config->subject_count == 1 && slice_equal(config->subjects[0], LIT(">")));
+}
+
 static ApiError check_persist(Check *check) {
     const StreamConfig *config = check->config;
 

@@ -455,6 +455,7 @@ static ApiError check_config(ConsumerSet *set, ConsumerConfig *config, bool is_p
     ConfigLimits limits = jetstream_config_limits(stream->js->options,
                                                   account_index(stream->account), stream->config);
     limits.is_clustered = jetstream_is_clustered(stream->js);
+    limits.min_replicas = jetstream_min_replicas(stream->js, stream->js->options->cluster_name);
     FilterLookup *subjects = config->deliver_subject.len ? stream_subject_lookup(stream) : NULL;
     return consumer_config_check(config, stream->config, subjects, &limits, is_pedantic,
                                  set->home->turn);

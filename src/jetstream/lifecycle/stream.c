@@ -239,22 +239,44 @@ static void count_in_usage(Stream *stream, int sign) {
     *reserved_of(stream) += times * stream_config_reserves(stream->config);
 }
 
-bool stream_may_unpark(const Stream *stream) {
-    return !stream->is_hidden &&
-           (!stream->is_started || stream->group.index_applied == stream->group.index_last);
-}
-
-void stream_unpark(Stream *stream, Account *account) {
-    const bool leads = stream->is_started; /* a parked replica leads when no other one does */
-
-    if (leads)
-        stream_stop(stream);
+static void set_account(Stream *stream, Account *account) {
     count_in_usage(stream, -1);
     stream_blobs_hand_over(stream, account_index(account));
     stream->account = account;
     stream_on_account(stream);
     count_in_usage(stream, 1);
     consumer_set_on_account(stream->consumers);
+}
+
+void stream_change_account(Stream *stream, Account *account) {
+    const bool is_enabled = stream->js->options->account_is_enabled[account_index(account)];
+
+    stream_orphan_subscriptions(stream, true);
+    stream_serve(stream, false);
+    snapshot_end_all(stream, LIT("500 stream was transferred"));
+    hosting_release(stream);
+    set_account(stream, account);
+    consumer_set_on_account(stream->serving);
+    if (is_enabled && stream->is_started)
+        stream_subscribe_in_steps(stream);
+    stream_serve(stream, is_enabled);
+}
+
+bool stream_may_unpark(const Stream *stream) {
+    return !stream->is_hidden &&
+           (!stream->is_started || stream->group.index_applied == stream->group.index_last);
+}
+
+void stream_unpark(Stream *stream, Account *account) {
+    if (stream->is_started && !stream->group.replica) { /* a transfer has parked it */
+        stream_change_account(stream, account);
+        return;
+    }
+    const bool leads = stream->is_started; /* a parked replica leads when no other one does */
+
+    if (leads)
+        stream_stop(stream);
+    set_account(stream, account);
     if (leads) {
         stream_start(stream);
         stream_serve(stream, true);
@@ -309,6 +331,7 @@ void stream_free(Stream *stream) {
     if (!stream)
         return;
 
+    stream->js->former_failed_writes += stream->failed_writes;
     stream_parts_stop(stream);
     stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, (Slice){0});

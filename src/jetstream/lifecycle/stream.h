@@ -29,6 +29,8 @@ void stream_on_account(Stream *stream);
  * leads with entries in flight. */
 bool stream_may_unpark(const Stream *stream);
 void stream_unpark(Stream *stream, Account *account);
+/* For a transfer, in any state. */
+void stream_change_account(Stream *stream, Account *account);
 /* Another server shall lead the stream if its account has no JetStream here or is cut off from its
  * hub, or if this server lacks room for its kind of storage. */
 void stream_note_reluctance(Stream *stream);

@@ -64,7 +64,7 @@ struct Stream {
     int64_t unled_ns;     /* of a replicated stream: since when nobody leads it, as far as is known
                              here; 0 = somebody does */
     StreamState state;    /* bytes as nats-server counts them (22 + ... per message) */
-    uint64_t failed_writes; /* entries that the store had no room for, or lost */
+    uint64_t failed_writes; /* entries that stream, account or store had no room for, or lost */
     MsgIndex *index;
     SubjectIndex subjects;
     Map64 blob_uses;     /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */

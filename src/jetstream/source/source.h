@@ -56,3 +56,6 @@ void sources_propose_noted(Stream *stream);
 void sources_write_archived(const Stream *stream, Buf *out);
 /* json: that member's value, or empty. It counts more than headers. False: it is malformed. */
 bool sources_note_archived(Stream *stream, Slice json);
+
+/* The stream was transferred. Its consumers at the origins get new names, and the old ones go. */
+void sources_note_former_account(Stream *stream, Slice account);

@@ -6,10 +6,10 @@
 #include "jetstream/call/account_hash.h"
 #include "jetstream/source/source_origin.h"
 
-static void write_stream(const Stream *stream, Slice domain, Buf *out) {
+static void write_stream(const Stream *stream, Slice account, Slice domain, Buf *out) {
     buf_append(out, stream_name(stream));
     buf_append_char(out, ' ');
-    buf_append(out, account_name(stream->account));
+    buf_append(out, account);
     if (domain.len)
         buf_printf(out, " %.*s", SLICE_ARG(domain));
 }
@@ -28,17 +28,27 @@ static void hash_name(const SourceOrigin *source, Buf *text, char out[SOURCE_NAM
     buf_done(text);
 }
 
-static void name_in(const SourceOrigin *source, Slice domain, char out[SOURCE_NAME_MAX]) {
+static void name_in(const SourceOrigin *source, Slice account, Slice domain,
+                    char out[SOURCE_NAME_MAX]) {
     Buf text = {0};
 
-    write_stream(source_stream(source), domain, &text);
+    write_stream(source_stream(source), account, domain, &text);
     if (!source->is_mirror)
         write_source(source, &text);
     hash_name(source, &text, out);
 }
 
 void source_write_name(SourceOrigin *source) {
-    name_in(source, source_stream(source)->js->options->domain, source->name);
+    const Stream *stream = source_stream(source);
+    name_in(source, account_name(stream->account), stream->js->options->domain, source->name);
+}
+
+void sources_note_former_account(Stream *stream, Slice account) {
+    for (size_t i = 0; stream->sources && i < stream->sources->len; i++) {
+        SourceOrigin *source = stream->sources->at[i];
+        name_in(source, account, stream->js->options->domain, source->name_before_transfer);
+        source->has_deleted_former = false;
+    }
 }
 
 static bool shares_origin(const SourceOrigin *source) {
@@ -56,7 +66,7 @@ static void name_as_nats_server(const SourceOrigin *source, char out[SOURCE_NAME
     char hash[ACCOUNT_HASH_LEN];
     Buf text = {0};
 
-    write_stream(stream, stream->js->options->domain, &text);
+    write_stream(stream, account_name(stream->account), stream->js->options->domain, &text);
     account_hash_write(buf_slice(&text), hash);
     buf_clear(&text);
     buf_append_bytes(&text, hash, sizeof hash);
@@ -71,12 +81,14 @@ void source_delete_former_consumers(SourceOrigin *source) {
     if (source->has_deleted_former || source->config->has_consumer || !source->acks_by_flow)
         return;
     source->has_deleted_former = true;
+    if (source->name_before_transfer[0])
+        source_delete_consumer(source, slice_of_text(source->name_before_transfer));
     if (!source->is_mirror) {
         name_as_nats_server(source, name);
         source_delete_consumer(source, slice_of_text(name));
     }
     if (source_stream(source)->js->options->domain.len) { /* earlier builds left it out */
-        name_in(source, (Slice){0}, name);
+        name_in(source, account_name(source_stream(source)->account), (Slice){0}, name);
         source_delete_consumer(source, slice_of_text(name));
     }
 }

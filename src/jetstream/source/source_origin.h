@@ -64,7 +64,8 @@ struct SourceOrigin {
     uint64_t key;
     Transform **transforms;
     size_t transform_count;
-    char name[SOURCE_NAME_MAX]; /* of the consumer that is asked for */
+    char name_before_transfer[SOURCE_NAME_MAX]; /* of its consumer; empty: there was none */
+    char name[SOURCE_NAME_MAX];                 /* of the consumer that is asked for */
 
     SourceState state;
     SourceLevel level; /* of the last request */

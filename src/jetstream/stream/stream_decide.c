@@ -11,6 +11,8 @@
 /* SubjectEntry.count has 32 bits; the rest of them is for what is in flight. */
 static const uint64_t SUBJECT_MESSAGES_MAX = 4000ull * 1000 * 1000;
 
+static const char SUBJECT_IS_FULL[] = "maximum messages per subject exceeded";
+
 /* ---- what needs nothing but the config ---- */
 
 /* First in nats-server's order too. */
@@ -316,7 +318,7 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
     bool is_full =
         config->max_msgs_per_subject > 0 && of_subject >= (uint64_t)config->max_msgs_per_subject;
     if (is_full && config->discard_new_per_subject && !stream_record_rolls_up(message))
-        return "maximum messages per subject exceeded";
+        return SUBJECT_IS_FULL;
     if (view)
         is_full = false;
     if (exceeds_msgs && !is_full)
@@ -367,7 +369,11 @@ static ApiError decide(const PubCase *pub, PubVerdict *verdict) {
     const char *text = config->discard == DISCARD_NEW
                            ? stream_check_discard_new(stream, message, pub->view)
                            : NULL;
-    return text ? error_with(pub->texts, JSStreamStoreFailedF, slice_of_text(text)) : API_OK;
+    if (!text)
+        return API_OK;
+    /* Followers and recovery refuse nobody. Clients use the limit of a subject as a condition. */
+    stream->failed_writes += pub->texts && text != SUBJECT_IS_FULL;
+    return error_with(pub->texts, JSStreamStoreFailedF, slice_of_text(text));
 }
 
 void stream_decide(const PubCase *pub, PubVerdict *out_verdict) {
@@ -400,7 +406,7 @@ static ApiError check_server(Stream *stream, const Record *entry) {
                               LIT("no sequences left"));
     if (entry && stream_is_subject_full(stream, entry->subject))
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
-                              LIT("maximum messages per subject exceeded"));
+                              slice_of_text(SUBJECT_IS_FULL));
     return usage_check(stream, entry);
 }
 
@@ -429,7 +435,8 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
     if (out_verdict->is_duplicate ||
         (api_failed(out_verdict->error) && !is_late_verdict(out_verdict)))
         return false;
-    ApiError error = stream_check_server(stream, draft);
+    ApiError error = api_failed(out_verdict->error) ? check_server(stream, draft) /* counted once */
+                                                    : stream_check_server(stream, draft);
     if (!api_failed(error) && stream_is_object_store(stream))
         error = upload_check(stream, draft);
     if (!api_failed(error) && ask && ask->lease.len)

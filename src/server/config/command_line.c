@@ -230,6 +230,9 @@ static const char COMMANDS[] =
     "    healthcheck [URL | -c FILE]      Exit with 0 if a server can serve clients\n"
     "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
     "    key create|list|revoke           Manage the stored S3 keys (key --help)\n"
+    "    replicate                        Give three replicas to the streams that have one\n"
+    "    transfer FROM TO                 Give the streams of an account, such as '$G', to "
+    "another\n"
     "    move --from URL --to URL --all   Move streams between running servers (move --help)\n"
     "    copy-redis --from URL --to URL   Copy Redis into a key-value bucket (copy-redis "
     "--help)\n\n";

@@ -186,6 +186,7 @@ typedef struct JetStreamServerOptions {
     Slice key_mark, key_before_mark; /* what equal keys have in common */
     bool is_key_shared, is_key_before_shared; /* something else has the same bytes */
     bool dedup;                               /* large payloads that are equal are stored once */
+    int64_t min_replicas;                     /* 0 = not set */
     int64_t max_cluster_level;                /* 0 = any */
     int64_t segment_bytes;                    /* of the log; 0 = the store's default */
     bool clean; /* what is live moves out of segments that hold little of it */

@@ -137,6 +137,7 @@ static const Directive jetstream_rows[] = {
     ROW("checkpoint_bytes", SIZE, checkpoint_bytes, 0, 0, NULL, "CheckpointBytes"),
     READ_FIXED("scrub", read_scrub, scrub_interval_ns, "ScrubInterval", DURATION),
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
+    ROW("min_replicas", INT, min_replicas, 1, 5, NULL, NULL),
     ROW("max_cluster_level", INT, max_cluster_level, 6, UINT8_MAX, NULL, NULL),
     READ_FIXED("upload_timeout", read_upload_timeout, upload_timeout_ns, "UploadTimeout", DURATION),
     ROW("scrub_rate", SIZE, scrub_rate, 0, 0, NULL, "ScrubRate"),

@@ -59,7 +59,7 @@ bool record_type_is_known(uint8_t type) {
            (type >= RECORD_COUNTER_BASE && type <= RECORD_TXN_PRIVATE) ||
            (type >= RECORD_BATCH && type <= RECORD_SHARED) ||
            (type >= RECORD_ASSIGNMENT && type <= RECORD_S3_KEY) ||
-           (type >= RECORD_REPLICA && type <= RECORD_MEMBER);
+           (type >= RECORD_REPLICA && type <= RECORD_MEMBER) || type == RECORD_TRANSFER;
 }
 
 Status record_parse_trusted(Slice bytes, Record *out_record, size_t *out_used) {

@@ -66,6 +66,8 @@ typedef enum RecordType {
     RECORD_TXN_PART = 24,    /* the stream's part of a transaction over several streams */
     RECORD_TXN_OUTCOME = 25, /* the end of such a part, or another stream's question about it */
     RECORD_TXN_PRIVATE = 26, /* as RECORD_TXN, also on subjects that the stream does not take */
+    /* Of the catalog: the streams of the subject's account go to the payload's. */
+    RECORD_TRANSFER = 28,
     /* Of replicated groups (store/format/replica_record.h). */
     RECORD_REPLICA = 40,    /* a note: what this store knows of its replica */
     RECORD_FIRST = 41,      /* the entry that a leader begins with; it does nothing */

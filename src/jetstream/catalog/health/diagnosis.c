@@ -312,6 +312,36 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
     sort_array(diagnosis->streams, diagnosis->stream_count, by_condition);
 }
 
+static int by_account_and_name(const void *a, const void *b) {
+    const SingleCopy *x = a, *y = b;
+    const int order = slice_compare(x->account, y->account);
+    return order ? order : slice_compare(x->name, y->name);
+}
+
+/* Without a filter it looks only at those that it lists. */
+static void list_single_copies(Diagnosis *diagnosis, const Map64 *assets,
+                               const DiagnosisQuery *query) {
+    const bool is_filtered = query->account.len || query->stream.len;
+    const size_t max = query->streams_max < assets->len ? query->streams_max : assets->len;
+    SingleCopy *list = arena_alloc(diagnosis->arena, (max + 1) * sizeof *list);
+    size_t count = 0, total = assets->len;
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; (is_filtered || count < max) && map64_next(assets, &at, &group, &value);) {
+        const Asset *asset = value;
+        if (!matches(query, asset))
+            total--;
+        else if (count < max)
+            list[count++] = (SingleCopy){arena_copy(diagnosis->arena, asset_account(asset)),
+                                         arena_copy(diagnosis->arena, asset->config->name)};
+    }
+    sort_array(list, count, by_account_and_name);
+    diagnosis->single_copies = list;
+    diagnosis->single_copy_count = count;
+    diagnosis->single_copy_total = total;
+}
+
 /* ---- the whole ---- */
 
 Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
@@ -329,6 +359,7 @@ Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
     inspect_servers(&all);
     sum_clusters(diagnosis);
     inspect_meta_group(&all);
+    list_single_copies(diagnosis, &catalog->single_copies, &query);
     if (all.has_suspect || !list_is_empty(&catalog->unsettled))
         inspect_streams(&all, &query);
     return diagnosis;

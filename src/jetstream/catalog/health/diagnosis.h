@@ -43,6 +43,11 @@ typedef struct StreamDiagnosis {
     const struct StreamDiagnosis *awaited_stream;
 } StreamDiagnosis;
 
+/* A stream whose config has one replica. That is a risk, and no fault. */
+typedef struct SingleCopy {
+    Slice account, name;
+} SingleCopy;
+
 typedef struct ServerDiagnosis {
     Slice name;
     Slice cluster; /* empty outside a super-cluster */
@@ -80,6 +85,9 @@ typedef struct Diagnosis {
     size_t under_replicated_led_here;
     StreamDiagnosis *streams; /* that are not healthy; by condition, account and name */
     size_t stream_count;
+    size_t single_copy_total;  /* of all streams that the query matches */
+    SingleCopy *single_copies; /* by account and name */
+    size_t single_copy_count;
 } Diagnosis;
 
 typedef struct DiagnosisQuery {

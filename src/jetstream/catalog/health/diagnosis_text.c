@@ -111,8 +111,31 @@ static void write_repairs(Buf *out, AwaitedList list, bool has_quorum) {
         write_names(out, " Start ", list, FAULT_OTHER_STORE,
                     count_with(list, FAULT_OTHER_STORE) == 1 ? " with its old store."
                                                              : " with their old stores.");
-    write_names(out, " Enable JetStream for the account on ", list, FAULT_NO_ACCOUNT, ".");
     write_names(out, " Free space or repair the disk on ", list, FAULT_DISK, ".");
+}
+
+void diagnosis_write_transfer_command(Buf *out, Slice account) {
+    buf_append_lit(out, "`holdwater transfer ");
+    write_shell_word(out, account);
+    buf_append_lit(out, " ACCOUNT`");
+}
+
+/* A configuration that has accounts cannot give JetStream to $G. */
+static void write_account_remedy(Buf *out, const StreamDiagnosis *stream) {
+    if (count_with(stream->awaited, FAULT_NO_ACCOUNT) == 0)
+        return;
+    if (slice_equal(stream->account, LIT("$G"))) {
+        buf_append_lit(out, " No data is lost: it was written before the configuration had "
+                            "accounts. When all servers have them, give it to one with ");
+    } else {
+        write_names(out, " Enable JetStream for the account on ", stream->awaited, FAULT_NO_ACCOUNT,
+                    ".");
+        if (stream->condition != CONDITION_OFFLINE)
+            return;
+        buf_append_lit(out, " If the account was renamed, run ");
+    }
+    diagnosis_write_transfer_command(out, stream->account);
+    buf_append_char(out, '.');
 }
 
 static void write_server_removal(Buf *out, AwaitedList list) {
@@ -149,6 +172,7 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
     Slice replaced = first_with(stream->awaited, FAULT_OTHER_STORE);
 
     write_repairs(out, stream->awaited, stream->condition == CONDITION_UNDER_REPLICATED);
+    write_account_remedy(out, stream);
     if (diagnosis->meta != META_HAS_LEADER) /* no request would be answered */
         return;
     if (stream->condition == CONDITION_UNDER_REPLICATED) {
@@ -173,6 +197,7 @@ static void write_hold_remedy(Buf *out, const Diagnosis *diagnosis,
         buf_append_lit(out, " That stream is held too: follow its remedy.");
     } else if (awaited->leader.len) {
         write_repairs(out, awaited->awaited, true);
+        write_account_remedy(out, awaited);
         buf_printf(out, " Check the routes to its leader %.*s.", SLICE_ARG(awaited->leader));
     } else {
         write_replica_remedy(out, diagnosis, awaited);

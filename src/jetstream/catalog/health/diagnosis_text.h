@@ -20,6 +20,9 @@ void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream);
 /* Whole sentences; nothing if the stream recovers by itself. */
 void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream);
 
+/* The command that gives the streams of that account to another one. */
+void diagnosis_write_transfer_command(Buf *out, Slice account);
+
 /* The summary, then one line for all listed streams that share cause and remedy. The caller puts
  * DIAGNOSIS_LINE_SUBJECT before each. */
 #define DIAGNOSIS_LINE_SUBJECT "JetStream cluster"

@@ -80,8 +80,8 @@ static const struct ReasonText {
     const char *of_stream, *of_meta;
 } texts[] = {
     {REASON_NO_ACCOUNT,
-     "its account is unknown on this server, or has no JetStream; add the account, or purge it if "
-     "it is gone for good",
+     "its account is unknown on this server, or has no JetStream; add the account, or give its "
+     "streams to another with `holdwater transfer`",
      NO_META_LEADER},
     {REASON_NOT_CREATED, "replica is not created yet", NO_META_LEADER},
     {REASON_DAMAGED, "replica is damaged", META_BEHIND},

@@ -213,7 +213,8 @@ static void add_missing_accounts(Sweep *sweep, const Catalog *catalog) {
         return;
     for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &value);) {
         const Asset *asset = value;
-        if (!asset->account && catalog_is_here(catalog, asset))
+        if (catalog_is_here(catalog, asset) &&
+            (!asset->account || asset->account_assets->is_unserved))
             add_fault(sweep, asset->group, FAULT_NO_ACCOUNT);
     }
 }

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 
 static int64_t *reserve_of(ServerLoad *load, Storage storage) {
@@ -212,7 +213,7 @@ static void log_lack_of_room(const Servers *all, Slice account, const StreamConf
 
 ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
     const PlacementGoal goal = {.account = account_name(call->account),
-                                .count = (size_t)config->num_replicas,
+                                .count = min_replicas_initial_count(call, config),
                                 .takes_offline = true,
                                 .cluster_of = call->origin,
                                 .may_overflow = true};

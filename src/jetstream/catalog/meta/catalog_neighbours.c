@@ -14,7 +14,8 @@
 
 /* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
  * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64); from level 8 on
- * the number of other clusters (u32); from level 10 on a MemberDisk. */
+ * the number of other clusters (u32); from level 10 on a MemberDisk, and min_replicas (u8) if it is
+ * set. */
 typedef struct __attribute__((packed)) ReportHead {
     uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
@@ -87,6 +88,8 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     bytes_append_u32(&body, own.other_clusters);
     const MemberDisk disk = unfit_disk_report(&cluster->disk);
     buf_append_bytes(&body, &disk, sizeof disk);
+    if (options->min_replicas)
+        buf_append_char(&body, (char)options->min_replicas);
     join_announce(cluster);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                   buf_slice(&body));
@@ -265,6 +268,9 @@ static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *f
     tail = slice_from_at(tail, sizeof report->index_applied);
     if (bytes_cut_u32(&tail, &facts->other_clusters) && tail.len >= sizeof report->disk)
         memcpy(&report->disk, tail.ptr, sizeof report->disk);
+    if (tail.len > sizeof report->disk &&
+        (uint8_t)tail.ptr[sizeof report->disk] <= STREAM_REPLICAS_MAX)
+        report->min_replicas = (uint8_t)tail.ptr[sizeof report->disk];
 }
 
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {

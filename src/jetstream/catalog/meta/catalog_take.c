@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/vec.h"
+#include "jetstream/catalog/account_change.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/reassign.h"
 
@@ -30,6 +31,17 @@ static void add_asset(Catalog *catalog, Slice key, const AssetFacts *facts, Stre
         catalog_tell_added(catalog, asset, NULL);
 }
 
+void catalog_take_transfers(Catalog *catalog, const TransferredAsset *list, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        account_change_begin(catalog, list[i].asset);
+    for (size_t i = 0; i < count; i++) {
+        Asset *named = catalog_find(catalog, list[i].account, list[i].asset->config->name);
+        if (named) /* it was deleted to make way */
+            remove_asset(catalog, named);
+        account_change_finish(catalog, list[i].asset, list[i].account);
+    }
+}
+
 Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
                           StreamConfig *config) {
     Asset *known = map64_get(&catalog->by_group, facts->group);
@@ -41,6 +53,15 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
     if (known && facts->is_hidden) { /* a rescue of the meta group has lost the restore's end */
         remove_asset(catalog, known);
         known = NULL;
+    }
+    Asset *hidden = map64_get(&catalog->hidden, facts->group);
+    if (hidden && !facts->is_hidden && !slice_equal(asset_key(hidden), key) &&
+        asset_key_fits(key, hidden->config)) { /* restored, and then transferred */
+        catalog_apply_reveal(catalog, asset_key(hidden), facts, NULL);
+        const TransferredAsset one = {map64_get(&catalog->by_group, facts->group),
+                                      slice_first(key, key.len - config->name.len - 1)};
+        catalog_take_transfers(catalog, &one, one.asset != NULL);
+        known = map64_get(&catalog->by_group, facts->group);
     }
     if (!facts->is_hidden &&
         map64_get(&catalog->hidden, facts->group)) { /* its restore has ended */

@@ -213,6 +213,7 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
         return NULL;
     member->status = report->status;
     member->disk = report->disk;
+    atomic_count_set(&member->server->min_replicas, report->min_replicas);
     member_share_level(member);
     forget_report(member);
     member->cluster = slice_to_text(report->cluster);

@@ -151,6 +151,7 @@ typedef struct MemberReport {
     uint64_t store, max_file, max_memory;
     MemberStatus status;
     MemberDisk disk;
+    uint8_t min_replicas;
 } MemberReport;
 /* NULL: that store is no member. */
 const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns);

@@ -33,6 +33,7 @@ bool call_names(const ApiCall *call, const Asset *asset) {
 bool call_is_update(const ApiCall *call) {
     return call->endpoint->run == catalog_on_stream_update ||
            call->endpoint->run == catalog_on_stream_move ||
+           call->endpoint->run == catalog_on_stream_scale ||
            call->endpoint->run == catalog_on_cancel_move;
 }
 
@@ -142,6 +143,48 @@ static void conclude(ApiCall *call, ApiError error, const Assignment *next,
         api_reply_error(call, error);
     else
         reassign_propose(call->js->catalog, asset_of_call(call), next, config, call);
+}
+
+static const JsonField scale_rows[] = {JSON_ROW(StreamConfig, num_replicas, "replicas", JSON_INT)};
+static const JsonSchema scale_schema = JSON_SCHEMA("StreamScaleRequest", scale_rows);
+
+static ApiError check_scale(const ApiCall *call, const Asset *asset, const StreamConfig *config) {
+    /* Users who are denied STREAM.UPDATE may well be allowed this subject. */
+    if (call->account != call->js->system)
+        return api_error_with(api_arena(call), JSStreamUpdateErrF,
+                              LIT("only the system account may ask for this"));
+    if (!asset->account)
+        return api_error(JSNotEnabledForAccountErr);
+    if (config->num_replicas < 1 || config->num_replicas > STREAM_REPLICAS_MAX)
+        return api_error_with(api_arena(call), JSStreamUpdateErrF, LIT("replicas must be 1 to 5"));
+    if (config->num_replicas > 1 && !stream_config_can_replicate(config))
+        return api_error_with(api_arena(call), JSStreamUpdateErrF,
+                              LIT("async persist mode and the subject > allow only one replica"));
+    const ApiCall of_owner = {.js = call->js, .account = asset->account, .stream = config->name};
+    return catalog_check_limits(&of_owner, config, asset->config);
+}
+
+/* An update of num_replicas alone, to which min_replicas does not apply. */
+void catalog_on_stream_scale(ApiCall *call) {
+    StreamConfig request = {0};
+    Assignment next = {0};
+
+    if (!api_read_body(call, &scale_schema, JSON_STRICT, &request))
+        return;
+    const Asset *asset = requested_asset(call);
+    if (!asset)
+        return;
+    StreamConfig config = *asset->config; /* borrows */
+    config.num_replicas = request.num_replicas;
+    ApiError error = check_scale(call, asset, &config);
+    if (!api_failed(error))
+        error = replicas_for_update(call->js->catalog, asset, &config, &next);
+    if (api_failed(error))
+        catalog_refuse(call, error);
+    else if (next.epoch == asset->assignment.epoch)
+        catalog_let_answer(call->js->catalog, call);
+    else
+        conclude(call, API_OK, &next, &config);
 }
 
 typedef struct MoveRequest {

@@ -438,8 +438,10 @@ static void decide(Commit *commit) {
         commit->wanted.kind == COMMIT_CHECK && object_limits_has_quota(commit->stream);
     const bool waits = result.status == OBJECT_FULL ? await_room(commit)
                                                     : may_exceed_quota && await_purges(commit);
-    if (!waits)
-        finish(commit, result);
+    if (waits)
+        return;
+    commit->stream->failed_writes += result.status == OBJECT_FULL;
+    finish(commit, result);
 }
 
 static void read_form(Commit *commit, Form *form, const ObjectStep *loaded) {
