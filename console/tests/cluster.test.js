@@ -74,6 +74,21 @@ export default {
     );
   },
 
+  async "a bucket with one copy is named until it is gone"({ serve, browse }) {
+    const [n0] = await filledCluster(serve);
+    const user = await browse(n0.url);
+    const notice = user.the("region", "Streams with one copy");
+    await user.visit("overview");
+    await user.reads(notice, /^1 stream with.*KV_one.*holdwater replicate/);
+    await user.follow("Cluster");
+    await user.seesColumn("Servers", ["online", "online", "online"], 2);
+    await user.reads(notice, /KV_one/);
+    await user.seesNo("all streams have their replicas");
+    await (await n0.kvm.open("one")).destroy();
+    await user.sees("all streams have their replicas");
+    assert.equal(await notice.count(), 0);
+  },
+
   async "a super-cluster shows its regions, and the one that is away"({ serve, browse }) {
     const [east, west] = await serveRegions(serve);
     await until(() => west.kvm.create("far").catch(() => null));

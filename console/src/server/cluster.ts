@@ -60,6 +60,9 @@ export interface Diagnosis extends Record<Trouble["state"], number> {
   servers: ClusterServer[];
   /** The worst of them. */
   streams: DegradedStream[];
+  single_copy_count: number;
+  single_copy_streams: { account: string; stream: string }[];
+  single_copy_remedy?: string;
 }
 
 /** The last one seen: it stays when the server stops answering. None outside of clusters. */

@@ -8,6 +8,7 @@ import { Empty, Loading } from "../../ui/states";
 import { type Column, Table } from "../../ui/table";
 import { DegradedStreams } from "./degraded";
 import { Regions } from "./regions";
+import { SingleCopies } from "./single-copies";
 
 const FAULTS: Record<string, string> = {
   other_store: "store replaced",
@@ -71,7 +72,8 @@ export function Cluster() {
       <Heading title="Cluster">
         {varz.cluster.name} · as {varz.server_name} sees it
       </Heading>
-      {isCurrent && now.status === "ok" && (
+      <SingleCopies />
+      {isCurrent && now.status === "ok" && !now.single_copy_count && (
         <p class="notice good">All servers are online, and all streams have their replicas.</p>
       )}
       <Card title="Servers">

@@ -7,6 +7,7 @@ import { page } from "../../server/monitoring";
 import { isReachable, type Sample, samples } from "../../server/samples";
 import { Card, Facts, Heading, Meter } from "../../ui/parts";
 import { Await, Loading } from "../../ui/states";
+import { SingleCopies } from "../cluster/single-copies";
 import { Servers } from "../servers";
 import { Backups } from "./backups";
 import { Charts } from "./charts";
@@ -103,6 +104,7 @@ export function Overview() {
         {name} · {varz.hw_release} ({varz.hw_build}) · up {varz.uptime} · CPU {count(varz.cpu)}%
       </Heading>
       {isCurrent && <Health sample={sample} />}
+      <SingleCopies />
       {varz.s3?.warning && (
         <section class="notice warn" aria-label="S3 access">
           <b>S3 access</b>
