@@ -102,6 +102,45 @@ groups:
           description: /clusterz on any server names the cause and the next step.
           runbook: docs/operations/recovery.md
 
+      - alert: HoldwaterStreamsWithOneCopy
+        expr: max by (job) (holdwater_cluster_streams_single_copy) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} streams have only one replica"
+          description: /clusterz names them. Run holdwater replicate, and set min_replicas.
+          runbook: docs/operations/cluster.md
+
+      - alert: HoldwaterStreamFull
+        expr: max by (job, account, stream_name) (holdwater_stream_fill_ratio) > 0.9
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Stream {{ $labels.stream_name }} of account {{ $labels.account }} is over 90% full"
+          description: It refuses writes at its limit. Raise max_bytes or max_msgs, or remove data.
+          runbook: docs/operations/recovery.md
+
+      - alert: HoldwaterWritesFailing
+        expr: increase(nats_jetstream_server_store_failed_writes[5m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes"
+          description: A stream, account or disk is full or has failed. See failed_writes in /streamz.
+          runbook: docs/operations/recovery.md
+
+      - alert: HoldwaterDiskFilling
+        expr: |
+          holdwater_disk_free_bytes / holdwater_disk_size_bytes < 0.1
+          or (holdwater_disk_free_bytes / holdwater_disk_size_bytes < 0.4
+              and predict_linear(holdwater_disk_free_bytes[1h], 6 * 3600) < 0)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is over 90% full, or will be full in six hours"
+          description: Enlarge the volume, or remove data.
+          runbook: docs/operations/recovery.md
+
       - alert: HoldwaterServerUnhealthy
         expr: |
           {__name__=~"(gnatsd|nats)_healthz_status"} == 1

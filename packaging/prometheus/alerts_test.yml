@@ -96,6 +96,96 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'holdwater_cluster_streams_single_copy{job="hw", instance="n1"}'
+        values: 0x4 2x11 0x20
+      - series: 'holdwater_cluster_streams_single_copy{job="hw", instance="n2"}'
+        values: 0x4 2x11 0x20
+    alert_rule_test:
+      - { alertname: HoldwaterStreamsWithOneCopy, eval_time: 14m }
+      - alertname: HoldwaterStreamsWithOneCopy
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw }
+            exp_annotations:
+              summary: 2 streams have only one replica
+              description: /clusterz names them. Run holdwater replicate, and set min_replicas.
+              runbook: docs/operations/cluster.md
+      - { alertname: HoldwaterStreamsWithOneCopy, eval_time: 18m }
+
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_stream_fill_ratio{job="hw", instance="n1", account="APP", stream_name="KV_a"}'
+        values: 0.5x4 0.99x11 0.5x20
+    alert_rule_test:
+      - { alertname: HoldwaterStreamFull, eval_time: 6m }
+      - alertname: HoldwaterStreamFull
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, account: APP, stream_name: KV_a }
+            exp_annotations:
+              summary: Stream KV_a of account APP is over 90% full
+              description: It refuses writes at its limit. Raise max_bytes or max_msgs, or remove data.
+              runbook: docs/operations/recovery.md
+      - { alertname: HoldwaterStreamFull, eval_time: 18m }
+
+  - interval: 1m
+    input_series:
+      - series: 'nats_jetstream_server_store_failed_writes{job="hw", instance="n1"}'
+        values: 7x4 9x30
+    alert_rule_test:
+      - { alertname: HoldwaterWritesFailing, eval_time: 5m }
+      - alertname: HoldwaterWritesFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw, instance: n1 }
+            exp_annotations:
+              summary: n1 refuses writes
+              description: A stream, account or disk is full or has failed. See failed_writes in /streamz.
+              runbook: docs/operations/recovery.md
+      - { alertname: HoldwaterWritesFailing, eval_time: 18m }
+
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_disk_free_bytes{job="hw", instance="n1"}'
+        values: 500x4 390-10x11 900x20
+      - series: 'holdwater_disk_size_bytes{job="hw", instance="n1"}'
+        values: 1000x40
+      - series: 'holdwater_disk_free_bytes{job="hw", instance="n2"}'
+        values: 200x40
+      - series: 'holdwater_disk_size_bytes{job="hw", instance="n2"}'
+        values: 1000x40
+    alert_rule_test:
+      - { alertname: HoldwaterDiskFilling, eval_time: 14m }
+      - alertname: HoldwaterDiskFilling
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, instance: n1 }
+            exp_annotations:
+              summary: The disk of n1 is over 90% full, or will be full in six hours
+              description: Enlarge the volume, or remove data.
+              runbook: docs/operations/recovery.md
+      - { alertname: HoldwaterDiskFilling, eval_time: 18m }
+
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_disk_free_bytes{job="hw", instance="n1"}'
+        values: _x5 90x11 900x20
+      - series: 'holdwater_disk_size_bytes{job="hw", instance="n1"}'
+        values: 1000x40
+    alert_rule_test:
+      - { alertname: HoldwaterDiskFilling, eval_time: 14m }
+      - alertname: HoldwaterDiskFilling
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, instance: n1 }
+            exp_annotations:
+              summary: The disk of n1 is over 90% full, or will be full in six hours
+              description: Enlarge the volume, or remove data.
+              runbook: docs/operations/recovery.md
+      - { alertname: HoldwaterDiskFilling, eval_time: 18m }
+
+  - interval: 1m
+    input_series:
       - series: 'holdwater_region_servers_online{job="hw", instance="e1", peer_cluster="west"}'
         values: 3x4 0x3 1x9
       - series: 'holdwater_region_servers_online{job="hw", instance="w1", peer_cluster="west"}'
