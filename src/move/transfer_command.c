@@ -4,6 +4,8 @@
 
 #include "move/admin_connect.h"
 
+enum { CODE_LACKS_LEVEL = 10036, ROUNDS_MAX = 5, ROUND_PAUSE_MS = 1000 };
+
 static const char USAGE[] =
     "usage: holdwater transfer [OPTIONS] FROM TO\n"
     "Gives all streams and buckets of the account FROM, which has no JetStream any more, to the\n"
@@ -22,9 +24,19 @@ static bool check_system_user(Side *side) {
            side_fail(side, "this user is not in the system account");
 }
 
+/* A cluster that has just started may have yet to elect a leader, and to commit its level. */
+static json_t *request(Side *side, const char *from, const char *to) {
+    for (int round = 1;; round++, nats_Sleep(ROUND_PAUSE_MS)) {
+        json_t *answer =
+            side_call(side, json_pack("{ssss}", "from", from, "to", to), "ACCOUNT.TRANSFER");
+        if (round == ROUNDS_MAX ||
+            (side->code != CODE_UNAVAILABLE && side->code != CODE_LACKS_LEVEL))
+            return answer;
+    }
+}
+
 static bool transfer(Side *side, const char *from, const char *to) {
-    json_auto_t *answer =
-        side_call(side, json_pack("{ssss}", "from", from, "to", to), "ACCOUNT.TRANSFER");
+    json_auto_t *answer = request(side, from, to);
     const json_int_t count = number_of(answer, "streams");
 
     if (answer)

@@ -139,7 +139,8 @@ def a_cluster_transfers_its_streams_once_it_has_the_level(context):
             member.start()
         n3.reload(more=n3.more + ACCOUNTS)
         until(lambda: sum("`holdwater transfer '$G' ACCOUNT`" in s.get("remedy", "") for s in view(n1)["streams"]) == 4, lambda: view(n1))
-        assert "needs cluster level 10" in as_operator(n1, "transfer", "$G", "A", code=1)
+        with n1.wire(**SYSTEM) as system:
+            ask(system, "ACCOUNT.TRANSFER", {"from": "$G", "to": "A"}, wanted=lambda answer: "needs cluster level 10" in str(answer))
         cluster.room = ""
         for member in cluster:
             member.reload()
@@ -172,7 +173,7 @@ def miss_a_transfer(context, by_snapshot):
             n3.until_logged("streams were transferred")
             n3.reload(more=n3.more + ACCOUNTS)
         cluster.until_healthy()
-        assert not by_snapshot or "replica is filled group=meta" in n3.log_text()
+        assert ("streams were transferred" in n3.log_text()) != by_snapshot  # only the entry is logged
         with n3.wire() as wire:
             lead_from(wire, "ALL", "n3")
             check(wire, "ALL", messages["ALL"])
