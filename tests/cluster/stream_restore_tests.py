@@ -9,7 +9,7 @@ from pathlib import Path
 from backup_tests import back_up, filled_cluster, now, tool
 from patient import nats
 from regions import SuperCluster
-from replicas import messages_of, until_on
+from replicas import create_filled, messages_of, until_on
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -42,6 +42,9 @@ def a_deleted_stream_comes_back_from_the_member_with_the_best_copy(context):
         wire.pub("$JS.API.CONSUMER.MSG.NEXT.ALL.pull", "1", inbox)
         wire.request(wire.take(lambda op: op.subject == "ALL").reply, "+ACK")
         store(wire, "ALL", "later")
+        create_filled(wire, "RAM", 1, storage="memory")
+        lowered = ask(wire, "STREAM.INFO.ONE")["config"] | {"max_msg_size": 5, "sealed": True}
+        ask(wire, "STREAM.UPDATE.ONE", lowered)
         back_up(context, n1)
 
         assert "exists" in restore(context, n2, folder, "--stream", "ALL", code=2)
@@ -66,6 +69,8 @@ def a_deleted_stream_comes_back_from_the_member_with_the_best_copy(context):
         words += ["--stream", "ONE", "--as", "TWO"]
         assert "not for B" in tool(context, *words, "--account", "B", code=2)
         assert "backup of n3: 10 messages" in tool(context, *words)
+        assert ask(wire, "STREAM.INFO.TWO")["config"]["max_msg_size"] == 5
+        assert "memory" in restore(context, n2, folder, "--stream", "RAM", "--as", "R", code=1)
 
 
 async def fill_buckets(member):

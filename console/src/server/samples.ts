@@ -7,7 +7,8 @@ import { page, type Pages } from "./monitoring";
 const SAMPLES_MAX = 300;
 const DEGRADED_STREAMS_MAX = 200;
 
-export type Sample = Pick<Pages, "varz" | "healthz"> & Pages["diskz"] & { ms: number; backup?: Backup };
+export type Sample = Pick<Pages, "varz" | "healthz"> &
+  Pages["diskz"] & { ms: number; backup?: Backup };
 
 /** Oldest first, all of one run of the server: a restart resets its counters. */
 export const samples = new Cell<Sample[]>([]);

@@ -264,6 +264,10 @@ static void describe(StoredStream *stored, StoredStreamFacts *facts) {
     facts->index = stream->group.index_applied;
     stream_config_write(&facts->config, catalog_config_of(catalog, stream->group.id), false);
     buf_append(&facts->problems, buf_slice(&stored->transfer->report->problems));
+    if (stream->config->storage == STORAGE_MEMORY && stream->config->num_replicas <= 1)
+        buf_append_lit(
+            &facts->problems,
+            "it is a memory stream with one replica, so no backup has its messages or consumers\n");
     (void)stored_stream_read(stored, NULL, NULL);
     facts->corrupt_messages = stored->corrupt_messages = stored->transfer->snapshot.damaged;
 }

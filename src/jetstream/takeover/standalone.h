@@ -18,7 +18,7 @@ typedef struct StoredStreamFacts {
     uint64_t last_seq, index; /* index: of the last entry in its log */
     uint64_t corrupt_messages;
     Buf config;   /* JSON */
-    Buf problems; /* lines about transactions whose part it may lack */
+    Buf problems; /* lines about what else it may lack */
 } StoredStreamFacts;
 
 /* Opens the store that options name, which is of no use afterwards, and reads all messages of the

@@ -13,7 +13,7 @@ typedef struct Sending {
     RestoreUpload upload;
     json_t *config, *state;
     json_t *lasting; /* names of the consumers that do not expire */
-    json_int_t first_seq;
+    json_int_t first_seq, max_msg_size;
     bool has_ttl; /* some message has */
     Buf plain, packed;
 } Sending;
@@ -114,6 +114,8 @@ static bool begin(Sending *sending) {
                      consumers = number_of(sending->state, "consumer_count");
     if (limit > 0 && limit < consumers) /* an update has lowered it */
         json_object_set_new(config, "max_consumers", json_integer(consumers));
+    sending->max_msg_size = number_of(config, "max_msg_size");
+    json_object_del(config, "max_msg_size");
     return restore_upload_begin(&sending->upload, restore->to, config, sending->state);
 }
 
@@ -128,6 +130,20 @@ static bool send_rest(Sending *sending) {
             break;
         }
     }
+    return false;
+}
+
+/* An update may have lowered it below stored messages, which a restore would refuse. */
+static bool put_back_max_msg_size(const Sending *sending, const char *stream) {
+    json_t *config = json_object_get(sending->upload.info, "config");
+    Side *to = sending->restore->to;
+
+    if (sending->max_msg_size <= 0)
+        return true;
+    json_object_set_new(config, "max_msg_size", json_integer(sending->max_msg_size));
+    if (succeeded(side_call(to, json_incref(config), "STREAM.UPDATE.%s", stream)))
+        return true;
+    buf_printf(to->error, ". Set its max_msg_size to %lld", sending->max_msg_size);
     return false;
 }
 
@@ -174,8 +190,9 @@ bool stream_restore_run(StreamRestore *restore) {
                        .lasting = json_object()};
 
     restore->exists = begin(&sending) && send_rest(&sending);
-    const bool is_good = restore->exists && check_messages(&sending) &&
+    const bool is_good = restore->exists &&
                          move_await_replicas(&(Move){.to = restore->to, .name = name}) &&
+                         put_back_max_msg_size(&sending, name) && check_messages(&sending) &&
                          check_consumers(&sending, name);
     restore->replicas = number_of(json_object_get(sending.upload.info, "config"), "num_replicas");
     restore_upload_done(&sending.upload);
