@@ -182,6 +182,8 @@ static json_t *revoke_key(KeyCommand *command) {
         if (strcmp(name, command->name) != 0 && strcmp(id, command->name) != 0)
             continue;
         json_auto_t *answer = call(command, "REVOKE", json_pack("{ss}", "access_key", id));
+        if (!answer)
+            buf_append_lit(&command->admin.error, ". The key may still work: run this again");
         return answer ? json_pack("{sssssO*sO*}", "name", name, "access_key", id, "unconfirmed",
                                   json_object_get(answer, "unconfirmed"), "warnings",
                                   json_object_get(all, "warnings"))

@@ -10,7 +10,7 @@ from replicated import SHORT_LOG, create, outrun_logs
 from rig import ACCOUNTS, SYSTEM, Cluster, ask
 from run import test
 from server import until
-from stored_keys import add_s3_port, assert_keys, key, run_key, try_key, until_level
+from stored_keys import add_s3_port, assert_keys, key, run_key, try_key, until_level, verdict
 
 
 def with_s3(context, room="max_file: 1GB"):
@@ -121,6 +121,24 @@ def stored_keys_go_from_one_server_to_three_into_backups_and_back_to_one(context
         assert_keys([n2.start()], [kept, later], [gone])
     finally:
         cluster.close()
+
+
+@test(only_ours=True)
+def stored_keys_follow_a_transfer_to_another_account(context):
+    cluster = Cluster(context.binary, 1, jetstream=True, conf="accounts { $SYS { users: [{user: sys, password: sys}] } }")
+    server = cluster["n1"]
+    take_out_of_cluster(server)
+    add_s3_port(server)
+    with cluster:
+        (web,) = create_keys(server, "web")
+        server.stop()
+        server.more = server.more.replace(cluster.conf, ACCOUNTS)
+        assert (web["account"], verdict(server.start(), web)) == ("$G", "AccessDenied")
+        with server.wire(**SYSTEM) as wire:
+            ask(wire, "ACCOUNT.TRANSFER", {"from": "$G", "to": "A"})
+        assert_keys([server], [web], [])
+        server.kill()
+        assert_keys([server.start()], [web], [])
 
 
 @test(only_ours=True)

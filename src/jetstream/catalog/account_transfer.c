@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/account_change.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/tombstones.h"
 #include "proto/json_members.h"
@@ -69,7 +70,7 @@ static ApiError check_streams(const Catalog *catalog, Transfer *transfer, Arena 
             return account_error(arena, JSClusterNotAvailErr, transfer->from,
                                  "is restoring a stream");
     catalog_page(catalog, transfer->from, (Slice){0}, SIZE_MAX, arena, &transfer->streams);
-    if (transfer->streams.count == 0)
+    if (transfer->streams.count == 0 && !key_table_has_account(&catalog->keys, transfer->from))
         return account_error(arena, JSStreamNotFoundErr, transfer->from, "has no streams");
     return check_collisions(catalog, transfer, arena);
 }
@@ -130,6 +131,7 @@ static void carry_out(Catalog *catalog, const Transfer *transfer, ApiCall *call)
         account_change_begin(catalog, transfer->streams.assets[i]);
         account_change_finish(catalog, transfer->streams.assets[i], transfer->to);
     }
+    catalog_transfer_keys(catalog, transfer->from, transfer->to);
     if (catalog->is_started)
         LOG_INFO("streams were transferred to another account", "from=%.*s to=%.*s streams=%zu",
                  SLICE_ARG(transfer->from), SLICE_ARG(transfer->to), transfer->streams.count);

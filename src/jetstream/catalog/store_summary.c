@@ -83,6 +83,8 @@ static void take_transfer(Reading *reading, Slice from, Slice to) {
         streams.at[i]->account = arena_copy(arena, to);
         map_put(&reading->streams, key_in(arena, to, streams.at[i]), streams.at[i]);
     }
+    if (!is_refused)
+        key_table_transfer(&reading->summary->s3_keys, from, to);
     vec_done(&streams);
 }
 

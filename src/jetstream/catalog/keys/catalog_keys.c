@@ -56,6 +56,15 @@ void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
         revocation_finish(call);
 }
 
+void catalog_transfer_keys(Catalog *catalog, Slice from, Slice to) {
+    const StoredKey *key;
+
+    key_table_transfer(&catalog->keys, from, to);
+    for (size_t at = 0; (key = key_table_next(&catalog->keys, &at)) != NULL;)
+        if (slice_equal(key->account, to))
+            key_cache_broadcast(catalog->js->keys, key->id, key);
+}
+
 Status catalog_load_keys(Catalog *catalog, Slice *from) {
     KeyTable loaded = {0};
     const StoredKey *key;

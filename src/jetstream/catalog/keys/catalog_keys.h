@@ -11,5 +11,7 @@ void catalog_propose_key(Catalog *catalog, const StoredKey *key, ApiCall *call);
 void catalog_propose_revocation(Catalog *catalog, Slice id, ApiCall *call);
 /* RECORD_S3_KEY. Takes call, which may be NULL. */
 void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call);
+/* Keys follow their buckets to another account. */
+void catalog_transfer_keys(Catalog *catalog, Slice from, Slice to);
 /* Replaces all keys by those of a checkpoint or snapshot. from NULL: it has none. ERR_CORRUPT. */
 MUST_CHECK Status catalog_load_keys(Catalog *catalog, Slice *from);

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/vec.h"
 #include "io/process.h"
 #include "proto/json.h"
 
@@ -124,6 +125,33 @@ void key_table_put(KeyTable *table, const StoredKey *key) {
     key_table_remove(table, key->id);
     (void)map_put(&table->by_id, key->id, value);
     (void)map_put(&table->by_name, key->name, value);
+}
+
+bool key_table_has_account(const KeyTable *table, Slice account) {
+    const StoredKey *key;
+
+    for (size_t at = 0; (key = key_table_next(table, &at)) != NULL;)
+        if (slice_equal(key->account, account))
+            return true;
+    return false;
+}
+
+void key_table_transfer(KeyTable *table, Slice from, Slice to) {
+    VEC(const StoredKey *) changed = {0};
+    const StoredKey *key;
+
+    for (size_t at = 0; (key = key_table_next(table, &at)) != NULL;) {
+        if (!slice_equal(key->account, from))
+            continue;
+        StoredKey draft = *key;
+        draft.account = to;
+        vec_push(&changed, share(draft));
+    }
+    for (size_t i = 0; i < changed.len; i++) {
+        key_table_put(table, changed.at[i]);
+        stored_key_unref(changed.at[i]);
+    }
+    vec_done(&changed);
 }
 
 static Status put_json(KeyTable *table, Slice json) {

@@ -46,8 +46,11 @@ void key_table_done(KeyTable *table);
 /* Takes a reference of its own, and replaces keys with the same id or name. */
 void key_table_put(KeyTable *table, const StoredKey *key);
 void key_table_remove(KeyTable *table, Slice id);
-/* for (size_t at = 0; (key = key_table_next(table, &at));) The current key may be removed. */
+/* for (size_t at = 0; (key = key_table_next(table, &at));) */
 const StoredKey *key_table_next(const KeyTable *table, size_t *at);
+bool key_table_has_account(const KeyTable *table, Slice account);
+/* Gives the keys of one account to another. */
+void key_table_transfer(KeyTable *table, Slice from, Slice to);
 /* Applies a RECORD_S3_KEY. ERR_CORRUPT. */
 MUST_CHECK Status key_table_apply(KeyTable *table, const Record *record);
 
