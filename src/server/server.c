@@ -194,6 +194,7 @@ void server_on_store(Server *server) {
     LOG_INFO("Listening for client connections on", "%.*s:%u", SLICE_ARG(server->options->host),
              server->facts.port);
     server_log_tls(server);
+    server_check_advertised(server);
     certificates_watch(&server->certificates, server->main, server->options);
     LOG_INFO("Server is ready", "%s", "");
     service_manager_tell("READY=1\nSTATUS=Serving clients");

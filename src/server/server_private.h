@@ -263,6 +263,8 @@ void server_leave_cluster(Server *server);
 void server_own_urls(const Server *server, Arena *arena, UrlLists *out);
 /* The same of all servers of the cluster, into facts.urls. True when they have changed. */
 bool server_gather_urls(Server *server);
+/* Warns if clients are told an address that the certificate does not cover. */
+void server_check_advertised(const Server *server);
 /* Stops accepting other servers. */
 void server_close_cluster_door(Server *server);
 

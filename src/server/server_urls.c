@@ -1,9 +1,11 @@
 /* Where clients reach this server and the others of its cluster: "host:port". */
+#include "base/log.h"
 #include "base/slice_list.h"
 #include "io/addresses.h"
 #include "proto/url.h"
 #include "server/config/advertise.h"
 #include "server/server_private.h"
+#include "tls/tls_verify.h"
 
 typedef struct UrlList {
     Arena *arena;
@@ -83,6 +85,39 @@ void server_own_urls(const Server *server, Arena *arena, UrlLists *out) {
             add_own(server, kind, &list);
         finish(&list, kind, out);
     }
+}
+
+static void check_covered(const UrlLists *urls, unsigned kind, const TlsOptions *tls,
+                          const char *option) {
+    Buf missing = {0}, ignored = {0};
+    for (size_t i = 0; tls->context && i < urls->count[kind]; i++) {
+        Advertised address;
+        if (advertise_parse(urls->at[kind][i], 0, &ignored, &address) == OK &&
+            !tls_context_has_host(tls->context, address.host))
+            buf_printf(&missing, "%s%.*s", missing.len ? ", " : "", SLICE_ARG(address.host));
+    }
+    if (missing.len)
+        LOG_WARNING(
+            "TLS:",
+            "this server advertises %s, which its certificate does not cover, so clients may "
+            "be unable to fail over to it. Set %s to a name in the certificate",
+            buf_text(&missing), option);
+    buf_done(&missing);
+    buf_done(&ignored);
+}
+
+void server_check_advertised(const Server *server) {
+    const Options *options = server->options;
+    const bool is_clustered = options->cluster.port != 0;
+    Arena *arena = arena_new_small();
+    UrlLists urls;
+    server_own_urls(server, arena, &urls);
+    if (is_clustered || options->client_advertise.len)
+        check_covered(&urls, CLIENT_URLS, &options->tls, "client_advertise");
+    if (is_clustered || options->websocket.advertise.len)
+        check_covered(&urls, WEBSOCKET_URLS, &options->websocket.tls,
+                      "the websocket block's advertise");
+    arena_free(arena);
 }
 
 static bool is_same(const UrlLists *a, const UrlLists *b) {

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "tls/tls_codec.h"
+#include "tls/tls_context_private.h"
 
 static bool is_host_name(Slice name) {
     size_t label_len = 0;
@@ -51,6 +52,13 @@ bool tls_cert_has_host(X509 *cert, Slice host) {
     }
     GENERAL_NAMES_free(all);
     return has;
+}
+
+bool tls_context_has_host(const TlsContext *context, Slice host) {
+    for (size_t i = 0; i < context->identity_count; i++)
+        if (tls_cert_has_host(context->identities[i].cert, host))
+            return true;
+    return false;
 }
 
 static bool is_of_client(X509_STORE_CTX *chain) {

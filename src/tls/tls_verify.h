@@ -12,6 +12,10 @@
  * is the whole first label, and stands for one label. */
 bool tls_cert_has_host(X509 *cert, Slice host);
 
+struct TlsContext;
+/* The same for any of the context's own certificates. */
+bool tls_context_has_host(const struct TlsContext *context, Slice host);
+
 /* In place of X509_verify_cert during a handshake. A server's certificate must also have one of
  * hosts, between which are zero bytes. False: chain has the error. */
 bool tls_verify_peer(X509_STORE_CTX *chain, Slice hosts);
