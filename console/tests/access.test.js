@@ -127,6 +127,18 @@ export default {
     await user.sees("allowed_origins");
   },
 
+  async "the console works behind the monitoring port's login"({ serve, browse }) {
+    const server = await serve({ conf: "console: on, monitor_auth { token: secret }" });
+    await fillShop(server);
+    assert.equal((await fetch(server.url)).status, 401);
+    const httpCredentials = { username: "anybody", password: "secret" };
+    const user = await browse(server.url, { httpCredentials });
+    await user.visit("consumers", { item: "ORDERS.billing" });
+    await user.seesFact("Pending", "50");
+    await user.visit("buckets", BANNER);
+    await user.seesValue("on");
+  },
+
   async "the console works over https below a base path, and tells why health is in doubt"({
     serve,
     browse,

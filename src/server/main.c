@@ -11,6 +11,7 @@
 #include "server/command/store_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
+#include "server/init/init_command.h"
 #include "server/server.h"
 #include "server/server_check.h"
 
@@ -118,6 +119,8 @@ int main(int argc, char **argv) {
         return store_command_run(argc, argv);
     if (argc > 1 && import_command_is(argv[1]))
         return import_command_run(argc, argv);
+    if (argc > 1 && strcmp(argv[1], "init") == 0)
+        return init_command_run(argc - 1, argv + 1);
     Status status = command_line_parse(argc, argv, &text, &line);
 
     if (status != OK) {

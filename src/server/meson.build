@@ -4,6 +4,7 @@
 # ocsp/: OCSP: staples, and the certificates of peers.
 # backup/: Backups into a repository in S3 or a folder, their retention, and restores from there.
 # command/: The commands other than serving.
+# init/: `holdwater init`, which writes the files of a new cluster.
 subdir('config')
 
 # http_client.c loads libcurl when it is needed, so only its header is used here.
@@ -84,6 +85,13 @@ server_sources = files(
   'command/signal_command.c',
   'command/store_command.c',
   'command/stream_search.c',
+  'init/arguments.c',
+  'init/authority.c',
+  'init/folder.c',
+  'init/init_command.c',
+  'init/next_steps.c',
+  'init/settings.c',
+  'init/templates.c',
   'ocsp/ocsp_cache.c',
   'ocsp/ocsp_fetch.c',
   'ocsp/ocsp_peers.c',

@@ -41,6 +41,7 @@ static ConsoleOptions options_now(void *cookie) {
                             .hosts = options->console_hosts.at,
                             .host_count = options->console_hosts.count,
                             .refusal = refusal_of(server),
+                            .token = options->monitor_token,
                             .websocket_port = websocket.port,
                             .websocket_host = websocket.host,
                             .is_websocket_secure = options->websocket.tls.is_set,

@@ -20,6 +20,7 @@ SECTIONS = {
     "callout": ["Users and accounts"],
     "exports": ["Users and accounts"],
     "cluster": ["Cluster"],
+    "console": ["Server"],
     "compression": ["Leafnodes"],
     "leafnodes": ["Leafnodes"],
     "backup": ["Backup"],

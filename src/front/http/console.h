@@ -17,6 +17,7 @@ typedef struct ConsoleOptions {
     Slice websocket_host;    /* empty = the page's own */
     bool is_websocket_secure;
     Slice version;
+    Slice token; /* that the whole port asks for; empty = none */
 } ConsoleOptions;
 
 /* False: the path is not the console's. Status 101: the caller switches to WebSocket frames. The

@@ -22,6 +22,8 @@ const char *http_reason(unsigned status) {
         return "Temporary Redirect";
     case 400:
         return "Bad Request";
+    case 401:
+        return "Unauthorized";
     case 403:
         return "Forbidden";
     case 404:

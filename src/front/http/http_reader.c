@@ -8,6 +8,7 @@ enum {
 static const char *const HEADER_NAMES[HTTP_HEADER_COUNT] = {
     [HTTP_HEADER_HOST] = "Host",
     [HTTP_HEADER_ORIGIN] = "Origin",
+    [HTTP_HEADER_AUTHORIZATION] = "Authorization",
     [HTTP_HEADER_ACCEPT] = "Accept",
     [HTTP_HEADER_ACCEPT_ENCODING] = "Accept-Encoding",
     [HTTP_HEADER_UPGRADE] = "Upgrade",

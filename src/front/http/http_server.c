@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "front/http/http_head.h"
+#include "front/http/http_login.h"
 #include "front/http/http_reader.h"
 #include "io/clock.h"
 #include "io/conn.h"
@@ -35,6 +36,8 @@ struct HttpServer {
     bool is_closing; /* freed with the last connection */
 };
 
+typedef enum HttpLogin { LOGIN_NOT_NEEDED, LOGIN_GIVEN, LOGIN_MISSING } HttpLogin;
+
 typedef struct HttpConn {
     Conn conn; /* first */
     HttpServer *server;
@@ -45,6 +48,7 @@ typedef struct HttpConn {
     VEC(Shared *) pieces; /* of its body, as it is sent */
     JsonIndent indent;    /* how much of the body the pieces cover */
     Task piece_task;
+    HttpLogin login; /* of the current request */
     bool is_head, keep_alive, is_closed;
     bool has_begun; /* a request is awaited by its deadline */
 } HttpConn;
@@ -196,7 +200,10 @@ static void send_page(HttpConn *http, const Page *page) {
     for (size_t i = 0; i < http->pieces.len; i++)
         len += shared_len(http->pieces.at[i]);
     send_head(http, page->status, type,
-              page->is_text ? LIT("") : LIT("Access-Control-Allow-Origin: *\r\n"), len);
+              page->is_text || http->login != LOGIN_NOT_NEEDED
+                  ? LIT("")
+                  : LIT("Access-Control-Allow-Origin: *\r\n"),
+              len);
     for (size_t i = 0; i < http->pieces.len && !http->is_head; i++) {
         Shared *piece = http->pieces.at[i];
         conn_append_shared(&http->conn, piece, slice_from(shared_bytes(piece), shared_len(piece)));
@@ -253,6 +260,15 @@ static void on_piece_task(Task *task) {
         conn_resume_reading(&http->conn, PAUSE_REQUEST);
 }
 
+/* The reasons in /healthz name accounts, streams and servers. */
+static void keep_only_status(Page *page) {
+    buf_clear(&page->body);
+    buf_printf(&page->body, "{\"status\":\"%s\"}",
+               page->status == 200   ? "ok"
+               : page->status == 503 ? "unavailable"
+                                     : "error");
+}
+
 static void page_done(Page *page) {
     HttpConn *http = page->door;
     if (http->is_closed) {
@@ -260,6 +276,8 @@ static void page_done(Page *page) {
         http_free(http);
         return;
     }
+    if (http->login == LOGIN_MISSING)
+        keep_only_status(page);
     on_piece_task(&http->piece_task);
 }
 
@@ -304,16 +322,36 @@ static HttpRequest request_of(const HttpConn *http, Slice path) {
     return request;
 }
 
+static HttpLogin login_of(const HttpRequest *request, Slice token) {
+    if (token.len == 0)
+        return LOGIN_NOT_NEEDED;
+    return http_login_has_token(request->headers[HTTP_HEADER_AUTHORIZATION], token) ? LOGIN_GIVEN
+                                                                                    : LOGIN_MISSING;
+}
+
+/* A check of one account would tell which names exist. */
+static bool is_probe(const HttpServer *server, Slice path, Slice query) {
+    Page page = {.home = server->home, .query = query};
+    Slice account;
+    return slice_equal(path, LIT("/healthz")) && !page_text(&page, LIT("account"), &account);
+}
+
 static void serve(HttpConn *http, bool has_more_input) {
     HttpServer *server = http->server;
     UrlTarget target = url_target_parse(buf_slice(&http->reader.url), server->home->turn);
     HttpRequest request = request_of(http, target.path);
     ConsoleOptions console = server->console.options(server->console.cookie);
     HttpResponse response = {0};
+    http->login = login_of(&request, console.token);
     if (target.location.len) {
         response = (HttpResponse){.status = 307, .type = "text/plain; charset=utf-8"};
         buf_printf(&response.headers, "Location: %.*s\r\n", SLICE_ARG(target.location));
         buf_append_lit(&response.body, "Temporary Redirect\n");
+    } else if (http->login == LOGIN_MISSING && !is_probe(server, request.path, target.query)) {
+        response = (HttpResponse){.status = 401, .type = "text/plain; charset=utf-8"};
+        buf_append_lit(&response.headers, HTTP_LOGIN_CHALLENGE);
+        buf_append_lit(&response.body, "Send the token of monitor_auth as a bearer token, or as "
+                                       "the password with any user name.\n");
     } else if (!console_answer(&console, &request, &response)) {
         return serve_page(http, request.path, target.query);
     }

@@ -12,6 +12,6 @@ if not llhttp_dep.found()
   llhttp_dep = declare_dependency(link_with: llhttp_lib, include_directories: llhttp_inc)
 endif
 
-http_sources = [files('console.c', 'http_head.c', 'http_host.c', 'http_reader.c', 'http_server.c'), console_files]
+http_sources = [files('console.c', 'http_head.c', 'http_host.c', 'http_login.c', 'http_reader.c', 'http_server.c'), console_files]
 http_lib = static_library('http', http_sources, include_directories: inc, dependencies: [monitor_dep, tls_dep, llhttp_dep])
 http_dep = declare_dependency(link_with: http_lib, include_directories: inc, dependencies: [monitor_dep, tls_dep, llhttp_dep])

@@ -219,6 +219,7 @@ static Status parse_flag(CommandLine *line, int argc, char **argv, int *at, Buf 
 
 static const char COMMANDS[] =
     "Commands:\n"
+    "    init --hosts A,B,C --out DIR     Write the files of a secure cluster (init --help)\n"
     "    backup DIR TARGET [--repair]     Copy a store, also one in use\n"
     "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
     "    restore TARGET --stream NAME     Bring one stream back into a running cluster\n"

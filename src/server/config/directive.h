@@ -150,7 +150,7 @@ void options_note_odd_backup(Options *options);
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;
 /* Of options_console.c. */
-DirectiveHandler read_console, read_console_hosts;
+DirectiveHandler read_console, read_console_hosts, read_monitor_auth;
 /* Of options_exports.c. check_exports: when all is read without errors; grants the imports. */
 DirectiveHandler read_exports, read_imports;
 void check_exports(OptionsReader *reader);

@@ -4,6 +4,7 @@
 options_sources = files(
   'advertise.c',
   'command_line.c',
+  'config_dir.c',
   'directive.c',
   'example.c',
   'feature_flags.c',

@@ -9,7 +9,7 @@ typedef struct Door {
     unsigned guards;
 } Door;
 
-enum { DOORS = 7 };
+enum { DOORS = 8 };
 
 static unsigned guards_of(const TlsOptions *tls, bool has_login) {
     return (tls->is_set ? GUARD_TLS : 0u) | (tls->verify ? GUARD_CERTIFICATE : 0u) |
@@ -48,6 +48,9 @@ static void list_doors(const Options *options, Door out[DOORS]) {
                     guards_of(&gateway->tls, gateway->user.len + gateway->password.len > 0) |
                         (options->gateway.rejects_unknown ? GUARD_KNOWN_CLUSTERS : 0u)};
     out[6] = (Door){"s3", s3->host, s3->port, guards_of(&s3->tls, of_clients || of_s3)};
+    out[7] = (Door){"monitoring", options->http_host,
+                    options->https_port ? options->https_port : options->http_port,
+                    options->monitor_token.len ? GUARD_LOGIN : 0u};
 }
 
 Status moved_doors_check(const Options *old, const Options *now, Buf *out_error) {

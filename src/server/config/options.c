@@ -18,6 +18,7 @@
 #include "proto/timefmt.h"
 #include "server/config/advertise.h"
 #include "server/config/command_line.h"
+#include "server/config/config_dir.h"
 #include "server/config/directive.h"
 #include "server/config/feature_flags.h"
 #include "server/config/import_grants.h"
@@ -321,6 +322,7 @@ static Status parse_conf(Options *options, Slice file_name, Slice text, const Co
         return status;
     }
     make_digest(options, text.len);
+    config_dir_expand(conf_root(options->conf), options->arena);
     if (conf_root(options->conf)->list.count == 0)
         buf_printf(warnings, "%.*s: config has no values or is empty\n", SLICE_ARG(file_name));
     return OK;

@@ -257,6 +257,7 @@ typedef struct Options {
 
     Slice http_host, http_base_path;
     int64_t http_port, https_port; /* 0 = none, -1 = any; one of them at most */
+    Slice monitor_token;           /* empty = no login */
     ConsoleMode console;
     TextList console_hosts;
 

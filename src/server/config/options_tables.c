@@ -40,6 +40,7 @@ static const Directive top_rows[] = {
     READ_FIXED("https", read_https, http_host, "HTTPHost", TEXT),
     ROW("https_port", INT, https_port, -1, 65535, NULL, "HTTPSPort"),
     READ("console", read_console, console),
+    READ("monitor_auth", read_monitor_auth, monitor_token),
     READ("console_hosts", read_console_hosts, console_hosts),
     IGNORED("prof_port"),
     HARMLESS("prof_block_rate"),

@@ -1,0 +1,6 @@
+/* `holdwater init`: writes the files of a new cluster, adds hosts to it, or renews its
+ * certificates. It contacts nobody. */
+#pragma once
+
+/* argv[0] is "init". Returns the exit code: 0, or 2 after a message on stderr. */
+int init_command_run(int argc, char **argv);

@@ -1,0 +1,119 @@
+#include "server/init/next_steps.h"
+
+#include "proto/url.h"
+#include "server/init/templates.h"
+
+static void begin_loop(Buf *out, const InitSettings *settings, size_t from, size_t to) {
+    buf_append_lit(out, "\n    for host in");
+    for (size_t i = from; i < to; i++)
+        buf_printf(out, " %.*s", SLICE_ARG(settings->hosts[i]));
+    buf_append_lit(out, "; do\n");
+}
+
+/* The files arrive as root's, readable by the service's group. */
+static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const char *action) {
+    buf_append_lit(out, "      tar -c --owner=root --group=holdwater --mode=g+rX -C ");
+    template_write_word(out, dir);
+    buf_printf(out,
+               "/$host %s |\n"
+               "        ssh $host 'sudo tar -x -C /etc/holdwater && sudo systemctl %s holdwater'\n"
+               "    done\n\n",
+               files, action);
+}
+
+static void write_folder_setup(Buf *out, Slice path, Slice usual, const char *name) {
+    if (slice_equal(path, usual))
+        return;
+    buf_printf(out,
+               "      printf '[Service]\\nReadWritePaths=%.*s\\n' | ssh $host '\n"
+               "        sudo install -D -m 644 /dev/stdin "
+               "/etc/systemd/system/holdwater.service.d/%s.conf &&\n"
+               "        sudo install -d -o holdwater -g holdwater -m 750 %.*s && sudo systemctl "
+               "daemon-reload'\n",
+               SLICE_ARG(path), name, SLICE_ARG(path));
+}
+
+static bool is_hidden_from_service(Slice path) {
+    return slice_starts_with(path, LIT("/home/")) || slice_starts_with(path, LIT("/root/")) ||
+           slice_starts_with(path, LIT("/tmp/")) || slice_starts_with(path, LIT("/var/tmp/"));
+}
+
+static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_t from) {
+    if (init_is_local(settings)) {
+        buf_printf(out,
+                   "Start each new server on this machine. It must be able to write to %.*s "
+                   "(--store-dir):\n",
+                   SLICE_ARG(settings->store_dir));
+        begin_loop(out, settings, from, settings->host_count);
+        buf_append_lit(out, "      holdwater -c ");
+        template_write_word(out, dir);
+        buf_append_lit(out, "/$host/holdwater.conf &\n    done\n\n");
+        return;
+    }
+    buf_append_lit(
+        out,
+        "Install the package on each new host. Then replace its configuration and start it:\n");
+    begin_loop(out, settings, from, settings->host_count);
+    write_folder_setup(out, settings->store_dir, LIT(INIT_STORE_DIR), "store");
+    if (!init_backs_up_to_s3(settings))
+        write_folder_setup(out, settings->backup_to, LIT(INIT_BACKUP_DIR), "backup");
+    end_loop_with_copy(out, dir, ".", "restart");
+    if (is_hidden_from_service(settings->store_dir) || is_hidden_from_service(settings->backup_to))
+        buf_append_lit(out, "Warning: the systemd unit hides home and temporary folders from the "
+                            "server. Choose other\n"
+                            "folders, or turn off its ProtectHome and PrivateTmp.\n\n");
+}
+
+static void write_update(Buf *out, const InitSettings *settings, Slice dir, size_t count,
+                         const char *files, const char *action) {
+    if (init_is_local(settings))
+        return buf_printf(out, "Now %s each server that was running.\n", action);
+    buf_printf(out, "Copy the changed files to each running server, and %s it:\n", action);
+    begin_loop(out, settings, 0, count);
+    end_loop_with_copy(out, dir, files, action);
+}
+
+void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir) {
+    buf_printf(out,
+               "Wrote a folder for each host, and one for you, to %.*s.\n"
+               "Keep a copy away from the hosts: it has the CA key and all passwords, and a "
+               "restore needs it.\n\n",
+               SLICE_ARG(dir));
+    write_start(out, settings, dir, 0);
+    buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
+    template_write_word(out, dir);
+    buf_append_lit(out, "/operator/env.sh\n    holdwater status\n\nThe console is at https://");
+    url_write_address(out, settings->hosts[0], (unsigned)settings->monitor_port);
+    buf_printf(out,
+               "/. Give any user name, and the password in operator/monitor-token.\n"
+               "Renew the certificates within %lld days, with --renew.\n"
+               "Backups go to %.*s every %.*s, and are kept for %.*s.\n",
+               (long long)settings->days, SLICE_ARG(settings->backup_to),
+               SLICE_ARG(settings->backup_every), SLICE_ARG(settings->backup_keep));
+    if (!init_backs_up_to_s3(settings))
+        buf_append_lit(out,
+                       "These backups are not off site: unless that folder is a remote mount, they "
+                       "are lost with\n"
+                       "their host. For off-site backups, use --backup-to s3://BUCKET/PREFIX.\n");
+}
+
+void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, size_t old_count) {
+    write_start(out, settings, dir, old_count);
+    write_update(out, settings, dir, old_count, "holdwater.conf",
+                 old_count == 1 ? "restart" : "reload");
+    buf_append_lit(out, "Give Prometheus the new targets in operator/prometheus.yml.\n");
+    if (old_count == 1)
+        buf_append_lit(out,
+                       "Existing streams keep one replica until you run `holdwater replicate`.\n");
+    if (settings->host_count % 2 == 0)
+        buf_printf(out, "%zu servers survive no more failures than %zu: add one more.\n",
+                   settings->host_count, settings->host_count - 1);
+}
+
+void next_steps_write_renewed(Buf *out, const InitSettings *settings, Slice dir) {
+    buf_printf(
+        out,
+        "Renewed the certificates for %lld days. The CA is the same, so clients need no change.\n",
+        (long long)settings->days);
+    write_update(out, settings, dir, settings->host_count, "server.pem server.key", "reload");
+}

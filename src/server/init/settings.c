@@ -1,0 +1,265 @@
+#include "server/init/settings.h"
+
+#include <arpa/inet.h>
+#include <crypt.h>
+#include <ctype.h>
+
+#include <openssl/rand.h>
+
+#include "io/path_check.h"
+#include "proto/json.h"
+#include "tls/tls_codec.h"
+
+enum {
+    HOSTS_MAX = 15,
+    HOST_BYTES_MAX = 253,
+    LABEL_BYTES_MAX = 63,
+    DAYS_MAX = 3650,
+    SECRET_BYTES = 20,
+    BCRYPT_COST = 4, /* the lowest: nobody guesses a random secret, and logins stay cheap */
+};
+
+#define ROW(member, kind) JSON_ROW(InitSettings, member, #member, JSON_##kind, )
+static const JsonField rows[] = {
+    JSON_LIST_ROW(InitSettings, hosts, host_count, "hosts", JSON_STRINGS, ),
+    ROW(name, STRING),
+    ROW(operator_dir, STRING),
+    ROW(store_dir, STRING),
+    ROW(binds_host, BOOL),
+    ROW(began_alone, BOOL),
+    ROW(client_port, INT),
+    ROW(cluster_port, INT),
+    ROW(monitor_port, INT),
+    ROW(s3_port, INT),
+    ROW(backup_to, STRING),
+    ROW(backup_endpoint, STRING),
+    ROW(backup_region, STRING),
+    ROW(backup_every, STRING),
+    ROW(backup_keep, STRING),
+    ROW(backup_access_key, STRING),
+    ROW(backup_secret_key, STRING),
+    ROW(backup_ca, STRING),
+    ROW(app_password, STRING),
+    ROW(app_hash, STRING),
+    ROW(system_password, STRING),
+    ROW(system_hash, STRING),
+    ROW(route_password, STRING),
+    ROW(monitor_token, STRING),
+    ROW(s3_secret, STRING),
+};
+static const JsonSchema schema = JSON_SCHEMA("settings", rows);
+
+Status init_fail(Buf *error, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    buf_vprintf(error, format, args);
+    va_end(args);
+    return ERR_SYNTAX;
+}
+
+Slice init_text(Arena *arena, const char *format, ...) {
+    Buf text = {0};
+    va_list args;
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    Slice kept = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+    return kept;
+}
+
+Status init_settings_parse(Slice json, Arena *arena, Buf *error, InitSettings *out) {
+    InitSettings read = {0};
+    if (json_read(json, &schema, JSON_STRICT, arena, &read, error) != OK)
+        return ERR_SYNTAX;
+    if (!read.host_count || !read.app_password.len || !read.app_hash.len ||
+        !read.system_password.len || !read.system_hash.len || !read.route_password.len ||
+        !read.monitor_token.len || !read.s3_secret.len)
+        return init_fail(error, "hosts or secrets are missing");
+    *out = read;
+    return OK;
+}
+
+void init_settings_write(Buf *out, const InitSettings *settings) {
+    json_write(out, &schema, settings);
+}
+
+void init_settings_add_hosts(InitSettings *settings, Slice list, Arena *arena) {
+    Slice *hosts = arena_alloc(arena, (settings->host_count + list.len + 1) * sizeof *hosts);
+    for (size_t i = 0; i < settings->host_count; i++)
+        hosts[i] = settings->hosts[i];
+    for (Slice host; slice_cut(&list, ',', &host);)
+        hosts[settings->host_count++] = arena_copy(arena, host);
+    settings->hosts = hosts;
+}
+
+static bool make_secret(Arena *arena, Slice *out) {
+    unsigned char bytes[SECRET_BYTES];
+    Buf text = {0};
+    if (RAND_priv_bytes(bytes, sizeof bytes) != 1)
+        return false;
+    for (size_t i = 0; i < sizeof bytes; i++)
+        buf_printf(&text, "%02x", bytes[i]);
+    *out = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+    return true;
+}
+
+static bool make_password(Arena *arena, Slice *out_password, Slice *out_hash) {
+    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
+    struct crypt_data *data = arena_zalloc(arena, sizeof *data);
+    if (!make_secret(arena, out_password) ||
+        !crypt_gensalt_rn("$2a$", BCRYPT_COST, NULL, 0, salt, sizeof salt))
+        return false;
+    *out_hash = slice_of_text(crypt_rn(out_password->ptr, salt, data, sizeof *data));
+    return out_hash->len > 0;
+}
+
+Status init_settings_make_secrets(InitSettings *settings, Arena *arena, Buf *error) {
+    if (make_password(arena, &settings->app_password, &settings->app_hash) &&
+        make_password(arena, &settings->system_password, &settings->system_hash) &&
+        make_secret(arena, &settings->route_password) &&
+        make_secret(arena, &settings->monitor_token) && make_secret(arena, &settings->s3_secret))
+        return OK;
+    return init_fail(error, "cannot make passwords: this system lacks random numbers or bcrypt");
+}
+
+static bool is_loopback(Slice host) {
+    return slice_equal(host, LIT("localhost")) || slice_equal(host, LIT("::1")) ||
+           (tls_host_is_address(host) && slice_starts_with(host, LIT("127.")));
+}
+
+bool init_is_local(const InitSettings *settings) {
+    return is_loopback(settings->hosts[0]);
+}
+
+bool init_backs_up_to_s3(const InitSettings *settings) {
+    return slice_starts_with(settings->backup_to, LIT("s3://"));
+}
+
+static bool is_label(Slice label) {
+    for (size_t i = 0; i < label.len; i++)
+        if (!isalnum((unsigned char)label.ptr[i]) &&
+            (label.ptr[i] != '-' || i == 0 || i == label.len - 1))
+            return false;
+    return label.len > 0 && label.len <= LABEL_BYTES_MAX;
+}
+
+/* A name that ends in a number is a mistyped address. */
+static bool is_host_name(Slice host) {
+    Slice label = {0};
+    uint64_t number;
+    for (Slice rest = host; slice_cut(&rest, '.', &label);)
+        if (!is_label(label))
+            return false;
+    return host.len > 0 && host.len <= HOST_BYTES_MAX && slice_parse_u64(label, &number) != OK;
+}
+
+/* Each host has one spelling, so that equal hosts have equal names. NULL: it is no host. */
+static const char *spelling_of(Slice host, Arena *arena) {
+    char *text = arena_zalloc(arena, host.len + INET6_ADDRSTRLEN);
+    const int family = slice_find(host, ':') < host.len ? AF_INET6 : AF_INET;
+    struct in6_addr address;
+    for (size_t i = 0; i < host.len; i++)
+        text[i] = (char)tolower((unsigned char)host.ptr[i]);
+    if (inet_pton(family, text, &address) == 1)
+        return inet_ntop(family, &address, text, INET6_ADDRSTRLEN);
+    return is_host_name(host) ? text : NULL;
+}
+
+static Slice address_of(Slice host) {
+    return slice_equal(host, LIT("localhost")) ? LIT("127.0.0.1") : host;
+}
+
+static Status check_host(const InitSettings *settings, size_t at, Arena *arena, Buf *error) {
+    const Slice host = settings->hosts[at];
+    const char *name = spelling_of(host, arena);
+    if (name == NULL) {
+        json_go_quote(error, host);
+        return init_fail(error, " is not a host name or an IP address. Separate hosts with commas, "
+                                "without spaces, brackets or ports");
+    }
+    if (!slice_equal(host, slice_of_text(name)))
+        return init_fail(error, "write the host %.*s as %s", SLICE_ARG(host), name);
+    if (slice_equal(host, LIT("0.0.0.0")) || slice_equal(host, LIT("::")))
+        return init_fail(error, "clients cannot connect to %s: give the host's own address", name);
+    if (slice_equal(host, LIT("operator")))
+        return init_fail(error, "\"operator\" is the name of your own folder: give that host's "
+                                "full name or its address");
+    for (size_t i = 0; i < at; i++)
+        if (slice_equal(address_of(host), address_of(settings->hosts[i])))
+            return init_fail(error, "the host %s would be in the cluster twice", name);
+    if (is_loopback(host) != init_is_local(settings))
+        return init_fail(error,
+                         "%.*s and %s cannot reach each other: only one is a loopback address",
+                         SLICE_ARG(settings->hosts[0]), name);
+    return OK;
+}
+
+static Status check_ports(const InitSettings *settings, Buf *error) {
+    const int64_t ports[] = {settings->client_port, settings->cluster_port, settings->monitor_port,
+                             settings->s3_port};
+    for (size_t i = 0; i < sizeof ports / sizeof ports[0]; i++) {
+        if (ports[i] < IPPORT_RESERVED || ports[i] > UINT16_MAX)
+            return init_fail(error, "the service can listen on ports 1024 to 65535, not on %lld",
+                             (long long)ports[i]);
+        for (size_t k = 0; k < i; k++)
+            if (ports[k] == ports[i])
+                return init_fail(error, "two listeners would have port %lld", (long long)ports[i]);
+    }
+    return OK;
+}
+
+/* The path also goes into a systemd unit and into commands for ssh. */
+static Status check_folder(const char *flag, Slice path, Buf *error) {
+    if (path_check_local(path, error) != OK)
+        return init_fail(error, " (%s)", flag);
+    bool is_plain =
+        path.len > 1 && path.ptr[0] == '/' && slice_find_slice(path, LIT("/..")) == path.len;
+    for (size_t i = 0; i < path.len; i++)
+        is_plain =
+            is_plain && (isalnum((unsigned char)path.ptr[i]) || strchr("/._-+@", path.ptr[i]));
+    if (is_plain)
+        return OK;
+    return init_fail(error,
+                     "%s needs a folder's absolute path, made of letters, digits and "
+                     "/._-+@, without \"..\"",
+                     flag);
+}
+
+static Status check_backup(const InitSettings *settings, Arena *arena, Buf *error) {
+    if (init_backs_up_to_s3(settings))
+        return settings->backup_access_key.len && settings->backup_secret_key.len
+                   ? OK
+                   : init_fail(error, "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to a key "
+                                      "that may write to the backup bucket");
+    if (check_folder("--backup-to", settings->backup_to, error) != OK)
+        return ERR_SYNTAX;
+    if (settings->backup_endpoint.len || settings->backup_region.len || settings->backup_ca.len)
+        return init_fail(error, "an endpoint, region or CA needs --backup-to s3://BUCKET/PREFIX");
+    if (slice_starts_with(init_text(arena, "%.*s/", SLICE_ARG(settings->backup_to)),
+                          init_text(arena, "%.*s/", SLICE_ARG(settings->store_dir))))
+        return init_fail(error, "--backup-to must be outside the store's folder");
+    return OK;
+}
+
+Status init_settings_check(const InitSettings *settings, Arena *arena, Buf *error) {
+    const size_t count = settings->host_count;
+    if (count > HOSTS_MAX)
+        return init_fail(error, "init can set up %d hosts at most", HOSTS_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (check_host(settings, i, arena, error) != OK)
+            return ERR_SYNTAX;
+    if (count == 2)
+        return init_fail(error,
+                         "a cluster of two hosts stops when either fails: use one, three or five");
+    if (!is_label(settings->name))
+        return init_fail(error, "--name takes up to %d letters, digits and inner hyphens",
+                         LABEL_BYTES_MAX);
+    if (settings->days < 1 || settings->days > DAYS_MAX)
+        return init_fail(error, "--days must be 1 to %d", DAYS_MAX);
+    if (check_ports(settings, error) != OK ||
+        check_folder("--store-dir", settings->store_dir, error) != OK)
+        return ERR_SYNTAX;
+    return check_backup(settings, arena, error);
+}
