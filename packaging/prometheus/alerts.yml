@@ -207,7 +207,7 @@ groups:
         annotations:
           summary: "Certificate {{ $labels.file }} of {{ $labels.instance }} expires within a week"
           description: Renew it and reload the server.
-          runbook: docs/operations/recovery.md
+          runbook: docs/operations/production.md#renew-the-certificates
 
       - alert: HoldwaterMixedBuilds
         expr: count by (job) (count by (job, release, build) (holdwater_build_info)) > 1

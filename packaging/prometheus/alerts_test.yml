@@ -407,7 +407,7 @@ tests:
             exp_annotations:
               summary: Certificate a.pem of n1 expires within a week
               description: Renew it and reload the server.
-              runbook: docs/operations/recovery.md
+              runbook: docs/operations/production.md#renew-the-certificates
       - { alertname: HoldwaterCertificateExpires, eval_time: 18m }
 
   - interval: 1m

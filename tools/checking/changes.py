@@ -51,6 +51,8 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"packaging/prometheus/.*", {"alerts": "", "cluster": "diagnosis"}),
     (r"src/journal/.*(cleaner|checkpointer).*|src/store/log/log_space.*", {"cluster": "volume"}),
     (r"src/(front|proto)/mqtt.*", {"oracle": "mqtt", "blackbox": "mqtt", "cluster": "mqtt"}),
+    (r"src/(server/init|front/http)/.*|packaging/holdwater\.conf", {"blackbox": "init"}),
+    (r"src/server/init/.*|packaging/(assemble|debian/.*)|.*/production\.md", {"s3": "production"}),
     (r"src/front/websocket/.*", {"blackbox": "websocket"}),
     (r"console/.*", {"lint": ""}),
     (r"(console|src/front/http)/.*|src/.*console.*", {"console": "", "blackbox": "console http"}),
