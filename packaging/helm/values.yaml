@@ -1,4 +1,5 @@
-# Holdwater with the official Helm chart of nats (1.x):
+# One pod without a login, in place of nats-server. For production, use values-cluster.yaml.
+# Both are for the official Helm chart of NATS:
 #   helm repo add nats https://nats-io.github.io/k8s/helm/charts/
 #   helm install holdwater nats/nats --values packaging/helm/values.yaml
 # The image is the one that packaging/Containerfile builds, in a registry of yours.
@@ -32,3 +33,10 @@ podTemplate:
         prometheus.io/scrape: "true"
         prometheus.io/port: "8222"
         prometheus.io/path: /metrics
+    spec:
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch

@@ -48,6 +48,8 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/monitor/.*", {"oracle": "endpoint system"}),
     (r"src/monitor/.*|packaging/grafana/.*", {"blackbox": "monitor", "cluster": "monitor"}),
     (r"src/monitor/.*|src/.*/(diagnosis|server_summary).*", {"cluster": "diagnosis"}),
+    (r"packaging/(Containerfile|compose/.*|helm/.*)|docs/guide/install.md", {"s3": "container"}),
+    (r"src/move/(status/|admin|side).*|src/monitor/clusterz.c", {"cluster": "status"}),
     (r"packaging/prometheus/.*", {"alerts": "", "cluster": "diagnosis"}),
     (r"src/journal/.*(cleaner|checkpointer).*|src/store/log/log_space.*", {"cluster": "volume"}),
     (r"src/(front|proto)/mqtt.*", {"oracle": "mqtt", "blackbox": "mqtt", "cluster": "mqtt"}),

@@ -1,0 +1,46 @@
+# Three servers with logins, S3, the console and backups. See docs/guide/install.md.
+x-server: &server
+  image: ${HOLDWATER_IMAGE:-holdwater}
+  restart: unless-stopped
+  stop_grace_period: 1m
+  cap_drop: [ALL]
+  environment:
+    APP_PASSWORD: ${APP_PASSWORD:?set it in .env}
+    SYS_PASSWORD: ${SYS_PASSWORD:?set it in .env}
+    ROUTE_PASSWORD: ${ROUTE_PASSWORD:?set it in .env}
+    MONITOR_TOKEN: ${MONITOR_TOKEN:?set it in .env}
+    # For backups that leave this machine: s3://bucket/prefix, and the four AWS variables.
+    BACKUP_TO: ${BACKUP_TO:-/backup}
+    AWS_ENDPOINT_URL:
+    AWS_REGION:
+    AWS_ACCESS_KEY_ID:
+    AWS_SECRET_ACCESS_KEY:
+    # For "holdwater status" and "holdwater key" in the container.
+    NATS_USER: sys
+    NATS_PASSWORD: ${SYS_PASSWORD}
+  # Stricter than the image's own check: the server has joined the cluster and caught up.
+  healthcheck:
+    test: [CMD, holdwater, healthcheck, "http://127.0.0.1:8222/healthz"]
+
+services:
+  n1:
+    <<: *server
+    command: [-c, /etc/holdwater/cluster.conf, --name, n1]
+    ports: ["127.0.0.1:4222:4222", "127.0.0.1:8222:8222", "127.0.0.1:9000:9000"]
+    volumes: ["./conf:/etc/holdwater:ro,z", "n1:/data", "backup:/backup"]
+  n2:
+    <<: *server
+    command: [-c, /etc/holdwater/cluster.conf, --name, n2]
+    ports: ["127.0.0.1:4223:4222", "127.0.0.1:8223:8222", "127.0.0.1:9001:9000"]
+    volumes: ["./conf:/etc/holdwater:ro,z", "n2:/data", "backup:/backup"]
+  n3:
+    <<: *server
+    command: [-c, /etc/holdwater/cluster.conf, --name, n3]
+    ports: ["127.0.0.1:4224:4222", "127.0.0.1:8224:8222", "127.0.0.1:9002:9000"]
+    volumes: ["./conf:/etc/holdwater:ro,z", "n3:/data", "backup:/backup"]
+
+volumes:
+  n1:
+  n2:
+  n3:
+  backup:

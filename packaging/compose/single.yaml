@@ -1,0 +1,27 @@
+# One server with logins, S3, the console and backups. See docs/guide/install.md.
+services:
+  holdwater:
+    image: ${HOLDWATER_IMAGE:-holdwater}
+    restart: unless-stopped
+    stop_grace_period: 1m
+    cap_drop: [ALL]
+    environment:
+      APP_PASSWORD: ${APP_PASSWORD:?set it in .env}
+      SYS_PASSWORD: ${SYS_PASSWORD:?set it in .env}
+      MONITOR_TOKEN: ${MONITOR_TOKEN:?set it in .env}
+      # For backups that leave this machine: s3://bucket/prefix, and the four AWS variables.
+      BACKUP_TO: ${BACKUP_TO:-/backup}
+      AWS_ENDPOINT_URL:
+      AWS_REGION:
+      AWS_ACCESS_KEY_ID:
+      AWS_SECRET_ACCESS_KEY:
+      # For "holdwater status" and "holdwater key" in the container.
+      NATS_USER: sys
+      NATS_PASSWORD: ${SYS_PASSWORD}
+    command: [-c, /etc/holdwater/single.conf, --name, holdwater]
+    ports: ["127.0.0.1:4222:4222", "127.0.0.1:8222:8222", "127.0.0.1:9000:9000"]
+    volumes: ["./conf:/etc/holdwater:ro,z", "data:/data", "backup:/backup"]
+
+volumes:
+  data:
+  backup:
