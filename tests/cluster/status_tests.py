@@ -5,10 +5,11 @@ import os
 import signal
 import subprocess
 import tempfile
+from pathlib import Path
 
 from certs import Certs
 from regions import SuperCluster
-from rig import ACCOUNTS, Cluster, healthy_cluster, hold_port
+from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port
 from run import test
 from server import HANG_S, Server, until
 
@@ -45,6 +46,34 @@ def until_reported(context, url, state):
 
 
 @test(only_ours=True)
+def status_follows_a_cluster_from_health_to_an_outage(context):
+    odd = "é\x1b[2J\x9b%s"
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        urls = ",".join(member.url for member in cluster)
+        for at in range(30):
+            ask(wire, f"STREAM.CREATE.S{at}", {"name": f"S{at}", "num_replicas": 3})
+        ask(wire, f"STREAM.CREATE.{odd}", {"name": odd, "subjects": ["odd"], "placement": {"tags": ["on:n2"]}})
+        until_shown(context, urls, "ok", "away? Yes", "never, not scheduled", r"1 stream with one copy: A > é\x1b[2J\xc2\x9b%s")
+        report = until_reported(context, urls, "ok")
+        assert report["may_take_server_away"] and report["single_copy_streams"][0]["stream"] == odd
+        assert [(each["name"], each["backup"]["running"]) for each in report["servers"]] == [(m.name, False) for m in cluster]
+
+        cluster["n3"].kill()
+        until(lambda: cluster["n1"].get("/clusterz")["cluster"]["under_replicated"] == 30)
+        screen = until_shown(context, urls, "degraded", "30 streams under_replicated: n3 is offline", "and 27 more", "Start or reconnect n3.")
+        assert "away? No" in screen and len(screen.splitlines()) < 16, screen
+
+        cluster["n2"].kill()
+        until(lambda: cluster["n1"].get("/clusterz")["cluster"]["no_quorum"] == 30)
+        screen = until_shown(context, urls, "outage", "no majority", "30 streams no_quorum", "1 stream offline: n2 is offline")
+        assert screen.replace("\n", "").isprintable()
+        assert not until_reported(context, urls, "outage")["may_take_server_away"]
+
+        cluster["n1"].kill()
+        assert until_reported(context, urls, "unknown")["error"].count("not reachable") == 3
+
+
+@test(only_ours=True)
 def status_covers_all_regions(context):
     with SuperCluster(context, {"east": 2, "west": 2}, jetstream=True) as regions:
         url = regions["east"][0].url
@@ -64,6 +93,17 @@ def status_spares_neither_of_two_servers_and_asks_past_one_without_jetstream(con
         plain.start()
         cluster.until_whole()
         until_shown(context, plain.url, "ok", "No: the rest would have no majority")
+
+
+@test(only_ours=True)
+def status_shows_the_backups_of_a_single_server(context):
+    with tempfile.TemporaryDirectory() as folder:
+        target = Path(folder, "target")
+        target.write_text("a file is in the way")
+        with Server(context.binary, f'{ACCOUNTS}server_name: one\nbackup {{ to: "{target}", every: "1s" }}\n') as server:
+            until_shown(context, server.url, "warning", "never", "Warning for one: the last backup failed")
+            target.unlink()
+            until_shown(context, server.url, "ok", "s ago", "No: this is a single server")
 
 
 @test(only_ours=True)
