@@ -161,8 +161,9 @@ static void on_visited(Gather *visit) {
     if (backup->due_ns > next_multiple(backup, now_ns)) /* the clock was set back */
         plan(backup, 0);
     if (!backup->running && !is_blocked && is_due(backup, now_ns))
-        backup->running = backup_thread_start(server->options, server->store_dir, backup->identity,
-                                              &backup->status);
+        backup->running = backup_thread_start(server->options, server->store_dir,
+                                              log_cipher(journal_log(server->all[0]->journal)),
+                                              backup->identity, &backup->status);
     const int64_t tick_ns = (int64_t)(is_busy(backup) ? RUNNING_TICK_MS : TICK_MS) * NS_PER_MS,
                   left_ns = backup->due_ns - now_ns;
     tick_in(backup, left_ns > 0 && left_ns < tick_ns ? left_ns : tick_ns);

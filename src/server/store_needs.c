@@ -10,6 +10,7 @@
 #include "jetstream/stream/stream_group.h"
 #include "proto/json.h"
 #include "store/format/checkpoint.h"
+#include "store/format/cipher_copy.h"
 #include "store/format/path.h"
 
 enum { CATALOG_GROUP = 0, TRIES = 5 };
@@ -70,7 +71,8 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
     Needs *needs = cookie;
     StoreIndexFile file = {.group = group};
     char name[64];
-    needs->visit->state(needs->visit->cookie, group, index, state);
+    if (needs->visit->state)
+        needs->visit->state(needs->visit->cookie, group, index, state);
     bool is_stream = group != CATALOG_GROUP && group < ROSTER_GROUP_BIT;
     if (!is_stream || !stream_state_index_file(state, &file.generation))
         return;
@@ -199,13 +201,16 @@ static void needs_done(Needs *needs) {
     vec_done(&needs->lost_index_files);
 }
 
-Status store_needs_check(const char *dir, Slice key, const StoreVisitor *visit, StoreCheck *check) {
+Status store_needs_check(const char *dir, Slice key, const Cipher *cipher,
+                         const StoreVisitor *visit, StoreCheck *check) {
     Status status = ERR_AGAIN;
     for (int i = 0; i < TRIES && status == ERR_AGAIN; i++) {
         Needs needs = {.visit = visit};
         status = store_scan_open(dir, &needs.scan);
         if (status == OK && key.len)
             status = store_scan_unlock(&needs.scan, key);
+        else if (status == OK)
+            needs.scan.cipher = cipher_copy(cipher);
         if (status == OK)
             status = look(&needs, check);
         needs_done(&needs);

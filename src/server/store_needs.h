@@ -5,10 +5,11 @@
 #include "store/tool/store_check.h"
 
 /* Adds what dir lacks to check. dir is a store, also one in use, or a backup's target. visit->state
- * gets the checkpoint's states. Sets check->is_locked if they are encrypted and key is empty.
- * Errors as store_check; ERR_AGAIN: each checkpoint was replaced while it was read. Reads the
- * positions of all messages, and a block of each segment. */
-MUST_CHECK Status store_needs_check(const char *dir, Slice key, const StoreVisitor *visit,
-                                    StoreCheck *check);
+ * gets the checkpoint's states. Sets check->is_locked if they are encrypted and key is empty; a
+ * running server gives its cipher instead, others NULL. Errors as store_check; ERR_AGAIN: each
+ * checkpoint was replaced while it was read. Reads the positions of all messages, and a block of
+ * each segment. */
+MUST_CHECK Status store_needs_check(const char *dir, Slice key, const Cipher *cipher,
+                                    const StoreVisitor *visit, StoreCheck *check);
 /* Of the payload of the catalog's entries 8 and 50, {"group":N,...}. 0: it names none. */
 uint32_t store_needs_group_of(Slice json);

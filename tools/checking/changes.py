@@ -22,7 +22,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/io/disk.*|src/store/log/log_(commit|resume|segment).*", {"faults": ""}),
     (r"src/.*(cipher|key_file|options_keys).*", {"blackbox": "cipher"}),
     (r"src/journal/.*/clean.*|src/store/log/log_space.*", {"blackbox": "space"}),
-    (r"src/store/tool/.*", {"blackbox": "backup"}),
+    (r"src/(store/tool|server/backup)/.*", {"blackbox": "backup"}),
     (r"src/(journal|consensus)/.*", {"cluster": "stream lead heal"}),
     (r"src/journal/.*fill.*|src/jetstream/stream/replica/.*", {"cluster": "fill heal"}),
     (r"src/jetstream/.*", {"oracle": "stream kv", "upgrade": ""}),

@@ -9,6 +9,7 @@
 #include "server/backup/retention.h"
 #include "server/backup/upload.h"
 #include "server/command/check_command.h"
+#include "server/store_needs.h"
 #include "store/format/path.h"
 #include "store/format/restored_file.h"
 #include "store/tool/backup.h"
@@ -59,10 +60,11 @@ static Status read_identity(Run *run) {
 /* Before the upload, so that the two do not hold a segment each. */
 static Status examine_store(Run *run) {
     const char *dir = run->scan.dir;
-    StoreLosses losses;
-    Status status = check_command_find_losses(dir, run->job->key, false, &losses);
-    buf_done(&losses.report);
-    run->has_lost_files = losses.is_any;
+    StoreCheck check = {0};
+    Status status =
+        store_needs_check(dir, run->job->key, run->job->cipher, &(StoreVisitor){0}, &check);
+    run->has_lost_files = !store_check_is_whole(&check);
+    store_check_done(&check);
     if (status == ERR_AGAIN || status == ERR_DENIED) /* too busy to tell; another key */
         status = OK;
     if (run->job->identity)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "server/backup/target.h"
+#include "store/format/cipher.h"
 
 /* What the store's catalog says. A restore tells by it which backups belong together. */
 typedef struct BackupIdentity {
@@ -20,6 +21,7 @@ typedef struct BackupJob {
      * since the last checkpoint. */
     const BackupIdentity *identity;
     Slice key;                     /* of an encrypted store; may be empty */
+    const Cipher *cipher;          /* or its data key. Without both, lost files go unnoticed */
     bool is_repair;                /* reads the chunks that it would reuse */
     const AtomicCount *is_stopped; /* may be NULL */
 } BackupJob;

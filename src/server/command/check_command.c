@@ -205,7 +205,7 @@ static Status look(const char *dir, Slice key, Names *names, StoreCheck *out_che
     Status status = store_check(dir, key, &visit, out_check);
     if (status != OK)
         return status;
-    status = store_needs_check(dir, key, &visit, out_check);
+    status = store_needs_check(dir, key, NULL, &visit, out_check);
     if (status != OK)
         store_check_done(out_check);
     return status;
@@ -216,7 +216,7 @@ Status check_command_find_losses(const char *dir, Slice key, bool is_json,
     Names names = {0};
     StoreCheck check = {0};
     const StoreVisitor visit = {.cookie = &names, .state = on_state};
-    Status status = store_needs_check(dir, key, &visit, &check);
+    Status status = store_needs_check(dir, key, NULL, &visit, &check);
     *out_losses =
         (StoreLosses){.is_any = !store_check_is_whole(&check), .is_locked = check.is_locked};
     if (is_json)

@@ -304,11 +304,15 @@ static bool write_step(Buf *out, const Source *source, Slice server, const Resto
     return choice->after && name->state != BACKUP_DAMAGED;
 }
 
-static int plan(const Source *source, Buf *steps, Buf *out) {
+static int plan(const Source *source, Buf *steps, Buf *missing, Buf *out) {
     int64_t time_ns = 0;
     bool is_whole = true;
     for (size_t i = 0; i < source->chosen_count; i++) {
         RestoreChoice choice;
+        if (source->chosen[i].backups.len == 0 && (steps->len || i + 1 < source->chosen_count)) {
+            buf_printf(missing, "%.*s\n", SLICE_ARG(server_of(source, &source->chosen[i])));
+            continue;
+        }
         if (restore_choose(&source->all, &source->chosen[i], (RestoreWish){0}, out, &choice) != OK)
             return STORE_NOT_DONE;
         is_whole &= write_step(steps, source, server_of(source, &source->chosen[i]), &choice);
@@ -317,21 +321,25 @@ static int plan(const Source *source, Buf *steps, Buf *out) {
     if (source->command->is_json) {
         buf_append_lit(out, "{\"done\":true");
         json_add_time(out, "time", time_ns);
-        buf_printf(out, ",\"targets\":[%s]}\n", buf_text(steps));
+        buf_printf(out, ",\"targets\":[%s]", buf_text(steps));
     } else {
         buf_append_lit(out, "latest common point: ");
         time_write(out, time_ns);
         buf_printf(out, "\n" RESTORE_PLAN_STEPS "\n%s", buf_text(steps));
     }
-    return is_whole ? STORE_WHOLE : STORE_DAMAGED;
+    write_lines(out, source->command->is_json, "missing_servers", "no backup, start it empty",
+                missing);
+    buf_append(out, source->command->is_json ? LIT("}\n") : LIT(""));
+    return is_whole && missing->len == 0 ? STORE_WHOLE : STORE_DAMAGED;
 }
 
 int repository_command_plan(const RepositoryCommand *command, Buf *out) {
     Source source;
-    Buf steps = {0};
-    const int code =
-        source_open(command, out, &source) == OK ? plan(&source, &steps, out) : STORE_NOT_DONE;
+    Buf steps = {0}, missing = {0};
+    const int code = source_open(command, out, &source) == OK ? plan(&source, &steps, &missing, out)
+                                                              : STORE_NOT_DONE;
     buf_done(&steps);
+    buf_done(&missing);
     source_close(&source);
     return code;
 }

@@ -220,10 +220,12 @@ static Status parse_flag(CommandLine *line, int argc, char **argv, int *at, Buf 
 static const char COMMANDS[] =
     "Commands:\n"
     "    init --hosts A,B,C --out DIR     Write the files of a secure cluster (init --help)\n"
-    "    backup DIR TARGET [--repair]     Copy a store, also one in use\n"
+    "    backup DIR TARGET [--repair]     Copy a store, also one in use, to a folder or S3\n"
+    "    backup --list | --verify TARGET  Show the backups, or read all their files\n"
     "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
     "    restore TARGET --stream NAME     Bring one stream back into a running cluster\n"
     "    restore --plan TARGET...         Say how to restore a cluster to one point\n"
+    "    restore -c FILE [--at TIME]      Restore this server from its configured target\n"
     "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
     "    decrypt-archive ARCHIVE TARGET   Copy a stream out of bad/ of an encrypted store\n"
     "    check-store DIR                  Verify every checksum of a store\n"

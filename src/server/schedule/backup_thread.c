@@ -14,6 +14,7 @@
 #include "server/backup/repository.h"
 #include "server/command/check_command.h"
 #include "server/command/store_command.h"
+#include "store/format/cipher_copy.h"
 
 enum { END_WAIT_MS = 3000, END_POLL_MS = 5 };
 
@@ -22,6 +23,7 @@ struct BackupThread {
     Arena *arena;
     BackupJob job; /* target.to is empty for backup_dir */
     BackupIdentity identity;
+    Cipher *cipher;
     AtomicCount is_stopped;
     AtomicCount is_over; /* published: outcome is set */
     BackupOutcome outcome;
@@ -153,12 +155,14 @@ static void run(void *cookie) {
 }
 
 BackupThread *backup_thread_start(const Options *options, const char *store_dir,
-                                  BackupIdentity identity, const BackupStatus *status) {
+                                  const Cipher *cipher, BackupIdentity identity,
+                                  const BackupStatus *status) {
     const BackupBlock *block = &options->backup;
     BackupThread *thread = mem_zalloc(sizeof *thread);
     Arena *arena = thread->arena = arena_new_small();
 
     thread->identity = identity;
+    thread->cipher = cipher_copy(cipher);
     thread->job =
         (BackupJob){.dir = arena_copy(arena, slice_of_text(store_dir)).ptr,
                     .target = {.to = arena_copy(arena, block->to),
@@ -172,6 +176,7 @@ BackupThread *backup_thread_start(const Options *options, const char *store_dir,
                     .keep_ns = block->keep_ns,
                     .every_ns = block->every_ns,
                     .identity = &thread->identity,
+                    .cipher = thread->cipher,
                     .is_stopped = &thread->is_stopped};
     backup_status_copy(&thread->outcome.status, status);
     thread->outcome.status.last_attempt_ns = clock_wall_ns();
@@ -204,6 +209,7 @@ bool backup_thread_free(BackupThread *thread) {
     buf_done(&thread->outcome.report);
     buf_done(&thread->outcome.previous_target);
     backup_status_done(&thread->outcome.status);
+    cipher_free(thread->cipher);
     arena_free(thread->arena);
     mem_free(thread);
     return true;

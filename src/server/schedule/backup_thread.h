@@ -22,7 +22,8 @@ void backup_thread_write_target(Buf *out, const Options *options);
 
 /* If the system has no thread to give, the backup is over at once and has failed. */
 BackupThread *backup_thread_start(const Options *options, const char *store_dir,
-                                  BackupIdentity identity, const BackupStatus *status);
+                                  const Cipher *cipher, BackupIdentity identity,
+                                  const BackupStatus *status);
 /* NULL while it runs. Borrowed. */
 const BackupOutcome *backup_thread_outcome(const BackupThread *thread);
 /* Asks it to end soon, without saving its status. NULL-safe. */

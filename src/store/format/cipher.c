@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "store/format/cipher_copy.h"
 
 enum {
     HASH_BYTES = 32,
@@ -103,6 +104,10 @@ Status cipher_new(CipherKind kind, Cipher **out_cipher) {
     }
     *out_cipher = cipher;
     return OK;
+}
+
+Cipher *cipher_copy(const Cipher *cipher) {
+    return cipher ? memcpy(mem_alloc(sizeof *cipher), cipher, sizeof *cipher) : NULL;
 }
 
 void cipher_free(Cipher *cipher) {

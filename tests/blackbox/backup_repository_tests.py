@@ -98,7 +98,7 @@ def another_holdwater_takes_backups_and_only_what_is_new(context):
     port, to = free_port(), "s3://offsite/a b+c/"
     conf = f'''authorization {{ users: [{{user: u, password: p}}] }}
         s3 {{ listen: "127.0.0.1:{port}", keys: [{{id: id, secret: "{SECRET}", user: u}}] }}'''
-    with new_site(context, SMALL + "key: hush\n") as site, Server(context.binary, conf) as remote:
+    with new_site(context, SMALL + "key: hush\nclean: false\n") as site, Server(context.binary, conf) as remote:
         site.env["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{port}"
         site.put(*range(12), size=250_000)
         assert "NoSuchBucket" in site.back_up(to=to, code=2)["error"]
@@ -304,6 +304,19 @@ def a_damaged_store_displaces_no_good_backup(context):
         assert [one["state"] for one in site.backups()] == ["ok", "damaged", "damaged"]
         assert f"--at {time}" in site.run("restore", TO, site.store.with_name("new"), code=1)
         assert site.restored("--at", time) == site.values
+
+
+@test()
+def a_scheduled_backup_notices_a_lost_segment_of_an_encrypted_store(context):
+    with new_site(context, SMALL + "key: hush\nclean: false\n") as site:
+        site.put(*range(9), size=250_000)
+        for _ in range(3):  # the log's floor passes the first segment
+            site.put("a"), site.server.stop(), site.server.start()
+        site.segments()[0].unlink()
+        with open(f"{site.server.dir}/server.conf", "a") as file:
+            file.write(f'backup {{ to: "{TO}", endpoint: "{site.s3.url}", access_key: id, secret_key: x, every: "1s" }}')
+        site.server.signal(signal.SIGHUP)
+        assert until(lambda: site.files("manifests/*"), "a backup")[0].name.endswith("_damaged")
 
 
 @test()
