@@ -38,13 +38,13 @@ def check_healed(cluster, member, wanted):
     assert contents(member, "S") == wanted
     member.until_logged("replica is repaired group=meta")
     member.kill()
-    told = member.log_text().count("replica is damaged")
+    told = member.log_text().count("replica is damaged, and")
     member.start()
     cluster["n1"].kill()
     assert contents(member, "S") == wanted
     with member.wire() as wire:
         assert publish(wire, "S.x")["seq"] == wanted[0]["last_seq"] + 1
-    assert member.log_text().count("replica is damaged") == told
+    assert member.log_text().count("replica is damaged, and") == told
 
 
 @test(only_ours=True)

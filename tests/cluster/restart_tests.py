@@ -45,7 +45,7 @@ def start_and_see_it_wait(member):
         return member.log_text()[before:]
 
     # If another write did follow the put, the start sees the corruption for what it is.
-    until(lambda: WAITS in news() or re.search("replica is damaged|new .*leader", news()), news)
+    until(lambda: WAITS in news() or re.search("replica is damaged, and|new .*leader", news()), news)
     assert not re.search("new .*leader", news()), news()
 
 

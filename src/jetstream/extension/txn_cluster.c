@@ -468,7 +468,8 @@ static void report_unknown_outcome(Stream *stream, const TxnChain *chain) {
     Buf subject = {0}, fields = {0};
 
     LOG_ERR("transaction aborted without knowing its outcome: other streams may have stored theirs",
-            "account=%.*s stream=%.*s deciding_stream=%.*s",
+            "account=%.*s stream=%.*s deciding_stream=%.*s "
+            "next=\"this stream's part is lost; write it again if the others have theirs\"",
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
             SLICE_ARG(chain->streams[chain->count - 1].name));
     for (size_t i = 0; i < chain->count; i++)

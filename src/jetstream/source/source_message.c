@@ -102,7 +102,8 @@ static void on_counter_read(Wait *wait, WaitEnd end) {
 static void stall(SourceOrigin *source, uint64_t sseq, const char *why) {
     if (source->stalled_seq != sseq)
         LOG_WARNING("mirror or source cannot store a message, and waits",
-                    "account=%.*s stream=%.*s origin=%.*s seq=%llu why=%s",
+                    "account=%.*s stream=%.*s origin=%.*s seq=%llu why=%s "
+                    "next=\"remove the cause before the origin drops that message\"",
                     SLICE_ARG(account_name(source_stream(source)->account)),
                     SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
                     (unsigned long long)sseq, why);
@@ -226,7 +227,8 @@ static void count_stall(SourceOrigin *source, Slice question) {
     ApiError error = api_error(JSSourceConsumerFlowControlStalledErr);
     source_note_error(source, error.http, error.code, error.text);
     LOG_WARNING("mirror or source stalls, as its flow control replies do not reach the origin",
-                "account=%.*s stream=%.*s origin=%.*s",
+                "account=%.*s stream=%.*s origin=%.*s "
+                "next=\"check the permissions and imports for $JS.FC.>\"",
                 SLICE_ARG(account_name(source_stream(source)->account)),
                 SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name));
 }

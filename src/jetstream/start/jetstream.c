@@ -76,7 +76,9 @@ static void on_damage(void *cookie, LogPosition at, uint64_t bytes) {
     recovery->damaged_bytes += bytes;
     if (recovery->lost.len < LOST_MAX)
         vec_push(&recovery->lost, ((LostBytes){at, bytes}));
-    LOG_ERR("store damaged", "segment=%llu offset=%llu bytes=%llu",
+    LOG_ERR("store damaged",
+            "segment=%llu offset=%llu bytes=%llu "
+            "next=\"check the disk; lost messages, if any, are logged with their streams\"",
             (unsigned long long)log_position_segment(at),
             (unsigned long long)log_position_offset(at), (unsigned long long)bytes);
 }

@@ -265,7 +265,9 @@ static void remember(Scrubber *scrubber, const ScrubDamage *damage) {
 static void report(Scrubber *scrubber, const ScrubDamage *damage) {
     static const char *const kinds[] = {"SUPER", "checkpoint", "run", "segment"};
     remember(scrubber, damage);
-    LOG_ERR("store damaged", "file=%s number=%llu group=%llu offset=%llu bytes=%llu what=\"%s\"",
+    LOG_ERR("store damaged",
+            "file=%s number=%llu group=%llu offset=%llu bytes=%llu what=\"%s\" "
+            "next=\"check the disk; lost messages, if any, are logged with their streams\"",
             kinds[damage->file.kind], (unsigned long long)damage->file.number,
             (unsigned long long)damage->file.group, (unsigned long long)damage->offset,
             (unsigned long long)damage->bytes, damage->what);

@@ -105,7 +105,9 @@ void log_fail(Log *log, LogFailure why) {
         return;
     log->resume_wait_ns = (uint64_t)LOG_RESUME_MS_FIRST * NS_PER_MS;
     log->resume_at_ns = clock_mono_ns() + log->resume_wait_ns;
-    LOG_ERR("log failed: all writes are refused until the disk works again", "dir=%s at=%s",
+    LOG_ERR("log failed: all writes are refused until the disk works again",
+            "dir=%s at=%s "
+            "next=\"check the disk and the kernel log; no restart is needed\"",
             log->dir, log_failure_text(log));
 }
 

@@ -80,7 +80,9 @@ void log_tried_resume(Log *log, Status status) {
     }
     if (status == ERR_CORRUPT && atomic_count_raise(&log->is_failed, LOG_FAILURE_TAIL))
         LOG_ERR("log stays failed: what was acknowledged is not on the disk as it was written",
-                "dir=%s segment=%llu", log->dir, (unsigned long long)log_head_segment(log)->number);
+                "dir=%s segment=%llu "
+                "next=\"replace the disk; other replicas or a backup have the data\"",
+                log->dir, (unsigned long long)log_head_segment(log)->number);
     log->resume_wait_ns *= 2;
     if (log->resume_wait_ns > (uint64_t)LOG_RESUME_MS_MAX * NS_PER_MS)
         log->resume_wait_ns = (uint64_t)LOG_RESUME_MS_MAX * NS_PER_MS;

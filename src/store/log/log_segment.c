@@ -403,7 +403,10 @@ static void set_full(Log *log, bool is_full) {
         return;
     atomic_count_set(&log->is_full, is_full);
     if (is_full)
-        LOG_WARNING("no space for more log: publishes are refused", "dir=%s", log->dir);
+        LOG_WARNING("no space for more log: publishes are refused",
+                    "dir=%s "
+                    "next=\"no data is lost; enlarge the volume, or purge streams\"",
+                    log->dir);
     else
         LOG_INFO("space is back: publishes are accepted", "dir=%s", log->dir);
 }

@@ -167,8 +167,9 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
            is_restored ? "stream continues from its newest replica"
            : is_empty  ? "stream has lost all its replicas and begins empty"
                        : "stream is rescued from one replica: newer messages may be missing",
-           "account=%.*s stream=%.*s server=%.*s", SLICE_ARG(asset_account(asset)),
-           SLICE_ARG(asset->config->name), SLICE_ARG(server));
+           "account=%.*s stream=%.*s server=%.*s%s", SLICE_ARG(asset_account(asset)),
+           SLICE_ARG(asset->config->name), SLICE_ARG(server),
+           is_restored ? "" : " next=\"recover what it lacks from a backup\"");
     if (!asset->account)
         return;
     buf_printf(&tail, "ADVISORY.STREAM.RESCUED.%.*s", SLICE_ARG(asset->config->name));
