@@ -8,6 +8,7 @@ from pathlib import Path
 import archive
 from diagnosis_tests import metrics, view
 from identity import Key, enter
+from move_tests import move
 from mqtt_wire import device, mqtt_block
 from patient import nats
 from regions import SuperCluster
@@ -68,6 +69,10 @@ def min_replicas_holds_for_each_kind_of_new_stream(context):
         archive.restore(wire, "SAVED", data, head["config"], head["state"])
         until_on(wire, "SAVED", 3)
         assert messages_of(wire, "SAVED") == messages
+        with Server(context.binary) as old, Wire(old.port) as there:
+            moved = create_filled(there, "MOVED", 1)
+            move(context, old, cluster["n2"], "--all")
+        assert messages_of(wire, "MOVED") == moved
         configure(wire, "CREATE", "MIRROR", 0, mirror={"name": "SAVED"})
         configure(wire, "CREATE", "QUEUE", 2, retention="workqueue", storage="memory")
         consumer = {"durable_name": "c", "ack_policy": "explicit", "num_replicas": 1}

@@ -61,7 +61,9 @@ def a_transfer_refuses_collisions_and_survives_a_kill(context):
     with Server(context.binary) as server:
         with Wire(server.port) as wire:
             messages = {name: fill(wire, name, 1) for name in "STU"}
+            configure(wire, "CREATE", "V", 1, allow_msg_ttl=True)
             used = ask(wire, "INFO")["storage"]
+            store(wire, "V", "expires", {"Nats-TTL": "2s"})
         restart(server, ACCOUNTS)
         assert "`holdwater transfer '$G' ACCOUNT`" in server.log_text()
         with Wire(server.port) as wire, Wire(server.port, SYSTEM) as system:
@@ -73,7 +75,8 @@ def a_transfer_refuses_collisions_and_survives_a_kill(context):
             assert "the name S, subjects of T; nothing" in as_operator(server, "transfer", "$G", "A", code=1)
             assert ask(wire, "STREAM.NAMES")["streams"] == ["S", "X"]
             ask(wire, "STREAM.DELETE.S"), ask(wire, "STREAM.DELETE.X")
-            assert "Transferred 3 streams" in as_operator(server, "transfer", "$G", "A")
+            assert "Transferred 4 streams" in as_operator(server, "transfer", "$G", "A")
+            ask(wire, "STREAM.INFO.V", wanted=lambda info: info["state"]["first_seq"] == 2)
             assert ask(wire, "INFO")["storage"] == used
             check(wire, "S", messages["S"])
         server.kill()

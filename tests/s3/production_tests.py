@@ -1,4 +1,4 @@
-"""Makes a Debian package of the binary, and has production.py follow the manual with it."""
+"""Makes a Debian package of the binary, and has production.py and one_to_three.py follow the manual with it."""
 
 import os
 import subprocess
@@ -20,8 +20,7 @@ def run(*words, **env):
     return done.stdout
 
 
-@test(servers=(3,))
-def the_production_page_leads_from_the_package_to_a_restored_cluster(context):
+def run_with_package(context, script):
     build = Path(context.binary).parents[2]
     if not (build / "build.ninja").exists():
         raise Skip("not in a build folder")
@@ -33,4 +32,14 @@ def the_production_page_leads_from_the_package_to_a_restored_cluster(context):
         Certs(folder).make("s3", names="DNS:s3.example")
         modules = ":".join(f"{ROOT}/tests/{name}" for name in ("lib", "cluster", "newcomer"))
         env = ["env", "-i", "PATH=/usr/sbin:/usr/bin", f"PYTHONPATH={modules}", f"HANG_S={HANG_S}"]
-        run(*as_root, *env, *UNSHARE, sys.executable, "-B", ROOT / "tests/s3/production.py", context.binary, folder)
+        run(*as_root, *env, *UNSHARE, sys.executable, "-B", ROOT / "tests/s3" / script, context.binary, folder)
+
+
+@test(servers=(3,))
+def the_production_page_leads_from_the_package_to_a_restored_cluster(context):
+    run_with_package(context, "production.py")
+
+
+@test(servers=(3,))
+def the_packages_single_server_grows_to_three_with_its_data(context):
+    run_with_package(context, "one_to_three.py")
