@@ -22,11 +22,16 @@ static void push(Walk *walk, size_t at, size_t end, bool is_readable) {
     walk->gaps += !is_readable;
 }
 
+/* A message without an index lies inside another record: a batch, a transaction or a repair. */
+static bool is_member(const Record *record) {
+    return record->index == 0 && (record->type == RECORD_PUBLISH || record->type == RECORD_COPY);
+}
+
 static size_t record_at(Walk *walk, size_t at) {
     Record record;
     size_t used;
     Slice rest = slice_from_at(walk->body, at);
-    if (record_parse_trusted(rest, &record, &used) != OK)
+    if (record_parse_trusted(rest, &record, &used) != OK || is_member(&record))
         return 0;
     if (walk->effort < used) {
         walk->effort = 0;

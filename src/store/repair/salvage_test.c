@@ -76,10 +76,33 @@ static void records_inside_a_damaged_payload_are_not_taken_for_real_ones(void **
     buf_done(&body);
 }
 
+/* The damage takes two records, so one more would fit the count. */
+static void a_member_of_a_damaged_batch_is_not_taken_for_a_record(void **state) {
+    Buf members = {0}, body = {0};
+    Pieces pieces;
+    add(&members, 0, LIT("member"));
+    add(&body, 1, LIT("first"));
+    const size_t damaged = body.len + RECORD_HEADER_BYTES;
+    record_append(
+        &body,
+        &(Record){.type = RECORD_BATCH, .group = 1, .index = 2, .payload = buf_slice(&members)});
+    const size_t end = body.len;
+    add(&body, 3, LIT("last"));
+    memset(body.ptr, 0, damaged);
+
+    assert_int_equal(salvage(buf_slice(&body), 3, &pieces), 2);
+    assert_int_equal(count_readable(&pieces, buf_slice(&body)), 1);
+    assert_int_equal(pieces.at[1].at, end);
+    vec_done(&pieces);
+    buf_done(&members);
+    buf_done(&body);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_flipped_bit_costs_one_record),
         cmocka_unit_test(records_inside_a_damaged_payload_are_not_taken_for_real_ones),
+        cmocka_unit_test(a_member_of_a_damaged_batch_is_not_taken_for_a_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
