@@ -91,11 +91,11 @@ static ObjectRequest *begin(unsigned via, const char *what) {
     ObjectRequest *request = &requests[request_count++];
     Port *port = server_enter(via);
 
-    *request = (ObjectRequest){
-        .state = OPEN,
-        .via = via,
-        .arena = arena_new_small(),
-        .access = {port->home->jetstream, bus_account(port->home->bus, 0), port, LIT("b")}};
+    *request = (ObjectRequest){.state = OPEN,
+                               .via = via,
+                               .arena = arena_new_small(),
+                               .access = {port->home->jetstream, bus_account(port->home->bus, 0),
+                                          port, .bucket = LIT("b")}};
     seed_tell("@%u via n%u: %s\n", number_of(request), via, what);
     return request;
 }
