@@ -103,7 +103,7 @@ static void on_done(ObjectCall *call, ObjectResult result, const ObjectMessage *
 
 static ObjectAccess access_to(const char *bucket, unsigned worker) {
     return (ObjectAccess){world.all[worker]->jetstream, bus_account(world.all[worker]->bus, 0),
-                          &world.port, slice_of_text(bucket)};
+                          &world.port, .bucket = slice_of_text(bucket)};
 }
 
 static void send_from(unsigned worker, Asked *asked, const char *bucket, const ObjectVerb *verb,

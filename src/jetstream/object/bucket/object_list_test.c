@@ -71,7 +71,8 @@ static void begin(ListQuery query) {
     Worker *home = world.all[0];
 
     object_list_free(list);
-    access_to_b = (ObjectAccess){home->jetstream, bus_account(home->bus, 0), &world.port, LIT("b")};
+    access_to_b =
+        (ObjectAccess){home->jetstream, bus_account(home->bus, 0), &world.port, .bucket = LIT("b")};
     costs = most_in_a_step = (Costs){0};
     status = OBJECT_STATUSES;
     list = object_list_open(&access_to_b, &query, on_page, NULL);
