@@ -16,6 +16,7 @@ backup_lib = static_library(
   'backup/backup_job.c',
   'backup/download.c',
   'backup/manifest.c',
+  'backup/membership.c',
   'backup/repository.c',
   'backup/restore_choice.c',
   'backup/retention.c',

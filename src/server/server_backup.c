@@ -8,6 +8,7 @@
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "proto/json_members.h"
+#include "server/backup/membership.h"
 #include "server/command/check_command.h"
 #include "server/schedule/backup_thread.h"
 #include "server/server_private.h"
@@ -46,6 +47,7 @@ typedef struct ServerBackup {
     bool is_visiting;
     Buf shared; /* for the other servers */
     BackupIdentity identity;
+    Buf members; /* of identity */
 } ServerBackup;
 
 static bool is_busy(const ServerBackup *backup) {
@@ -144,8 +146,11 @@ static void visit_catalog(Gather *visit, Worker *here) {
     if (!catalog)
         return;
     const Members *members = catalog_members(catalog);
+    buf_clear(&backup->members);
+    membership_write(&backup->members, members);
     backup->identity = (BackupIdentity){.cluster_id = members ? members_cluster(members) : 0,
-                                        .has_streams = catalog_stream_count(catalog) > 0};
+                                        .has_streams = catalog_stream_count(catalog) > 0,
+                                        .members = buf_slice(&backup->members)};
     server_summary_set_backup(buf_slice(&backup->shared));
 }
 
@@ -267,6 +272,7 @@ void server_end_backup(Server *server) {
     vec_done(&backup->stopped);
     backup_status_done(&backup->status);
     buf_done(&backup->shared);
+    buf_done(&backup->members);
     mem_free(backup);
     server->backup = NULL;
 }

@@ -172,6 +172,58 @@ def the_last_complete_backup_restores_after_a_kill_in_backup_or_retention(contex
         assert len(killed) == 3, killed
 
 
+def schedule_until_killed(site, kind, count):
+    """Kills the server at that request of that kind."""
+    requests, phase, killed = itertools.count(), "backup", []
+
+    def before(request):
+        nonlocal phase
+        if request.command == "PUT":  # retention begins by writing INDEX
+            phase = "retention" if request.path.endswith("INDEX") else "backup"
+        if (phase, request.command) == kind[:2] and kind[2] in request.path and next(requests) == count:
+            site.server.kill()
+            killed.append(request.path)
+            return error(500, "InternalError")
+        return None
+
+    with site.s3.intercepted(before):
+        with open(f"{site.server.dir}/server.conf", "a") as file:
+            file.write(f'backup {{ to: "{TO}", endpoint: "{site.s3.url}", access_key: id, secret_key: x, every: "1s", keep: "1s" }}')
+        site.server.signal(signal.SIGHUP)
+        until(lambda: killed, f"request {count} of {kind}")
+
+
+@test()
+def the_last_complete_backup_restores_after_the_server_is_killed_in_backup_or_retention(context):
+    rand = random.Random(int(os.environ.get("CHECK_SEED", 1)))
+    kinds = [("backup", "PUT", "chunks"), ("backup", "PUT", "manifests"), ("retention", "PUT", "INDEX")]
+    kinds += [("retention", "DELETE", "manifests"), ("retention", "DELETE", "chunks")]
+    with new_site(context) as site:
+        site.put("first")
+        for turn, kind in enumerate(rand.sample(kinds, len(kinds))):
+            site.put(*"abcde", size=250_000)  # at least two chunks that will expire
+            states = {site.back_up()["time"]: dict(site.values)}
+            site.put(turn, *"abcde"), site.recycle()
+            schedule_until_killed(site, kind, rand.randrange(2))
+            newest = site.run("backup", "--verify", site.folder, "--json")["backups"][-1]["time"]
+            assert kind[0] == "backup" or newest not in states
+            assert site.restored(to=site.folder) == states.get(newest, site.values), kind
+            site.server.start()
+
+
+@test()
+def a_repair_says_which_backups_it_does_not_cover(context):
+    with new_site(context) as site:
+        site.put("a")
+        site.back_up()
+        site.lose_store()
+        site.run("restore", TO, site.store)
+        flip(site.files("log-*")[0], 100)
+        assert "1 of 2 backups are not repaired" in site.back_up("--repair", code=1)["error"]
+        site.back_up("--repair", *KEEP_TWO)
+        site.run("backup", "--verify", TO)
+
+
 @test()
 def a_backup_resumes_and_repeats_a_failed_request(context):
     with new_site(context) as site:
@@ -277,11 +329,15 @@ def a_server_that_restarts_empty_neither_removes_nor_hides_its_backups(context):
         values, time = site.values, site.back_up()["time"]
         site.lose_store(), site.server.start()
         for _ in range(3):
-            site.back_up(*KEEP_TWO)
+            assert "began without" in site.back_up(*KEEP_TWO, code=1)["error"]
         assert [one["state"] for one in site.backups()] == ["ok", "empty", "empty"]
         assert site.restored(says="2 later backups are not used") == values
         site.put("made-at-a-start")
-        site.back_up(*KEEP_TWO)
+        for _ in range(3):
+            assert f"its backups up to {time}" in site.back_up(*KEEP_TWO, code=1)["error"]
+        first, _, last = site.backups()
+        assert first["time"] == time and site.restored("--at", last["time"]) == site.values
+        site.back_up(to=TO + "-new")
         site.lose_store()
         assert f"from before, add --at {time}" in site.run("restore", TO, site.store, code=2)
         site.run("restore", TO, site.store, "--at", time)

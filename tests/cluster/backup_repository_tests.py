@@ -2,10 +2,12 @@
 
 import contextlib
 import json
+import os
 import subprocess
 import tempfile
+from pathlib import Path
 
-from replicas import create_filled, messages_of, until_on, wipe
+from replicas import administer, create_filled, messages_of, until_on, wipe
 from rig import ACCOUNTS, healthy_cluster, store
 from run import test
 from server import Server, until
@@ -16,6 +18,13 @@ def tool(member, *words, code=0):
     done = subprocess.run([member.binary, *words, "-c", f"{member.dir}/server.conf", "--json"], capture_output=True, text=True)
     assert done.returncode == code, done
     return json.loads(done.stdout)
+
+
+def as_admin(member, *words, code=0):
+    login = {"NATS_URL": member.url, "NATS_USER": "sys", "NATS_PASSWORD": "sys"}
+    done = subprocess.run([member.binary, *words], env=os.environ | login, capture_output=True, text=True)
+    assert done.returncode == code, done
+    return done.stdout
 
 
 @contextlib.contextmanager
@@ -51,7 +60,7 @@ def hosts_restore_one_after_the_other_to_the_same_point(context):
             member.start()
         cluster.until_healthy()
         for member in cluster:
-            tool(member, "backup")
+            assert "began without" in tool(member, "backup", code=1)["error"]
         assert "not empty" in tool(n1, "restore", code=2)["error"]
         for member in cluster:
             wipe(member)
@@ -87,3 +96,60 @@ def a_member_that_was_down_does_not_hold_a_restore_back(context):
         cluster.until_healthy()
         with n3.wire() as wire:
             assert messages_of(wire, "ALL") == [*messages, "later"] and messages_of(wire, "ONE") == messages
+
+
+@test(only_ours=True)
+def a_cluster_that_began_again_keeps_its_earlier_backups_and_says_so(context):
+    with filled_cluster(context) as (cluster, messages):
+        n1 = cluster["n1"]
+        as_admin(n1, "backup", "--cluster")
+        point = tool(n1, "restore", "--plan")["time"]
+        for member in cluster:
+            wipe(member)
+        for member in cluster:
+            member.start()
+        cluster.until_healthy()
+        with n1.wire() as wire:
+            create_filled(wire, "NEW", 3)
+        as_admin(n1, "backup", "--cluster", code=1)
+        said = as_admin(n1, "status", code=1)
+        assert "began without" in said and "failed" not in said, said
+        n1.until_logged("began without")
+        for member in cluster:
+            tool(member, "backup", "--keep", "1ns", code=1)
+        for member in cluster:
+            wipe(member)
+        for member in cluster:
+            tool(member, "restore", "--at", point), member.start()
+        cluster.until_healthy()
+        as_admin(n1, "backup", "--cluster")
+        with n1.wire() as wire:
+            assert messages_of(wire, "ALL") == messages_of(wire, "ONE") == messages
+
+
+@test(only_ours=True)
+def a_member_without_backups_is_named_until_it_is_removed(context):
+    with filled_cluster(context) as (cluster, _):
+        n1, n2, _ = cluster
+        target = Path(tool(n1, "backup")["target"]).parent
+        tool(n1, "backup", "--verify")  # so far the folder may be this host's own
+        assert tool(n2, "backup", "--verify", code=1)["missing_servers"] == ["n2"]
+        as_admin(n1, "backup", "--cluster")
+        (target / "n2").rename(target / ".n2")
+        for words in ("backup", "--list"), ("backup", "--verify"), ("restore", "--plan"):
+            assert tool(n1, *words, code=1)["missing_servers"] == ["n2"]
+            tool(n1, *words, "--server", "n1")
+        administer(n1, "SERVER.REMOVE", {"peer": "n2"})
+        listing = [context.binary, "backup", "--list", target]
+        until(lambda: tool(n1, "backup") and not subprocess.run(listing, capture_output=True).returncode, "a backup without n2")
+
+
+@test(only_ours=True)
+def a_plan_is_for_one_cluster_and_names_only_the_own_configuration(context):
+    with filled_cluster(context) as (cluster, _), Server(context.binary, "server_name: a\n") as other:
+        n2 = cluster["n2"]
+        target = Path([tool(member, "backup") for member in cluster][0]["target"]).parent
+        as_admin(n2, "backup", f"{other.dir}/store", target)
+        steps = tool(n2, "restore", "--plan")["targets"]
+        assert {one["server"]: n2.dir in one["command"] for one in steps} == {"n1": False, "n2": True, "n3": False}, steps
+        assert "not of the same cluster" in as_admin(n2, "restore", "--plan", target, "--json", code=2)

@@ -205,7 +205,8 @@ static void add_warnings(json_t *warnings, const json_t *server) {
          text_of(json_array_get(json_object_get(health, "errors"), 0), "error"));
     warn(warnings, server, "", text_of(health, "warning"));
     if (failure[0])
-        warn(warnings, server, "the last backup failed: ", failure);
+        warn(warnings, server,
+             number_of(backup, "exit_code") == 1 ? "" : "the last backup failed: ", failure);
     else if (json_is_true(json_object_get(backup, "overdue")))
         warn(warnings, server, "", "the backup is overdue; see the server's log");
     else if (number_of(backup, "exit_code"))

@@ -6,8 +6,11 @@
 #include "io/folder_claim.h"
 #include "jetstream/catalog/store_summary.h"
 #include "proto/json_members.h"
+#include "proto/timefmt.h"
+#include "server/backup/membership.h"
 #include "server/backup/retention.h"
 #include "server/backup/upload.h"
+#include "server/backup/verify.h"
 #include "server/command/check_command.h"
 #include "server/store_needs.h"
 #include "store/format/path.h"
@@ -23,6 +26,7 @@ typedef struct Run {
     StoreScan scan;
     Series series;
     BackupIdentity identity;
+    Buf members; /* of an identity that was read from the store */
     bool is_restoring, has_lost_files;
 } Run;
 
@@ -47,6 +51,8 @@ static Status read_identity(Run *run) {
     Status status = store_summary_read(run->scan.dir, run->job->key, NULL, &summary);
     const Slice cluster = summary.names.cluster;
     run->identity.has_streams = summary.is_locked || summary.streams.len > 0;
+    membership_write(&run->members, summary.members);
+    run->identity.members = buf_slice(&run->members);
     if (summary.members)
         run->identity.cluster_id = members_cluster(summary.members);
     else if (summary.is_locked && cluster.len)
@@ -141,6 +147,56 @@ static Status commit(Run *run, const Manifest *manifest) {
     return status;
 }
 
+static Status add_members(Run *run, Manifest *manifest) {
+    const Slice members = run->identity.members;
+    bool shares = false;
+    Status status = members.len ? membership_shares_target(&run->repository, members, &shares) : OK;
+    if (shares)
+        buf_append(&manifest->members, members);
+    return status;
+}
+
+/* Of a backup that is made. Returns the text to continue. */
+static Buf *begin_problem(BackupResult *result) {
+    result->code = STORE_DAMAGED;
+    buf_append(&result->error,
+               result->error.len ? LIT(". Also, ") : LIT("the backup is complete, but "));
+    return &result->error;
+}
+
+static void report_earlier_origin(Run *run) {
+    const BackupName *earlier = retention_find_earlier_origin(&run->repository.backups);
+    if (!earlier)
+        return;
+    Buf *out = begin_problem(run->result);
+    buf_append_lit(out, "this server began without the data in its backups up to ");
+    time_write(out, earlier->time_ns);
+    buf_append_lit(
+        out,
+        ", which are kept. To get that data back, stop all servers, move their stores away and run "
+        "`holdwater restore`. To go on without it, set backup { to } to a new folder or prefix");
+}
+
+static void report_unrepaired(Run *run) {
+    Verified verified = {0};
+    size_t count = 0;
+    Status status = repository_list(&run->repository);
+    if (status == OK)
+        status = verify_repository(&run->repository, &verified);
+    for (size_t i = 0; i < verified.is_intact.len; i++)
+        count += !verified.is_intact.at[i];
+    if (status != OK)
+        buf_printf(begin_problem(run->result), "it is not verified: %s", target_error(run->target));
+    else if (count)
+        buf_printf(begin_problem(run->result),
+                   "%zu of %zu backups are not repaired: a repair covers only the chunks that the "
+                   "new backup uses, and none from before a restore or a new disk. `holdwater "
+                   "backup --verify` names them",
+                   count, verified.is_intact.len);
+    vec_done(&verified.is_intact);
+    buf_done(&verified.damages);
+}
+
 static Status back_up(Run *run) {
     BackupResult *result = run->result;
     const UploadRequest request = {&run->repository, &run->scan, run->series, run->job->is_repair};
@@ -152,7 +208,9 @@ static Status back_up(Run *run) {
         return status;
     const bool is_damaged = run->has_lost_files || manifest.name.state == BACKUP_DAMAGED;
     complete_name(run, &manifest.name);
-    status = commit(run, &manifest);
+    status = add_members(run, &manifest);
+    if (status == OK)
+        status = commit(run, &manifest);
     if (status == OK) {
         result->code = is_damaged ? STORE_DAMAGED : STORE_WHOLE;
         result->time_ns = manifest.name.time_ns;
@@ -164,6 +222,8 @@ static Status back_up(Run *run) {
                    "the store is damaged, and so is this backup; the earlier ones are kept. "
                    "`holdwater check-store %s` names the streams",
                    run->job->dir);
+    if (status == OK)
+        report_earlier_origin(run);
     manifest_done(&manifest);
     return status;
 }
@@ -180,11 +240,13 @@ static void back_up_and_expire(Run *run) {
     if (run->repository.backups.len == 0 || status == ERR_EXISTS)
         return;
     status = retention_run(&run->repository, run->series, rule, &result->backups_removed);
-    if (status != OK && status != ERR_CLOSED && result->code == STORE_WHOLE) {
-        result->code = STORE_DAMAGED;
-        buf_printf(&result->error, "the backup is complete, but old ones were not removed: %s",
+    if (result->code == STORE_NOT_DONE || status == ERR_CLOSED)
+        return;
+    if (status != OK)
+        buf_printf(begin_problem(result), "old ones were not removed: %s",
                    target_error(run->target));
-    }
+    if (run->job->is_repair)
+        report_unrepaired(run);
 }
 
 static Status open_store(Run *run) {
@@ -233,6 +295,7 @@ void backup_job_run(const BackupJob *job, BackupResult *out_result) {
     store_scan_done(&run.scan);
     repository_done(&run.repository);
     target_close(run.target);
+    buf_done(&run.members);
     buf_done(&folder);
 }
 

@@ -9,6 +9,7 @@
 typedef struct BackupIdentity {
     uint64_t cluster_id; /* members_cluster; 0: the catalog has no members */
     bool has_streams;    /* in any account, on any server */
+    Slice members;       /* of membership_write; borrowed */
 } BackupIdentity;
 
 typedef struct BackupJob {
@@ -22,13 +23,12 @@ typedef struct BackupJob {
     const BackupIdentity *identity;
     Slice key;                     /* of an encrypted store; may be empty */
     const Cipher *cipher;          /* or its data key. Without both, lost files go unnoticed */
-    bool is_repair;                /* reads the chunks that it would reuse */
+    bool is_repair;                /* reads the chunks that it would reuse, then verifies all */
     const AtomicCount *is_stopped; /* may be NULL */
 } BackupJob;
 
 typedef struct BackupResult {
-    int code;        /* STORE_WHOLE; STORE_DAMAGED: the backup is made, but the store is damaged or
-                        retention has failed; STORE_NOT_DONE */
+    int code;        /* STORE_WHOLE; STORE_DAMAGED: it is made, but see error; STORE_NOT_DONE */
     Buf error;       /* one line, unless the code is STORE_WHOLE */
     Buf target;      /* "<to>/<server>" */
     int64_t time_ns; /* the backup has all that the store had by then */

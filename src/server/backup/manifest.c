@@ -12,11 +12,13 @@
  *
  *   holdwater backup 1
  *   <name> <parent> <end_ns> <last_block>
+ *   members <folder> <folder> ...                                 optional
  *   <path> <fingerprint> <damages> <first_block> <last_block>     for each file,
  *    <since> <bytes> <checksum>                                   and for each of its chunks
  *   <checksum>
  */
-#define MAGIC "holdwater backup "
+#define MAGIC   "holdwater backup "
+#define MEMBERS "members "
 enum { HEX_DIGITS = 16 };
 
 const char *const MANIFEST_SMALL_FILES[] = {"SUPER.a", "SUPER.b",  "KEY",
@@ -161,6 +163,8 @@ void manifest_write(Buf *out, const Manifest *manifest) {
     backup_name_write(out, &manifest->name);
     buf_printf(out, " %" PRIu64 " %" PRId64 " %" PRIu64 "\n", manifest->parent, manifest->end_ns,
                manifest->last_block);
+    if (manifest->members.len)
+        buf_printf(out, MEMBERS "%.*s\n", (int)manifest->members.len - 1, manifest->members.ptr);
     for (size_t i = 0; i < manifest->files.len; i++) {
         const ManifestFile *file = &manifest->files.at[i];
         buf_printf(out, "%s %016" PRIx64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", file->path,
@@ -195,6 +199,10 @@ static bool parse_chunk(Slice line, ManifestFile *file) {
 static bool parse_line(Slice line, Manifest *manifest) {
     ManifestFile *last = manifest->files.len ? &manifest->files.at[manifest->files.len - 1] : NULL;
     ManifestFile file = {0};
+    if (!last && !manifest->members.len && slice_starts_with(line, LIT(MEMBERS))) {
+        buf_printf(&manifest->members, "%.*s ", SLICE_ARG(slice_from_at(line, strlen(MEMBERS))));
+        return slice_find(line, '\0') == line.len;
+    }
     if (slice_starts_with(line, LIT(" ")))
         return last && parse_chunk(slice_from_at(line, 1), last);
     if (!cut_path(&line, ' ', '/', file.path) || !cut_hex(&line, ' ', &file.fingerprint) ||
@@ -229,5 +237,6 @@ void manifest_done(Manifest *manifest) {
     for (size_t i = 0; i < manifest->files.len; i++)
         vec_done(&manifest->files.at[i].chunks);
     vec_done(&manifest->files);
+    buf_done(&manifest->members);
     *manifest = (Manifest){0};
 }

@@ -54,6 +54,7 @@ typedef struct Manifest {
     uint64_t parent; /* the backup whose log this one continues; 0: none */
     int64_t end_ns;  /* it has nothing that was written later */
     uint64_t last_block;
+    Buf members;             /* that share the target (membership.h); may be empty */
     VEC(ManifestFile) files; /* sorted by manifest_sort */
 } Manifest;
 

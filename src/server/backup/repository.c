@@ -88,6 +88,13 @@ const BackupName *repository_newest(const Repository *repository, Series series)
     return NULL;
 }
 
+uint64_t backups_origin_of(const BackupNames *backups, uint64_t store) {
+    size_t i = backups->len - 1;
+    while (backups->at[i].series.store != store)
+        i--;
+    return backups->at[i].origin;
+}
+
 static bool has_name(const BackupNames *names, const BackupName *name) {
     return names->len && bsearch(name, names->at, names->len, sizeof *name, compare_backups);
 }

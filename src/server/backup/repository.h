@@ -35,6 +35,9 @@ MUST_CHECK Status repository_list(Repository *repository);
 /* NULL: the series has no backup. */
 const BackupName *repository_newest(const Repository *repository, Series series);
 bool repository_has(const Repository *repository, const BackupName *name);
+/* The origin of a store that has one of these backups. A store that has joined a cluster belongs to
+ * it with its earlier backups too. */
+uint64_t backups_origin_of(const BackupNames *backups, uint64_t store);
 
 /* Adds those of all servers, listed and by name. Also after a failure repositories_done is due. */
 MUST_CHECK Status repositories_list(Target *target, Repositories *out);

@@ -13,21 +13,13 @@ enum { GIVEN_UP_MAX = 2 };
 /* Backups of one server, by number. */
 typedef VEC(const BackupName *) History;
 
-/* A store that has joined a cluster belongs to it with its earlier backups too. */
-static uint64_t origin_of(const Repository *repository, uint64_t store) {
-    size_t i = repository->backups.len - 1;
-    while (repository->backups.at[i].series.store != store)
-        i--;
-    return repository->backups.at[i].origin;
-}
-
 static History history_of(const Repository *repository, uint64_t origin, bool with_restoring) {
     const BackupName *backups = repository->backups.at;
     History history = {0};
     bool belongs = false;
     for (size_t i = 0; i < repository->backups.len; i++) {
         if (i == 0 || backups[i].series.store != backups[i - 1].series.store)
-            belongs = origin_of(repository, backups[i].series.store) == origin;
+            belongs = backups_origin_of(&repository->backups, backups[i].series.store) == origin;
         if (belongs && (with_restoring || backups[i].state != BACKUP_RESTORING))
             vec_push(&history, &backups[i]);
     }
@@ -96,7 +88,7 @@ static uint64_t origin_at(const Repositories *all, const Repository *own, int64_
     const BackupName *best = find_with_data(own, time_ns);
     if (!best)
         return own->backups.at[own->backups.len - 1].origin;
-    uint64_t origin = origin_of(own, best->series.store);
+    uint64_t origin = backups_origin_of(&own->backups, best->series.store);
     for (size_t i = 0; i < all->len; i++) {
         const BackupName *other = find_with_data(&all->at[i], time_ns);
         if (!other || other->time_ns <= best->time_ns || other->time_ns > time_ns)
@@ -109,6 +101,10 @@ static uint64_t origin_at(const Repositories *all, const Repository *own, int64_
         vec_done(&shared);
     }
     return origin;
+}
+
+uint64_t restore_origin(const Repositories *all, const Repository *own) {
+    return origin_at(all, own, INT64_MAX);
 }
 
 /* A backup of another series has the same past only if it follows at once. */

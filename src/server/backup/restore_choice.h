@@ -19,6 +19,9 @@ typedef struct RestoreChoice {
     size_t passed_over; /* later backups of an empty or just restored store */
 } RestoreChoice;
 
+/* The cluster or single store whose data that server had last. It must have a backup. */
+uint64_t restore_origin(const Repositories *all, const Repository *own);
+
 /* own is one of all. ERR_NOT_FOUND: it has no backup. ERR_EXISTS: the operator must choose between
  * two histories. out_error says so. */
 MUST_CHECK Status restore_choose(const Repositories *all, const Repository *own, RestoreWish wish,

@@ -7,15 +7,53 @@ typedef struct Retention {
     VEC(char *) unused; /* paths of chunks */
 } Retention;
 
-/* The index from which on the backups of that state are kept. */
-static size_t first_kept(const BackupNames *backups, RetentionRule rule, BackupState state) {
+typedef VEC(size_t) Ranks;
+
+/* For each backup, the index of its origin's first backup with data; backups->len if it has none.
+ */
+static Ranks rank_origins(const BackupNames *backups) {
+    const BackupName *all = backups->at;
+    VEC(uint64_t) origins = {0};
+    Ranks ranks = {0};
+    for (size_t i = 0; i < backups->len; i++) {
+        const uint64_t store = all[i].series.store;
+        const uint64_t origin = i && store == all[i - 1].series.store
+                                    ? origins.at[i - 1]
+                                    : backups_origin_of(backups, store);
+        vec_push(&origins, origin);
+    }
+    for (size_t i = 0, rank = 0; i < origins.len; i++) {
+        if (i && origins.at[i] != origins.at[i - 1])
+            rank = 0;
+        while (rank < origins.len &&
+               (origins.at[rank] != origins.at[i] || all[rank].state == BACKUP_EMPTY))
+            rank++;
+        vec_push(&ranks, rank);
+    }
+    vec_done(&origins);
+    return ranks;
+}
+
+const BackupName *retention_find_earlier_origin(const BackupNames *backups) {
+    Ranks ranks = rank_origins(backups);
+    const BackupName *found = NULL;
+    for (size_t i = 0; i < ranks.len; i++)
+        if (ranks.at[i] < ranks.at[ranks.len - 1] && backups->at[i].state != BACKUP_EMPTY)
+            found = &backups->at[i];
+    vec_done(&ranks);
+    return found;
+}
+
+/* The index from which on the backups of that rank and state are kept. */
+static size_t first_kept(const BackupNames *backups, const Ranks *ranks, RetentionRule rule,
+                         size_t rank, BackupState state) {
     const uint64_t step_ns_max =
         rule.every_ns ? 2 * (uint64_t)rule.every_ns : (uint64_t)rule.keep_ns / 4 + 1;
     int64_t later_ns = 0;
     uint64_t span_ns = 0;
-    for (size_t i = backups->len; rule.keep_ns && i-- > 0;) {
+    for (size_t i = ranks->len; rule.keep_ns && i-- > 0;) {
         const BackupName *backup = &backups->at[i];
-        if (backup->state < state)
+        if (backup->state < state || ranks->at[i] > rank)
             continue;
         const uint64_t step_ns =
             later_ns > backup->time_ns ? (uint64_t)(later_ns - backup->time_ns) : 0;
@@ -28,12 +66,16 @@ static size_t first_kept(const BackupNames *backups, RetentionRule rule, BackupS
 }
 
 void retention_choose(const BackupNames *backups, RetentionRule rule, BackupNames *out_kept) {
+    Ranks ranks = rank_origins(backups);
     size_t first[BACKUP_STATES];
-    for (BackupState state = 0; state < BACKUP_STATES; state++)
-        first[state] = first_kept(backups, rule, state);
-    for (size_t i = 0; i < backups->len; i++)
+    for (size_t i = 0; i < ranks.len; i++) {
+        if (i == 0 || ranks.at[i] != ranks.at[i - 1])
+            for (BackupState state = 0; state < BACKUP_STATES; state++)
+                first[state] = first_kept(backups, &ranks, rule, ranks.at[i], state);
         if (i >= first[backups->at[i].state])
             vec_push(out_kept, backups->at[i]);
+    }
+    vec_done(&ranks);
 }
 
 /* Of the chunks that were written after backup `from` and up to the manifest's, notes those that
@@ -116,11 +158,12 @@ static Status find_unused(Retention *retention) {
     return status;
 }
 
+/* The newest first, so that an interruption leaves the origins in their order. */
 static Status remove_expired(Retention *retention, uint64_t *out_removed) {
     Repository *repository = retention->repository;
     const Repository kept = {.backups = retention->kept};
     Status status = OK;
-    for (size_t i = 0; i < repository->backups.len && status == OK; i++) {
+    for (size_t i = repository->backups.len; status == OK && i-- > 0;) {
         const BackupName *backup = &repository->backups.at[i];
         if (repository_has(&kept, backup))
             continue;

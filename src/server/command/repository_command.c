@@ -11,6 +11,7 @@
 #include "proto/timefmt.h"
 #include "proto/url.h"
 #include "server/backup/download.h"
+#include "server/backup/membership.h"
 #include "server/backup/verify.h"
 #include "server/command/check_command.h"
 #include "server/command/restore_plan.h"
@@ -26,6 +27,8 @@ typedef struct Source {
     Repositories all;
     Repository *chosen; /* those that the command is about */
     size_t chosen_count;
+    bool is_one_server; /* the command names it */
+    Buf missing;        /* of find_missing: a line for each server without a backup */
 } Source;
 
 static Slice server_of(const Source *source, const Repository *repository) {
@@ -59,6 +62,7 @@ Status repository_command_resolve(BackupJob *job, Arena *arena, Buf *out_error) 
 }
 
 static Status choose_server(Source *source, Slice server, Buf *out_error) {
+    source->is_one_server = server.len > 0;
     source->chosen = source->all.at;
     source->chosen_count = server.len ? 0 : source->all.len;
     for (size_t i = 0; i < source->all.len; i++)
@@ -93,7 +97,26 @@ static Status source_open(const RepositoryCommand *command, Buf *out_error, Sour
     return status == OK ? choose_server(source, job.server, out_error) : status;
 }
 
+static Status find_missing(Source *source, Buf *out_error) {
+    Buf folders = {0};
+    Status status = OK;
+    if (!source->is_one_server)
+        status = membership_find_missing(source->chosen, source->chosen_count,
+                                         source->command->own_server, &folders);
+    else if (source->chosen->backups.len == 0)
+        buf_append(&folders, slice_of_text(source->chosen->folder));
+    for (Slice rest = buf_slice(&folders), name; rest.len && slice_cut(&rest, ' ', &name);) {
+        buf_append(&source->missing, url_unescape(name, false, source->arena));
+        buf_append_char(&source->missing, '\n');
+    }
+    if (status != OK)
+        buf_append(out_error, slice_of_text(target_error(source->target)));
+    buf_done(&folders);
+    return status;
+}
+
 static void source_close(Source *source) {
+    buf_done(&source->missing);
     repositories_done(&source->all);
     target_close(source->target);
     arena_free(source->arena);
@@ -208,10 +231,9 @@ static Status list_server(const Source *source, Repository *repository, Verified
                      !verified || verified->is_intact.at[i]);
     if (!verified)
         return OK;
-    if (backups->len == 0 || backups->at[backups->len - 1].state == BACKUP_DAMAGED)
-        buf_printf(&verified->damages, "server \"%.*s\" %s\n", SLICE_ARG(server),
-                   backups->len ? "had a damaged store at its last backup"
-                                : "has no complete backup");
+    if (backups->len && backups->at[backups->len - 1].state == BACKUP_DAMAGED)
+        buf_printf(&verified->damages, "server \"%.*s\" had a damaged store at its last backup\n",
+                   SLICE_ARG(server));
     vec_done(&verified->is_intact);
     return status;
 }
@@ -231,21 +253,24 @@ static int list(const Source *source, Verified *verified, Buf *out) {
             return STORE_NOT_DONE;
         }
     buf_append(out, is_json ? LIT("]") : LIT(""));
+    write_lines(out, is_json, "missing_servers", "error: no complete backup of server",
+                &source->missing);
+    const bool is_whole = !source->missing.len && !(verified && verified->damages.len);
     if (verified) {
         buf_printf(out, is_json ? ",\"bytes_read\":%" PRIu64 : "%" PRIu64 " bytes read\n",
                    verified->bytes);
         write_lines(out, is_json, "errors", "error", &verified->damages);
-        if (!is_json && verified->damages.len == 0)
+        if (!is_json && is_whole)
             buf_append_lit(out, "no file is missing or corrupt\n");
     }
     buf_append(out, is_json ? LIT("}\n") : LIT(""));
-    return verified && verified->damages.len ? STORE_DAMAGED : STORE_WHOLE;
+    return is_whole ? STORE_WHOLE : STORE_DAMAGED;
 }
 
 int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out) {
     Source source;
     Verified verified = {0};
-    const int code = source_open(command, out, &source) == OK
+    const int code = source_open(command, out, &source) == OK && find_missing(&source, out) == OK
                          ? list(&source, is_verify ? &verified : NULL, out)
                          : STORE_NOT_DONE;
     buf_done(&verified.damages);
@@ -265,8 +290,11 @@ static void write_option(Buf *out, const char *name, Slice value) {
 static void write_command(Buf *out, const Source *source, Slice server, int64_t time_ns) {
     const TargetSettings *settings = &source->command->job.target;
     buf_append_lit(out, "holdwater restore");
-    write_option(out, "-c", slice_of_text(source->command->config_file));
-    if (!source->command->config_file) {
+    if (source->command->config_file) {
+        const bool is_own = slice_equal(server, source->command->own_server);
+        write_option(out, "-c",
+                     slice_of_text(is_own ? source->command->config_file : "ITS_CONFIG_FILE"));
+    } else {
         restore_plan_write_word(out, slice_of_text(target_name(source->target)));
         write_option(out, "STORE_DIR --server", server);
         write_option(out, "--endpoint", settings->endpoint);
@@ -304,15 +332,45 @@ static bool write_step(Buf *out, const Source *source, Slice server, const Resto
     return choice->after && name->state != BACKUP_DAMAGED;
 }
 
-static int plan(const Source *source, Buf *steps, Buf *missing, Buf *out) {
+/* A plan is for one cluster: that of the configuration's server, or else the only one. */
+static Status choose_cluster(Source *source, Buf *out_error) {
+    const Repository *first = NULL, *own = NULL;
+    for (size_t i = source->chosen_count; i-- > 0;) {
+        if (source->chosen[i].backups.len == 0)
+            continue;
+        first = &source->chosen[i];
+        if (slice_equal(server_of(source, first), source->command->own_server))
+            own = first;
+    }
+    const uint64_t origin = first ? restore_origin(&source->all, own ? own : first) : 0;
+    size_t count = 0;
+    for (size_t i = 0; first && i < source->chosen_count; i++) {
+        const Repository one = source->chosen[i];
+        if (one.backups.len == 0 || restore_origin(&source->all, &source->chosen[i]) == origin) {
+            source->chosen[i] = source->chosen[count];
+            source->chosen[count++] = one;
+        } else if (!own) {
+            buf_printf(out_error,
+                       "servers \"%s\" and \"%s\" are not of the same cluster: choose one with -c "
+                       "and the configuration of a member that has a backup, or with --server",
+                       first->folder, one.folder);
+            return ERR_EXISTS;
+        }
+    }
+    source->chosen_count = first ? count : source->chosen_count;
+    return OK;
+}
+
+static int plan(Source *source, Buf *steps, Buf *out) {
+    const Buf *missing = &source->missing;
+    if (choose_cluster(source, out) != OK || find_missing(source, out) != OK)
+        return STORE_NOT_DONE;
     int64_t time_ns = 0;
     bool is_whole = true;
     for (size_t i = 0; i < source->chosen_count; i++) {
         RestoreChoice choice;
-        if (source->chosen[i].backups.len == 0 && (steps->len || i + 1 < source->chosen_count)) {
-            buf_printf(missing, "%.*s\n", SLICE_ARG(server_of(source, &source->chosen[i])));
+        if (source->chosen[i].backups.len == 0 && (steps->len || i + 1 < source->chosen_count))
             continue;
-        }
         if (restore_choose(&source->all, &source->chosen[i], (RestoreWish){0}, out, &choice) != OK)
             return STORE_NOT_DONE;
         is_whole &= write_step(steps, source, server_of(source, &source->chosen[i]), &choice);
@@ -335,11 +393,10 @@ static int plan(const Source *source, Buf *steps, Buf *missing, Buf *out) {
 
 int repository_command_plan(const RepositoryCommand *command, Buf *out) {
     Source source;
-    Buf steps = {0}, missing = {0};
-    const int code = source_open(command, out, &source) == OK ? plan(&source, &steps, &missing, out)
-                                                              : STORE_NOT_DONE;
+    Buf steps = {0};
+    const int code =
+        source_open(command, out, &source) == OK ? plan(&source, &steps, out) : STORE_NOT_DONE;
     buf_done(&steps);
-    buf_done(&missing);
     source_close(&source);
     return code;
 }

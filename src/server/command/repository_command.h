@@ -9,6 +9,7 @@
 typedef struct RepositoryCommand {
     BackupJob job;           /* but for a backup, only target, server and key count */
     const char *config_file; /* that they are from; may be NULL */
+    Slice own_server;        /* whose file that is */
     bool is_json;
 } RepositoryCommand;
 

@@ -610,7 +610,9 @@ static bool read_keep(Slice text, int64_t *out_ns) {
 
 /* Flags go before the block. */
 static int run_on_repository(Words words, const BackupBlock *block, Slice server) {
-    RepositoryCommand command = {.config_file = words.config_file, .is_json = words.is_json};
+    const bool is_about_all = words.is_list || words.is_verify || words.is_plan;
+    RepositoryCommand command = {
+        .config_file = words.config_file, .own_server = server, .is_json = words.is_json};
     BackupJob *job = &command.job;
     *job = (BackupJob){
         .target = {.to = slice_of_text(words.words[target_index(&words)]),
@@ -618,7 +620,7 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
                    .region = flag_or(words.region, block->region),
                    .ca_file = flag_or(words.ca_file, block->ca_file),
                    .credentials_file = flag_or(words.credentials_file, block->credentials_file)},
-        .server = flag_or(words.server, server),
+        .server = flag_or(words.server, is_about_all ? (Slice){0} : server),
         .keep_ns = block->keep_ns,
         .every_ns = block->every_ns,
         .key = words.key,
@@ -649,7 +651,7 @@ static int run_with_options(Words words, const Options *options) {
     words.words[target_index(&words)] = target;
     words.count = 2 + has_dir;
     words.key = words.key.len ? words.key : options->jetstream.key;
-    const int code = run_on_repository(words, &options->backup, has_dir ? name : (Slice){0});
+    const int code = run_on_repository(words, &options->backup, name);
     buf_done(&dir);
     return code;
 }

@@ -128,5 +128,7 @@ void backup_status_write_warning(Buf *out, const BackupStatus *status) {
                             NS_PER_S * NS_PER_S);
     }
     if (status->last_error.len) /* the cause names the target, and this page needs no login */
-        buf_printf(out, "%sthe last backup failed: the log and /jsz say why", out->len ? "; " : "");
+        buf_printf(out, "%sthe last backup %s: the log and /jsz say why", out->len ? "; " : "",
+                   status->last_success_ns >= status->last_attempt_ns ? "needs attention"
+                                                                      : "failed");
 }

@@ -162,6 +162,7 @@ BackupThread *backup_thread_start(const Options *options, const char *store_dir,
     Arena *arena = thread->arena = arena_new_small();
 
     thread->identity = identity;
+    thread->identity.members = arena_copy(arena, identity.members);
     thread->cipher = cipher_copy(cipher);
     thread->job =
         (BackupJob){.dir = arena_copy(arena, slice_of_text(store_dir)).ptr,

@@ -1,0 +1,17 @@
+/* Which members of a cluster should have backups in a target. Manifests name them, so that the loss
+ * of a server's whole folder shows. A list has the names of their folders, each followed by a
+ * space. */
+#pragma once
+
+#include "server/backup/repository.h"
+
+typedef struct Members Members;
+
+/* Lists those of this server's region: another region may have another target. NULL-safe. */
+void membership_write(Buf *out, const Members *members);
+/* False for a folder in which no other member was ever seen, as each host may have its own. */
+MUST_CHECK Status membership_shares_target(Repository *own, Slice members, bool *out_shares);
+/* Lists the servers that have no backup in these repositories, although they have a folder there,
+ * their cluster's newest backup names them, or they are own_server (may be empty). */
+MUST_CHECK Status membership_find_missing(Repository *repositories, size_t count, Slice own_server,
+                                          Buf *out);
