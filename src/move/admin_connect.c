@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "io/disk.h"
+#include "proto/conf_clean.h"
 
 enum { CLUSTER_FILE_BYTES_MAX = 1024 * 1024 };
 
@@ -78,8 +79,14 @@ static bool read_folder(Admin *admin, AdminRole role) {
         return side_fail(side,
                          "cannot read %s: %s. holdwater init writes it to the folder \"operator\"",
                          path, status_text(status));
-    json_auto_t *cluster = json_loadb(text, len, 0, &problem);
+    Slice json;
+    const Status decoded = conf_clean(admin->arena, slice_from(text, len), &json, &admin->error);
     mem_free(text);
+    if (decoded != OK) {
+        buf_printf(&admin->error, " (%s)", path);
+        return false;
+    }
+    json_auto_t *cluster = json_loadb(json.ptr, json.len, 0, &problem);
     if (!cluster) /* problem.text quotes the file */
         return side_fail(side, "%s is not valid JSON (line %d)", path, problem.line);
     if (!side->urls)

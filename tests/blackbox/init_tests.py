@@ -117,6 +117,9 @@ def init_changes_only_what_it_is_asked_to(context):
         after = folder.files()
         assert all(after[name] == before[name] for name in ("out/b/holdwater.conf", "out/operator/ca.key", "out/a/server.key"))
         assert all("//d:" in after[f"out/{name}"] for name in ("a/holdwater.conf", "b/holdwater.conf.new", "operator/cluster.json"))
+        for encoding, code in ("utf-32", 2), ("utf-16", 0), ("utf-8-sig", 0):
+            (folder.path / "out/operator/init.json").write_text(after["out/operator/init.json"], encoding, newline="\r\n")
+            assert ("save it as UTF-8" if code else "Renewed") in folder.init("--renew", code=code)
         for name in "c/server.key", "operator/ca.key", "operator/init.json":
             (folder.path / "out" / name).write_text("{}")
             before = folder.files()

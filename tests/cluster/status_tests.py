@@ -65,7 +65,7 @@ def status_follows_a_cluster_from_health_to_an_outage(context):
 
         cluster["n2"].kill()
         until(lambda: cluster["n1"].get("/clusterz")["cluster"]["no_quorum"] == 30)
-        screen = until_shown(context, urls, "outage", "no majority", "30 streams no_quorum", "1 stream offline: n2 is offline")
+        screen = until_shown(context, urls, "outage", "no majority", "30 streams no_quorum", "1 stream offline: n2 is offline", "recovery.md")
         assert screen.replace("\n", "").isprintable()
         assert not until_reported(context, urls, "outage")["may_take_server_away"]
 
@@ -141,6 +141,9 @@ def status_logs_in_from_the_operators_folder(context):
                 certs.write("cluster.json", content if isinstance(content, str) else json.dumps(content))
                 code, said = status(context, HOLDWATER_OPERATOR_DIR=folder)
                 assert code == (0 if content is good else 2) and wanted in said and "hidden" not in said, said
+            for encoding, wanted in ("utf-8-sig", "Status: ok"), ("utf-16", "Status: ok"), ("utf-32", "save it as UTF-8"):
+                Path(folder, "cluster.json").write_text(json.dumps(good, indent=2), encoding, newline="\r\n")
+                assert wanted in status(context, HOLDWATER_OPERATOR_DIR=folder)[1], encoding
             assert "cannot read" in status(context, "--operator-dir", f"{folder}/other", HOLDWATER_OPERATOR_DIR=folder)[1]
             assert status(context, NATS_URL=urls[1], NATS_CA=certs["ca.pem"], NATS_USER="sys", NATS_PASSWORD=password)[0] == 0
 

@@ -1,12 +1,30 @@
 """The S3 guide and the steps of the move from Redis and S3 run as printed."""
 
+import os
 import re
+import subprocess
 import sys
+import tempfile
+from pathlib import Path
 
 from deployments import MIB, PASSWORD, USER, Context
+from processes import Process
 from programs import ROOT, Programs
 from redis_server import Redis
 from run import test
+
+from server import HANG_S, free_port
+
+END_JOBS = "trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\n"
+NATS_JS = """node --input-type=module <<'END'
+import { readFileSync } from "node:fs";
+import { connect } from "@nats-io/transport-node";
+const { servers, app } = JSON.parse(readFileSync("operator/cluster.json"));
+const nc = await connect({ servers, user: app.user, pass: app.password, tls: { caFile: "operator/ca.pem" } });
+await nc.request("$KV.cache.user.3", "Alan", { timeout: 60000 });
+await nc.close();
+END
+"""
 
 
 def script_of(text):
@@ -23,7 +41,7 @@ def section(title):
 
 def run_script(context, programs, blocks, **env):
     (programs.folder / "bin/holdwater").symlink_to(context.binary)
-    (programs.folder / "steps.sh").write_text("trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\n" + "".join(blocks))
+    (programs.folder / "steps.sh").write_text(END_JOBS + "".join(blocks))
     return programs.run("bash", "-euo", "pipefail", "steps.sh", **env)
 
 
@@ -52,6 +70,31 @@ def the_move_from_Redis_and_back_runs_as_printed(context):
         assert "Ada" in output and "4 equal, 0 differ, 0 skipped\nyes" in output, output
         assert old.client.mget("user:1", "user:2", "kept", *odd.values()) == [None, b"Grace", b"as it is", b"odd", b"odd"]
         assert old.client.hgetall("cart:1") == {b"tea": b"3"} and old.client.dbsize() == 6
+
+
+@test(servers=(1,))
+def nats_js_and_the_way_back_to_Redis_work_after_init_with_an_address(context):
+    copy, follow, _, switch, write, back = section("From Redis")
+    ports = " ".join(f"--{name}={free_port()}" for name in ("port", "cluster-port", "monitor-port", "s3-port"))
+    with tempfile.TemporaryDirectory(prefix="hw-s3-") as folder, Redis() as old:
+        path = f"{Path(context.binary).parent}:{Path(sys.executable).parent}:{ROOT}/.deps:{os.environ['PATH']}"
+        env = {"PATH": path, "HOME": folder, "REDIS_URL": old.url, "NATS_TIMEOUT": f"{HANG_S}s", "PYTHONPATH": f"{ROOT}/examples/python"}
+
+        def run(*blocks):
+            words = ["timeout", str(HANG_S), "bash", "-euo", "pipefail", "-c", "\n".join(blocks)]
+            done = subprocess.run(words, cwd=folder, env=os.environ | env, capture_output=True, text=True, check=False)
+            assert done.returncode == 0, done.stdout + done.stderr
+
+        old.client.set("user:1", "Ada")
+        Path(folder, "node_modules").symlink_to(ROOT / "examples/javascript/node_modules")
+        run(f"holdwater init --hosts 127.0.0.1 --out . --store-dir {folder}/store --backup-to {folder}/backups {ports}")
+        with Process([context.binary, "-c", f"{folder}/127.0.0.1/holdwater.conf"], Path(folder, "log")) as server:
+            start = ". operator/env.sh; until holdwater status; do sleep 0.1; done; holdwater backup --cluster"
+            try:
+                run(END_JOBS, start, copy, follow, switch, write, NATS_JS, back)
+            finally:
+                server.terminate()
+        assert old.client.mget("user:1", "user:2", "user:3") == [None, b"Grace", b"Alan"]
 
 
 @test(servers=(3,))

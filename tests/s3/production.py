@@ -31,7 +31,7 @@ PHOTO, REPORT = os.urandom(1_500_000), os.urandom(300_000)
 
 
 class Operator:
-    """Types the page's blocks in their order. Variables last from one block to the next."""
+    """Types the page's blocks in their order. Variables and functions last from one block to the next."""
 
     def __init__(self, machines):
         self.machines = machines
@@ -41,7 +41,7 @@ class Operator:
             AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret""")
 
     def run(self, code):
-        return self.machines.run("laptop", f"set -a; . ./variables\n{code}\nexport -p >variables")
+        return self.machines.run("laptop", f"set -a; . ./variables; set +a\n{code}\nexport hosts; (export -p; declare -f) >variables")
 
     def follow(self, expected):
         assert expected in self.blocks[0], self.blocks[0]
@@ -87,6 +87,23 @@ def check_logins(operator):
     assert all(f"https://{host}:8222/" in next(scrape("/clusterz")) for host in HOSTS[:3])
 
 
+def check_wrong_backup_secret(operator):
+    edit = "ssh n1.example 'sed -i s/{}/{}/ /etc/holdwater/holdwater.conf && systemctl reload holdwater'\n"
+    said = operator.run(edit.format("backup-secret", "wrong-secret") + "while holdwater backup --cluster; do sleep 0.1; done")
+    assert "n1.example: NOT backed up" in said, said
+    operator.run(edit.format("wrong-secret", "backup-secret") + "until holdwater backup --cluster; do sleep 0.1; done")
+
+
+def use_stored_key(operator):
+    operator.run("nats object add private")
+    for said in operator.follow("key create"), operator.follow("rclone"), operator.run("(. ./web.env; aws s3 ls)"):
+        assert said.endswith(" photos\n") and "private" not in said, said
+    assert "AccessDenied" in operator.run("! rclone ls hw:private")
+    operator.run("rclone config create old s3 provider=Other endpoint=https://s3.example access_key_id=backup secret_access_key=backup-secret")
+    assert operator.run("echo moved | rclone rcat old:backups/note; rclone move old:backups/note hw:photos; rclone cat hw:photos/note").endswith("moved\n")
+    operator.run("nats object rm private --force")
+
+
 async def has_leaders(client):
     try:
         js = client.jetstream(timeout=1)
@@ -127,6 +144,8 @@ async def write_through_a_failure(operator):
     await write("after", HOSTS[1])
     assert operator.run("nats kv get config after --raw").strip() == "after"
     assert "n1.example" in operator.run("if holdwater status; then false; fi")
+    flag = until(lambda: re.search("--context .*", operator.run("! holdwater status")), "advice that names the context")[0]
+    assert "n2.example" in operator.run(f"nats server info n2.example {flag}")
     await client.close()
     operator.run("ssh n1.example sudo systemctl start holdwater")
     operator.wait_for_health()
@@ -184,8 +203,9 @@ def follow_page(operator):
     install = operator.blocks[0]
     operator.follow("apt-get install")
     operator.follow(CHANGE[1])
-    operator.follow("systemctl restart")
-    operator.follow("key create")
+    assert operator.follow("systemctl restart").count("backed up to s3://") == 3
+    check_wrong_backup_secret(operator)
+    use_stored_key(operator)
     check_logins(operator)
     asyncio.run(write_through_a_failure(operator))
     wait_for_backups()  # these may have begun before the last write

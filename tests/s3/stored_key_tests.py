@@ -254,7 +254,8 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
                 rclone config create hw s3 provider=Other endpoint={server.s3_url} \
                     access_key_id=$AWS_ACCESS_KEY_ID secret_access_key=$AWS_SECRET_ACCESS_KEY
                 for to in photos/ photos/again/; do rclone --ca-cert $CA --retries=1 copy cat.txt hw:$to; done
-                aws --ca-bundle $CA s3 cp s3://photos/again/cat.txt -
+                export AWS_CA_BUNDLE=$CA
+                aws s3 cp s3://photos/again/cat.txt -
                 curl --silent --cacert $CA {server.s3_url}/photos/cat.txt {server.s3_url}/site/index.html
             """ + "\n".join(rest)
             output = programs.run("bash", "-euc", script, NATS_URL=f"nats://admin:sys@{server.client_url}", CA=certs["ca.pem"])

@@ -53,7 +53,7 @@ int status_command_run(int argc, char **argv) {
     } else if (json_object_get(report, "error")) {
         (void)fprintf(stderr, "Status: unknown: %s\n", text_of(report, "error"));
     } else {
-        status_screen_write(&screen, report);
+        status_screen_write(&screen, report, admin.operator_dir);
         (void)fputs(buf_text(&screen), stdout);
     }
     const bool is_written = fflush(stdout) == 0 && !ferror(stdout);

@@ -242,7 +242,19 @@ static const char *answer_on_taking_away(const json_t *report) {
     return "No, not until the above is resolved.";
 }
 
-void status_screen_write(Buf *out, const json_t *report) {
+/* out holds the servers' advice. They do not know that env.sh selects the application's user. */
+static void write_help(Buf *out, const json_t *report, const char *operator_dir) {
+    const char *status = text_of(report, "status");
+
+    if (operator_dir &&
+        (strstr(buf_text(out), "`nats server ") || strstr(buf_text(out), "$JS.API.META.")))
+        line(out, "`nats server` and $JS.API.META requests need --context \"%s/nats-system.json\"",
+             operator_dir);
+    if (strcmp(status, "degraded") == 0 || strcmp(status, "outage") == 0)
+        line(out, "How to recover: docs/operations/recovery.md (in /usr/share/doc/holdwater)");
+}
+
+void status_screen_write(Buf *out, const json_t *report, const char *operator_dir) {
     Buf scratch = {0};
 
     line(out, "Status: %s, as %s sees it", text_of(report, "status"), text_of(report, "asked"));
@@ -257,6 +269,7 @@ void status_screen_write(Buf *out, const json_t *report) {
     write_streams(out, report, &scratch);
     write_single_copies(out, report, &scratch);
     write_warnings(out, json_object_get(report, "warnings"), &scratch);
+    write_help(out, report, operator_dir);
     line(out, "May a server be taken away? %s", answer_on_taking_away(report));
     buf_done(&scratch);
 }

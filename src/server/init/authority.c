@@ -110,8 +110,9 @@ Status authority_issue(PemPair ca, Slice host, int days, Arena *arena, Buf *erro
         return init_fail(error, "%.*s/server.key is corrupt: delete it to get a new key",
                          SLICE_ARG(host));
     CLEANUP(X509_free) X509 *own = X509_new();
-    const Slice name =
-        init_text(arena, "%s:%.*s", tls_host_is_address(host) ? "IP" : "DNS", SLICE_ARG(host));
+    /* Given an address, nats.js checks the certificate against "localhost". */
+    const Slice name = init_text(
+        arena, tls_host_is_address(host) ? "IP:%.*s,DNS:localhost" : "DNS:%.*s", SLICE_ARG(host));
     if (fill(own, issuer, key, host, days) && end_with_issuer(own, issuer) &&
         extend(own, issuer, NID_authority_key_identifier, "keyid") &&
         extend(own, issuer, NID_basic_constraints, "critical,CA:FALSE") &&

@@ -82,7 +82,8 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
     write_start(out, settings, dir, 0);
     buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
     template_write_word(out, dir);
-    buf_append_lit(out, "/operator/env.sh\n    holdwater status\n\nThe console is at https://");
+    buf_append_lit(out, "/operator/env.sh\n    holdwater status\n    holdwater backup "
+                        "--cluster\n\nThe console is at https://");
     url_write_address(out, settings->hosts[0], (unsigned)settings->monitor_port);
     buf_printf(out,
                "/. Give any user name, and the password in operator/monitor-token.\n"

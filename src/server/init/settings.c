@@ -7,6 +7,7 @@
 #include <openssl/rand.h>
 
 #include "io/path_check.h"
+#include "proto/conf_clean.h"
 #include "proto/json.h"
 #include "tls/tls_codec.h"
 
@@ -70,7 +71,8 @@ Slice init_text(Arena *arena, const char *format, ...) {
 
 Status init_settings_parse(Slice json, Arena *arena, Buf *error, InitSettings *out) {
     InitSettings read = {0};
-    if (json_read(json, &schema, JSON_STRICT, arena, &read, error) != OK)
+    if (conf_clean(arena, json, &json, error) != OK ||
+        json_read(json, &schema, JSON_STRICT, arena, &read, error) != OK)
         return ERR_SYNTAX;
     if (!read.host_count || !read.app_password.len || !read.app_hash.len ||
         !read.system_password.len || !read.system_hash.len || !read.route_password.len ||

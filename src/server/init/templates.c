@@ -226,7 +226,9 @@ static void write_environment(Buf *out, const InitSettings *settings) {
         "# These would override the context and the profile.\n"
         "unset NATS_URL NATS_USER NATS_PASSWORD NATS_TOKEN NATS_CREDS NATS_NKEY\n"
         "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_DEFAULT_PROFILE\n"
-        "unset AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3\n",
+        "unset AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3\n"
+        "# So that a key's file, sourced after this one, replaces the profile's key.\n"
+        "export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY\n",
         SLICE_ARG(settings->name));
 }
 
