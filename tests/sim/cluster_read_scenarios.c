@@ -332,6 +332,25 @@ static void put_then_get_without_a_local_leader(void) {
     cluster_finish();
 }
 
+/* C has missed the notice of the last commit, and the restarted leader has yet to learn of it. */
+static void get_comes_before_the_first_commit_of_a_term(void) {
+    begin(3);
+    fault_isolate(c);
+    publish(a, book, 1);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    const JournalGroup *group = &server_stream(c, book->name)->group;
+    const uint64_t term = journal_term(group), until_ms = world.now_ms + SETTLE_MS;
+    fault_heal_all();
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].disk_ms = RETRY_MS;
+    for (; !journal_leader(group) || journal_term(group) == term; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the stream gets no leader");
+    must(client_get(c, book, book->at[book->last_seq]->key), "a get");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(get_comes_between_two_leaders),
     SCENARIO(leader_dies_with_reads_on_their_way),
@@ -351,5 +370,6 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(put_then_get_after_a_reconnect),
     SCENARIO(get_meets_a_hanging_disk),
     SCENARIO(put_then_get_without_a_local_leader),
+    SCENARIO(get_comes_before_the_first_commit_of_a_term),
     {0},
 };

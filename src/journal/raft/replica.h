@@ -46,7 +46,7 @@ uint64_t journal_leader(const JournalGroup *group);
 /* The term of the leader, or of the last election that is known here; 0 when unreplicated. */
 uint64_t journal_term(const JournalGroup *group);
 /* It may lack commits of the leader, which the caller knows to be on that server: the leader has
- * announced some that are not applied here, or is there and this replica cannot hear it. */
+ * announced some that are not applied here, is new, or is there and this replica cannot hear it. */
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server);
 /* A third server has said that the entry is committed. It counts like a commit notice. */
 void journal_note_commit(JournalGroup *group, uint64_t index);

@@ -61,12 +61,18 @@ static bool is_member(const Replica *replica) {
     return false;
 }
 
+/* Until an entry of its own term is committed, a leader may announce less than the one before it
+ * has acknowledged. */
+static bool trails_leader(const Replica *replica) {
+    return replica->leader && (replica->contact.commit > replica->group->index_applied ||
+                               replica->applied_term < replica->term);
+}
+
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
     const Replica *replica = group->replica;
     if (!replica)
         return false;
-    if (replica_is_damaged(replica) || !is_member(replica) ||
-        (replica->leader && replica->contact.commit > group->index_applied))
+    if (replica_is_damaged(replica) || !is_member(replica) || trails_leader(replica))
         return true;
     return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);
 }
