@@ -268,7 +268,8 @@ def check(binary, fixture, look, differences, cluster=None, go_on=None):
     """Yields what is wrong. go_on: runs last, while the servers are still up."""
     with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder:
         with tarfile.open(fixture) as tar:
-            tar.extractall(folder, filter="data")
+            tar.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12 has none
+            tar.extractall(folder)
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)
         cluster = cluster or Cluster(binary, jetstream=True)  # n1 to n3, which are not started
