@@ -10,9 +10,16 @@ static const Record *applying; /* NULL: none */
 static Stream *applied_to;
 static uint64_t last_seq_before;
 
+static bool is_replaying_replica(const Stream *stream) {
+    return stream->is_replicated && !world.servers[machine_entered()].is_up;
+}
+
+/* A replica that has guessed at lost entries numbers its messages wrongly, and is discarded. */
 static Fate *fate_of(const Stream *stream, uint64_t seq) {
     static Fate unrecorded;
     Book *book = ledger_book_of(stream);
+    if (stream->group.has_guessed && is_replaying_replica(stream))
+        return &unrecorded;
     return book && seq < VALUES_MAX ? &book->fates[seq] : &unrecorded;
 }
 
@@ -138,8 +145,7 @@ void retention_end_entry(Stream *stream) {
     retention_catch_up();
     applying = NULL;
     /* A start that reads a damaged log may number messages wrongly, and discards them. */
-    bool is_replay = stream->is_replicated && !world.servers[machine_entered()].is_up;
-    if (book && !is_replay && stream->state.last_seq > book->last_applied)
+    if (book && !is_replaying_replica(stream) && stream->state.last_seq > book->last_applied)
         book->last_applied = stream->state.last_seq;
     if (book && stream->config->max_age_ns > 0)
         book->max_age_ns = stream->config->max_age_ns;
