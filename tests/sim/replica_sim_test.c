@@ -283,8 +283,10 @@ static void start(Server *server) {
     };
     JournalRecovery recovery = {.cookie = server, .find = find};
     disk_sim_fail_for(0, 0);
-    if (workers_new(1, &server->all) != OK ||
-        journal_store_open(&options, server->all, &server->report, &server->store) != OK)
+    if (workers_new(1, &server->all) != OK)
+        fail_seed("server %u gets no worker", server->number);
+    rand_init(&server->all[0]->rand, rand_u64(&world.rand));
+    if (journal_store_open(&options, server->all, &server->report, &server->store) != OK)
         fail_seed("server %u does not open", server->number);
     add_group(server, &server->shared, world.shared_group);
     add_group(server, &server->own, OWN_GROUP);
@@ -443,6 +445,7 @@ static void settle(void) {
     for (unsigned i = 0; i < SERVERS; i++)
         if (!world.servers[i].all)
             start(&world.servers[i]);
+    const size_t wanted = world.acked.len + LAST_ENTRIES;
     unsigned appended = 0;
     for (unsigned i = 0; i < STEPS_TO_HEAL; i++) {
         step_calmly();
@@ -451,8 +454,11 @@ static void settle(void) {
                 append(&world.servers[k], &world.servers[k].shared);
                 appended++;
             }
-        if (appended == LAST_ENTRIES && is_settled())
+        if (appended < LAST_ENTRIES || !is_settled())
+            continue;
+        if (world.acked.len >= wanted)
             return;
+        appended = 0; /* a leader that was already deposed has taken some */
     }
     fail_seed("not settled: %zu, %zu, %zu of %zu entries", world.servers[0].shared.values.len,
               world.servers[1].shared.values.len, world.servers[2].shared.values.len,
@@ -501,8 +507,6 @@ static void judge(void) {
     for (size_t i = 0; i < world.acked.len; i++)
         if (!bsearch(&world.acked.at[i], values->at, values->len, sizeof *values->at, by_value))
             fail_seed("%llu was acknowledged, and is lost", (unsigned long long)world.acked.at[i]);
-    if (world.acked.len < LAST_ENTRIES)
-        fail_seed("only %zu entries were acknowledged", world.acked.len);
 }
 
 static void on_line(LogLevel level, const char *event, const char *facts) {
