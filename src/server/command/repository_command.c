@@ -76,7 +76,8 @@ static Status choose_server(Source *source, Slice server, Buf *out_error) {
     if (source->all.len) {
         buf_printf(out_error, " of server \"%.*s\", only of ", SLICE_ARG(server));
         write_servers(source, out_error);
-        buf_append_lit(out_error, ". A member without a backup can start with an empty store");
+        buf_append_lit(out_error, ". If it has one of these names, add --server NAME. A member "
+                                  "without a backup can start with an empty store");
     }
     return ERR_NOT_FOUND;
 }

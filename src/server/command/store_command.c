@@ -639,7 +639,8 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
 /* The options give TARGET and the key, and DIR unless the command line has one. */
 static int run_with_options(Words words, const Options *options) {
     const bool has_dir = !words.is_list && !words.is_verify && !words.is_plan;
-    const Slice name = options->server_name.len ? options->server_name : LIT("server");
+    /* A server without a name in its file may have one from --name, so no report expects this. */
+    const Slice name = options->server_name.len || !has_dir ? options->server_name : LIT("server");
     CLEANUP(path_free) char *target = slice_to_text(options->backup.to);
     Buf dir = {0};
     if (words.count > 1 + has_dir)
