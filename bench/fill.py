@@ -81,7 +81,8 @@ def main() -> None:
 
         def filled() -> list[tuple[str, str]]:
             tidy()
-            return re.findall(r"snapshot transfer finished .* bytes=(\d+) ms=(\d+)", late.log_text())
+            finished = r"snapshot transfer finished .* bytes=(\d+) ms=(\d+)"
+            return re.findall(finished, late.log_text())
 
         create(cluster, "S")
         late.kill()
