@@ -101,6 +101,23 @@ def init_writes_private_files_that_are_valid_anywhere(context):
 
 
 @test()
+def the_certificate_for_an_address_names_all_hosts(context):
+    """nats-py checks a server that it has learnt of by address against the host that it was given."""
+    with Folder(context) as folder:
+
+        def names(host):
+            text = folder.run("openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", f"out/{host}/server.pem")
+            return set(re.findall(r"(?:DNS|IP Address):([^,\s]+)", text))
+
+        hosts = {"a.example", "192.0.2.1", "192.0.2.2"}
+        folder.init("--hosts", ",".join(sorted(hosts)))
+        assert names("192.0.2.1") == names("192.0.2.2") == hosts | {"localhost"} and names("a.example") == {"a.example"}
+        folder.init("--add-host=192.0.2.3")
+        folder.init("--renew")
+        assert names("192.0.2.1") == names("192.0.2.3") == hosts | {"localhost", "192.0.2.3"}
+
+
+@test()
 def init_changes_only_what_it_is_asked_to(context):
     with Folder(context) as folder:
         folder.init("--hosts=a,b,c")

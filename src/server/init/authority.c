@@ -94,7 +94,23 @@ Status authority_create(Slice cluster, Arena *arena, Buf *error, PemPair *out) {
     return fail_in_openssl(error);
 }
 
-Status authority_issue(PemPair ca, Slice host, int days, Arena *arena, Buf *error, PemPair *pair) {
+/* Some clients check a server's certificate against another name than its address: nats.js against
+ * "localhost", and nats-py against the host that told it of that address. */
+static Slice alternative_names(const InitSettings *settings, Slice host, Arena *arena) {
+    if (!tls_host_is_address(host))
+        return init_text(arena, "DNS:%.*s", SLICE_ARG(host));
+    Slice names = init_text(arena, "IP:%.*s,DNS:localhost", SLICE_ARG(host));
+    for (size_t i = 0; i < settings->host_count; i++) {
+        const Slice other = settings->hosts[i];
+        if (!slice_equal(other, host))
+            names = init_text(arena, "%s,%s:%.*s", names.ptr,
+                              tls_host_is_address(other) ? "IP" : "DNS", SLICE_ARG(other));
+    }
+    return names;
+}
+
+Status authority_issue(PemPair ca, const InitSettings *settings, Slice host, Arena *arena,
+                       Buf *error, PemPair *pair) {
     CLEANUP(X509_free) X509 *issuer = parse_certificate(ca.certificate);
     CLEANUP(EVP_PKEY_free) EVP_PKEY *issuer_key = parse_key(ca.key);
     if (!issuer || !issuer_key || X509_check_private_key(issuer, issuer_key) != 1)
@@ -110,15 +126,12 @@ Status authority_issue(PemPair ca, Slice host, int days, Arena *arena, Buf *erro
         return init_fail(error, "%.*s/server.key is corrupt: delete it to get a new key",
                          SLICE_ARG(host));
     CLEANUP(X509_free) X509 *own = X509_new();
-    /* Given an address, nats.js checks the certificate against "localhost". */
-    const Slice name = init_text(
-        arena, tls_host_is_address(host) ? "IP:%.*s,DNS:localhost" : "DNS:%.*s", SLICE_ARG(host));
-    if (fill(own, issuer, key, host, days) && end_with_issuer(own, issuer) &&
+    if (fill(own, issuer, key, host, (int)settings->days) && end_with_issuer(own, issuer) &&
         extend(own, issuer, NID_authority_key_identifier, "keyid") &&
         extend(own, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
         extend(own, issuer, NID_key_usage, "critical,digitalSignature") &&
         extend(own, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
-        extend(own, issuer, NID_subject_alt_name, name.ptr) &&
+        extend(own, issuer, NID_subject_alt_name, alternative_names(settings, host, arena).ptr) &&
         X509_sign(own, issuer_key, EVP_sha256()) && write_pair(own, key, arena, pair))
         return OK;
     return fail_in_openssl(error);

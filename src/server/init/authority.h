@@ -10,6 +10,6 @@ typedef struct PemPair {
 MUST_CHECK Status authority_create(Slice cluster, Arena *arena, Buf *error, PemPair *out);
 /* Makes pair's certificate, and its key if that is empty. The certificate serves both ends of a
  * route. It never outlives the CA, so the alert on its expiry covers the CA too. */
-MUST_CHECK Status authority_issue(PemPair ca, Slice host, int days, Arena *arena, Buf *error,
-                                  PemPair *pair);
+MUST_CHECK Status authority_issue(PemPair ca, const InitSettings *settings, Slice host,
+                                  Arena *arena, Buf *error, PemPair *pair);
 bool authority_is_certificate(Slice pem);

@@ -28,8 +28,7 @@ static Status put_certificate(Init *init, Slice host) {
     PemPair pair = {0};
     if (init_folder_read_optional(folder, init_folder_path(folder, host, "server.key"),
                                   &pair.key) != OK ||
-        authority_issue(init->ca, host, (int)init->settings.days, init->arena, &init->error,
-                        &pair) != OK)
+        authority_issue(init->ca, &init->settings, host, init->arena, &init->error, &pair) != OK)
         return ERR_IO;
     init_folder_put(folder, host, "server.key", pair.key);
     init_folder_put(folder, host, "server.pem", pair.certificate);
