@@ -113,7 +113,7 @@ def a_loss_fails(options, folder):
 @test
 def a_crash_fails_though_the_test_starts_the_server_again(options, folder):
     body = "with Server(BINARY) as server: os.kill(server.process.pid, signal.SIGKILL); server.process.wait(); server.start()"
-    assert_fails(verdict_of_test(options, folder, body), "ended with -9")
+    assert_fails(verdict_of_test(options, folder, body), "step: planted\n    ended with -9")
 
 
 @test
@@ -126,6 +126,12 @@ def a_crash_ends_any_wait_and_shows_the_log(options, folder):
 @test
 def a_wait_in_vain_fails(options, folder):
     assert_fails(verdict_of_test(options, folder, "until(lambda: False, 'a message', seconds=0)"), "waited in vain")
+
+
+@test
+def the_summary_names_the_exception_though_logs_follow_it(options, folder):
+    body = "error = ValueError('the cause'); error.add_note('n1:\\na line of its log'); raise error"
+    assert_fails(verdict_of_test(options, folder, body), "Failed:\n  step: planted\n    ValueError: the cause\n")
 
 
 @test

@@ -13,6 +13,16 @@ KEPT = ROOT / "build" / "failed"
 # So many timeouts are no matter of a busy machine: none is repeated.
 REPEATS_MAX = 20
 TAIL_LINES = 150
+CAUSE_CHARS = 300
+
+# The line that says why a test failed: the last match of the first pattern that has one. The logs
+# of servers follow an exception, so the last line of all is only the last resort.
+CAUSES = (
+    r"^(SUMMARY: \w+Sanitizer: .*)",
+    r"(ended with -?\d+, which the test did not ask for)",
+    r"^Traceback \(most recent call last\):\n(?: .*\n)+(\S.*)",
+    r"^ *(\S.*)",
+)
 
 # The skips that --all accepts, as patterns of "step: test: reason".
 ALLOWED_SKIPS = (
@@ -31,6 +41,7 @@ ALLOWED_SKIPS = (
 class Failure:
     step: str
     name: str
+    cause: str  # one line of its output
     repeat: Callable[[], bool] | None  # runs it again, and says whether it passed
 
     @property
@@ -74,7 +85,7 @@ class Tally:
         self, step: str, name: str, output: str, repeat: Callable[[], bool] | None = None
     ) -> None:
         """repeat: only for a timeout, or a test of an outside suite."""
-        failure = Failure(step, name, repeat)
+        failure = Failure(step, name, cause_of(output), repeat)
         self.failures.append(failure)
         self.show(f"{failure.title} (first attempt)" if repeat else failure.title, output)
 
@@ -97,10 +108,17 @@ class Tally:
         if self.repeated:
             say("Passed only when repeated:", *(f"  {title}" for title in self.repeated))
         if self.failures:
-            say("Failed:", *(f"  {failure.title}" for failure in self.failures))
+            say("Failed:", *(f"  {one.title}\n    {one.cause}" for one in self.failures))
         passed = self.passed.total()
         say(f"{passed} passed, {len(self.failures)} failed, {self.skipped.total()} skipped")
         return 1 if self.failures or not passed else 0
+
+
+def cause_of(output: str) -> str:
+    for pattern in CAUSES:
+        if found := re.findall(pattern, output, re.M):
+            return str(found[-1])[:CAUSE_CHARS]
+    return "no output"
 
 
 def say(*lines: str) -> None:
