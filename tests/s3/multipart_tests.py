@@ -205,6 +205,26 @@ def an_upload_resumes_after_a_kill_without_rewriting(context):
 
 
 @test(servers=(1,))
+def the_copy_of_an_interrupted_complete_keeps_no_space(context):
+    data = (A + B + C) * 2
+    with context.start() as servers, ThreadPoolExecutor() as pool:
+        bucket_and_follower(servers)
+        upload = Upload(servers.client(), "k")
+        upload.send(1, b"omitted, so that Complete copies the rest")
+        upload.send(2, data)
+        before = state(servers)["last_seq"]
+        interrupted = pool.submit(upload.complete, {2: data})
+        until(lambda: state(servers)["last_seq"] >= before + 32, "the first chunks of the copy")
+        servers[0].kill()
+        interrupted.exception()
+        servers[0].start()
+        servers.until_ready()
+        upload.complete({2: data}, servers.client())
+        until_messages(servers, chunks_of(data) + 1)
+        assert read_by_nats(servers, "k")[0].data == data
+
+
+@test(servers=(1,))
 def a_failed_attempt_loses_no_part_and_keeps_no_space(context):
     with context.start() as servers:
         bucket_and_follower(servers)

@@ -7,6 +7,7 @@
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/upload/upload_removal.h"
 #include "jetstream/object/write/commit_receipt.h"
+#include "jetstream/stream/object/open_puts.h"
 #include "proto/base64.h"
 
 typedef struct Completing {
@@ -132,6 +133,7 @@ static void commit(UploadRequest *request, const Assembly *assembly) {
                              .condition = completing->list.condition,
                              .others = closing,
                              .other_count = 1};
+    open_put_end(stream, assembly->nuid);
     object_commit(upload_request_step(request, on_committed), request->call, stream, commit);
 }
 

@@ -4,6 +4,7 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/stream/object/chunk_walk.h"
+#include "jetstream/stream/object/open_puts.h"
 #include "jetstream/stream/object/upload.h"
 
 struct PartCopy {
@@ -155,10 +156,11 @@ static void begin(PartCopy *copy, uint32_t claimed_number) {
     ASSERT(whole); /* the parser of records has tried each state */
     copy->chunks_before = appends ? line->chunks : 0;
 
-    /* Never the nuid of an earlier rewrite: a mirror may still have its chunks. */
+    /* Never the nuid of an earlier rewrite: a mirror may still have its chunks. If this leader
+     * is lost, the prefix lets the next one sweep them. */
     buf_append(&copy->nuid, session->id);
     if (!appends)
-        buf_printf(&copy->nuid, "%016llx", (unsigned long long)line->claim.attempt);
+        buf_printf(&copy->nuid, OPEN_PUT_PREFIX "%016llx", (unsigned long long)line->claim.attempt);
     Buf prefix = {0};
     upload_write_prefix_write(&prefix, session->id, line->claim.attempt, true);
     const ChunkTarget target = {.nuid = buf_slice(&copy->nuid),
@@ -187,8 +189,10 @@ void part_copy_assemble(UploadSession *session, const Completion *list, bool app
 
 void part_copy_discard(const PartCopy *copy) {
     Stream *stream = copy->session->stream;
-    if (!copy->appends)
-        upload_discard(stream, upload_chunk_subject(stream, buf_slice(&copy->nuid)));
+    if (copy->appends)
+        return;
+    upload_discard(stream, upload_chunk_subject(stream, buf_slice(&copy->nuid)));
+    open_put_end(stream, buf_slice(&copy->nuid));
 }
 
 void part_copy_free(PartCopy *copy) {

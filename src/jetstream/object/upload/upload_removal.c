@@ -1,6 +1,7 @@
 #include "jetstream/object/upload/upload_removal.h"
 
 #include "base/log.h"
+#include "jetstream/stream/object/piece_sweep.h"
 
 static void purge_next(UploadRequest *request, ObjectResult result) {
     UploadSession *session = request->session;
@@ -9,6 +10,7 @@ static void purge_next(UploadRequest *request, ObjectResult result) {
         removal->next++;
     if (result.status != OBJECT_OK || removal->next == UPLOAD_SUBJECTS) {
         session->state = SESSION_STALE;
+        piece_sweep_on_upload_end(session->stream);
         removal->then(request, result);
         return;
     }

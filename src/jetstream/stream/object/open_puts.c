@@ -115,8 +115,14 @@ static void add(Stream *stream, Slice nuid, uint64_t heard_ns) {
     arm(all);
 }
 
+static bool is_of_put(Slice nuid) {
+    return slice_starts_with(nuid, LIT(OPEN_PUT_PREFIX)) ||
+           (nuid.len > MULTIPART_ID_LEN &&
+            slice_starts_with(slice_from_at(nuid, MULTIPART_ID_LEN), LIT(OPEN_PUT_PREFIX)));
+}
+
 void open_put_note(Stream *stream, Slice nuid) {
-    if (!stream->is_started || !slice_starts_with(nuid, LIT(OPEN_PUT_PREFIX)))
+    if (!stream->is_started || !is_of_put(nuid))
         return;
     open_put_end(stream, nuid);
     add(stream, nuid, clock_mono_ns());
@@ -131,7 +137,7 @@ void open_put_end(Stream *stream, Slice nuid) {
 bool open_put_is_abandoned(Stream *stream, Slice nuid) {
     const uint64_t started_ns = piece_sweep_started_ns(stream);
 
-    if (!slice_starts_with(nuid, LIT(OPEN_PUT_PREFIX)) || find(stream, nuid))
+    if (!is_of_put(nuid) || find(stream, nuid))
         return false;
     if (clock_mono_ns() >= started_ns + SILENCE_NS)
         return true;

@@ -1,7 +1,10 @@
 /* The S3 PUTs that are storing chunks in a bucket, as its leader knows them.
  *
  * The server that takes a PUT gives it a nuid with OPEN_PUT_PREFIX, and sends heartbeats however
- * slow its client is. Without them, the sweep (piece_sweep.h) removes its chunks. */
+ * slow its client is. Without them, the sweep (piece_sweep.h) removes its chunks.
+ *
+ * The rewrite of a multipart upload counts as a PUT too, as only the leader that makes it knows its
+ * nuid. That has the prefix behind the upload's id, and the open upload protects its chunks. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
@@ -9,7 +12,7 @@
 /* The nuids of NATS clients have only letters and digits. */
 #define OPEN_PUT_PREFIX "hw-s3-"
 
-enum { OPEN_PUT_HEARTBEAT_MS = 3000, OPEN_PUT_SILENCE_MS = 20 * 1000 };
+enum { OPEN_PUT_HEARTBEAT_MS = 3000, OPEN_PUT_SILENCE_MS = 20 * 1000, MULTIPART_ID_LEN = 32 };
 
 /* A heartbeat or a chunk has arrived. Other nuids are ignored. */
 void open_put_note(Stream *stream, Slice nuid);

@@ -21,7 +21,6 @@ enum {
     REST_FACTOR = 3,
     REST_MS = 500,
     PURGES_IN_FLIGHT_MAX = 1024, /* beyond them the sweep waits */
-    MULTIPART_ID_LEN = 32,
 };
 
 /* Or upload_timeout, if that is shorter. Watchers see the delete meanwhile. */
@@ -264,8 +263,10 @@ static bool sweep_pieces(struct Sweep *sweep) {
         const Slice nuid = slice_from_at(subject, sweep->pieces.len - 1);
         const bool is_garbage =
             is_released(sweep, nuid, seqs[i]) || open_put_is_abandoned(stream, nuid);
+        const bool has_upload = is_of_multipart_upload(stream, nuid);
+        stream->parts->piece_sweep.awaits_upload_end |= is_garbage && has_upload;
         if (!(is_garbage || is_older(stream, seqs[i], piece_sweep_timeout_ns(stream))) ||
-            is_of_multipart_upload(stream, nuid) || map64_get(&sweep->coming, hash_slice(nuid)) ||
+            has_upload || map64_get(&sweep->coming, hash_slice(nuid)) ||
             chunk_publish_in_flight(stream, subject)) {
             count_upload(stream, subject, &sweep->young);
         } else if (!may_purge) {
@@ -411,6 +412,13 @@ void piece_sweep_on_full(Stream *stream) {
     const PieceSweep *state = &stream->parts->piece_sweep;
     if (has_news(stream) && !state->sweep && clock_mono_ns() >= state->rested_ns)
         piece_sweep_request(stream);
+}
+
+void piece_sweep_on_upload_end(Stream *stream) {
+    PieceSweep *state = &stream->parts->piece_sweep;
+    if (state->awaits_upload_end)
+        piece_sweep_request(stream);
+    state->awaits_upload_end = false;
 }
 
 bool piece_sweep_is_pending(const Stream *stream) {

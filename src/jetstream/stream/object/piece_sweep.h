@@ -27,6 +27,7 @@ typedef struct PieceSweep {
     /* Monotonic: when the leadership began, and the earliest time for a requested sweep. */
     uint64_t started_ns, rested_ns;
     bool is_requested;
+    bool awaits_upload_end; /* a sweep has spared garbage because its multipart upload is open */
     UnnamedPieces unnamed;
     Map64 shared; /* hashes of the nuids that several descriptions named at a sweep */
 } PieceSweep;
@@ -40,6 +41,8 @@ uint64_t piece_sweep_started_ns(const Stream *stream);
 void piece_sweep_request(Stream *stream);
 /* A write lacks room: requests a sweep, unless one is under way or has just ended. */
 void piece_sweep_on_full(Stream *stream);
+/* A multipart upload has been removed: requests a sweep if one has spared garbage for an upload. */
+void piece_sweep_on_upload_end(Stream *stream);
 /* One is requested or under way. */
 bool piece_sweep_is_pending(const Stream *stream);
 /* A description has been proposed. */
