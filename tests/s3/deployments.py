@@ -3,9 +3,13 @@
 with context.start() as servers: servers.client().create_bucket(Bucket="b12")"""
 
 import contextlib
+import html
 import http.client
+import itertools
 import os
+import time
 import urllib.parse
+import uuid
 from dataclasses import dataclass
 
 # The clients get a loopback endpoint and static keys, and look for nothing else.
@@ -39,6 +43,41 @@ system_account: SYS
 MIB = 1024 * 1024
 SESSION = boto3.session.Session()
 
+# A server that gets no CPU for a second loses its lead, so a busy machine can cause these errors in
+# any cluster. No other error is repeated: not a lack of memory, and no other 500.
+LEADERLESS = {
+    "SlowDown": (
+        "the bucket has no leader",
+        "The bucket has no leader",
+        "The bucket's leader was lost",
+        "The bucket's leader has changed",
+        "The part was interrupted",
+        "JetStream system temporarily unavailable",
+    ),
+    "InternalError": ("the bucket's leader was lost before it confirmed",),
+    "ServiceUnavailable": ("The server cannot check the access key",),
+}
+# The leader drops the chunks of a part whose server it has not heard for 10 s.
+DROPPED_PART = ("UploadPart", "SlowDown", "A part of the upload has expired or was purged before its end.")
+LEADERLESS_ATTEMPTS_MAX, LEADERLESS_PAUSE_S = 40, 1
+LEADER_WAIT_S = 4  # of a server, before it refuses a request
+
+
+def may_repeat(what, code, message, attempts):
+    is_leaderless = message.startswith(LEADERLESS.get(code, ())) or (what, code, message) == DROPPED_PART
+    if attempts >= LEADERLESS_ATTEMPTS_MAX or not is_leaderless:
+        return False
+    print(f"{what} is sent again after {code}: {message}", flush=True)
+    return True
+
+
+def pause_if_leaderless(response, attempts, operation, **_):
+    """For boto3's event needs-retry. Its repeats have the id of the first attempt."""
+    error = response[1].get("Error", {}) if response else {}
+    if may_repeat(operation.name, error.get("Code"), error.get("Message") or "", attempts):
+        return LEADERLESS_PAUSE_S
+    return None
+
 
 class Single(Member):
     """A server without a cluster, which keeps its ports over restarts as a member does."""
@@ -56,6 +95,10 @@ class Response:
     @property
     def code(self):
         return self.body.partition(b"<Code>")[2].partition(b"</Code>")[0].decode()
+
+    @property
+    def message(self):
+        return html.unescape(self.body.partition(b"<Message>")[2].partition(b"</Message>")[0].decode())
 
 
 class Servers:
@@ -75,9 +118,9 @@ class Servers:
         return len(self.members)
 
     def client(self, at=0, key=USER, secret=PASSWORD, **config):
-        """boto3, which repeats no request unless config has `retries`."""
+        """boto3. Unless config has `retries`, it repeats only what a cluster refuses as LEADERLESS."""
         usual = {"retries": {"total_max_attempts": 1}, "read_timeout": HANG_S, "connect_timeout": HANG_S}
-        return SESSION.client(
+        client = SESSION.client(
             "s3",
             endpoint_url=self[at].s3_url,
             aws_access_key_id=key,
@@ -85,6 +128,9 @@ class Servers:
             region_name="us-east-1",
             config=Config(**usual | config),
         )
+        if len(self) > 1 and "retries" not in config:
+            client.meta.events.register("needs-retry.s3", pause_if_leaderless)
+        return client
 
     def signed_headers(self, method, target, body=b"", headers=None, at=0, key=USER, secret=PASSWORD):
         request = AWSRequest(method, self[at].s3_url + target, dict(headers or {}), body)
@@ -104,6 +150,16 @@ class Servers:
             connection.request(method, target, body, headers or {})
             response = connection.getresponse()
             return Response(response.status, response.headers, response.read())
+
+    def patient_request(self, method, target, body=b"", headers=None, **options):
+        """With an id, and repeated as by client(), but only if the server has waited for a leader itself."""
+        headers = {"Idempotency-Key": str(uuid.uuid4())} | (headers or {})
+        for attempts in itertools.count(1):
+            began = time.monotonic()
+            response = self.request(method, target, body, headers, **options)
+            has_waited = len(self) > 1 and time.monotonic() - began >= LEADER_WAIT_S
+            if not (has_waited and may_repeat(f"{method} {target}", response.code, response.message, attempts)):
+                return response
 
     def wire(self, at=0):
         return Wire(self[at].client_port, {"user": USER, "pass": PASSWORD})

@@ -77,7 +77,7 @@ def with_stalls(context):
 
 
 def succeed(servers, *request, **options):
-    response = servers.request(*request, **options)
+    response = servers.patient_request(*request, **options)
     assert response.status in (200, 204) and not response.code, (request[:2], response)
     return response
 

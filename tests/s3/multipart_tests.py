@@ -52,6 +52,10 @@ class Upload:
         self.created = s3.create_multipart_upload(Bucket=bucket, Key=key, **options)
         self.id = self.created["UploadId"]
         self.name = {"Bucket": bucket, "Key": key, "UploadId": self.id}
+        if self.created["ResponseMetadata"]["RetryAttempts"]:  # an attempt with a 500 may have begun another
+            for other in s3.list_multipart_uploads(Bucket=bucket, Prefix=key)["Uploads"]:
+                if other["Key"] == key and other["UploadId"] != self.id:
+                    s3.abort_multipart_upload(**self.name | {"UploadId": other["UploadId"]})
 
     def send(self, number, data, s3=None, **options):
         return (s3 or self.s3).upload_part(**self.name, PartNumber=number, Body=data, **options)

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 import nats.js.api
 from botocore.exceptions import ClientError
 from deployments import MIB, PASSWORD, USER, error_of
+from rig import ask
 from run import test
 from server import HANG_S, until
 
@@ -331,10 +332,10 @@ def racing_writes_leak_nothing_and_conditions_have_one_winner(context):
         with servers.wire() as wire:
             empty = json.dumps({"name": "k", "bucket": "one", "nuid": "N", "size": 0, "chunks": 0})
             for _ in range(20):
-                wire.request("$O.one.M.aw==", empty.encode(), {"Nats-Rollup": "sub"})
+                wire.request("$O.one.M.aw==", empty.encode(), {"Nats-Rollup": "sub"}, timeout=6)
         assert [future.result() for future in racing] == list(range(8))
         with servers.wire() as wire:
-            assert wire.api("STREAM.PURGE.OBJ_one")["success"]
+            assert ask(wire, "STREAM.PURGE.OBJ_one")["success"]
 
         # A client that leaves before the answer has an object that is whole or absent.
         for n in range(10):
@@ -343,7 +344,7 @@ def racing_writes_leak_nothing_and_conditions_have_one_winner(context):
                 time.sleep(n / 1000)  # only spreads the moment at which it leaves
 
         def has_only_their_chunks():
-            responses = [servers.request("GET", f"/one/left{n}", at=n) for n in range(10)]
+            responses = [servers.patient_request("GET", f"/one/left{n}", at=n) for n in range(10)]
             found = [response.body for response in responses if response.code != "NoSuchKey"]
             assert found == [bytes(2 * CHUNK)] * len(found)
             return list(chunk_subjects(servers, "one").values()) == [2] * len(found)
