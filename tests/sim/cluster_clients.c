@@ -55,12 +55,14 @@ static struct {
     unsigned start;
 } written[SERVERS_MAX][BOOKS_MAX][KEYS];
 static VEC(Unacked) unacked;
-static bool is_draining;
+static bool is_draining, is_in_answer;
 
-/* Valid for the next few calls. */
+/* Valid for the next few calls. Not for the handlers of answers: those can run within a publish,
+ * while the server still reads the texts of that request. */
 __attribute__((format(printf, 1, 2))) static const char *text(const char *format, ...) {
     static char texts[8][TEXT_BYTES];
     static unsigned next;
+    ASSERT(!is_in_answer);
     char *to = texts[next++ % 8];
     va_list args;
     va_start(args, format);
@@ -439,7 +441,9 @@ static void retry(unsigned via, const Book *book) {
 static void on_read(const Request *request, const Answer *answer) {
     uint64_t seq = number_after(answer->headers, "Nats-Sequence: ");
     if (seq != UINT64_MAX) {
-        Slice subject = slice_of_text(text("s%u.%u", request->book->number, request->key));
+        char name[32];
+        (void)snprintf(name, sizeof name, "s%u.%u", request->book->number, request->key);
+        const Slice subject = slice_of_text(name);
         if (answer->payload[0] || request->book->kind != BOOK_MIXED) /* else the server made it */
             ledger_note_stored(ledger_value_of(subject, slice_of_text(answer->payload)), seq);
         ledger_note_read(request->book, request->key, request->number, seq);
@@ -488,8 +492,9 @@ static uint64_t term_at(unsigned n, const Book *book) {
 
 /* A status names no stream, so any mirror may have sent it. */
 static bool may_be_from(const Book *mirror, const Answer *answer) {
-    return !answer->is_success ||
-           strstr(answer->headers, text("Nats-Stream: %s\r\n", mirror->name));
+    char header[48];
+    (void)snprintf(header, sizeof header, "Nats-Stream: %.15s\r\n", mirror->name);
+    return !answer->is_success || strstr(answer->headers, header);
 }
 
 static void on_plain_get(const Request *request, const Answer *answer) {
@@ -771,8 +776,10 @@ static void note_answer(const Request *request, const Answer *answer) {
     if (request->was_live && book_is_live(request->book) && !request->book->origin &&
         strstr(answer->payload, "stream not found"))
         seed_fail("%s is not found", request->book->name);
+    is_in_answer = true;
     if (request->on_answer)
         request->on_answer(request, answer);
+    is_in_answer = false;
 }
 
 void clients_on_message(const Message *message) {
