@@ -234,6 +234,7 @@ static void on_restore_begun(const Request *request, const Answer *answer) {
 }
 
 Request *client_begin_restore(unsigned via, Book *book) {
+    book->is_restored = true;
     return call(via, (Request){book, on_restore_begun}, "STREAM.RESTORE",
                 text("{\"config\":%s,\"state\":{}}", config_of(book, book->replicas)));
 }

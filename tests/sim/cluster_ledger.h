@@ -61,7 +61,7 @@ typedef struct Book {
     const char *storage; /* a member of its config */
     unsigned replicas;   /* when it is created */
     struct Book *origin; /* it mirrors or sources that one, and takes no publishes; or NULL */
-    bool is_mirror, is_origin;
+    bool is_mirror, is_origin, is_restored;
     bool is_written_off; /* a majority has lost it, and what it answered counts for nothing */
     Certainty created, deleted, has_consumer;
     unsigned unanswered;

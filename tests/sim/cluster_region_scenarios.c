@@ -193,6 +193,23 @@ static void restore_goes_to_the_clients_cluster(void) {
     cluster_finish();
 }
 
+/* All servers crash as the move begins. Each of its steps then takes a few round trips. */
+static void restore_goes_to_a_far_cluster(void) {
+    for (unsigned n = 0; n < SERVERS_MAX; n++)
+        fault_move_away(n, 250);
+    lay_out("eeeww");
+    lead_catalog_from("east", 0, 2);
+    book = client_new_book(BOOK_LOG, 2);
+    must(client_begin_restore(3, book), "a restore");
+    (void)client_end_restore(3, book);
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(3, book->name); ms += RETRY_MS)
+        world_run(RETRY_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_KILL);
+    cluster_finish();
+    expect_in(book, WEST);
+}
+
 /* The east has idle servers all the time. */
 static void scaling_and_repairs_stay_in_the_cluster(void) {
     lay_out("eeeww");
@@ -340,6 +357,7 @@ const ClusterScenario cluster_region_scenarios[] = {
     SCENARIO(name_is_taken_in_another_cluster),
     SCENARIO(streams_go_to_the_clients_cluster),
     SCENARIO(restore_goes_to_the_clients_cluster),
+    SCENARIO(restore_goes_to_a_far_cluster),
     SCENARIO(scaling_and_repairs_stay_in_the_cluster),
     SCENARIO(stream_moves_between_clusters),
     SCENARIO(move_outlasts_a_rescue),

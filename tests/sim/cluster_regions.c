@@ -181,3 +181,16 @@ void regions_audit(void) {
     for (unsigned i = 0; is_used && i < ledger.book_count; i++)
         (void)regions_cluster_of(&ledger.books[i]);
 }
+
+bool regions_is_restore_spreading_far(void) {
+    const Worker *worker = world.servers[0].all[0];
+    const Slice account = account_name(bus_account(worker->bus, 0));
+    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
+        const Asset *asset =
+            catalog_find(worker->jetstream->catalog, account, slice_of_text(book->name));
+        if (book->is_restored && asset && asset->group == book->group &&
+            asset->assignment.change != CHANGE_NONE)
+            return link_sim_is_wide();
+    }
+    return false;
+}

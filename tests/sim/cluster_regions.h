@@ -43,3 +43,7 @@ CatalogFacts regions_catalog_on(unsigned n);
 unsigned regions_cluster_of(const Book *book);
 /* After the last fault: each stream is in one cluster, and in the one that its config names. */
 void regions_audit(void);
+/* The meta leader restores a stream alone, and then scales or moves it to where it belongs. True:
+ * such a change is under way, and some servers or clusters are far apart. Its round trips then take
+ * several seconds for each replica. */
+bool regions_is_restore_spreading_far(void);

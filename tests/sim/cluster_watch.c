@@ -7,6 +7,7 @@
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_followers.h"
+#include "cluster_regions.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
@@ -16,7 +17,7 @@
 #include "link_sim.h"
 #include "machine_sim.h"
 
-enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };
+enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000, SPREAD_MS = 60 * 1000 };
 
 typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT, FLOORS_AT } Fact;
 
@@ -287,16 +288,18 @@ void watch_until_settled(uint64_t ms_max) {
     enum { LOOKS = 6 }; /* in a row: what was under way has come, acks are overdue */
     if (world.has_damage && world.has_dropped_block) /* it may wait for a store that is gone */
         ms_max += DROPPED_BLOCK_WAIT_MS;
-    uint64_t until_ms = world.now_ms + ms_max;
+    const uint64_t start_ms = world.now_ms;
     for (unsigned looks = 0; looks < LOOKS;) {
         world_run(LOOK_MS);
+        if (ms_max < SPREAD_MS && regions_is_restore_spreading_far())
+            ms_max = SPREAD_MS;
         const char *name = "the catalog", *trouble = trouble_of_catalog();
         for (unsigned i = 0; i < ledger.book_count && !trouble; i++) {
             name = ledger.books[i].name;
             trouble = trouble_of(&ledger.books[i]);
         }
         looks = trouble ? 0 : looks + 1;
-        if (trouble && world.now_ms > until_ms) {
+        if (trouble && world.now_ms > start_ms + ms_max) {
             tell_replicas();
             seed_fail("%" PRIu64 " ms after the last fault %s %s", ms_max, name, trouble);
         }

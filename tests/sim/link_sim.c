@@ -205,6 +205,13 @@ void link_sim_set_path(unsigned one, unsigned other, LinkPath path) {
     paths[one][other] = paths[other][one] = path;
 }
 
+bool link_sim_is_wide(void) {
+    for (unsigned i = 0; i < MACHINES_MAX * MACHINES_MAX; i++)
+        if (paths[i / MACHINES_MAX][i % MACHINES_MAX].delay_ms)
+            return true;
+    return false;
+}
+
 void link_sim_set_time(uint64_t now_ms) {
     network_ms = now_ms;
     if (next_arrival_ms > now_ms)

@@ -42,6 +42,8 @@ typedef struct LinkPath {
     unsigned handshake_ms; /* until a link is up */
 } LinkPath;
 void link_sim_set_path(unsigned one, unsigned other, LinkPath path);
+/* Some path has a delay. */
+bool link_sim_is_wide(void);
 /* The network's time, which is no machine's. */
 void link_sim_set_time(uint64_t now_ms);
 /* When the next frame arrives or handshake ends; UINT64_MAX: none is under way. */
