@@ -35,7 +35,7 @@ struct Checkpointer {
     struct Saving *saving;
     struct WriteJob *write;          /* PHASE_WRITING */
     IndexFileNames index_files_last; /* that the newest checkpoint needs */
-    IndexFileNames index_files;      /* that the one being made needs */
+    IndexFileNames index_files;      /* that the one being made needs; Saving adds them */
     CheckpointAsk *ask;              /* NULL: nobody waits */
     unsigned asked;                  /* checkpoints made for it, with the one that is being made */
 };
@@ -43,7 +43,7 @@ struct Checkpointer {
 /* A large state is not copied on a worker: the job that writes the checkpoint takes it. */
 typedef struct State {
     uint32_t group;
-    uint64_t index, index_file;
+    uint64_t index;
     LogPosition floor; /* of a replica: the first entry that the state lacks; 0 = none */
     Buf bytes;
 } State;
@@ -116,8 +116,9 @@ void checkpointer_free(Checkpointer *checkpointer) {
     mem_free(checkpointer);
 }
 
-void checkpointer_keep_index_file(Checkpointer *checkpointer, uint32_t group, uint64_t generation) {
-    vec_push(&checkpointer->index_files_last, ((IndexFileName){group, generation}));
+void checkpointer_keep_index_files(Checkpointer *checkpointer, const JournalGroup *group,
+                                   Slice state) {
+    index_dir_note_needs(&checkpointer->index_files_last, group, state);
 }
 
 void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPosition floor,
@@ -283,9 +284,9 @@ static void save_replica(Saving *saving, const JournalGroup *group, State *state
 
 /* Takes bytes. */
 static void add_state(Saving *saving, const JournalGroup *group, uint64_t index, Buf *bytes) {
-    State state = {
-        .group = group->id, .index = index, .index_file = group->index_file, .bytes = *bytes};
+    State state = {.group = group->id, .index = index, .bytes = *bytes};
     *bytes = (Buf){0};
+    index_dir_note_needs(&saving->checkpointer->index_files, group, buf_slice(&state.bytes));
     save_replica(saving, group, &state);
     vec_push(&saving->states, state);
     saving->bytes += state.bytes.len;
@@ -409,9 +410,6 @@ static void on_saved(Worker *here, Mail *mail) {
         const State *state = &states.at[i];
         if (state->floor && state->floor < checkpointer->floor)
             checkpointer->floor = state->floor;
-        if (state->index_file)
-            vec_push(&checkpointer->index_files,
-                     ((IndexFileName){state->group, state->index_file}));
     }
     checkpointer->retained = saving->retained;
     checkpointer->state_bytes = saving->bytes;

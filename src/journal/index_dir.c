@@ -1,7 +1,5 @@
 #include "journal/index_dir.h"
 
-#include <string.h>
-
 #include "base/arena.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -16,20 +14,16 @@ typedef struct Sweep {
     uint64_t kept_bytes;
 } Sweep;
 
-/* Owned. */
-static char *path_of(const char *dir, IndexFileName name) {
-    Buf path = {0};
-    buf_printf(&path, "%s/%u.%llu.run", dir, name.group, (unsigned long long)name.generation);
-    (void)buf_text(&path);
-    return path.ptr;
+IndexFolder journal_index_folder(const Journal *journal, uint32_t group) {
+    return (IndexFolder){journal->store->index_dir, group};
 }
 
-char *journal_index_path(const Journal *journal, uint32_t group, uint64_t generation) {
-    return path_of(journal->store->index_dir, (IndexFileName){group, generation});
-}
-
-char *journal_index_dir(const Journal *journal) {
-    return mem_copy(journal->store->index_dir, strlen(journal->store->index_dir));
+void index_dir_note_needs(IndexFileNames *needed, const JournalGroup *group, Slice state) {
+    if (!group->ops->index_files)
+        return;
+    const IndexFileList files = group->ops->index_files(state);
+    for (size_t i = 0; i < files.len; i++)
+        vec_push(needed, ((IndexFileName){group->id, files.at[i]}));
 }
 
 /* 0 when the file cannot be read. */
@@ -53,7 +47,8 @@ uint64_t index_dir_sweep(const char *dir, const IndexFileNames *needed) {
     Sweep sweep = {.dir = dir};
     Arena *arena = arena_new();
     for (size_t i = 0; i < needed->len; i++) {
-        char *path = path_of(dir, needed->at[i]);
+        char *path =
+            index_folder_path((IndexFolder){dir, needed->at[i].group}, needed->at[i].generation);
         (void)map_put(&sweep.needed, arena_copy(arena, slice_of_text(path)), &sweep);
         mem_free(path);
     }

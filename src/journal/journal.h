@@ -15,6 +15,7 @@
 #include "io/offload.h"
 #include "io/worker.h"
 #include "store/format/record.h"
+#include "store/index_file/index_stack.h"
 #include "store/log/log.h"
 
 typedef struct JournalGroup JournalGroup;
@@ -32,7 +33,7 @@ typedef struct ProposalContext {
  * it goes on serving. */
 typedef struct GroupFreeze GroupFreeze;
 struct GroupFreeze {
-    uint64_t generation;               /* of the checkpoint: the file is journal_index_path's */
+    uint64_t generation;               /* of the checkpoint: and of the file that is written */
     uint64_t index;                    /* out: of the state */
     Buf state;                         /* out; to be freed by done */
     Status status;                     /* out: ERR_AGAIN: ask the group anew; ERR_CLOSED: it left */
@@ -133,6 +134,8 @@ typedef struct GroupOps {
     /* Optional. False: the journal uses save. True: the group calls freeze->done later, and before
      * it leaves. */
     bool (*freeze)(JournalGroup *group, GroupFreeze *freeze);
+    /* Optional: the index files that a state of save or freeze needs. */
+    IndexFileList (*index_files)(Slice state);
 
     /* Optional. False: the group has no records there. True: it appends them anew, but for damaged
      * ones, and calls move->done later, and before it leaves. */
@@ -160,7 +163,6 @@ struct JournalGroup {
     uint64_t index_read;     /* recovery: of the newest entry that was read, loaded or not */
     uint64_t damages_seen;   /* recovery: pieces of damage before its newest entry */
     LogPosition last_place;  /* set by ops->load: the state has all entries up to here; 0 = none */
-    uint64_t index_file;     /* its generation, set by save, freeze and load; 0 = none */
     bool is_index_file_lost; /* recovery: journal_note_index_file_lost */
     /* Recovery has made up a lost entry; it has applied the entries of a replica whose creation is
      * lost, committed or not. Such a state serves only if no other replica is left. */
@@ -331,10 +333,9 @@ void proposal_keep(Record *draft, ProposalContext *context, char *to);
 LogReader *journal_reader(Journal *journal);
 Log *journal_log(Journal *journal);
 
-/* Files that states need beside the checkpoint: <dir>/idx/<group>.<generation>.run. Owned. Those
+/* For the files that a group's states need beside the checkpoint; good as long as the store. Those
  * that neither of the two newest checkpoints needs are removed. */
-char *journal_index_path(const Journal *journal, uint32_t group, uint64_t generation);
-char *journal_index_dir(const Journal *journal);
+IndexFolder journal_index_folder(const Journal *journal, uint32_t group);
 /* A group with up to so many messages keeps their index in the checkpoint itself. */
 uint64_t journal_inline_max(const Journal *journal);
 /* NULL in tests. */

@@ -163,7 +163,8 @@ void checkpointer_free(Checkpointer *checkpointer);
 void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPosition floor,
                          bool is_due);
 /* Recovery: the loaded checkpoint needs the index file. */
-void checkpointer_keep_index_file(Checkpointer *checkpointer, uint32_t group, uint64_t generation);
+void checkpointer_keep_index_files(Checkpointer *checkpointer, const JournalGroup *group,
+                                   Slice state);
 /* No more checkpoints in this run. */
 void checkpointer_disable(Checkpointer *checkpointer);
 void checkpointer_consider(Checkpointer *checkpointer);

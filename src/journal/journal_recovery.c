@@ -80,8 +80,7 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     }
     group->index_loaded = group->index_last = group->index_applied = index;
     replay->is_log_needed |= group->needs_log;
-    if (group->index_file)
-        checkpointer_keep_index_file(replay->store->checkpointer, id, group->index_file);
+    checkpointer_keep_index_files(replay->store->checkpointer, group, state);
 }
 
 static const Record *copy_record(Replay *replay, const Record *record, Record *out_copy) {

@@ -1,7 +1,5 @@
 #include "server/store_needs.h"
 
-#include <stdio.h>
-
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/sort.h"
@@ -69,19 +67,16 @@ static void note_lacks(Needs *needs, uint32_t group) {
 
 static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) {
     Needs *needs = cookie;
-    StoreIndexFile file = {.group = group};
-    char name[64];
     if (needs->visit->state)
         needs->visit->state(needs->visit->cookie, group, index, state);
-    bool is_stream = group != CATALOG_GROUP && group < ROSTER_GROUP_BIT;
-    if (!is_stream || !stream_state_index_file(state, &file.generation))
+    if (group == CATALOG_GROUP || group >= ROSTER_GROUP_BIT)
         return;
-    (void)snprintf(name, sizeof name, "idx/%u.%llu.run", group,
-                   (unsigned long long)file.generation);
-    CLEANUP(path_free) char *path = path_join(needs->scan.dir, name);
-    StatePositions positions = {.index_path = path, .each = on_position, .cookie = needs};
+    CLEANUP(path_free) char *dir = path_join(needs->scan.dir, "idx");
+    StatePositions positions = {.folder = {dir, group}, .each = on_position, .cookie = needs};
     (void)stream_saved_positions(state, &positions); /* a start deals with what makes no sense */
-    if (positions.is_index_file_lost) {
+    for (size_t i = 0; i < positions.lost.len; i++) {
+        StoreIndexFile file = {.group = group, .generation = positions.lost.at[i]};
+        CLEANUP(path_free) char *path = index_folder_path(positions.folder, file.generation);
         file.damage = path_file_bytes(path, &(uint64_t){0}) == ERR_NOT_FOUND ? "missing" : "places";
         vec_push(&needs->lost_index_files, file);
     }

@@ -28,7 +28,8 @@ void world_freeze(Stream *stream, uint64_t generation) {
 }
 
 void world_flip_index_file(uint64_t generation) {
-    char *bytes = NULL, *path = journal_index_path(script.js->journal, 7, generation);
+    char *bytes = NULL,
+         *path = index_folder_path(journal_index_folder(script.js->journal, 7), generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
     bytes[5000] ^= 1;

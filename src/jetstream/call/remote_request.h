@@ -20,6 +20,7 @@ enum {
     REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
     OBJECTS_LEVEL = 9,         /* the calls of jetstream/object, and RECORD_TXN_PRIVATE */
     RECOVERY_LEVEL = 10,       /* S3 writes outlast a leader */
+    INDEX_STACK_LEVEL = 10,    /* a stream may have several index files */
     OWN_LEVEL = RECOVERY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,

@@ -129,7 +129,7 @@ static uint64_t skip_pages(const StreamMove *self, uint64_t from) {
     const MsgBasePage *at = &base->pages[page];
     uint64_t begin = at->number * MSG_PAGE_SLOTS;
     bool may = at->has_moves || at->has_edits ||
-               (index_file_page_places(base->file, &base->written[page], &least, &greatest) &&
+               (index_stack_page_places(base->stack, page, &least, &greatest) &&
                 may_leave(self->move, least, greatest));
     if (at->count && may)
         return from > begin ? from : begin;

@@ -167,7 +167,7 @@ static void a_lost_index_file_takes_leases_and_touched_times_along(void **state)
         (void)world_request(stream, subject, NULL, "x");
     }
     world_freeze(stream, 1);
-    char *path = journal_index_path(script.js->journal, stream->group.id, 1);
+    char *path = index_folder_path(journal_index_folder(script.js->journal, stream->group.id), 1);
     assert_int_equal(disk_remove(path), OK);
     Stream *copy =
         stream_new(script.js, stream->account, stream->group.id, world_config(CONFIG), 1);

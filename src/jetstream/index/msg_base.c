@@ -5,19 +5,25 @@
 #include "base/mem.h"
 #include "jetstream/index/subject_base.h"
 
-MsgBase *msg_base_new(IndexFile *file, const SubjectIndex *subjects) {
+static void skip_empty_pages(MsgBase *base) {
+    while (base->head < base->len && base->pages[base->head].count == 0)
+        base->head++;
+}
+
+MsgBase *msg_base_new(IndexStack *stack, const SubjectIndex *subjects) {
     MsgBase *base = mem_zalloc(sizeof *base);
-    base->file = file;
+    base->stack = stack;
     base->subjects = subjects;
-    base->written = index_file_pages(file, &base->len);
+    base->len = stack->page_count;
     base->pages = mem_alloc((base->len + 1) * sizeof *base->pages);
     for (size_t i = 0; i < base->len; i++) {
-        const IndexFilePage *from = &base->written[i];
         MsgBasePage *page = &base->pages[i];
-        *page = (MsgBasePage){.number = from->number, .count = (uint32_t)from->count};
-        memcpy(page->live, from->has, sizeof page->live);
+        *page = (MsgBasePage){.number = index_stack_page(stack, i)->number};
+        index_stack_live(stack, i, page->live);
+        page->count = index_file_count(page->live);
     }
-    const IndexFileSegment *segments = index_file_segments(file, &base->segment_count);
+    skip_empty_pages(base);
+    const IndexFileSegment *segments = index_stack_segments(stack, &base->segment_count);
     base->segments = mem_alloc((base->segment_count + 1) * sizeof *segments);
     if (base->segment_count)
         memcpy(base->segments, segments, base->segment_count * sizeof *segments);
@@ -32,7 +38,9 @@ void msg_base_free(MsgBase *base) {
     map64_done(&base->frozen);
     mem_free(base->segments);
     mem_free(base->pages);
-    index_file_free(base->file);
+    vec_done(&base->thinned);
+    index_lookup_done(&base->lookup);
+    index_stack_free(base->stack);
     mem_free(base);
 }
 
@@ -62,7 +70,7 @@ size_t msg_base_lower(const MsgBase *base, uint64_t number) {
 void msg_base_soon(const MsgBase *base, uint64_t seq, unsigned step) {
     size_t page = msg_base_lower(base, seq / MSG_PAGE_SLOTS);
     if (page < base->len)
-        index_file_prefetch_message(base->file, &base->written[page], seq % MSG_PAGE_SLOTS, step);
+        index_stack_prefetch_message(base->stack, page, seq % MSG_PAGE_SLOTS, step);
 }
 
 static MsgSlot *find_edit(const MsgBase *base, size_t page, unsigned i) {
@@ -86,9 +94,9 @@ uint64_t msg_base_moved(const MsgBase *base, size_t page, unsigned i) {
     return at->has_moves ? moved_place(base, at->number * MSG_PAGE_SLOTS + i) : 0;
 }
 
-static void read_slot(const MsgBase *base, size_t page, unsigned i, MsgSlot *out_slot) {
+static void read_slot(MsgBase *base, size_t page, unsigned i, MsgSlot *out_slot) {
     IndexFileMessage message;
-    index_file_message(base->file, &base->written[page], i, &message);
+    index_stack_message(base->stack, &base->lookup, page, i, &message);
     uint64_t moved = msg_base_moved(base, page, i);
     if (moved)
         message.place = moved;
@@ -142,8 +150,20 @@ void msg_base_remove(MsgBase *base, size_t page, unsigned i) {
     at->live[i / 64] &= ~(1ull << (i % 64));
     at->count--;
     base->removed++;
-    while (base->head < base->len && base->pages[base->head].count == 0)
-        base->head++;
+    if (!at->has_removals)
+        vec_push(&base->thinned, page);
+    at->has_removals = true;
+    skip_empty_pages(base);
+}
+
+void msg_base_list_removals(const MsgBase *base, IndexPatch *patch) {
+    vec_reserve(&patch->pages, base->thinned.len);
+    for (size_t i = 0; i < base->thinned.len; i++) {
+        const MsgBasePage *page = &base->pages[base->thinned.at[i]];
+        IndexPagePatch now = {.number = page->number};
+        memcpy(now.live, page->live, sizeof now.live);
+        vec_push(&patch->pages, now);
+    }
 }
 
 void msg_base_drop_bytes(MsgBase *base, uint64_t place, uint64_t bytes) {

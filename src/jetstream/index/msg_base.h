@@ -1,5 +1,5 @@
-/* MsgBase: the part of a MsgIndex that lies in an index file (store/index_file/index_file.h):
- * messages up to some sequence, as they were when the index file was written. On the heap are only
+/* MsgBase: the part of a MsgIndex that lies in index files (store/index_file/index_stack.h):
+ * messages up to some sequence, as they were when the newest file was written. On the heap are only
  * a bit for each that is still there, and copies of the few that changed. Only index/ and the code
  * that builds, saves and moves an index use it. */
 #pragma once
@@ -10,7 +10,7 @@
 #include "base/map.h"
 #include "jetstream/index/msg_index.h"
 #include "jetstream/index/subject_index.h"
-#include "store/index_file/index_file.h"
+#include "store/index_file/index_stack.h"
 
 enum { MSG_BASE_COPIES = 32 };
 
@@ -18,17 +18,18 @@ typedef struct MsgBasePage {
     uint64_t number;
     uint64_t live[MSG_PAGE_WORDS];
     uint32_t count;
-    bool has_edits, has_moves;
+    bool has_removals, has_edits, has_moves;
 } MsgBasePage;
 
 struct MsgBase {
-    IndexFile *file; /* owned */
+    IndexStack *stack; /* owned */
+    IndexLookup lookup;
     const SubjectIndex *subjects;
-    const IndexFilePage *written;
     MsgBasePage *pages; /* [head, len), ascending; empty ones stay, but not at the head */
     size_t head, len;
     uint64_t removed;
-    Map64 edits; /* seq -> MsgSlot, which counts instead of what the index file says */
+    VEC(size_t) thinned; /* the pages with has_removals */
+    Map64 edits;         /* seq -> MsgSlot, which counts instead of what the index file says */
     /* seq -> place that counts instead of what the index file says; of live ones, and in frozen of
      * others too. What is in frozen does not change while a new index file is made of it. */
     Map64 moved, frozen;
@@ -38,9 +39,9 @@ struct MsgBase {
     unsigned copy_at;
 };
 
-/* Takes file. Subjects are those of an index over the same index file (subject_index_set_base);
+/* Takes stack. Subjects are those of an index over the same stack (subject_index_set_base);
  * NULL: they are set later, before any slot is asked for. */
-MsgBase *msg_base_new(IndexFile *file, const SubjectIndex *subjects);
+MsgBase *msg_base_new(IndexStack *stack, const SubjectIndex *subjects);
 /* NULL-safe. Messages in heap are not its own. */
 void msg_base_free(MsgBase *base);
 
@@ -55,6 +56,8 @@ MsgSlot *msg_base_slot(MsgBase *base, size_t page, unsigned i);
 /* The same, to be changed. */
 MsgSlot *msg_base_edit(MsgBase *base, size_t page, unsigned i);
 void msg_base_remove(MsgBase *base, size_t page, unsigned i);
+/* Adds the pages that have lost messages to patch, in any order. */
+void msg_base_list_removals(const MsgBase *base, IndexPatch *patch);
 
 /* Changed ones get the ids by which their subjects are known now. */
 void msg_base_settle(MsgBase *base);

@@ -682,6 +682,7 @@ void msg_aside_page(const MsgAside *aside, size_t n, IndexFileFill *out_fill,
                                    .time_ns = slot->time_ns,
                                    .size = slot->size,
                                    .subject = slot->subject,
+                                   .next = slot->next,
                                    .is_marked = slot->is_tombstone};
         }
 }

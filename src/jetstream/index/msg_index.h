@@ -6,7 +6,7 @@
  * much as live ones. Sequences are only added at the end. Slot pointers are good until the next add
  * or remove.
  *
- * Below the pages there may be a base: a mapped file with the messages as they were at a checkpoint
+ * Below the pages there may be a base: mapped files with the messages as they were at a checkpoint
  * (msg_base.h). Its slots are given as copies: a caller that changes one gets it with
  * msg_index_edit. A copy is good until 32 more were asked for.
  *
@@ -20,7 +20,7 @@
 #include <stdint.h>
 
 #include "base/vec.h"
-#include "store/index_file/index_file.h"
+#include "store/index_file/index_stack_write.h"
 
 enum { MSG_PAGE_SLOTS = 256, MSG_PAGE_WORDS = MSG_PAGE_SLOTS / 64 };
 
@@ -46,7 +46,7 @@ enum {
 /* A place with this bit: the record is in a frame (frame_entry.h). */
 #define MSG_FRAME LOG_POSITION_FRAME
 
-enum { MSG_NEXT_FAR = INT32_MAX };
+enum { MSG_NEXT_FAR = INDEX_FILE_NEXT_FAR };
 
 typedef struct __attribute__((packed, aligned(4))) MsgSlot {
     uint64_t place;

@@ -5,14 +5,22 @@
 #include "base/mem.h"
 #include "jetstream/index/base_order.h"
 
-SubjectBase *subject_base_new(const IndexFile *file) {
+SubjectBase *subject_base_new(const IndexStack *stack) {
+    const size_t bitmap_bytes = (stack->ordinal_count / 64 + 1) * sizeof *stack->stale;
     SubjectBase *base = mem_zalloc(sizeof *base);
-    base->file = file;
+    base->stack = stack;
     for (unsigned i = 0; i < SUBJECT_BASE_FOUND; i++)
         base->found[i].ordinal = UINT32_MAX;
-    base->changed = mem_zalloc((index_file_subject_count(file) / 64 + 1) * sizeof *base->changed);
-    index_file_common_prefix(file, &base->common);
+    base->changed = memcpy(mem_alloc(bitmap_bytes), stack->stale, bitmap_bytes);
+    index_stack_common_prefix(stack, &base->common);
     return base;
+}
+
+void subject_base_drop_orders(SubjectBase *base) {
+    for (size_t l = 0; l < INDEX_FILES_MAX; l++) {
+        base_order_free(base->orders[l]);
+        base->orders[l] = NULL;
+    }
 }
 
 void subject_base_free(SubjectBase *base) {
@@ -20,7 +28,7 @@ void subject_base_free(SubjectBase *base) {
         return;
     for (unsigned i = 0; i < SUBJECT_BASE_COPIES; i++)
         mem_free(base->copies[i]);
-    base_order_free(base->order);
+    subject_base_drop_orders(base);
     map64_done(&base->taken);
     buf_done(&base->text);
     buf_done(&base->common);
@@ -48,7 +56,7 @@ SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal) {
     if (found->ordinal == ordinal &&
         base->copy_at - found->copy_at < SUBJECT_BASE_COPIES - SUBJECT_BASE_KEPT)
         return base->copies[found->copy_at % SUBJECT_BASE_COPIES];
-    index_file_subject_text(base->file, ordinal, &base->text);
+    index_stack_subject_text(base->stack, ordinal, &base->text);
     return subject_base_copy_as(base, ordinal, buf_slice(&base->text));
 }
 
@@ -60,7 +68,7 @@ SubjectEntry *subject_base_copy_as(SubjectBase *base, uint32_t ordinal, Slice te
         base->copy_caps[at] = need + 32;
     }
     IndexFileSubject state;
-    index_file_subject(base->file, ordinal, &state);
+    index_stack_subject(base->stack, ordinal, &state);
     SubjectEntry *copy = base->copies[at];
     *copy = (SubjectEntry){.first = state.first,
                            .last = state.last,

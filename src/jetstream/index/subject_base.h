@@ -1,11 +1,11 @@
-/* SubjectBase: the part of a SubjectIndex that lies in an index file
- * (store/index_file/index_file.h), and which of its subjects were taken over to the heap. Only
+/* SubjectBase: the part of a SubjectIndex that lies in index files
+ * (store/index_file/index_stack.h), and which of its subjects were taken over to the heap. Only
  * index/ and StreamBuild use it. */
 #pragma once
 
 #include "base/map.h"
 #include "jetstream/index/subject_index.h"
-#include "store/index_file/index_file.h"
+#include "store/index_file/index_stack.h"
 
 #define SUBJECT_OF_BASE (1u << 31)
 
@@ -21,27 +21,29 @@ typedef struct SubjectFound {
 } SubjectFound;
 
 struct SubjectBase {
-    const IndexFile *file;
-    uint64_t *changed; /* by ordinal: what the index file says of it counts no longer */
+    const IndexStack *stack;
+    uint64_t *changed; /* by ordinal: the entry is stale, or was taken over */
     Map64 taken;       /* ordinal -> id, for those that are on the heap */
     SubjectEntry *copies[SUBJECT_BASE_COPIES];
     size_t copy_caps[SUBJECT_BASE_COPIES];
     uint64_t copy_at;                       /* how many were made */
     SubjectFound found[SUBJECT_BASE_FOUND]; /* copied before they are asked for */
     Buf text;
-    Buf common;              /* what all begin with */
-    struct BaseOrder *order; /* owned; NULL: no SubjectOrder has needed it */
+    Buf common; /* what all begin with */
+    /* Of each file; owned. NULL: no SubjectOrder has needed it. */
+    struct BaseOrder *orders[INDEX_FILES_MAX];
 };
 
-SubjectBase *subject_base_new(const IndexFile *file);
+SubjectBase *subject_base_new(const IndexStack *stack);
 /* NULL-safe. */
 void subject_base_free(SubjectBase *base);
+void subject_base_drop_orders(SubjectBase *base);
 
 static inline bool subject_base_is_changed(const SubjectBase *base, uint32_t ordinal) {
     return base->changed[ordinal / 64] >> (ordinal % 64) & 1;
 }
 void subject_base_take(SubjectBase *base, uint32_t ordinal, SubjectId id);
-/* Of a changed one. */
+/* Of one that was taken over. */
 SubjectId subject_base_taken(const SubjectBase *base, uint32_t ordinal);
 /* One that is not changed was found by its text, and will be asked for. */
 void subject_base_found(SubjectBase *base, uint32_t ordinal, Slice text);

@@ -170,7 +170,7 @@ void subject_index_free(SubjectIndex *aside) {
 /* 0: the base lacks the subject, or the heap has taken it over. */
 static SubjectId find_in_base(const SubjectIndex *index, Slice subject) {
     uint32_t ordinal;
-    if (!index->base || !index_file_find(index->base->file, subject, &ordinal) ||
+    if (!index->base || !index_stack_find(index->base->stack, subject, &ordinal) ||
         subject_base_is_changed(index->base, ordinal))
         return 0;
     subject_base_found(index->base, ordinal, subject);
@@ -201,13 +201,13 @@ SubjectId subject_index_find_hashed(const SubjectIndex *index, Slice subject, ui
 void subject_index_prefetch(const SubjectIndex *index, Slice subject, uint64_t hash) {
     table_prefetch(&index->subjects.table, hash);
     if (index->base)
-        index_file_prefetch(index->base->file, subject, 0);
+        index_stack_prefetch(index->base->stack, subject, 0);
 }
 
 void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint64_t hash) {
     bool is_found = !index->below && table_prefetch_entry(&index->subjects.table, index, hash);
     if (!is_found && index->base)
-        index_file_prefetch(index->base->file, subject, 1);
+        index_stack_prefetch(index->base->stack, subject, 1);
 }
 
 SubjectId subject_index_find(SubjectIndex *index, Slice subject) {
@@ -220,13 +220,13 @@ void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step)
         table_prefetch(&index->subjects.table, hash);
         table_prefetch(&index->subjects.old, hash);
         if (index->base)
-            index_file_prefetch(index->base->file, subject, step);
+            index_stack_prefetch(index->base->stack, subject, step);
         return;
     }
     bool is_found = table_prefetch_entry(&index->subjects.table, index, hash) ||
                     table_prefetch_entry(&index->subjects.old, index, hash);
     if (!is_found && index->base)
-        index_file_prefetch(index->base->file, subject, step);
+        index_stack_prefetch(index->base->stack, subject, step);
 }
 
 static SubjectId make_entry(SubjectIndex *index, Slice subject, uint64_t hash) {
@@ -336,7 +336,7 @@ void subject_index_let_go(SubjectIndex *index) {
 SubjectBase *subject_index_rebase(SubjectIndex *index, SubjectBase *next) {
     SubjectBase *old = index->base;
     if (index->order)
-        subject_order_on_rebase(index->order);
+        subject_order_on_rebase(index->order, next);
     index->base = next;
     forget_below(index);
     return old;
@@ -363,9 +363,9 @@ SubjectId subject_id_of_base(const SubjectIndex *index, uint32_t ordinal) {
     return subject_index_settle(index, ordinal | SUBJECT_OF_BASE);
 }
 
-void subject_index_set_base(SubjectIndex *index, const IndexFile *file) {
+void subject_index_set_base(SubjectIndex *index, const IndexStack *stack) {
     ASSERT(!index->base && index->entry_count == 0);
-    index->base = subject_base_new(file);
+    index->base = subject_base_new(stack);
 }
 
 static void remove_entry(SubjectIndex *index, SubjectId id) {

@@ -8,7 +8,7 @@
  * a stream of ten million subjects below one prefix pays 4 to 5 bytes each for it (an ordered tree
  * over whole texts would cost 10 to 20 and be slower to look up).
  *
- * Below it there may be a base: the subjects of an index file (store/index_file/index_file.h).
+ * Below it there may be a base: the subjects of index files (store/index_file/index_stack.h).
  * Their ids have the highest bit set, their entries are given as copies; a subject that is to
  * change is taken over to the heap first (subject_index_own), where its entry counts from then on.
  *
@@ -50,7 +50,7 @@ typedef struct IdHash { /* private */
 } IdHash;
 
 typedef struct SubjectBase SubjectBase;
-struct IndexFile;
+struct IndexStack;
 
 enum { SUBJECT_FREE_LISTS = 64 + 9, SUBJECT_RING = 16 };
 
@@ -110,8 +110,8 @@ static inline const SubjectEntry *subject_index_live(SubjectIndex *index, Slice 
     return entry && entry->count ? entry : NULL;
 }
 
-/* An empty index over the subjects of file, which outlives it. */
-void subject_index_set_base(SubjectIndex *index, const struct IndexFile *file);
+/* An empty index over the subjects of stack, which outlives it. */
+void subject_index_set_base(SubjectIndex *index, const struct IndexStack *stack);
 /* All subjects of the heap are set aside; there is nothing else that was. The result is the
  * caller's: it lasts until subject_index_rebase or subject_index_let_go, or the index is done; then
  * it is freed by subject_index_free. Meanwhile another thread may read its texts, and use the
@@ -185,5 +185,5 @@ void subject_index_each_of_heap(const SubjectIndex *index,
                                 void (*each)(void *cookie, const SubjectId *ids, size_t count),
                                 void *cookie);
 
-/* The index file of its base; NULL = none. */
-const struct IndexFile *subject_index_file(const SubjectIndex *index);
+/* The index files of its base; NULL = none. */
+const struct IndexStack *subject_index_stack(const SubjectIndex *index);

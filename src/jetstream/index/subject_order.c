@@ -142,20 +142,21 @@ void subject_order_begin(SubjectIndex *index) {
     subject_index_each_of_heap(index, take_list, order);
 }
 
-static bool build_base(SubjectBase *base, size_t max) {
-    if (!base->order)
-        base->order = base_order_new(base->file);
-    return base_order_build(base->order, max);
+static bool build_file(SubjectBase *base, size_t level, size_t max) {
+    if (!base->orders[level])
+        base->orders[level] = base_order_new(base->stack->levels[level].file);
+    return base_order_build(base->orders[level], max);
 }
 
 void subject_order_prepare(SubjectBase *base) {
-    (void)build_base(base, SIZE_MAX);
+    (void)build_file(base, base->stack->len - 1, SIZE_MAX);
 }
 
 bool subject_order_build(SubjectOrder *order, size_t max) {
     SubjectBase *base = order->index->base;
-    if (base && !build_base(base, max * BASE_STEP))
-        return false;
+    for (size_t l = 0; base && l < base->stack->len; l++)
+        if (!build_file(base, l, max * BASE_STEP))
+            return false;
     if (!order->snapshot)
         return true;
     for (; max && order->snapshot_at < order->snapshot_len; max--) {
@@ -174,15 +175,16 @@ bool subject_order_build(SubjectOrder *order, size_t max) {
 
 bool subject_order_is_built(const SubjectOrder *order) {
     const SubjectBase *base = order->index->base;
-    return !order->snapshot && (!base || (base->order && base_order_is_built(base->order)));
+    for (size_t l = 0; base && l < base->stack->len; l++)
+        if (!base->orders[l] || !base_order_is_built(base->orders[l]))
+            return false;
+    return !order->snapshot;
 }
 
 void subject_order_end(SubjectIndex *index) {
     SubjectOrder *order = index->order;
-    if (index->base) {
-        base_order_free(index->base->order);
-        index->base->order = NULL;
-    }
+    if (index->base)
+        subject_base_drop_orders(index->base);
     if (!order)
         return;
     index->order = NULL;
@@ -195,9 +197,10 @@ void subject_order_end(SubjectIndex *index) {
 }
 
 OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_after) {
+    const SubjectBase *base = order->index->base;
     OrderCursor cursor = {0};
-    if (order->index->base)
-        cursor.rank = base_order_seek(order->index->base->order, text, is_after);
+    for (size_t l = 0; base && l < base->stack->len; l++)
+        cursor.ranks[l] = base_order_seek(base->orders[l], text, is_after);
     if (order->len == 0)
         return cursor;
     cursor.block = block_of(order, text);
@@ -220,28 +223,40 @@ static SubjectId next_of_blocks(const SubjectOrder *order, OrderCursor *cursor) 
     return 0;
 }
 
-/* Those that were taken over are in blocks. */
-static SubjectId next_of_base(const SubjectOrder *order, OrderCursor *cursor) {
-    const SubjectBase *base = order->index->base;
-    for (uint32_t ordinal; base && base_order_at(base->order, cursor->rank, &ordinal);
-         cursor->rank++) {
-        SubjectId id = subject_id_of_base(order->index, ordinal);
-        if (subject_is_of_base(id))
-            return id;
+/* Those that were taken over are in blocks, and stale ones in a later file. */
+static SubjectId next_of_file(const SubjectBase *base, size_t level, uint32_t *rank) {
+    for (uint32_t ordinal; base_order_at(base->orders[level], *rank, &ordinal); ++*rank) {
+        ordinal += base->stack->levels[level].first_ordinal;
+        if (!subject_base_is_changed(base, ordinal))
+            return ordinal | SUBJECT_OF_BASE;
     }
     return 0;
 }
 
 SubjectId subject_order_next(const SubjectOrder *order, OrderCursor *cursor) {
-    SubjectId in_blocks = next_of_blocks(order, cursor), in_base = next_of_base(order, cursor);
-    bool is_of_base =
-        in_base && (!in_blocks ||
-                    subject_order_compare(text_of(order, in_base), text_of(order, in_blocks)) < 0);
-    if (is_of_base)
-        cursor->rank++;
+    const SubjectBase *base = order->index->base;
+    SubjectId least = next_of_blocks(order, cursor);
+    Slice least_text = {0}; /* fetched for the first comparison */
+    uint32_t *rank = NULL;
+
+    for (size_t l = 0; base && l < base->stack->len; l++) {
+        const SubjectId id = next_of_file(base, l, &cursor->ranks[l]);
+        if (!id)
+            continue;
+        if (least && !least_text.ptr)
+            least_text = text_of(order, least);
+        const Slice text = least ? text_of(order, id) : (Slice){0};
+        if (least && subject_order_compare(text, least_text) > 0)
+            continue;
+        least = id;
+        least_text = text;
+        rank = &cursor->ranks[l];
+    }
+    if (rank)
+        ++*rank;
     else
-        cursor->at += in_blocks != 0;
-    return is_of_base ? in_base : in_blocks;
+        cursor->at += least != 0;
+    return least;
 }
 
 void subject_order_on_added(SubjectOrder *order, SubjectId id) {
@@ -278,8 +293,13 @@ static void drop_aside_from_blocks(SubjectOrder *order) {
         order->blocks[b]->count = b + 1 < order->len ? BLOCK_IDS : kept - b * BLOCK_IDS;
 }
 
-void subject_order_on_rebase(SubjectOrder *order) {
+void subject_order_on_rebase(SubjectOrder *order, SubjectBase *next) {
+    SubjectBase *old = order->index->base;
     size_t kept = 0;
+    for (size_t l = 0; l + 1 < next->stack->len; l++) { /* the files that both have */
+        next->orders[l] = old->orders[l];
+        old->orders[l] = NULL;
+    }
     drop_aside_from_blocks(order);
     for (size_t i = order->snapshot_at; order->snapshot && i < order->snapshot_len; i++)
         if (!is_aside(order, order->snapshot[i]))

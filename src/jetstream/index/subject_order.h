@@ -12,6 +12,7 @@
 
 #include "base/map.h"
 #include "jetstream/index/subject_index.h"
+#include "store/index_file/index_layout.h"
 
 typedef struct OrderBlock OrderBlock;
 
@@ -30,8 +31,8 @@ void subject_order_begin(SubjectIndex *index);
 /* Adds up to max more. True when it is complete. */
 bool subject_order_build(SubjectOrder *order, size_t max);
 bool subject_order_is_built(const SubjectOrder *order);
-/* Any thread: orders a base that no index stands on yet, so that a complete order stays complete at
- * subject_index_rebase. O(subjects). */
+/* Any thread: orders the newest file of a base that no index stands on yet, so that a complete
+ * order stays complete at subject_index_rebase. O(its subjects). */
 void subject_order_prepare(SubjectBase *base);
 /* Frees index->order, if there is one, and what it needed of the base. */
 void subject_order_end(SubjectIndex *index);
@@ -39,7 +40,7 @@ void subject_order_end(SubjectIndex *index);
 /* Where a walk stands; good until the index changes. */
 typedef struct OrderCursor {
     size_t block, at;
-    uint32_t rank; /* in the base */
+    uint32_t ranks[INDEX_FILES_MAX]; /* in each file of the base */
 } OrderCursor;
 /* The first one at text or behind it; is_after: behind it. */
 OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_after);
@@ -51,5 +52,6 @@ int subject_order_compare(Slice a, Slice b);
 /* For subject_index.c. */
 void subject_order_on_added(SubjectOrder *order, SubjectId id);
 void subject_order_on_removed(SubjectOrder *order, SubjectId id);
-/* What was set aside is about to go. O(subjects in blocks), without comparisons. */
-void subject_order_on_rebase(SubjectOrder *order);
+/* What was set aside is about to go, and next to replace the base. O(subjects in blocks), without
+ * comparisons. */
+void subject_order_on_rebase(SubjectOrder *order, SubjectBase *next);

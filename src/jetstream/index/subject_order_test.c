@@ -9,7 +9,7 @@
 
 #include "base/rand.h"
 #include "jetstream/index/subject_order.h"
-#include "store/index_file/index_file.h"
+#include "store/index_file/index_stack_write.h"
 
 enum { NAMES = 3000, ROUNDS = 20000 };
 
@@ -101,41 +101,32 @@ static Slice run_text(void *cookie, uint32_t name) {
     return slice_of_text(run_texts[name]);
 }
 
-static void run_numbered(void *cookie, uint32_t name, uint32_t ordinal) {
-    ((uint32_t *)cookie)[name] = ordinal;
-}
-
 static void run_page(void *cookie, size_t p, IndexFileFill *page) {
-    const uint32_t *ordinals = cookie;
     *page = (IndexFileFill){.number = p + 1};
     for (size_t i = p * INDEX_FILE_PAGE_SLOTS; i < OF_RUN && page->count < INDEX_FILE_PAGE_SLOTS;
          i++) {
         page->has[page->count / 64] |= 1ull << (page->count % 64);
         page->messages[page->count++] =
-            (IndexFileMessage){.place = 8 * (i + 1), .size = 1, .subject = ordinals[i]};
+            (IndexFileMessage){.place = 8 * (i + 1), .size = 1, .subject = (uint32_t)i};
     }
 }
 
-static IndexFile *make_run(const char *dir, char between) {
-    uint32_t ordinals[OF_RUN], run_names[OF_RUN];
-    IndexFile *file;
+static IndexStack *make_run(const char *dir, char between) {
+    IndexStack *file;
     char path[96];
     for (uint32_t i = 0; i < OF_RUN; i++) {
-        run_names[i] = i;
         snprintf(run_texts[i], sizeof run_texts[i], "k%u%c%u", i * 7919 % OF_RUN % 20,
                  i % 3 ? '.' : between, i);
     }
-    IndexFileInput input = {.cookie = ordinals,
-                            .texts = run_names,
-                            .text_count = OF_RUN,
-                            .text = run_text,
-                            .numbered = run_numbered,
-                            .page_count =
-                                (OF_RUN + INDEX_FILE_PAGE_SLOTS - 1) / INDEX_FILE_PAGE_SLOTS,
-                            .page = run_page};
+    IndexInput input = {.folder = {dir, 1},
+                        .generation = 1,
+                        .end = UINT64_MAX,
+                        .name_count = OF_RUN,
+                        .text = run_text,
+                        .page_count = (OF_RUN + INDEX_FILE_PAGE_SLOTS - 1) / INDEX_FILE_PAGE_SLOTS,
+                        .page = run_page};
     snprintf(path, sizeof path, "%s/1.1.run", dir);
-    assert_int_equal(index_file_write(dir, path, &input), OK);
-    assert_int_equal(index_file_open(path, NULL, &file), OK);
+    assert_int_equal(index_stack_write(&input, &file), OK);
     assert_int_equal(remove(path), 0);
     return file;
 }
@@ -146,7 +137,7 @@ static void subjects_of_a_run_come_in_order_with_those_of_the_heap(void **state)
     for (unsigned round = 0; round < 4; round++) {
         char dir[] = "/tmp/subject_order-XXXXXX";
         assert_non_null(mkdtemp(dir));
-        IndexFile *file = make_run(dir, round % 2 ? '-' : '0');
+        IndexStack *file = make_run(dir, round % 2 ? '-' : '0');
         assert_int_equal(remove(dir), 0);
         SubjectIndex index = {0};
         subject_index_set_base(&index, file);
@@ -184,7 +175,7 @@ static void subjects_of_a_run_come_in_order_with_those_of_the_heap(void **state)
         OrderCursor end = subject_order_seek(index.order, slice_of_text(last), true);
         assert_int_equal(subject_order_next(index.order, &end), 0);
         subject_index_done(&index);
-        index_file_free(file);
+        index_stack_free(file);
     }
 }
 

@@ -21,13 +21,13 @@ static bool are_all_below(const SubjectIndex *index, Slice prefix) {
 
 bool subject_index_is_all_below(const SubjectIndex *index, Slice prefix) {
     if (index->base && !slice_starts_with(buf_slice(&index->base->common), prefix) &&
-        index_file_subject_count(index->base->file))
+        index->base->stack->ordinal_count)
         return false;
     return are_all_below(index, prefix) && (!index->below || are_all_below(index->below, prefix));
 }
 
-const IndexFile *subject_index_file(const SubjectIndex *index) {
-    return index->base ? index->base->file : NULL;
+const IndexStack *subject_index_stack(const SubjectIndex *index) {
+    return index->base ? index->base->stack : NULL;
 }
 
 static void each_of_base(const SubjectIndex *index,
@@ -36,7 +36,7 @@ static void each_of_base(const SubjectIndex *index,
     enum { AT_ONCE = 1024 };
     SubjectId ids[AT_ONCE];
     size_t len = 0;
-    uint32_t count = index->base ? index_file_subject_count(index->base->file) : 0;
+    uint32_t count = index->base ? index->base->stack->ordinal_count : 0;
     for (uint32_t ordinal = 0; ordinal < count; ordinal++) {
         if (subject_base_is_changed(index->base, ordinal))
             continue;
@@ -219,16 +219,18 @@ static ScanEnd scan_trie(Scan *scan, SubjectIndex *index) {
     return SCAN_WHOLE;
 }
 
-static ScanEnd scan_base(Scan *scan, SubjectBase *base) {
+static ScanEnd scan_file(Scan *scan, SubjectBase *base, const IndexLevel *level) {
     IndexFileScan file;
     uint32_t ordinal, *at = &scan->at->base_at;
     uint64_t looks = scan->looks;
     Slice text;
     bool is_all = slice_equal(scan->pattern, LIT(">"));
     ScanEnd end = SCAN_WHOLE;
-    index_file_scan_begin(&file, base->file, subject_literal_begin(scan->pattern));
-    index_file_scan_skip(&file, *at);
+    index_file_scan_begin(&file, level->file, subject_literal_begin(scan->pattern));
+    if (*at > level->first_ordinal)
+        index_file_scan_skip(&file, *at - level->first_ordinal);
     while (end == SCAN_WHOLE && index_file_scan_next(&file, &ordinal, &text)) {
+        ordinal += level->first_ordinal;
         if (ordinal < *at)
             continue;
         *at = ordinal;
@@ -242,6 +244,14 @@ static ScanEnd scan_base(Scan *scan, SubjectBase *base) {
     }
     index_file_scan_done(&file);
     scan->looks = end == SCAN_PAUSED ? 0 : looks;
+    return end;
+}
+
+static ScanEnd scan_base(Scan *scan, SubjectBase *base) {
+    ScanEnd end = SCAN_WHOLE;
+    for (const IndexLevel *level = base->stack->levels; level->file && end == SCAN_WHOLE; level++)
+        if (scan->at->base_at < level[1].first_ordinal)
+            end = scan_file(scan, base, level);
     return end;
 }
 

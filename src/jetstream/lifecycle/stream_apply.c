@@ -557,6 +557,7 @@ const GroupOps stream_group_ops = {
     .lost = stream_lost,
     .save = stream_save,
     .freeze = stream_freeze,
+    .index_files = stream_state_index_files,
     .move = stream_move,
     .load = stream_load,
     .give = stream_give,

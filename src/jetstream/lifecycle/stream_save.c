@@ -99,10 +99,9 @@ static Status load_sections(Stream *stream, Slice *from) {
     return OK;
 }
 
-static void save_tail(Stream *stream, const MessagesForm *form, Buf *out) {
+static void save_tail(Stream *stream, Buf *out) {
     save_sections(stream, SECTION_COUNT, out);
     stream_age_drops(stream);
-    stream->group.index_file = form->generation;
 }
 
 static void save_head(Stream *stream, const MessagesForm *form, Buf *out) {
@@ -117,7 +116,7 @@ void stream_save(JournalGroup *group, Buf *out) {
     Stream *stream = (Stream *)group;
     MessagesForm form = stream_form_now(stream);
     save_head(stream, &form, out);
-    save_tail(stream, &form, out);
+    save_tail(stream, out);
 }
 
 void stream_give(JournalGroup *group, Buf *out) {
@@ -129,7 +128,7 @@ void stream_give(JournalGroup *group, Buf *out) {
 
 static void save_begin(Stream *stream, const MessagesForm *form, Buf *out, Buf *out_tail) {
     stream_state_save(stream, form, out);
-    save_tail(stream, form, out_tail);
+    save_tail(stream, out_tail);
     consumer_set_save_begin(stream->consumers, out);
 }
 

@@ -248,8 +248,14 @@ static void continue_walk(Task *task) {
 /* The stream writes a new index file at the next checkpoint. */
 static void take_index_file_damage(Walk *walk, Worker *here) {
     Stream *stream = map64_get(&here->jetstream->streams, walk->damage.file.group);
-    if (stream && stream->group.index_file == walk->damage.file.number)
-        stream->group.wants_index_file = true;
+    const IndexStack *stack = stream ? subject_index_stack(&stream->subjects) : NULL;
+    const uint64_t generation = walk->damage.file.number;
+
+    if (!stack || !index_stack_has_file(stack, generation))
+        return;
+    stream->group.wants_index_file = true;
+    if (!stream->parts->damaged_index_file || generation < stream->parts->damaged_index_file)
+        stream->parts->damaged_index_file = generation;
 }
 
 static void begin_here(Walk *walk, Worker *here) {

@@ -91,6 +91,7 @@ jetstream_tests += files(
 world_tests += files(
   'publish_queue_test.c',
   'stream_beside_test.c',
+  'stream_stack_test.c',
   'stream_fault_test.c',
   'stream_lost_test.c',
   'stream_model_test.c',

@@ -30,9 +30,9 @@ struct PurgeWalk {
     bool is_all_found;
     bool has_dropped_all;
     VEC(uint64_t) found;
-    size_t taken;                 /* of these */
-    uint64_t at;                  /* PURGE_CUT, PURGE_SWEEP: the next sequence */
-    const struct IndexFile *file; /* the file that base_at refers to */
+    size_t taken;                   /* of these */
+    uint64_t at;                    /* PURGE_CUT, PURGE_SWEEP: the next sequence */
+    const struct IndexStack *stack; /* the files that base_at refers to */
     uint32_t base_at;
     SubjectCursor cursor; /* PURGE_FIND_MORE */
 };
@@ -133,9 +133,9 @@ static bool collect(void *cookie, SubjectId id, SubjectEntry *entry) {
 }
 
 static void begin_search(PurgeWalk *walk, const Stream *stream) {
-    const struct IndexFile *file = subject_index_file(&stream->subjects);
-    if (file != walk->file) {
-        walk->file = file;
+    const struct IndexStack *stack = subject_index_stack(&stream->subjects);
+    if (stack != walk->stack) {
+        walk->stack = stack;
         walk->base_at = 0;
     }
     vec_clear(&walk->found);

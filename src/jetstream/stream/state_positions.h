@@ -3,16 +3,17 @@
  * does not understand. */
 #pragma once
 
-#include "store/format/record.h"
+#include "store/index_file/index_stack.h"
 
 typedef struct StatePositions {
-    const char *index_path; /* of the index file that the state names (stream_state_index_file) */
+    IndexFolder folder;
     void (*each)(void *cookie, LogPosition place);
     void *cookie;
-    bool is_index_file_lost; /* out: some of its positions cannot be read */
+    IndexFileList lost; /* out: index files of which some positions cannot be read */
 } StatePositions;
 
-/* The part that stream_state_save writes. Blocking: reads the index file. */
+/* The part that stream_state_save writes. Blocking: reads the index files. */
 bool stream_state_positions(Slice *from, StatePositions *positions);
-bool stream_base_positions(Slice *from, bool has_moved, StatePositions *positions);
+bool stream_base_positions(Slice *from, bool has_moved, Slice layout_bytes,
+                           StatePositions *positions);
 bool stream_messages_positions(Slice *from, const StatePositions *positions);

@@ -1,5 +1,5 @@
-/* The part of a stream's messages that is in an index file, as a checkpoint has it. All packed:
- *   generation of the index file; 0: there is none, and nothing follows
+/* The part of a stream's messages that is in index files, as a checkpoint has it. All packed:
+ *   generation of the newest index file; 0: there is none, and nothing follows
  *   removed since: count, distances
  *   changed since: count, and for each its distance and size with flags
  *   moved since (from version 5 on): count, and for each its distance and that of its place to the
@@ -40,15 +40,21 @@ static void series_write(Series *series, Buf *out) {
 }
 
 static void save_removed(const MsgBase *base, Series *out) {
-    for (size_t p = 0; p < base->len; p++) {
-        const MsgBasePage *page = &base->pages[p];
-        const uint64_t *has = base->written[p].has;
-        if (page->count == base->written[p].count)
-            continue;
+    IndexPatch removals = {0};
+    msg_base_list_removals(base, &removals);
+    index_patch_sort(&removals);
+    for (size_t n = 0; n < removals.pages.len; n++) {
+        const IndexPagePatch *now = &removals.pages.at[n];
+        uint64_t before[MSG_PAGE_WORDS];
+        size_t page;
+        const bool is_there = index_stack_find_page(base->stack, now->number, &page);
+        ASSERT(is_there);
+        index_stack_live(base->stack, page, before);
         for (unsigned i = 0; i < MSG_PAGE_SLOTS; i++)
-            if ((has[i / 64] & ~page->live[i / 64]) >> (i % 64) & 1)
-                (void)series_add(out, page->number * MSG_PAGE_SLOTS + i);
+            if (index_file_bit(before, i) && !index_file_bit(now->live, i))
+                (void)series_add(out, now->number * MSG_PAGE_SLOTS + i);
     }
+    index_patch_done(&removals);
 }
 
 static void save_heap(Series *out, uint64_t seq, const MsgSlot *slot) {
@@ -78,12 +84,7 @@ static void save_edits(const MsgBase *base, Series *out_changed, Series *out_hea
     mem_free(seqs);
 }
 
-static int by_moved_seq(const void *a, const void *b) {
-    uint64_t x = ((const IndexFilePlace *)a)->seq, y = ((const IndexFilePlace *)b)->seq;
-    return (x > y) - (x < y);
-}
-
-static void collect_moved(const MsgBase *base, const Map64 *map, IndexFilePlace *to, size_t *len) {
+static void collect_moved(const MsgBase *base, const Map64 *map, IndexMove *to, size_t *len) {
     uint64_t seq;
     void *value;
     for (size_t at = 0; map64_next(map, &at, &seq, &value);) {
@@ -93,17 +94,17 @@ static void collect_moved(const MsgBase *base, const Map64 *map, IndexFilePlace 
         if (page < base->len && base->pages[page].number == seq / MSG_PAGE_SLOTS &&
             base->pages[page].live[i / 64] >> (i % 64) & 1 &&
             msg_base_moved(base, page, i) == place)
-            to[(*len)++] = (IndexFilePlace){seq, place};
+            to[(*len)++] = (IndexMove){seq, place};
     }
 }
 
 static void save_moved(const MsgBase *base, Series *out) {
     size_t len = 0;
     LogPosition last = 0;
-    IndexFilePlace *all = mem_alloc((base->moved.len + base->frozen.len + 1) * sizeof *all);
+    IndexMove *all = mem_alloc((base->moved.len + base->frozen.len + 1) * sizeof *all);
     collect_moved(base, &base->frozen, all, &len);
     collect_moved(base, &base->moved, all, &len);
-    sort_array(all, len, by_moved_seq);
+    sort_array(all, len, compare_u64);
     for (size_t i = 0; i < len; i++) {
         packed_write_i64(series_add(out, all[i].seq), (int64_t)(all[i].place - last));
         last = all[i].place;
@@ -322,22 +323,21 @@ static void push_dues(Stream *stream, const IndexFile *file) {
     }
 }
 
-/* Takes file. */
-static Status stand_on(Stream *stream, IndexFile *file, uint64_t generation, const BasePart *part,
-                       Slice *from) {
+/* Takes stack. */
+static Status stand_on(Stream *stream, IndexStack *stack, const BasePart *part, Slice *from) {
     StreamParts *parts = stream->parts;
     size_t count;
-    const IndexFileSegment *segments = index_file_segments(file, &count);
-    subject_index_set_base(&stream->subjects, file);
-    stream->index->live = index_file_message_count(file);
-    stream->index->base = msg_base_new(file, &stream->subjects);
+    const IndexFileSegment *segments = index_stack_segments(stack, &count);
+    subject_index_set_base(&stream->subjects, stack);
+    stream->index->live = stack->message_count;
+    stream->index->base = msg_base_new(stack, &stream->subjects);
     for (size_t i = 0; i < count; i++)
         log_add_live(journal_log(stream->js->journal), log_position_of(segments[i].segment, 0),
                      segments[i].bytes);
-    parts->index_generation = generation;
     if (!apply_part(stream, part))
         return ERR_CORRUPT;
-    push_dues(stream, file);
+    for (size_t l = 0; l < stack->len; l++)
+        push_dues(stream, stack->levels[l].file);
     Status status = stream_load_messages(stream, from);
     if (status)
         return status;
@@ -350,7 +350,7 @@ static Status stand_on(Stream *stream, IndexFile *file, uint64_t generation, con
     return OK;
 }
 
-/* ---- without its index file ---- */
+/* ---- without its index files ---- */
 
 typedef struct Rebuild {
     Stream *stream;
@@ -419,16 +419,25 @@ static Rebuild begin_rebuild(Stream *stream, const BasePart *part) {
     return rebuild;
 }
 
-static Status rebuild_without(Stream *stream, const char *path, const BasePart *part, Slice *from) {
+static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_t corrupt,
+                              const BasePart *part, Slice *from) {
+    const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
     Rebuild rebuild = begin_rebuild(stream, part);
-    uint64_t lost = index_file_read_places(path, rebuild_one, &rebuild);
+    uint64_t lost = 0; /* UINT64_MAX: not known */
+
+    for (size_t l = 0; l < layout->files.len; l++)
+        if (__builtin_add_overflow(
+                lost, index_stack_read_places(folder, layout, l, rebuild_one, &rebuild), &lost))
+            lost = UINT64_MAX;
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);
+    char *path = index_folder_path(folder, corrupt);
     LOG_ERR("index file is corrupt: the log is read instead",
             "account=%.*s stream=%.*s path=%s places_lost=%lld "
             "next=\"check the disk; lost messages, if any, are logged separately\"",
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), path,
             (long long)lost);
+    mem_free(path);
     Status status = stream_load_messages(stream, from);
     if (lost) { /* the first message may be among them */
         uint64_t first = msg_index_next(stream->index, 0);
@@ -437,24 +446,26 @@ static Status rebuild_without(Stream *stream, const char *path, const BasePart *
     return status;
 }
 
-Status stream_load_base(Stream *stream, bool has_moved, Slice *from) {
-    uint64_t generation;
+Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slice *from) {
+    Journal *journal = stream->js->journal;
+    uint64_t generation, failed;
     BasePart part;
-    IndexFile *file;
+    IndexLayout layout;
+    IndexStack *stack;
     if (!packed_read_u64(from, &generation))
         return ERR_CORRUPT;
     if (!generation)
         return stream_load_messages(stream, from);
-    if (!read_part(from, has_moved, &part))
+    if (!read_part(from, has_moved, &part) ||
+        !index_layout_parse(layout_bytes, generation, &layout))
         return ERR_CORRUPT;
-    stream->group.index_file = generation; /* the checkpoint needs a damaged file too */
-    char *path = journal_index_path(stream->js->journal, stream->group.id, generation);
-    Status status = index_file_open(path, journal_cipher(stream->js->journal), &file);
+    Status status = index_stack_open(journal_index_folder(journal, stream->group.id), &layout,
+                                     journal_cipher(journal), &failed, &stack);
     if (status == OK)
-        status = stand_on(stream, file, generation, &part, from);
+        status = stand_on(stream, stack, &part, from);
     else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED)
-        status = rebuild_without(stream, path, &part, from);
-    mem_free(path);
+        status = rebuild_without(stream, &layout, failed, &part, from);
+    index_layout_done(&layout);
     return status;
 }
 
@@ -472,17 +483,22 @@ static void visit_one(void *cookie, uint64_t seq, LogPosition place) {
                                place_of_moved(&visit->rebuild, seq, place));
 }
 
-bool stream_base_positions(Slice *from, bool has_moved, StatePositions *positions) {
+bool stream_base_positions(Slice *from, bool has_moved, Slice layout_bytes,
+                           StatePositions *positions) {
     uint64_t generation;
     BasePart part;
+    IndexLayout layout;
     if (!packed_read_u64(from, &generation))
         return false;
     if (!generation)
         return true;
-    if (!read_part(from, has_moved, &part))
+    if (!read_part(from, has_moved, &part) ||
+        !index_layout_parse(layout_bytes, generation, &layout))
         return false;
     BaseVisit visit = {begin_rebuild(NULL, &part), positions};
-    positions->is_index_file_lost =
-        index_file_read_places(positions->index_path, visit_one, &visit) != 0;
+    for (size_t l = 0; l < layout.files.len; l++)
+        if (index_stack_read_places(positions->folder, &layout, l, visit_one, &visit))
+            positions->lost.at[positions->lost.len++] = layout.files.at[l];
+    index_layout_done(&layout);
     return true;
 }

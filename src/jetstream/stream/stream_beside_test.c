@@ -54,7 +54,8 @@ static void end_freeze(Stream *stream) {
 }
 
 static void damage_run(uint64_t generation) {
-    char *bytes = NULL, *path = journal_index_path(script.js->journal, GROUP, generation);
+    char *bytes = NULL,
+         *path = index_folder_path(journal_index_folder(script.js->journal, GROUP), generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
     bytes[5000] ^= 1;

@@ -30,10 +30,9 @@ static void build_free(StreamBuild *build) {
     msg_base_free(build->next);
     subject_base_free(build->old_subjects);
     msg_base_free(build->old);
-    index_file_free(build->base_owned);
-    mem_free(build->base_has);
+    index_stack_free(build->base_owned);
+    index_patch_done(&build->changes);
     mem_free(build->base_segments);
-    vec_done(&build->resized);
     if (build->owns_moved)
         map64_done(&build->moved);
     vec_done(&build->dues);
@@ -41,8 +40,6 @@ static void build_free(StreamBuild *build) {
     vec_done(&build->names);
     buf_done(&build->text);
     buf_done(&build->tail);
-    mem_free(build->dir);
-    mem_free(build->path);
 }
 
 static void free_offloaded(OffloadJob *job) {
@@ -90,19 +87,17 @@ static void finish_and_free(StreamBuild *build, Status status) {
 static void copy_base(StreamBuild *build, MsgBase *base) {
     uint64_t seq;
     void *value;
-    build->base = base->file;
+    build->base = base->stack;
     msg_base_freeze_moved(base);
     build->moved = base->frozen;
-    build->base_has = mem_alloc((base->len + 1) * sizeof *build->base_has);
-    for (size_t p = 0; p < base->len; p++)
-        memcpy(build->base_has[p], base->pages[p].live, sizeof build->base_has[p]);
+    msg_base_list_removals(base, &build->changes);
     build->base_segment_count = base->segment_count;
     build->base_segments = mem_alloc((base->segment_count + 1) * sizeof *base->segments);
     if (base->segment_count)
         memcpy(build->base_segments, base->segments, base->segment_count * sizeof *base->segments);
     for (size_t at = 0; map64_next(&base->edits, &at, &seq, &value);) {
         const MsgSlot *slot = value;
-        vec_push(&build->resized, ((IndexFileSize){seq, slot->size}));
+        vec_push(&build->changes.edits, ((IndexEdit){seq, slot->size, slot->next}));
         if (slot->place & MSG_IN_HEAP)
             vec_push(&build->heap_seqs, seq);
     }
@@ -115,14 +110,29 @@ static void copy_dues(StreamBuild *build, const TtlQueue *ttls) {
             vec_push(&build->dues, ((IndexFileDue){ttls->heap[i].seq, ttls->heap[i].due_ns}));
 }
 
+/* The generation from which on the stream's files must be written again; UINT64_MAX: none. */
+static uint64_t first_to_replace(const Stream *stream) {
+    const IndexStack *stack = stream->index->base->stack;
+    const uint64_t damaged = stream->parts->damaged_index_file;
+    const uint64_t failing = index_stack_failing(stack);
+
+    if (!jetstream_has_level(stream->js, INDEX_STACK_LEVEL))
+        return 0;
+    if (damaged && (!failing || damaged < failing))
+        return damaged;
+    return failing ? failing : UINT64_MAX;
+}
+
 static bool needs_index_file(const Stream *stream, uint64_t cut) {
     const MsgIndex *index = stream->index;
     const MsgBase *base = index->base;
     uint64_t end = msg_index_base_end(index);
     if (cut <= end && !base)
         return false;
-    if (stream->group.wants_index_file || (base && index_file_is_failing(base->file)))
+    if (stream->group.wants_index_file || (base && index_stack_failing(base->stack)))
         return true;
+    if (base && base->stack->len > 1 && !jetstream_has_level(stream->js, INDEX_STACK_LEVEL))
+        return true; /* a single server's level was pinned: an earlier release needs one file */
     uint64_t changed =
         base ? base->removed + base->edits.len + base->moved.len + base->frozen.len : 0;
     if (cut > end)
@@ -160,8 +170,9 @@ static void begin_index_file(StreamBuild *build, uint64_t cut) {
     uint64_t generation = build->freeze->generation;
     build->has_index_file = true;
     build->cut = cut;
-    build->path = journal_index_path(stream->js->journal, stream->group.id, generation);
-    build->dir = journal_index_dir(stream->js->journal);
+    build->folder = journal_index_folder(stream->js->journal, stream->group.id);
+    build->generation = generation;
+    build->merge_from = stream->index->base ? first_to_replace(stream) : 0;
     build->is_hurried = journal_is_hurried(stream->js->journal);
     build->cipher = journal_cipher(stream->js->journal);
     if (stream->index->base)
@@ -190,7 +201,7 @@ bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *s
     }
     if (cut < msg_index_base_end(stream->index))
         cut = msg_index_base_end(stream->index);
-    if (stream->index->base && index_file_is_failing(stream->index->base->file))
+    if (stream->index->base && index_stack_failing(stream->index->base->stack))
         LOG_WARNING("index file fails on the disk: it is written again",
                     "account=%.*s stream=%.*s "
                     "next=\"no data is lost; check the disk\"",
@@ -223,15 +234,18 @@ static void on_written(Worker *here, OffloadJob *job) {
         stream_build_unref(build, here, NULL);
         return;
     }
-    if (build->status)
+    if (build->status) {
+        char *path = index_folder_path(build->folder, build->generation);
         LOG_WARNING("index file not written",
                     "account=%.*s stream=%.*s path=%s why=%s "
                     "next=\"no data is lost; check the disk and its free space\"",
-                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
-                    build->path, status_text(build->status));
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), path,
+                    status_text(build->status));
+        mem_free(path);
+    } else {
+        stream_state_add_layout(&build->freeze->state, build->next->stack);
+    }
     if (build->is_void) {
-        if (!build->status)
-            stream->group.index_file = build->freeze->generation;
         finish_and_free(build, build->status ? ERR_IO : OK);
         return;
     }
@@ -313,19 +327,19 @@ static void carry_edit(StreamBuild *build, uint64_t seq) {
 static void carry_subject(StreamBuild *build, SubjectId id) {
     uint32_t ordinal;
     IndexFileSubject state;
-    const IndexFile *file = build->next->file;
+    const IndexStack *stack = build->next->stack;
     Slice text;
     if (id & SUBJECT_OF_BASE) {
-        index_file_subject_text(build->base, id & ~SUBJECT_OF_BASE, &build->text);
+        index_stack_subject_text(build->base, id & ~SUBJECT_OF_BASE, &build->text);
         text = buf_slice(&build->text);
     } else {
         text = subject_entry_text(subject_index_entry(build->subjects, id));
     }
-    if (!index_file_find(file, text, &ordinal))
+    if (!index_stack_find(stack, text, &ordinal))
         return;
     subject_base_take(build->next_subjects, ordinal,
                       subject_index_settle(&build->stream->subjects, id));
-    index_file_subject(file, ordinal, &state);
+    index_stack_subject(stack, ordinal, &state);
     carry_edit(build, state.last);
 }
 
@@ -356,7 +370,7 @@ static void switch_to_new_file(StreamBuild *build) {
     Stream *stream = build->stream;
     StreamParts *parts = stream->parts;
     MsgIndex *index = stream->index;
-    uint64_t below = index_file_message_count(build->next->file) - build->next->removed;
+    uint64_t below = build->next->stack->message_count - build->next->removed;
     build->next->subjects = &stream->subjects;
     build->old = msg_index_rebase(index, build->next);
     build->old_subjects = subject_index_rebase(&stream->subjects, build->next_subjects);
@@ -365,8 +379,8 @@ static void switch_to_new_file(StreamBuild *build) {
     ASSERT(below + msg_index_count_from(index, build->cut) == index->live);
     mem_free(parts->objects);
     parts->objects = NULL;
-    parts->index_generation = build->freeze->generation;
-    stream->group.index_file = parts->index_generation;
+    if (build->merge_from <= parts->damaged_index_file)
+        parts->damaged_index_file = 0;
 }
 
 static void catch_up(StreamBuild *build) {
@@ -436,8 +450,6 @@ static void run_slice(Task *task) {
         bool is_written = build->phase == PHASE_CATCHING_UP;
         if (build->phase == PHASE_SAVING)
             consumer_set_save_end(build->stream->consumers, NULL);
-        if (is_written)
-            build->stream->group.index_file = build->freeze->generation;
         finish_and_free(build, is_written                          ? OK
                                : build->phase == PHASE_TAKING_BACK ? ERR_IO
                                                                    : ERR_AGAIN);
@@ -450,10 +462,10 @@ static void run_slice(Task *task) {
 
 /* ---- what happens meanwhile ---- */
 
-/* The offload thread may be reading the old file, so the build takes it over. */
+/* The offload thread may be reading the old files, so the build takes them over. */
 static void take_base(StreamBuild *build, MsgBase *base) {
-    build->base_owned = base->file;
-    base->file = NULL;
+    build->base_owned = base->stack;
+    base->stack = NULL;
     base->frozen = (Map64){0};
     build->owns_moved = true;
 }

@@ -1,9 +1,9 @@
 /* StreamBuild: writes a large stream's index as of one moment into an index file
- * (store/index_file/index_file.h) while the stream goes on, then lets the stream stand on it: what
- * lies on the heap afterwards is what changed since. Private to stream*.c.
+ * (store/index_file/index_stack_write.h) while the stream goes on, then lets the stream stand on
+ * it: what lies on the heap afterwards is what changed since. Private to stream*.c.
  *
  * At the moment what is on the heap is set aside (msg_index.h, subject_index.h): it does not change
- * any more, so that an offload thread can write it, merged with the old index file, without a copy.
+ * any more, so that an offload thread can write it, merged with the newest files, without a copy.
  * What happens meanwhile is kept apart, and in the end carried over to the new index file slice by
  * slice: which of its messages went or changed, which of its subjects. When it could not be
  * written, what was set aside is taken back, slice by slice too. */

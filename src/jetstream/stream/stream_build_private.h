@@ -18,7 +18,8 @@ struct StreamBuild {
     Phase phase;
     Status status;
     Task task;
-    char *dir, *path;
+    IndexFolder folder;
+    uint64_t generation, merge_from; /* as in IndexInput */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
     bool is_void; /* the stream lost all messages meanwhile: only the checkpoint uses the index file
@@ -30,12 +31,11 @@ struct StreamBuild {
     uint64_t cut; /* the file holds the messages below this sequence */
     MsgAside *aside;
     SubjectIndex *subjects;
-    const IndexFile *base;
-    IndexFile *base_owned; /* the stream has let go of it */
-    uint64_t (*base_has)[MSG_PAGE_WORDS];
+    const IndexStack *base;
+    IndexStack *base_owned; /* the stream has let go of it */
+    IndexPatch changes;     /* of base; sorted and given the moves while it is written */
     IndexFileSegment *base_segments;
     size_t base_segment_count;
-    VEC(IndexFileSize) resized;
     Map64 moved; /* messages of base that the cleaner moved: the base's frozen map */
     bool owns_moved;
     VEC(IndexFileDue) dues;
@@ -43,7 +43,7 @@ struct StreamBuild {
     /* While it is written. */
     bool is_ordered;         /* the stream keeps its subjects sorted, for listing */
     VEC(uint64_t) heap_seqs; /* messages that are no records */
-    VEC(uint32_t) names;     /* ids of subjects */
+    VEC(uint32_t) names;     /* ids of subjects, by name */
 
     /* The new base, and how many of the changes since the snapshot it has. */
     MsgBase *next;

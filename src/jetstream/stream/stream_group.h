@@ -49,18 +49,21 @@ void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place);
 
 /* ---- checkpoints ---- */
 
-/* How messages are saved. from: those below it are in the index file of that generation (0: there
- * is none), is_frozen: one that is being made. */
+/* How messages are saved. from: those below it are in index files, of which the newest has that
+ * generation (0: there is none). is_frozen: that one is being made, and stream_state_add_layout
+ * follows. */
 typedef struct MessagesForm {
     uint64_t generation, from;
+    Slice layout; /* index_layout.h */
     bool is_frozen;
 } MessagesForm;
-/* As it stands, on its index file or without one. */
+/* As it stands, on its index files or without any. */
 MessagesForm stream_form_now(const Stream *stream);
+/* Completes a state that was saved before its index file was written. */
+void stream_state_add_layout(Buf *state, const IndexStack *stack);
 
-/* Of a stream's state in a checkpoint: generation of the index file that it needs; 0 = none. False:
- * not understood. */
-bool stream_state_index_file(Slice state, uint64_t *out_generation);
+/* As GroupOps.index_files. */
+IndexFileList stream_state_index_files(Slice state);
 
 /* stream_state.c: all but the consumers and what features keep. Without a form only the number of
  * messages is saved: a fill brings them. */
@@ -68,7 +71,7 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out);
 typedef struct StateHead {
     uint64_t version;
     StreamConfig *config; /* owned */
-    Slice last_msg_id;
+    Slice last_msg_id, layout;
     bool is_of_fill;
 } StateHead;
 MUST_CHECK Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head);

@@ -223,7 +223,7 @@ static void drop_messages(Stream *stream, uint64_t next_seq) {
     parts->heap_count = 0;
     if (parts->build)
         stream_build_on_drop_all(stream);
-    parts->index_generation = 0;
+    parts->damaged_index_file = 0;
     if (is_put_off)
         remains_new(stream);
     msg_index_done(stream->index);

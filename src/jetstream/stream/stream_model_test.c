@@ -14,7 +14,6 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "jetstream/compact/stream_move.h"
-#include "jetstream/index/packed.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 #include "rig/world_stream.h"
@@ -469,7 +468,8 @@ typedef struct Run {
     bool is_moving;
 } Run;
 
-static unsigned builds_in_all, loads_in_all, rebuilds_in_all, failures_in_all, moves_in_all;
+static unsigned builds_in_all, loads_in_all, stacks_in_all, rebuilds_in_all, failures_in_all,
+    moves_in_all;
 static uint64_t chunks_in_all, moved_in_all;
 
 static void random_config(Run *run) {
@@ -712,27 +712,15 @@ static void operate(Run *run) {
     check_deleted_and_time(run->stream, rand);
 }
 
-static uint64_t generation_of(Slice state) {
-    uint64_t number = 0;
-    int64_t time_ns;
-    Slice bytes;
-    bool is_there = packed_read_u64(&state, &number) && packed_read_slice(&state, &bytes) &&
-                    packed_read_i64(&state, &time_ns) && packed_read_i64(&state, &time_ns) &&
-                    packed_read_u64(&state, &number) && packed_read_u64(&state, &number) &&
-                    packed_read_i64(&state, &time_ns) && packed_read_slice(&state, &bytes) &&
-                    packed_read_u64(&state, &number);
-    assert_true(is_there);
-    return number;
-}
-
 /* A damaged index file costs nothing. */
 static void load(Run *run, Stream *copy, const Buf *state) {
     char *path = NULL, *bytes = NULL;
     size_t len = 0, at = 0;
     Slice from = buf_slice(state);
-    uint64_t generation = generation_of(from);
+    const IndexFileList files = stream_state_index_files(from);
+    const uint64_t generation = files.len ? files.at[rand_below(&run->rand, files.len)] : 0;
     if (generation && rand_below(&run->rand, 4)) {
-        path = journal_index_path(script.js->journal, 7, generation);
+        path = index_folder_path(journal_index_folder(script.js->journal, 7), generation);
         assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
         at = rand_below(&run->rand, 4) ? 4096 + rand_below(&run->rand, (len - 4096) / 2)
                                        : rand_below(&run->rand, 200);
@@ -741,6 +729,7 @@ static void load(Run *run, Stream *copy, const Buf *state) {
     }
     assert_int_equal(stream_load(&copy->group, from), OK);
     loads_in_all += generation > 0;
+    stacks_in_all += files.len > 1;
     rebuilds_in_all += copy->group.needs_log;
     if (!path)
         return;
@@ -893,12 +882,12 @@ static void a_stream_does_what_the_model_does(void **state) {
         seed_now = seed;
         run_seed(seed, operations_of(seed));
     }
-    print_message("%u runs, %u loaded, %u rebuilt, %u failed, %llu chunks, %u moves of %llu\n",
-                  builds_in_all, loads_in_all, rebuilds_in_all, failures_in_all,
-                  (unsigned long long)chunks_in_all, moves_in_all,
-                  (unsigned long long)moved_in_all);
-    assert_true(many || (builds_in_all > 100 && rebuilds_in_all > 0 && failures_in_all > 10 &&
-                         chunks_in_all > 1000 && moved_in_all > 10000));
+    print_message(
+        "%u runs, %u loaded (%u stacks), %u rebuilt, %u failed, %llu chunks, %u moves of %llu\n",
+        builds_in_all, loads_in_all, stacks_in_all, rebuilds_in_all, failures_in_all,
+        (unsigned long long)chunks_in_all, moves_in_all, (unsigned long long)moved_in_all);
+    assert_true(many || (builds_in_all > 100 && stacks_in_all > 0 && rebuilds_in_all > 0 &&
+                         failures_in_all > 10 && chunks_in_all > 1000 && moved_in_all > 10000));
     is_done = true;
 }
 

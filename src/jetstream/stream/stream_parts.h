@@ -146,10 +146,10 @@ struct StreamParts {
     struct PurgeWalk *purge;           /* that is being applied; NULL: none */
 
     /* Checkpoints. */
-    uint64_t heap_count;       /* live messages that are kept in memory */
-    uint64_t index_generation; /* of the index file that the index stands on; 0 = none */
-    StreamBuild *build;        /* NULL: none under way */
-    struct Placing *placing;   /* recovery: stream_places.c; NULL: no record was placed yet */
+    uint64_t heap_count;         /* live messages that are kept in memory */
+    uint64_t damaged_index_file; /* the oldest one that the scrubber has found; 0 = none */
+    StreamBuild *build;          /* NULL: none under way */
+    struct Placing *placing;     /* recovery: stream_places.c; NULL: no record was placed yet */
 };
 
 /* ---- stream_limits.c ---- */
@@ -203,7 +203,7 @@ MUST_CHECK Status stream_load_messages(Stream *stream, Slice *from);
 
 /* stream_base.c: the part of the messages that is in an index file. */
 void stream_save_base(Stream *stream, const MessagesForm *form, Buf *out);
-MUST_CHECK Status stream_load_base(Stream *stream, bool has_moved, Slice *from);
+MUST_CHECK Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slice *from);
 
 /* stream_places.c */
 MUST_CHECK Status stream_load_places(Stream *stream, Slice *from);

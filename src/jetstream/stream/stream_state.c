@@ -1,18 +1,46 @@
 /* The first part of a stream's state in a checkpoint. All numbers are packed (packed.h):
- *   version | config JSON (len, bytes) | created | clock | first_seq | last_seq | last_time |
- *   last msg id (len, bytes) | messages | duplicates (dup_window.h)
- * The messages are in stream_base.c, then stream_messages.c. Version 4 lacks what was moved, and
- * version 3 the part of stream_base.c; earlier ones have only positions (stream_places.c). */
+ *   version | layout (len, bytes; index_layout.h) | config JSON (len, bytes) | created | clock |
+ *   first_seq | last_seq | last_time | last msg id (len, bytes) | messages | duplicates
+ *   (dup_window.h)
+ * The messages are in stream_base.c, then stream_messages.c. Version 5 lacks the layout, and is
+ * written unless the stream has several index files. Version 4 lacks what was moved, and version 3
+ * the part of stream_base.c; earlier ones have only positions (stream_places.c). */
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_parts.h"
 
-enum { STREAM_STATE_VERSION = 5 };
+enum { VERSION_WITHOUT_LAYOUT = 5, STREAM_STATE_VERSION = 6 };
 
 MessagesForm stream_form_now(const Stream *stream) {
-    return (MessagesForm){.generation = stream->parts->index_generation,
-                          .from = msg_index_base_end(stream->index)};
+    const IndexStack *stack = subject_index_stack(&stream->subjects);
+    if (!stack)
+        return (MessagesForm){0};
+    return (MessagesForm){.generation = stack->layout.files.at[stack->len - 1],
+                          .from = msg_index_base_end(stream->index),
+                          .layout = buf_slice(&stack->layout_bytes)};
+}
+
+static void write_version(Buf *out, Slice layout) {
+    packed_write_u64(out, layout.len ? STREAM_STATE_VERSION : VERSION_WITHOUT_LAYOUT);
+    if (layout.len)
+        packed_write_slice(out, layout);
+}
+
+static bool read_layout(Slice *from, uint64_t version, Slice *out_layout) {
+    *out_layout = (Slice){0};
+    return version <= VERSION_WITHOUT_LAYOUT || packed_read_slice(from, out_layout);
+}
+
+void stream_state_add_layout(Buf *state, const IndexStack *stack) {
+    Buf whole = {0};
+    if (!stack->layout_bytes.len)
+        return;
+    ASSERT(state->ptr[0] == VERSION_WITHOUT_LAYOUT);
+    write_version(&whole, buf_slice(&stack->layout_bytes));
+    buf_append(&whole, slice_from_at(buf_slice(state), 1));
+    buf_done(state);
+    *state = whole;
 }
 
 void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
@@ -20,7 +48,7 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     Buf json = {0};
 
     stream_config_write(&json, stream->config, false);
-    packed_write_u64(out, STREAM_STATE_VERSION);
+    write_version(out, form ? form->layout : (Slice){0});
     packed_write_slice(out, buf_slice(&json));
     packed_write_i64(out, stream->created_ns);
     packed_write_i64(out, clock_step_reached_ns(stream));
@@ -41,27 +69,36 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
 /* ---- without a stream ---- */
 
 /* Moves *from to the messages. False for the versions without index files. */
-static bool skip_head(Slice *from, uint64_t *out_version) {
+static bool skip_head(Slice *from, uint64_t *out_version, Slice *out_layout) {
     uint64_t number;
     int64_t time_ns;
     Slice text;
     return packed_read_u64(from, out_version) && *out_version > 3 &&
-           *out_version <= STREAM_STATE_VERSION && packed_read_slice(from, &text) &&
-           packed_read_i64(from, &time_ns) && packed_read_i64(from, &time_ns) &&
-           packed_read_u64(from, &number) && packed_read_u64(from, &number) &&
-           packed_read_i64(from, &time_ns) && packed_read_slice(from, &text);
+           *out_version <= STREAM_STATE_VERSION && read_layout(from, *out_version, out_layout) &&
+           packed_read_slice(from, &text) && packed_read_i64(from, &time_ns) &&
+           packed_read_i64(from, &time_ns) && packed_read_u64(from, &number) &&
+           packed_read_u64(from, &number) && packed_read_i64(from, &time_ns) &&
+           packed_read_slice(from, &text);
 }
 
-bool stream_state_index_file(Slice state, uint64_t *out_generation) {
-    return skip_head(&state, &(uint64_t){0}) && packed_read_u64(&state, out_generation);
+IndexFileList stream_state_index_files(Slice state) {
+    IndexFileList files;
+    uint64_t newest;
+    Slice layout;
+    const bool has_files = skip_head(&state, &(uint64_t){0}, &layout) &&
+                           packed_read_u64(&state, &newest) && newest &&
+                           index_layout_parse_files(layout, newest, &files);
+    return has_files ? files : (IndexFileList){0};
 }
 
 bool stream_state_positions(Slice *from, StatePositions *positions) {
     uint64_t version;
+    Slice layout;
     DupWindow duplicates = {0};
-    bool is_good =
-        skip_head(from, &version) && stream_base_positions(from, version >= 5, positions) &&
-        stream_messages_positions(from, positions) && dup_window_load(&duplicates, from) == OK;
+    bool is_good = skip_head(from, &version, &layout) &&
+                   stream_base_positions(from, version >= 5, layout, positions) &&
+                   stream_messages_positions(from, positions) &&
+                   dup_window_load(&duplicates, from) == OK;
     dup_window_done(&duplicates);
     return is_good;
 }
@@ -74,7 +111,8 @@ Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head) 
         return ERR_CORRUPT;
     if (out_head->version == 0 || out_head->version > STREAM_STATE_VERSION)
         return ERR_VERSION;
-    if (!packed_read_slice(from, &json) || !packed_read_i64(from, &stream->created_ns) ||
+    if (!read_layout(from, out_head->version, &out_head->layout) ||
+        !packed_read_slice(from, &json) || !packed_read_i64(from, &stream->created_ns) ||
         !packed_read_i64(from, &stream->clock_ns) ||
         !packed_read_u64(from, &stream->state.first_seq) ||
         !packed_read_u64(from, &stream->state.last_seq) ||
@@ -86,11 +124,12 @@ Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head) 
     return OK;
 }
 
-static Status load_messages(Stream *stream, uint64_t version, Slice *from) {
+static Status load_messages(Stream *stream, const StateHead *head, Slice *from) {
+    const uint64_t version = head->version;
     if (version < 3)
         return stream_load_places(stream, from);
     return version == 3 ? stream_load_messages(stream, from)
-                        : stream_load_base(stream, version >= 5, from);
+                        : stream_load_base(stream, version >= 5, head->layout, from);
 }
 
 /* Whether the messages that a fill has left are those of the state. */
@@ -105,8 +144,8 @@ static Status check_messages(const Stream *stream, Slice *from) {
 
 Status stream_state_load_messages(Stream *stream, const StateHead *head, Slice *from) {
     StreamParts *parts = stream->parts;
-    Status status = head->is_of_fill ? check_messages(stream, from)
-                                     : load_messages(stream, head->version, from);
+    Status status =
+        head->is_of_fill ? check_messages(stream, from) : load_messages(stream, head, from);
     if (status == OK)
         status = dup_window_load(&parts->duplicates, from);
     if (status)

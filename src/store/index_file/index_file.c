@@ -2,11 +2,16 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "io/atomic_count.h"
 #include "io/disk.h"
 #include "io/page_guard.h"
 #include "store/index_file/index_file_format.h"
 
+/* A check of the mapping lets go of what it has read after so many bytes. */
+enum { FORGET_BYTES = 64 * INDEX_FILE_SUM_BYTES };
+
 struct IndexFile {
+    AtomicCount refs;
     const char *bytes; /* mapped, or in memory up to the end of the body */
     bool is_in_memory;
     PageGuard *guard; /* of what is mapped */
@@ -177,12 +182,17 @@ Status index_file_open(const char *path, const Cipher *cipher, IndexFile **out_i
     IndexFile *index_file = mem_alloc(sizeof *index_file);
     *index_file =
         (IndexFile){.bytes = mapped, .is_in_memory = is_encrypted, .guard = guard, .head = head};
-    *out_index_file = index_file;
+    *out_index_file = index_file_ref(index_file);
     return OK;
 }
 
-void index_file_free(IndexFile *index_file) {
-    if (!index_file)
+IndexFile *index_file_ref(IndexFile *index_file) {
+    (void)atomic_count_add(&index_file->refs, 1);
+    return index_file;
+}
+
+void index_file_unref(IndexFile *index_file) {
+    if (atomic_count_sub(&index_file->refs, 1))
         return;
     page_guard_free(index_file->guard);
     if (index_file->is_in_memory)
@@ -208,6 +218,8 @@ bool index_file_is_whole(const IndexFile *index_file) {
         if (hash_checksum(index_file->bytes + at,
                           left < INDEX_FILE_SUM_BYTES ? left : INDEX_FILE_SUM_BYTES) != want)
             return false;
+        if (at > INDEX_FILE_HEAD_BYTES && (at - INDEX_FILE_HEAD_BYTES) % FORGET_BYTES == 0)
+            index_file_forget(index_file);
     }
     return true;
 }
@@ -364,8 +376,9 @@ static bool is_text(const IndexFile *index_file, uint32_t ordinal, Slice subject
     return have == subject.len && equal == have;
 }
 
-bool index_file_find(const IndexFile *index_file, Slice subject, uint32_t *out_ordinal) {
-    uint64_t hash = hash_checksum(subject.ptr, subject.len), count = index_file->head.bucket_count;
+bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
+                     uint32_t *out_ordinal) {
+    uint64_t count = index_file->head.bucket_count;
     uint8_t tag = index_file_tag_of(hash);
     const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
     uint64_t b = index_file_bucket_of(hash, count);
@@ -382,8 +395,7 @@ bool index_file_find(const IndexFile *index_file, Slice subject, uint32_t *out_o
     return false;
 }
 
-void index_file_prefetch(const IndexFile *index_file, Slice subject, unsigned step) {
-    uint64_t hash = hash_checksum(subject.ptr, subject.len);
+void index_file_prefetch(const IndexFile *index_file, uint64_t hash, unsigned step) {
     const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
     const IndexFileBucket *bucket =
         &buckets[index_file_bucket_of(hash, index_file->head.bucket_count)];
@@ -404,20 +416,61 @@ void index_file_prefetch(const IndexFile *index_file, Slice subject, unsigned st
         }
 }
 
+/* Reads the columns of one entry in turn. */
+typedef struct StateColumns {
+    IndexFileStatesHead head;
+    const char *at;
+    size_t count, i;
+} StateColumns;
+
+static inline StateColumns state_columns(const IndexFile *index_file, uint32_t ordinal) {
+    const uint32_t block = ordinal / INDEX_FILE_STATE_BLOCK;
+    const uint32_t left = index_file->head.subject_count - block * INDEX_FILE_STATE_BLOCK;
+    const char *at = state_block(index_file, block);
+    StateColumns columns = {.at = at + sizeof columns.head,
+                            .count = left < INDEX_FILE_STATE_BLOCK ? left : INDEX_FILE_STATE_BLOCK,
+                            .i = ordinal % INDEX_FILE_STATE_BLOCK};
+    memcpy(&columns.head, at, sizeof columns.head);
+    return columns;
+}
+
+static inline uint64_t take_column(StateColumns *columns, unsigned width) {
+    const uint64_t value = index_file_column_get(columns->at, width, columns->i);
+    columns->at += width * columns->count;
+    return value;
+}
+
+static inline void take_subject(StateColumns *columns, IndexFileSubject *out_subject) {
+    const IndexFileStatesHead *head = &columns->head;
+    out_subject->first = head->first + take_column(columns, head->first_width);
+    out_subject->last = out_subject->first + take_column(columns, head->span_width);
+    out_subject->count = !head->has_empty + take_column(columns, head->count_width);
+}
+
 void index_file_subject(const IndexFile *index_file, uint32_t ordinal,
                         IndexFileSubject *out_subject) {
-    uint32_t block = ordinal / INDEX_FILE_STATE_BLOCK, i = ordinal % INDEX_FILE_STATE_BLOCK;
-    uint32_t left = index_file->head.subject_count - block * INDEX_FILE_STATE_BLOCK;
-    size_t count = left < INDEX_FILE_STATE_BLOCK ? left : INDEX_FILE_STATE_BLOCK;
-    const char *at = state_block(index_file, block);
-    IndexFileStatesHead head;
-    memcpy(&head, at, sizeof head);
-    at += sizeof head;
-    out_subject->first = head.first + index_file_column_get(at, head.first_width, i);
-    at += head.first_width * count;
-    out_subject->last = out_subject->first + index_file_column_get(at, head.span_width, i);
-    at += head.span_width * count;
-    out_subject->count = 1 + index_file_column_get(at, head.count_width, i);
+    StateColumns columns = state_columns(index_file, ordinal);
+    take_subject(&columns, out_subject);
+}
+
+void index_file_follows(const IndexFile *index_file, uint32_t ordinal,
+                        IndexFileFollows *out_follows) {
+    StateColumns columns = state_columns(index_file, ordinal);
+    IndexFileSubject subject;
+    take_subject(&columns, &subject);
+    const uint64_t link = take_column(&columns, columns.head.link_width);
+    out_follows->link = link ? subject.last + 1 - link : 0;
+    out_follows->replaces = (uint32_t)take_column(&columns, columns.head.replaces_width) - 1;
+}
+
+uint32_t index_file_next_follower(const IndexFile *index_file, uint32_t ordinal) {
+    while (ordinal < index_file->head.subject_count) {
+        const IndexFileStatesHead head = state_columns(index_file, ordinal).head;
+        if (head.replaces_width || head.has_empty)
+            break;
+        ordinal += INDEX_FILE_STATE_BLOCK - ordinal % INDEX_FILE_STATE_BLOCK;
+    }
+    return ordinal;
 }
 
 /* ---- scan ---- */

@@ -1,6 +1,7 @@
-/* IndexFile: what is known of a large group's messages up to some sequence, in one immutable file
- * that is mapped: their places, times, sizes and subjects, found by sequence and by subject. It
- * takes no memory of the process but what is touched, and that can be dropped again.
+/* IndexFile: what is known of a range of a large group's messages, in one immutable file that is
+ * mapped: their places, times, sizes and subjects, found by sequence and by subject. It takes no
+ * memory of the process but what is touched, and that can be dropped again. A stream reads its
+ * files through an IndexStack.
  *
  * Every byte is checked when it is opened; a PageGuard keeps it unchanged from then on.
  * docs/internals/format.md draws the format. */
@@ -9,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bits.h"
 #include "base/buf.h"
 #include "base/slice.h"
 #include "base/status.h"
@@ -19,6 +21,23 @@ typedef struct IndexFile IndexFile;
 
 enum { INDEX_FILE_PAGE_SLOTS = 256, INDEX_FILE_PAGE_WORDS = INDEX_FILE_PAGE_SLOTS / 64 };
 enum { INDEX_FILE_NO_SUBJECT = UINT32_MAX };
+enum { INDEX_FILE_NEXT_FAR = INT32_MAX }; /* a next of at least this distance */
+
+static inline bool index_file_bit(const uint64_t *bits, uint32_t i) {
+    return bits[i / 64] >> (i % 64) & 1;
+}
+
+static inline void index_file_set_bit(uint64_t *bits, uint32_t i) {
+    bits[i / 64] |= 1ull << (i % 64);
+}
+
+/* Of the bits of a page. */
+static inline unsigned index_file_count(const uint64_t *bits) {
+    unsigned count = 0;
+    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
+        count += bits_count(bits[word]);
+    return count;
+}
 
 /* Sequences number * INDEX_FILE_PAGE_SLOTS and on; a bit for each one that is there. */
 typedef struct IndexFilePage {
@@ -33,14 +52,19 @@ typedef struct IndexFileMessage {
     int64_t time_ns;
     uint32_t subject; /* ordinal: subjects are numbered in their order; INDEX_FILE_NO_SUBJECT */
     uint32_t size;    /* length and flags, as the stream means them */
-    uint32_t
-        next; /* distance to the subject's next one in the index file; 0 = none, INT32_MAX = far */
-    bool is_marked; /* as the stream means it */
+    uint32_t next;    /* distance to the subject's next one; 0 = none in this file */
+    bool is_marked;   /* as the stream means it */
 } IndexFileMessage;
 
 typedef struct IndexFileSubject {
     uint64_t count, first, last;
 } IndexFileSubject;
+
+/* How a subject's entry follows on the stream's older files. */
+typedef struct IndexFileFollows {
+    uint32_t replaces; /* its entry there, numbered through them all; INDEX_FILE_NO_SUBJECT */
+    uint64_t link;     /* the message of this file that follows its last one there; 0 = none */
+} IndexFileFollows;
 
 /* Bytes of records by log segment. */
 typedef struct IndexFileSegment {
@@ -58,8 +82,9 @@ typedef struct IndexFileDue {
  * encrypted: then it is decrypted into that. */
 MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher,
                                   IndexFile **out_index_file);
-/* NULL-safe. Any thread. */
-void index_file_free(IndexFile *file);
+/* Any thread. */
+IndexFile *index_file_ref(IndexFile *file);
+void index_file_unref(IndexFile *file);
 /* What was touched of it counts as memory of the process no longer. Any thread. */
 void index_file_forget(const IndexFile *file);
 
@@ -89,13 +114,16 @@ void index_file_prefetch_message(const IndexFile *file, const IndexFilePage *pag
 bool index_file_page_places(const IndexFile *file, const IndexFilePage *page,
                             LogPosition *out_least, LogPosition *out_greatest);
 
-/* False when there is none. O(1), one or two cache misses. */
-bool index_file_find(const IndexFile *file, Slice subject, uint32_t *out_ordinal);
+/* False when there is none. hash: index_file_hash of it. O(1), one or two cache misses. */
+bool index_file_find(const IndexFile *file, Slice subject, uint64_t hash, uint32_t *out_ordinal);
 /* It will be looked for soon: brings its bucket near (step 0), or, some time later, its text and
  * what index_file_subject tells of it (step 1). */
-void index_file_prefetch(const IndexFile *file, Slice subject, unsigned step);
+void index_file_prefetch(const IndexFile *file, uint64_t hash, unsigned step);
 /* ordinal < index_file_subject_count. */
 void index_file_subject(const IndexFile *file, uint32_t ordinal, IndexFileSubject *out_subject);
+void index_file_follows(const IndexFile *file, uint32_t ordinal, IndexFileFollows *out_follows);
+/* Skips entries that neither replace one nor lack messages. It may return such an entry too. */
+uint32_t index_file_next_follower(const IndexFile *file, uint32_t ordinal);
 /* Clears *out. */
 void index_file_subject_text(const IndexFile *file, uint32_t ordinal, Buf *out);
 
@@ -128,50 +156,3 @@ void index_file_scan_done(IndexFileScan *scan);
 uint64_t index_file_read_places(const char *path,
                                 void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                 void *cookie);
-
-/* What a new index file is made of: an older one without what died since, and messages above it. */
-typedef struct IndexFileSize {
-    uint64_t seq;
-    uint32_t size;
-} IndexFileSize;
-/* Sequences of a page that the older one does not have. */
-typedef struct IndexFileFill {
-    uint64_t number, has[INDEX_FILE_PAGE_WORDS];
-    size_t count;
-    IndexFileMessage
-        messages[INDEX_FILE_PAGE_SLOTS];   /* [0, count), ascending; next is not looked at */
-    uint64_t bytes[INDEX_FILE_PAGE_SLOTS]; /* of their records */
-} IndexFileFill;
-typedef struct IndexFilePlace {
-    uint64_t seq;
-    LogPosition place;
-} IndexFilePlace;
-typedef struct IndexFileInput {
-    const IndexFile *base;                             /* NULL: none */
-    const uint64_t (*base_has)[INDEX_FILE_PAGE_WORDS]; /* by page of base: those still there */
-    const IndexFileSegment *base_segments;             /* bytes of their records */
-    size_t base_segment_count;
-    const IndexFileSize *resized; /* messages of base whose flags changed, ascending */
-    size_t resized_count;
-    const IndexFilePlace *moved; /* messages of base whose place changed, ascending; others too */
-    size_t moved_count;
-
-    /* The source of all that is new; called on the writing thread. */
-    void *cookie;
-    const uint32_t *texts; /* subjects of new messages by a name of the source's own, each once */
-    size_t text_count;
-    Slice (*text)(void *cookie, uint32_t name); /* not empty; good until the end */
-    /* The ordinal of each, before the first page is asked for. */
-    void (*numbered)(void *cookie, uint32_t name, uint32_t ordinal);
-    size_t page_count; /* ascending, none of them empty; each is asked for more than once */
-    void (*page)(void *cookie, size_t page, IndexFileFill *out_fill);
-
-    const IndexFileDue *dues;
-    size_t due_count;
-    const Cipher *cipher;                 /* NULL: not encrypted */
-    const struct AtomicCount *is_hurried; /* NULL, or once it is not 0: given up, ERR_CLOSED */
-} IndexFileInput;
-
-/* Writes path (by way of a temporary name), synced, its directory too. ERR_CORRUPT: base is
- * damaged; nothing is written, so that damage never gets a good checksum. Blocking, offload. */
-MUST_CHECK Status index_file_write(const char *dir, const char *path, const IndexFileInput *input);

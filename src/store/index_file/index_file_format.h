@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/bits.h"
+#include "base/hash.h"
 #include "io/disk.h"
 #include "store/index_file/index_file.h"
 
@@ -16,7 +16,7 @@ enum {
     INDEX_FILE_TEXT_BLOCK = 32,        /* subjects in a block of texts */
     INDEX_FILE_STATE_BLOCK = 64,       /* subjects in a block of states */
     INDEX_FILE_BUCKET_IDS = 12,
-    INDEX_FILE_BUCKET_FULL = 10,
+    INDEX_FILE_BUCKET_FULL = 8,   /* on average, at most */
     INDEX_FILE_PLACES_PAGES = 64, /* pages in a piece of places */
     INDEX_FILE_SLACK = 8,         /* behind the body: columns are read 8 bytes at a time */
 };
@@ -61,10 +61,11 @@ typedef struct IndexFileSlotsHead {
 } IndexFileSlotsHead;
 _Static_assert(sizeof(IndexFileSlotsHead) == 32, "the head of a page's columns is 32 bytes");
 
-/* Columns: first, last - first, count - 1. */
+/* Columns: first, last - first, count - 1 (with has_empty: count), last - link + 1 (0 = no link),
+ * replaces + 1. A stream's oldest file has neither empty entries nor the last two columns. */
 typedef struct IndexFileStatesHead {
     uint64_t first;
-    uint8_t first_width, span_width, count_width, zero[5];
+    uint8_t first_width, span_width, count_width, link_width, replaces_width, has_empty, zero[2];
 } IndexFileStatesHead;
 _Static_assert(sizeof(IndexFileStatesHead) == 16, "the head of a block of states is 16 bytes");
 
@@ -97,6 +98,10 @@ Status index_file_head_read(DiskFile *file, IndexFileHead *out_head, uint64_t *o
 /* index_file_salvage.c */
 uint64_t index_file_places_checksum(const IndexFilePlacesHead *head, const char *bytes);
 
+static inline uint64_t index_file_hash(Slice subject) {
+    return hash_checksum(subject.ptr, subject.len);
+}
+
 static inline uint64_t index_file_bucket_of(uint64_t hash, uint64_t bucket_count) {
     return (uint64_t)((unsigned __int128)hash * bucket_count >> 64);
 }
@@ -112,6 +117,14 @@ static inline uint64_t index_file_column_get(const char *column, unsigned width,
         return 0;
     memcpy(&value, column + i * width, sizeof value);
     return width == 8 ? value : value & ((1ull << (8 * width)) - 1);
+}
+
+/* Returns the column's end. It may write INDEX_FILE_SLACK bytes beyond that. */
+static inline char *index_file_column_put(char *to, const uint64_t *values, size_t count,
+                                          unsigned width) {
+    for (size_t i = 0; i < count && width; i++, to += width)
+        memcpy(to, &values[i], sizeof values[i]);
+    return to;
 }
 
 static inline unsigned index_file_width_of(uint64_t value) {

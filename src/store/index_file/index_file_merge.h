@@ -1,68 +1,33 @@
-/* IndexFileMerge: the state of merging an older index file and the new messages into one file.
- * Private to index_file/.
- *
- * What nothing happened to is taken over as it stands: subjects without new or removed messages
- * keep their states and chains, their pages the columns, the hash its buckets. */
+/* IndexFileMerge: the state of merging a stream's newest index files and its new messages into one
+ * file. Private to index_file/. */
 #pragma once
 
-#include "base/vec.h"
+#include "store/index_file/index_stack_write.h"
 #include "store/index_file/index_writer.h"
 
-/* The messages of a subject that has new or removed ones, as far as they were met: from the last to
- * the first. */
-typedef struct IndexFileChain {
-    uint64_t nearest, last, count; /* nearest: the one met last */
-} IndexFileChain;
-
-typedef struct IndexFileFresh {
-    uint64_t hash;
-    uint32_t ordinal;
-} IndexFileFresh;
-
-enum { INDEX_FILE_COMING = 32 };
-
 typedef struct IndexFileMerge {
-    const IndexFileInput *in;
+    const IndexInput *in;
     IndexFileWriter *out;
+    const IndexStack *base; /* empty if there is none */
+    size_t kept;            /* its first files, which stay */
+    uint64_t start;         /* the first sequence above those */
+    IndexLookup lookup;
 
-    uint32_t base_subjects, subject_count; /* in base, in the new one so far */
-    uint32_t dead_count;                   /* subjects of base whose messages all went */
-    uint64_t *dead, *touched; /* bits by ordinal of base; NULL: none. touched: some of its messages
-                                 went */
-    uint32_t *of_base;        /* ordinal of base -> new one, of those that are alive */
-    uint64_t *chained;        /* bits by new ordinal: what has a chain */
-    uint32_t *chained_before; /* by 64 of them: how many come before */
-    IndexFileChain *chains;
-
-    bool is_hash_kept; /* the buckets of base, with what is new in them */
-    IndexFileBucket *buckets;
-    IndexFileFresh coming[INDEX_FILE_COMING]; /* will be in them next */
-    size_t coming_count;
-    VEC(IndexFileFresh) fresh; /* come when the others are there */
-    Buf text;                  /* the last one written */
-    VEC(uint64_t) text_index;
-
-    VEC(IndexFilePage) pages; /* from the last to the first */
-    VEC(IndexFileSegment) segments;
-    size_t segment_at; /* counted last */
-    uint64_t slots_at, message_count;
+    /* The ordinals in the new file: of the merged files' entries, and of the source's names. */
+    uint32_t *of_merged, *of_name;
+    uint32_t subject_count;
 } IndexFileMerge;
 
-/* index_file_texts.c: texts, their index and the hash; numbers all subjects. */
-void index_file_merge_texts(IndexFileMerge *merge);
-/* What it left; nothing when there is nothing. */
-void index_file_merge_free_hash(IndexFileMerge *merge);
-void index_file_merge_free_of_base(IndexFileMerge *merge);
+/* index_file_write.c: as index_stack_write, without opening the file. */
+MUST_CHECK Status index_file_write(const char *path, const IndexInput *input, size_t kept);
 
-static inline bool index_file_bit(const uint64_t *bits, uint32_t i) {
-    return bits && bits[i / 64] >> (i % 64) & 1;
-}
+/* index_file_subjects.c: writes all sections about subjects, and fills in the ordinals. */
+void index_file_merge_subjects(IndexFileMerge *merge);
 
-/* NULL when nothing happened to the subject. */
-static inline IndexFileChain *index_file_chain_of(const IndexFileMerge *merge, uint32_t ordinal) {
-    uint64_t word = merge->chained[ordinal / 64];
-    if (!(word >> (ordinal % 64) & 1))
-        return NULL;
-    return &merge->chains[merge->chained_before[ordinal / 64] +
-                          bits_count(word & ((1ull << (ordinal % 64)) - 1))];
+/* index_name_sort.c: the source's names in the order of their texts. Owned. */
+uint32_t *index_sort_names(const IndexInput *input);
+
+/* A message's next in files that end before the sequence `end`. */
+static inline uint32_t index_file_next_below(uint64_t seq, uint32_t next, uint64_t end) {
+    return next == INDEX_FILE_NEXT_FAR || seq + next < end ? next : 0;
 }

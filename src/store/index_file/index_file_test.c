@@ -1,4 +1,5 @@
-#include "store/index_file/index_file.h"
+/* Index files and their stack, against a model that keeps every message in an array. */
+#include "store/index_file/index_stack_write.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,383 +11,487 @@
 
 #include "base/mem.h"
 #include "base/rand.h"
-#include "base/vec.h"
 #include "io/disk.h"
 #include "store/index_file/index_file_format.h"
 
-/* What an index file should hold, as arrays that are searched from end to end. */
+enum { SLOTS = INDEX_FILE_PAGE_SLOTS, NONE = INDEX_FILE_NO_SUBJECT, TEXT_BYTES = 24 };
+
 typedef struct Known {
     uint64_t seq;
-    char subject[32];
-    IndexFileMessage message;
+    IndexFileMessage message;             /* subject: a key of the model */
+    bool is_removed, is_edited, is_moved; /* since the stack was written */
 } Known;
-typedef VEC(Known) Knowns;
 
-static char dir[64], path[96];
+typedef struct Key {
+    char text[TEXT_BYTES];
+    IndexFileSubject state;
+    bool is_changed;
+    uint32_t name;
+} Key;
 
-static int make_dir(void **state) {
-    (void)state;
-    snprintf(dir, sizeof dir, "/tmp/run_test-XXXXXX");
-    if (!mkdtemp(dir))
-        return -1;
-    snprintf(path, sizeof path, "%s/1.1.run", dir);
-    return 0;
-}
+typedef struct Model {
+    Rand rand;
+    VEC(Known) known;
+    size_t written; /* of known: these are in the stack */
+    Key *keys;
+    uint32_t key_count;
+    uint64_t last_seq, generation, merge_from;
+    uint64_t gap; /* now and then between two sequences */
+    IndexStack *stack;
+    VEC(uint32_t) names;
+    VEC(size_t) pages; /* where the new ones begin in known */
+    uint64_t bytes_written;
+} Model;
 
+static char dir[64];
 static Cipher *cipher; /* all tests run without and with one */
 
+static int make_dir(void **state) {
+    snprintf(dir, sizeof dir, "/tmp/index_file_test-XXXXXX");
+    return mkdtemp(dir) ? 0 : -1;
+}
+
+static void remove_file(void *cookie, const char *name, bool is_dir) {
+    char path[128];
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    assert_int_equal(remove(path), 0);
+}
+
 static int remove_dir(void **state) {
-    (void)state;
-    (void)remove(path);
+    assert_int_equal(disk_list(dir, remove_file, NULL), OK);
     return remove(dir);
 }
 
-static size_t bytes_of(size_t subject_len, uint64_t place, uint32_t size) {
-    return 40 + subject_len + size % 1000;
+static IndexFolder folder(void) {
+    return (IndexFolder){dir, 1};
 }
 
-static Knowns make_messages(Rand *rand, uint64_t from, size_t count, unsigned subjects) {
-    Knowns all = {0};
-    LogPosition place = log_position_of(3 + from / 1000, 96);
-    for (size_t i = 0; i < count; i++) {
-        from += rand_below(rand, 50) ? 1 + rand_below(rand, 3) : 1000;
-        place += 8 * (1 + rand_below(rand, 40));
-        Known known = {.seq = from};
-        uint64_t n = rand_below(rand, subjects);
-        snprintf(known.subject, sizeof known.subject, "k.%llu.%llu", (unsigned long long)n % 7,
-                 (unsigned long long)n);
-        known.message =
-            (IndexFileMessage){.place = rand_below(rand, 100) ? place : 0,
-                               .time_ns = (int64_t)(from * 1000 + rand_below(rand, 900)),
-                               .size = (uint32_t)rand_below(rand, 3000),
-                               .is_marked = rand_below(rand, 9) == 0};
-        if (rand_below(rand, 200) == 0)
-            known.subject[0] = 0;
-        vec_push(&all, known);
-    }
-    return all;
+/* ---- the model ---- */
+
+static Model model_new(uint64_t seed, uint32_t key_count) {
+    Model model = {.keys = mem_zalloc(key_count * sizeof(Key)),
+                   .key_count = key_count,
+                   .merge_from = UINT64_MAX,
+                   .gap = 1000};
+    rand_init(&model.rand, seed);
+    for (uint32_t k = 0; k < key_count; k++)
+        snprintf(model.keys[k].text, TEXT_BYTES, "k.%u.%u", k % 7, k);
+    return model;
 }
 
-/* What write_index_file gives the writer. */
-typedef struct Source {
-    const Knowns *added;
-    VEC(Slice) texts;
-    VEC(uint32_t) names, ordinals;
-    VEC(size_t) pages; /* where they begin in added */
-} Source;
-
-static Slice source_text(void *cookie, uint32_t name) {
-    return ((Source *)cookie)->texts.at[name];
+static void model_done(Model *model) {
+    index_stack_free(model->stack);
+    vec_done(&model->known);
+    vec_done(&model->names);
+    vec_done(&model->pages);
+    mem_free(model->keys);
 }
 
-static void source_numbered(void *cookie, uint32_t name, uint32_t ordinal) {
-    ((Source *)cookie)->ordinals.at[name] = ordinal;
+static uint64_t bytes_of(const IndexFileMessage *message) {
+    return message->place && message->subject != NONE ? 40 + message->size % 1000 : 0;
 }
 
-static uint32_t name_of(const Source *source, Slice text) {
-    uint32_t t = 0;
-    while (t < source->texts.len && !slice_equal(source->texts.at[t], text))
-        t++;
-    return t;
+static void add(Model *model, uint32_t key) {
+    Rand *rand = &model->rand;
+    model->last_seq += rand_below(rand, 200) ? 1 + rand_below(rand, 2) : model->gap;
+    const uint64_t seq = model->last_seq;
+    const LogPosition place = log_position_of(3 + model->known.len / 1000, 96 + 8 * (seq % 4096));
+    const Known known = {.seq = seq,
+                         .message = {.place = rand_below(rand, 100) ? place : 0,
+                                     .time_ns = (int64_t)(seq * 1000 + rand_below(rand, 900)),
+                                     .subject = key,
+                                     .size = (uint32_t)rand_below(rand, 3000),
+                                     .is_marked = rand_below(rand, 9) == 0}};
+    vec_push(&model->known, known);
+    if (key != NONE)
+        model->keys[key].is_changed = true;
 }
 
-static void source_page(void *cookie, size_t p, IndexFileFill *page) {
-    Source *source = cookie;
-    const Knowns *added = source->added;
-    *page = (IndexFileFill){.number = added->at[source->pages.at[p]].seq / INDEX_FILE_PAGE_SLOTS};
-    for (size_t i = source->pages.at[p];
-         i < added->len && added->at[i].seq / INDEX_FILE_PAGE_SLOTS == page->number; i++) {
-        unsigned bit = added->at[i].seq % INDEX_FILE_PAGE_SLOTS;
-        Slice text = slice_of_text(added->at[i].subject);
-        page->has[bit / 64] |= 1ull << (bit % 64);
-        page->bytes[page->count] =
-            bytes_of(text.len, added->at[i].message.place, added->at[i].message.size);
-        page->messages[page->count] = added->at[i].message;
-        page->messages[page->count++].subject =
-            text.len ? source->ordinals.at[name_of(source, text)] : INDEX_FILE_NO_SUBJECT;
-    }
+static void add_many(Model *model, uint64_t count) {
+    for (; count; count--)
+        add(model, rand_below(&model->rand, 200)
+                       ? (uint32_t)rand_below(&model->rand, model->key_count)
+                       : NONE);
 }
 
-static Source make_source(const Knowns *added) {
-    Source source = {.added = added};
-    for (size_t i = 0; i < added->len; i++) {
-        Slice text = slice_of_text(added->at[i].subject);
-        if (text.len && name_of(&source, text) == source.texts.len) {
-            vec_push(&source.names, (uint32_t)source.texts.len);
-            vec_push(&source.ordinals, 0);
-            vec_push(&source.texts, text);
-        }
-        if (i == 0 || added->at[i].seq / INDEX_FILE_PAGE_SLOTS !=
-                          added->at[i - 1].seq / INDEX_FILE_PAGE_SLOTS)
-            vec_push(&source.pages, i);
-    }
-    return source;
+static void remove_at(Model *model, size_t i) {
+    Known *known = &model->known.at[i];
+    known->is_removed = true;
+    if (known->message.subject != NONE)
+        model->keys[known->message.subject].is_changed = true;
 }
 
-typedef VEC(IndexFileSegment) Segments;
-
-/* Bytes of what is still there. */
-static Segments count_kept(const IndexFile *base, const uint64_t (*has)[INDEX_FILE_PAGE_WORDS]) {
-    Segments all = {0};
-    Buf text = {0};
-    size_t pages = 0;
-    const IndexFilePage *page = base ? index_file_pages(base, &pages) : NULL;
-    for (size_t p = 0; p < pages; p++)
-        for (unsigned i = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
-            IndexFileMessage message;
-            if (!(has[p][i / 64] >> (i % 64) & 1))
-                continue;
-            index_file_message(base, &page[p], i, &message);
-            if (!message.place || message.subject == INDEX_FILE_NO_SUBJECT)
-                continue;
-            size_t s = 0;
-            while (s < all.len &&
-                   all.at[s].segment != log_position_segment(message.place & ~LOG_POSITION_REF))
-                s++;
-            if (s == all.len)
-                vec_push(&all, ((IndexFileSegment){
-                                   log_position_segment(message.place & ~LOG_POSITION_REF), 0}));
-            index_file_subject_text(base, message.subject, &text);
-            all.at[s].bytes += bytes_of(text.len, message.place, message.size);
-        }
-    buf_done(&text);
-    return all;
-}
-
-static void write_index_file(const IndexFile *base, const uint64_t (*has)[INDEX_FILE_PAGE_WORDS],
-                             const IndexFileSize *resized, size_t resized_count,
-                             const Knowns *added) {
-    Source source = make_source(added);
-    Segments kept = count_kept(base, has);
-    IndexFileDue due = {7, 8};
-    IndexFileInput input = {.base = base,
-                            .base_has = has,
-                            .base_segments = kept.at,
-                            .base_segment_count = kept.len,
-                            .resized = resized,
-                            .resized_count = resized_count,
-                            .cookie = &source,
-                            .texts = source.names.at,
-                            .text_count = source.names.len,
-                            .text = source_text,
-                            .numbered = source_numbered,
-                            .page_count = source.pages.len,
-                            .page = source_page,
-                            .dues = &due,
-                            .due_count = 1,
-                            .cipher = cipher};
-    assert_int_equal(index_file_write(dir, path, &input), OK);
-    vec_done(&kept);
-    vec_done(&source.texts);
-    vec_done(&source.names);
-    vec_done(&source.ordinals);
-    vec_done(&source.pages);
-}
-
-static void check_messages(const IndexFile *file, const Knowns *all) {
-    size_t pages, segments, at = 0;
-    const IndexFilePage *page = index_file_pages(file, &pages);
-    uint64_t bytes = 0, want = 0;
-    Buf text = {0};
-    for (size_t p = 0; p < pages; p++)
-        for (unsigned i = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
-            if (!(page[p].has[i / 64] >> (i % 64) & 1))
-                continue;
-            IndexFileMessage message;
-            const Known *known = &all->at[at++];
-            index_file_message(file, &page[p], i, &message);
-            assert_true(known->seq == page[p].number * INDEX_FILE_PAGE_SLOTS + i);
-            assert_true(known->message.place == message.place);
-            assert_true(known->message.time_ns == message.time_ns);
-            assert_int_equal(known->message.size, message.size);
-            assert_int_equal(known->message.is_marked, message.is_marked);
-            if (!known->subject[0]) {
-                assert_true(message.subject == INDEX_FILE_NO_SUBJECT);
-                continue;
-            }
-            index_file_subject_text(file, message.subject, &text);
-            assert_true(slice_equal(buf_slice(&text), slice_of_text(known->subject)));
-            uint64_t next = 0;
-            for (size_t k = at; k < all->len && !next; k++)
-                if (strcmp(all->at[k].subject, known->subject) == 0)
-                    next = all->at[k].seq;
-            assert_true(message.next == (next ? next - known->seq : 0));
-            if (message.place)
-                want += bytes_of(text.len, message.place, message.size);
-        }
-    assert_true(at == all->len && index_file_message_count(file) == at);
-    const IndexFileSegment *segment = index_file_segments(file, &segments);
-    for (size_t i = 0; i < segments; i++)
-        bytes += segment[i].bytes;
-    assert_true(bytes == want);
-    buf_done(&text);
-}
-
-static void check_subjects(const IndexFile *file, const Knowns *all) {
-    uint32_t ordinal, seen = 0;
-    IndexFileSubject *wanted = mem_zalloc((all->len + 1) * sizeof *wanted); /* by ordinal */
-    const char **names = mem_zalloc((all->len + 1) * sizeof *names);
-    for (size_t i = 0; i < all->len; i++) {
-        Slice text = slice_of_text(all->at[i].subject);
-        if (!text.len)
+/* Sets each message's next and each key's state. A message whose next changes has an edit. */
+static void link_all(Model *model) {
+    for (uint32_t k = 0; k < model->key_count; k++)
+        model->keys[k].state = (IndexFileSubject){0};
+    for (size_t i = model->known.len; i-- > 0;) {
+        Known *known = &model->known.at[i];
+        if (known->is_removed || known->message.subject == NONE)
             continue;
-        assert_true(index_file_find(file, text, &ordinal));
-        assert_in_range(ordinal, 0, all->len - 1);
-        IndexFileSubject *want = &wanted[ordinal];
-        want->first = want->count++ ? want->first : all->at[i].seq;
-        want->last = all->at[i].seq;
-        if (names[ordinal])
-            assert_string_equal(names[ordinal], all->at[i].subject);
-        names[ordinal] = all->at[i].subject;
+        IndexFileSubject *state = &model->keys[known->message.subject].state;
+        const uint64_t distance = state->count ? state->first - known->seq : 0;
+        const uint32_t next =
+            distance < INDEX_FILE_NEXT_FAR ? (uint32_t)distance : INDEX_FILE_NEXT_FAR;
+        known->is_edited |= next != known->message.next || next == INDEX_FILE_NEXT_FAR;
+        known->message.next = next;
+        state->first = known->seq;
+        if (state->count++ == 0)
+            state->last = known->seq;
     }
-    for (ordinal = 0; ordinal < all->len; ordinal++) {
-        if (!names[ordinal])
+}
+
+static IndexPatch list_changes(const Model *model) {
+    IndexPatch patch = {0};
+    for (size_t i = 0; i < model->written;) {
+        IndexPagePatch page = {.number = model->known.at[i].seq / SLOTS};
+        bool has_removals = false;
+        for (; i < model->written && model->known.at[i].seq / SLOTS == page.number; i++) {
+            const Known *known = &model->known.at[i];
+            has_removals |= known->is_removed;
+            if (known->is_moved)
+                vec_push(&patch.moves, ((IndexMove){known->seq, known->message.place}));
+            if (known->is_removed)
+                continue;
+            index_file_set_bit(page.live, known->seq % SLOTS);
+            if (known->is_edited)
+                vec_push(&patch.edits,
+                         ((IndexEdit){known->seq, known->message.size, known->message.next}));
+        }
+        if (has_removals)
+            vec_push(&patch.pages, page);
+    }
+    return patch;
+}
+
+/* Forgets removed messages, and what has changed. */
+static void settle(Model *model) {
+    size_t len = 0, written = 0;
+    for (size_t i = 0; i < model->known.len; i++) {
+        const Known known = model->known.at[i];
+        if (known.is_removed)
             continue;
+        written += i < model->written;
+        model->known.at[len++] = (Known){known.seq, known.message};
+    }
+    model->known.len = len;
+    model->written = written;
+    vec_clear(&model->names);
+    vec_clear(&model->pages);
+    for (uint32_t k = 0; k < model->key_count; k++) {
+        model->keys[k].name = (uint32_t)model->names.len;
+        if (model->keys[k].is_changed && model->keys[k].state.count)
+            vec_push(&model->names, k);
+        model->keys[k].is_changed = false;
+    }
+    for (size_t i = written; i < len; i++)
+        if (i == written || model->known.at[i].seq / SLOTS != model->known.at[i - 1].seq / SLOTS)
+            vec_push(&model->pages, i);
+}
+
+static Slice text_of(void *cookie, uint32_t name) {
+    const Model *model = cookie;
+    return slice_of_text(model->keys[model->names.at[name]].text);
+}
+
+static uint64_t first_of(void *cookie, uint32_t name) {
+    const Model *model = cookie;
+    return model->keys[model->names.at[name]].state.first;
+}
+
+static void fill_page(void *cookie, size_t p, IndexFileFill *page) {
+    const Model *model = cookie;
+    const Known *known = &model->known.at[model->pages.at[p]];
+    const Known *end = model->known.at + model->known.len;
+    memset(page->has, 0, sizeof page->has);
+    page->number = known->seq / SLOTS;
+    for (page->count = 0; known < end && known->seq / SLOTS == page->number; known++) {
+        index_file_set_bit(page->has, known->seq % SLOTS);
+        page->bytes[page->count] = bytes_of(&known->message);
+        IndexFileMessage *message = &page->messages[page->count++];
+        *message = known->message;
+        if (message->subject != NONE)
+            message->subject = model->keys[message->subject].name;
+    }
+}
+
+static Status write_with(Model *model, Slice (*text)(void *cookie, uint32_t name)) {
+    IndexStack *next;
+    IndexFileSegment old = {.segment = 1};
+    link_all(model);
+    IndexPatch changes = list_changes(model);
+    settle(model);
+    for (size_t i = 0; i < model->written; i++)
+        old.bytes += bytes_of(&model->known.at[i].message);
+    model->last_seq = (model->last_seq / SLOTS + 1) * SLOTS;
+    const IndexFileDue due = {model->last_seq - 1, 8};
+    const IndexInput input = {.folder = folder(),
+                              .generation = ++model->generation,
+                              .end = model->last_seq,
+                              .base = model->stack,
+                              .changes = changes,
+                              .base_segments = &old,
+                              .base_segment_count = 1,
+                              .merge_from = model->merge_from,
+                              .cookie = model,
+                              .name_count = (uint32_t)model->names.len,
+                              .text = text,
+                              .first = first_of,
+                              .page_count = model->pages.len,
+                              .page = fill_page,
+                              .dues = &due,
+                              .due_count = model->pages.len > 0,
+                              .cipher = cipher};
+    const Status status = index_stack_write(&input, &next);
+    index_patch_done(&changes);
+    if (status != OK)
+        return status;
+    index_stack_free(model->stack);
+    model->stack = next;
+    model->written = model->known.len;
+    const IndexFile *file = next->levels[next->len - 1].file;
+    for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS; kind++)
+        model->bytes_written += index_file_section(file, kind).len;
+    model->bytes_written += next->layout_bytes.len;
+    return OK;
+}
+
+static void write_stack(Model *model) {
+    assert_int_equal(write_with(model, text_of), OK);
+}
+
+/* As a start does. */
+static Status reopen(const Model *model, const Cipher *key, IndexStack **out_stack) {
+    IndexLayout layout;
+    uint64_t failed;
+    assert_true(
+        index_layout_parse(buf_slice(&model->stack->layout_bytes), model->generation, &layout));
+    const Status status = index_stack_open(folder(), &layout, key, &failed, out_stack);
+    index_layout_done(&layout);
+    return status;
+}
+
+/* ---- checks ---- */
+
+static void check_message(const Model *model, const IndexStack *stack, const Known *known,
+                          const IndexFileMessage *message) {
+    uint32_t ordinal = NONE;
+    assert_true(known->message.place == message->place);
+    assert_true(known->message.time_ns == message->time_ns);
+    assert_int_equal(known->message.size, message->size);
+    assert_int_equal(known->message.is_marked, message->is_marked);
+    assert_int_equal(known->message.next, message->next);
+    if (known->message.subject != NONE)
+        assert_true(index_stack_find(stack, slice_of_text(model->keys[known->message.subject].text),
+                                     &ordinal));
+    assert_int_equal(message->subject, ordinal);
+}
+
+static void check_messages(const Model *model, const IndexStack *stack) {
+    IndexLookup lookup = {0};
+    size_t at = 0, segment_count;
+    uint64_t bytes = 0;
+    for (size_t p = 0; p < stack->page_count; p++) {
+        uint64_t live[INDEX_FILE_PAGE_WORDS];
+        LogPosition least = 0, greatest = 0;
+        index_stack_live(stack, p, live);
+        (void)index_stack_page_places(stack, p, &least, &greatest);
+        for (unsigned i = 0; i < SLOTS; i++) {
+            IndexFileMessage message;
+            if (!index_file_bit(live, i))
+                continue;
+            assert_true(at < model->known.len);
+            assert_true(model->known.at[at].seq == index_stack_page(stack, p)->number * SLOTS + i);
+            index_stack_message(stack, &lookup, p, i, &message);
+            check_message(model, stack, &model->known.at[at++], &message);
+            assert_true(!message.place || (message.place >= least && message.place <= greatest));
+            bytes += bytes_of(&message);
+        }
+    }
+    assert_true(at == model->known.len && stack->message_count == at);
+    const IndexFileSegment *segments = index_stack_segments(stack, &segment_count);
+    for (size_t i = 0; i < segment_count; i++)
+        bytes -= segments[i].bytes;
+    assert_true(bytes == 0);
+    index_lookup_done(&lookup);
+}
+
+/* The current entries that begin with prefix. Each file has its own in order. */
+static uint32_t count_entries(const IndexStack *stack, Slice prefix) {
+    uint32_t count = 0, ordinal;
+    for (size_t l = 0; l < stack->len; l++) {
+        IndexFileScan scan;
+        Slice text;
+        Buf last = {0};
+        index_file_scan_begin(&scan, stack->levels[l].file, prefix);
+        while (index_file_scan_next(&scan, &ordinal, &text)) {
+            assert_true(slice_starts_with(text, prefix));
+            assert_true(slice_compare(buf_slice(&last), text) < 0);
+            index_stack_subject_text(stack, stack->levels[l].first_ordinal + ordinal, &last);
+            assert_true(slice_equal(buf_slice(&last), text));
+            count += !index_stack_is_stale(stack, stack->levels[l].first_ordinal + ordinal);
+        }
+        index_file_scan_done(&scan);
+        buf_done(&last);
+    }
+    return count;
+}
+
+static void check_subjects(const Model *model, const IndexStack *stack) {
+    uint32_t ordinal, count = 0, below = 0;
+    for (uint32_t k = 0; k < model->key_count; k++) {
+        const Key *key = &model->keys[k];
         IndexFileSubject subject;
-        index_file_subject(file, ordinal, &subject);
-        assert_memory_equal(&subject, &wanted[ordinal], sizeof subject);
+        assert_int_equal(index_stack_find(stack, slice_of_text(key->text), &ordinal),
+                         key->state.count > 0);
+        if (key->state.count == 0)
+            continue;
+        index_stack_subject(stack, ordinal, &subject);
+        assert_memory_equal(&subject, &key->state, sizeof subject);
+        count++;
+        below += k % 7 == 3;
     }
-    mem_free(names);
-    mem_free(wanted);
-    assert_false(index_file_find(file, LIT("k"), &ordinal));
-    assert_false(index_file_find(file, LIT("k.1.not"), &ordinal));
-
-    IndexFileScan scan;
-    Slice text;
-    char last[32] = "";
-    index_file_scan_begin(&scan, file, (Slice){0});
-    while (index_file_scan_next(&scan, &ordinal, &text)) {
-        assert_int_equal(ordinal, seen++);
-        char now[32];
-        snprintf(now, sizeof now, "%.*s", SLICE_ARG(text));
-        assert_true(strcmp(last, now) < 0);
-        memcpy(last, now, sizeof last);
-    }
-    index_file_scan_done(&scan);
-    assert_int_equal(seen, index_file_subject_count(file));
-    uint32_t below = 0, known = 0;
-    index_file_scan_begin(&scan, file, LIT("k.3."));
-    while (index_file_scan_next(&scan, &ordinal, &text))
-        below += slice_starts_with(text, LIT("k.3."));
-    index_file_scan_done(&scan);
-    index_file_scan_begin(&scan, file, (Slice){0});
-    while (index_file_scan_next(&scan, &ordinal, &text))
-        known += slice_starts_with(text, LIT("k.3."));
-    index_file_scan_done(&scan);
-    assert_int_equal(below, known);
+    assert_false(index_stack_find(stack, LIT("k"), &ordinal));
+    assert_int_equal(count_entries(stack, (Slice){0}), count);
+    assert_int_equal(count_entries(stack, LIT("k.3.")), below);
     Buf common = {0};
-    index_file_common_prefix(file, &common);
-    assert_true(slice_starts_with(buf_slice(&common), LIT("k.")));
-    index_file_scan_begin(&scan, file, buf_slice(&common));
-    for (below = 0; index_file_scan_next(&scan, &ordinal, &text);)
-        below++;
-    index_file_scan_done(&scan);
-    assert_int_equal(below, index_file_subject_count(file));
+    index_stack_common_prefix(stack, &common);
+    assert_true(count == 0 || slice_starts_with(buf_slice(&common), LIT("k.")));
+    assert_int_equal(count_entries(stack, buf_slice(&common)), count);
     buf_done(&common);
 }
 
-static IndexFile *open_index_file(void) {
-    IndexFile *file;
-    assert_int_equal(index_file_open(path, cipher, &file), OK);
-    return file;
-}
-
-static void an_index_file_gives_back_what_was_written(void **state) {
-    (void)state;
-    Rand rand;
-    for (uint64_t seed = 1; seed <= 6; seed++) {
-        rand_init(&rand, seed);
-        Knowns all = make_messages(&rand, seed * 500, 100 + rand_below(&rand, 2000),
-                                   1 + (unsigned)rand_below(&rand, 800));
-        write_index_file(NULL, NULL, NULL, 0, &all);
-        IndexFile *file = open_index_file();
-        check_messages(file, &all);
-        check_subjects(file, &all);
-        size_t count;
-        assert_int_equal(index_file_dues(file, &count)->seq, 7);
-        assert_int_equal(count, 1);
-        index_file_free(file);
-        vec_done(&all);
-    }
-}
-
-/* Takes away at random, as the next run shall not have it: a third of the pages, and one message of
- * `share`; 0 = nothing. */
-static void take_away(Rand *rand, const IndexFile *base, uint64_t share, Knowns *all,
-                      uint64_t (**out_has)[INDEX_FILE_PAGE_WORDS]) {
-    size_t pages;
-    const IndexFilePage *page = index_file_pages(base, &pages);
-    uint64_t(*has)[INDEX_FILE_PAGE_WORDS] = mem_alloc(pages * sizeof *has);
-    for (size_t p = 0; p < pages; p++)
-        memcpy(has[p], page[p].has, sizeof has[p]);
-    size_t to = 0;
-    for (size_t i = 0, p = 0; i < all->len; i++) {
-        uint64_t number = all->at[i].seq / INDEX_FILE_PAGE_SLOTS;
-        unsigned bit = all->at[i].seq % INDEX_FILE_PAGE_SLOTS;
-        while (page[p].number < number)
-            p++;
-        if (share && (p % 3 == 1 || rand_below(rand, share) == 0))
-            has[p][bit / 64] &= ~(1ull << (bit % 64));
-        else
-            all->at[to++] = all->at[i];
-    }
-    all->len = to;
-    *out_has = has;
-}
-
 typedef struct Told {
-    const Knowns *all;
-    size_t at, wrong;
+    const Model *model;
+    size_t at, right, wrong;
 } Told;
 
 static void tell(void *cookie, uint64_t seq, LogPosition place) {
     Told *told = cookie;
-    while (told->at < told->all->len && told->all->at[told->at].seq < seq)
+    const Known *known = told->model->known.at;
+    const size_t len = told->model->known.len;
+    while (told->at < len && known[told->at].seq < seq)
         told->at++;
-    if (told->at == told->all->len || told->all->at[told->at].seq != seq ||
-        told->all->at[told->at].message.place != place)
+    if (told->at < len && known[told->at].seq == seq && known[told->at].message.place == place)
+        told->right++;
+    else
         told->wrong++;
 }
 
-static void check_places(const Knowns *all) {
-    Told told = {all, 0, 0};
-    assert_true(index_file_read_places(path, tell, &told) == 0);
+static void check_places(const Model *model) {
+    Told told = {model};
+    for (size_t l = 0; l < model->stack->len; l++)
+        assert_true(index_stack_read_places(folder(), &model->stack->layout, l, tell, &told) == 0);
     assert_int_equal(told.wrong, 0);
+    assert_int_equal(told.right, model->known.len);
 }
 
-static void a_merged_index_file_is_as_one_written_at_once(void **state) {
-    (void)state;
-    Rand rand;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
-        rand_init(&rand, seed);
-        unsigned subjects = 1 + (unsigned)rand_below(&rand, seed % 2 ? 500 : 5000);
-        size_t count = seed == 4 ? 4000 : 200 + rand_below(&rand, 1500);
-        Knowns all = make_messages(&rand, 1, count, subjects);
-        write_index_file(NULL, NULL, NULL, 0, &all);
-        for (int generation = 0; generation < 4; generation++) {
-            IndexFile *base = open_index_file();
-            uint64_t(*has)[INDEX_FILE_PAGE_WORDS];
-            uint64_t last =
-                (all.at[all.len - 1].seq / INDEX_FILE_PAGE_SLOTS + 1) * INDEX_FILE_PAGE_SLOTS;
-            take_away(&rand, base, generation == 1 ? 0 : 2 + 400 * rand_below(&rand, 2), &all,
-                      &has);
-            all.at[all.len / 2].message.size += 5000 * 1000; /* flags: the bytes stay */
-            IndexFileSize resized = {all.at[all.len / 2].seq, all.at[all.len / 2].message.size};
-            Knowns added = make_messages(&rand, last, rand_below(&rand, 700), subjects + 50);
-            write_index_file(base, (const void *)has, &resized, 1, &added);
-            for (size_t i = 0; i < added.len; i++)
-                vec_push(&all, added.at[i]);
-            index_file_free(base);
-            IndexFile *merged = open_index_file();
-            check_messages(merged, &all);
-            check_subjects(merged, &all);
-            index_file_free(merged);
-            check_places(&all);
-            vec_done(&added);
-            mem_free(has);
+static void check_all(const Model *model) {
+    IndexStack *again;
+    check_messages(model, model->stack);
+    check_subjects(model, model->stack);
+    assert_int_equal(reopen(model, cipher, &again), OK);
+    check_messages(model, again);
+    check_subjects(model, again);
+    index_stack_free(again);
+    check_places(model);
+}
+
+/* ---- tests ---- */
+
+static void change_some(Model *model) {
+    Rand *rand = &model->rand;
+    const uint64_t kind = rand_below(rand, 12), key = rand_below(rand, model->key_count);
+    for (size_t i = 0; i < model->known.len; i++) {
+        Known *known = &model->known.at[i];
+        const bool is_recent = i + 300 > model->known.len;
+        if ((kind == 0 && i < 300) || (kind == 1 && known->message.subject == key) ||
+            (kind == 2 && is_recent && rand_below(rand, 2)) ||
+            (kind > 6 && rand_below(rand, 60) == 0))
+            remove_at(model, i);
+        if (kind % 3 == 0 && rand_below(rand, 800) == 0) {
+            known->message.size += 5000 * 1000; /* flags: the bytes stay */
+            known->is_edited = true;
         }
-        vec_done(&all);
+        if (kind % 4 == 0 && known->message.place && rand_below(rand, 800) == 0) {
+            known->message.place += log_position_of(100, 0);
+            known->is_moved = true;
+        }
     }
+}
+
+static void a_stack_has_what_the_model_has(void **state) {
+    static const uint32_t key_counts[] = {1, 3, 40, 600, 5000};
+    size_t deepest = 0;
+    for (uint64_t seed = 1; seed <= (cipher ? 2 : 15); seed++) {
+        Model model = model_new(seed, key_counts[seed % 5]);
+        if (seed % 3 == 0)
+            model.gap = 1ull << 31;
+        add_many(&model, 3000);
+        for (int generation = 0; generation < 14; generation++) {
+            model.merge_from = rand_below(&model.rand, 10) ? UINT64_MAX : model.generation;
+            write_stack(&model);
+            check_all(&model);
+            deepest = model.stack->len > deepest ? model.stack->len : deepest;
+            add_many(&model, rand_below(&model.rand, 5) ? rand_below(&model.rand, 400) : 0);
+            change_some(&model);
+        }
+        model_done(&model);
+    }
+    assert_in_range(deepest, 3, INDEX_FILES_MAX);
+}
+
+typedef enum Load { LOAD_GROWS, LOAD_DROPS_OLDEST, LOAD_CHANGES_FEW_KEYS } Load;
+
+/* Of 16 checkpoints with 500 new messages each. */
+static uint64_t bytes_for_changes(Load load, uint32_t stored) {
+    Model model = model_new(1, load == LOAD_CHANGES_FEW_KEYS ? stored : 10);
+    for (uint32_t i = 0; i < stored; i++)
+        add(&model, i % model.key_count);
+    write_stack(&model);
+    model.bytes_written = 0;
+    for (int round = 0; round < 16; round++) {
+        for (size_t i = 0; i < 500; i++) {
+            const size_t at = load == LOAD_CHANGES_FEW_KEYS ? i * 7 : i;
+            if (load != LOAD_GROWS)
+                remove_at(&model, at);
+            add(&model, model.known.at[at].message.subject);
+        }
+        write_stack(&model);
+    }
+    check_all(&model);
+    model_done(&model);
+    return model.bytes_written;
+}
+
+static void a_checkpoint_costs_what_has_changed(void **state) {
+    for (Load load = LOAD_GROWS; !cipher && load <= LOAD_CHANGES_FEW_KEYS; load++) {
+        const uint64_t small = bytes_for_changes(load, 20000);
+        assert_in_range(bytes_for_changes(load, 100000), 1, small + small / 10);
+    }
+}
+
+static void files_are_merged_on_demand_and_beyond_their_limit(void **state) {
+    Model model = model_new(1, 1);
+    for (unsigned count = 1 << 15; count >= 4; count /= 2) {
+        add_many(&model, count - 3);
+        write_stack(&model);
+    }
+    assert_int_equal(model.stack->len, INDEX_FILES_MAX);
+    check_all(&model);
+    model.merge_from = 3;
+    write_stack(&model);
+    assert_int_equal(model.stack->len, 3);
+    model.generation--; /* its checkpoint has failed, and the next one has the same number */
+    model.merge_from = UINT64_MAX;
+    write_stack(&model);
+    assert_int_equal(model.stack->len, 3);
+    check_all(&model);
+    model.merge_from = 0;
+    write_stack(&model);
+    assert_true(model.stack->len == 1 && model.stack->layout_bytes.len == 0);
+    check_all(&model);
+    model_done(&model);
 }
 
 /* The buckets that a search for an absent subject reads, on average. */
@@ -403,85 +508,109 @@ static size_t buckets_of_a_miss(const IndexFile *file) {
     return read / count;
 }
 
-/* Each merge replaces the oldest fifth of the subjects. */
-static void searches_stay_short_while_subjects_come_and_go(void **state) {
-    (void)state;
-    enum { PAGES = 5, MERGES = 100 };
-    uint64_t has[PAGES][INDEX_FILE_PAGE_WORDS];
-    IndexFile *file = NULL;
-    memset(has, 0xff, sizeof has);
-    for (uint64_t page = 1; page <= MERGES; page++) {
-        Knowns added = {0};
-        for (uint64_t i = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
-            Known known = {.seq = page * INDEX_FILE_PAGE_SLOTS + i};
-            snprintf(known.subject, sizeof known.subject, "k.%llu", (unsigned long long)known.seq);
-            vec_push(&added, known);
-        }
-        if (page > PAGES)
-            memset(has[0], 0, sizeof has[0]);
-        write_index_file(file, (const void *)has, NULL, 0, &added);
-        index_file_free(file);
-        assert_int_equal(index_file_open(path, cipher, &file), OK);
-        assert_in_range(buckets_of_a_miss(file), 1, 8);
-        for (size_t i = 0; i < added.len; i++)
-            assert_true(index_file_find(file, slice_of_text(added.at[i].subject), &(uint32_t){0}));
-        vec_done(&added);
+/* Each checkpoint replaces the oldest fifth of the subjects. */
+static void files_stay_small_and_quick_while_subjects_come_and_go(void **state) {
+    enum { LIVE = 5 * SLOTS, ROUNDS = 40 };
+    Model model = model_new(1, ROUNDS * SLOTS);
+    for (uint32_t key = 0; key < model.key_count; key++) {
+        add(&model, key);
+        if (key >= LIVE)
+            remove_at(&model, key % SLOTS);
+        if (key % SLOTS < SLOTS - 1)
+            continue;
+        write_stack(&model);
+        assert_in_range(model.stack->ordinal_count, 1, 3 * LIVE);
+        for (size_t l = 0; l < model.stack->len; l++)
+            assert_in_range(buckets_of_a_miss(model.stack->levels[l].file), 1, 2);
     }
-    index_file_free(file);
+    check_all(&model);
+    model_done(&model);
 }
 
 static void an_index_file_without_messages_is_one(void **state) {
-    (void)state;
-    Knowns none = {0};
-    uint32_t ordinal;
-    write_index_file(NULL, NULL, NULL, 0, &none);
-    IndexFile *file = open_index_file();
-    check_messages(file, &none);
-    assert_false(index_file_find(file, LIT("a"), &ordinal));
-    index_file_free(file);
+    Model model = model_new(1, 1);
+    write_stack(&model);
+    check_all(&model);
+    model_done(&model);
+}
+
+static void a_file_has_the_dues_of_its_own_messages(void **state) {
+    Model model = model_new(1, 5);
+    size_t count;
+    add_many(&model, 2000);
+    write_stack(&model);
+    add_many(&model, 100);
+    write_stack(&model);
+    assert_true(index_file_dues(model.stack->levels[1].file, &count)->seq == model.last_seq - 1);
+    assert_int_equal(count, 1);
+    model_done(&model);
+}
+
+/* Returns the bytes of the only file, which no stack has open any more. */
+static Buf write_one_file(Model *model) {
+    Buf bytes = {0};
+    char *path = index_folder_path(folder(), 1);
+    add_many(model, 3000);
+    write_stack(model);
+    index_stack_free(model->stack);
+    model->stack = mem_zalloc(sizeof *model->stack);
+    assert_int_equal(disk_read_file(path, 1 << 24, &bytes.ptr, &bytes.len), OK);
+    mem_free(path);
+    return bytes;
 }
 
 /* Any flipped bit is found; the places are there all the same, unless they were hit. */
 static void damage_is_found_and_the_places_survive(void **state) {
-    (void)state;
-    Rand rand;
-    rand_init(&rand, 5);
-    Knowns all = make_messages(&rand, 1, 3000, 400);
-    write_index_file(NULL, NULL, NULL, 0, &all);
-    char *text;
-    size_t len;
+    Model model = model_new(5, 400);
+    Buf bytes = write_one_file(&model);
+    char *path = index_folder_path(folder(), 1);
     unsigned complete = 0, unseen = 0;
-    assert_int_equal(disk_read_file(path, 1 << 24, &text, &len), OK);
     for (int round = 0; round < 400; round++) {
-        size_t at = round < 100 ? (size_t)round * 4 : rand_below(&rand, len);
-        char flip = (char)(1 << rand_below(&rand, 8));
+        size_t at = round < 100 ? (size_t)round * 4 : rand_below(&model.rand, bytes.len);
+        char flip = (char)(1 << rand_below(&model.rand, 8));
         bool is_padding = at >= 224 && at < 4096;
-        text[at] ^= flip;
-        assert_int_equal(disk_write_file(path, slice_from(text, len), 0600), OK);
-        IndexFile *file = NULL;
-        Status status = index_file_open(path, cipher, &file);
+        bytes.ptr[at] ^= flip;
+        assert_int_equal(disk_write_file(path, buf_slice(&bytes), 0600), OK);
+        IndexStack *stack = NULL;
+        Status status = reopen(&model, cipher, &stack);
         bool is_found = status == ERR_CORRUPT || status == ERR_VERSION;
         if (!is_padding && !is_found) { /* in the places: everything else is whole */
             assert_int_equal(status, OK);
-            check_messages(file, &all);
+            check_messages(&model, stack);
             unseen++;
         }
-        index_file_free(file);
-        Told told = {&all, 0, 0};
+        index_stack_free(stack);
+        Told told = {&model};
         uint64_t lost = index_file_read_places(path, tell, &told);
         assert_int_equal(told.wrong, 0);
-        complete += !is_found || lost == 0 || (lost == UINT64_MAX && told.at + 1 >= all.len);
-        text[at] ^= flip;
+        complete += !is_found || lost == 0 || (lost == UINT64_MAX && told.right == model.known.len);
+        bytes.ptr[at] ^= flip;
     }
     assert_int_equal(complete, 400);
     assert_in_range(unseen, 1, 100);
-    for (size_t cut = 0; cut < len; cut += len / 50) {
-        IndexFile *file;
-        assert_int_equal(disk_write_file(path, slice_from(text, cut), 0600), OK);
-        assert_int_equal(index_file_open(path, cipher, &file), ERR_CORRUPT);
+    for (size_t cut = 0; cut < bytes.len; cut += bytes.len / 50) {
+        assert_int_equal(disk_write_file(path, slice_from(bytes.ptr, cut), 0600), OK);
+        assert_int_equal(reopen(&model, cipher, &(IndexStack *){NULL}), ERR_CORRUPT);
     }
-    mem_free(text);
-    vec_done(&all);
+    mem_free(path);
+    mem_free(bytes.ptr);
+    model_done(&model);
+}
+
+static void files_that_do_not_belong_together_are_refused(void **state) {
+    Model model = model_new(1, 5);
+    IndexStack *stack;
+    uint64_t failed;
+    add_many(&model, 2000);
+    write_stack(&model);
+    add_many(&model, 100);
+    write_stack(&model);
+    IndexLayout reversed = {.files = {{2, 1}, 2}}, foreign = {.files = {{1, 2}, 2}};
+    vec_push(&foreign.patch.moves, ((IndexMove){model.last_seq + SLOTS, 8}));
+    assert_int_equal(index_stack_open(folder(), &reversed, cipher, &failed, &stack), ERR_CORRUPT);
+    assert_int_equal(index_stack_open(folder(), &foreign, cipher, &failed, &stack), ERR_CORRUPT);
+    index_layout_done(&foreign);
+    model_done(&model);
 }
 
 static FILE *harmed;
@@ -491,69 +620,54 @@ static Slice harm_and_give_text(void *cookie, uint32_t name) {
     assert_int_equal(fseek(harmed, 4096, SEEK_SET), 0);
     assert_int_equal(fputc(1, harmed), 1);
     assert_int_equal(fflush(harmed), 0);
-    return source_text(cookie, name);
+    return text_of(cookie, name);
 }
 
 static void damage_during_a_merge_gets_no_good_checksum(void **state) {
-    (void)state;
     if (cipher != NULL)
         return; /* it is not mapped */
-    Rand rand;
-    rand_init(&rand, 1);
-    Knowns none = {0}, added = make_messages(&rand, 1, 20, 5);
-    write_index_file(NULL, NULL, NULL, 0, &none);
+    Model model = model_new(1, 5);
+    char *path = index_folder_path(folder(), 1);
+    write_stack(&model);
+    index_stack_free(model.stack);
     harmed = fopen(path, "r+b"); /* so the base gets no lease */
-    IndexFile *base = open_index_file();
-    Source source = make_source(&added);
-    IndexFileInput input = {.base = base,
-                            .cookie = &source,
-                            .texts = source.names.at,
-                            .text_count = source.names.len,
-                            .text = harm_and_give_text,
-                            .numbered = source_numbered,
-                            .page_count = source.pages.len,
-                            .page = source_page};
-    assert_int_equal(index_file_write(dir, path, &input), ERR_CORRUPT);
+    IndexLayout layout = {.files = {{1}, 1}};
+    assert_int_equal(index_stack_open(folder(), &layout, NULL, &(uint64_t){0}, &model.stack), OK);
+    add_many(&model, 20);
+    assert_int_equal(write_with(&model, harm_and_give_text), ERR_CORRUPT);
     assert_int_equal(fclose(harmed), 0);
-    index_file_free(base);
-    vec_done(&source.texts);
-    vec_done(&source.names);
-    vec_done(&source.ordinals);
-    vec_done(&source.pages);
-    vec_done(&added);
+    mem_free(path);
+    model_done(&model);
 }
 
 static void an_encrypted_index_file_needs_its_key(void **state) {
-    (void)state;
     if (cipher == NULL)
         return;
-    Rand rand;
-    IndexFile *file;
+    Model model = model_new(1, 900);
+    Buf bytes = write_one_file(&model);
+    IndexStack *stack;
     Cipher *other;
-    char *text;
-    size_t len;
-    rand_init(&rand, 1);
-    Knowns all = make_messages(&rand, 1, 2000, 900);
-    write_index_file(NULL, NULL, NULL, 0, &all);
     assert_int_equal(cipher_new(CIPHER_AES, &other), OK);
-    assert_int_equal(index_file_open(path, NULL, &file), ERR_DENIED);
-    assert_int_equal(index_file_open(path, other, &file), ERR_DENIED);
+    assert_int_equal(reopen(&model, NULL, &stack), ERR_DENIED);
+    assert_int_equal(reopen(&model, other, &stack), ERR_DENIED);
     cipher_free(other);
-    assert_int_equal(disk_read_file(path, 1 << 30, &text, &len), OK);
-    assert_true(slice_find_slice(slice_from(text, len), LIT("k.1.")) == len);
-    mem_free(text);
-    vec_done(&all);
+    assert_true(slice_find_slice(buf_slice(&bytes), LIT("k.1.")) == bytes.len);
+    mem_free(bytes.ptr);
+    model_done(&model);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(an_index_file_gives_back_what_was_written),
-        TEST(a_merged_index_file_is_as_one_written_at_once),
-        TEST(searches_stay_short_while_subjects_come_and_go),
+        TEST(a_stack_has_what_the_model_has),
+        TEST(a_checkpoint_costs_what_has_changed),
+        TEST(files_are_merged_on_demand_and_beyond_their_limit),
+        TEST(files_stay_small_and_quick_while_subjects_come_and_go),
         TEST(an_index_file_without_messages_is_one),
+        TEST(a_file_has_the_dues_of_its_own_messages),
         TEST(damage_is_found_and_the_places_survive),
+        TEST(files_that_do_not_belong_together_are_refused),
         TEST(damage_during_a_merge_gets_no_good_checksum),
         TEST(an_encrypted_index_file_needs_its_key),
     };

@@ -1,41 +1,121 @@
-/* Writing an index file: subjects in order first, which numbers them; then the messages from the
- * last to the first, so that each knows the one behind it and the subject's state comes along; then
- * all that was counted. */
+/* Writing an index file: the subjects first, which numbers them; then the messages, and all that
+ * was counted. */
 #include "base/mem.h"
+#include "io/io_memory.h"
 #include "store/index_file/index_file_merge.h"
 
-/* ---- messages ---- */
+/* After so many pages of the merged files, what was read leaves the memory of the process. */
+enum { FORGET_PAGES = 8192 };
 
-static void count_bytes(IndexFileMerge *merge, LogPosition place, uint64_t bytes) {
-    uint64_t segment = log_position_segment(place & ~LOG_POSITION_REF);
-    size_t at = merge->segment_at;
-    if (at >= merge->segments.len || merge->segments.at[at].segment != segment)
-        for (at = merge->segments.len; at-- > 0;)
-            if (merge->segments.at[at].segment == segment)
-                break;
-    if (at == SIZE_MAX) {
-        at = merge->segments.len;
-        vec_push(&merge->segments, ((IndexFileSegment){segment, 0}));
-    }
-    merge->segments.at[at].bytes += bytes;
-    merge->segment_at = at;
+/* ---- pages: those of the merged files, then the new ones ---- */
+
+static size_t merged_pages(const IndexFileMerge *merge) {
+    return merge->base->page_count - merge->base->levels[merge->kept].first_page;
 }
 
-/* From the last message to the first. */
-static void meet(IndexFileMerge *merge, uint64_t seq, IndexFileMessage *message) {
-    if (message->subject == INDEX_FILE_NO_SUBJECT) {
-        message->subject = merge->subject_count;
-        message->next = 0;
-        return;
+static void forget_merged(const IndexFileMerge *merge) {
+    for (size_t l = merge->kept; l < merge->base->len; l++)
+        index_file_forget(merge->base->levels[l].file);
+}
+
+/* changes: those of its page. */
+static void read_merged(IndexFileMerge *merge, size_t p, uint64_t seq, const IndexPatch *changes,
+                        IndexFileMessage *message) {
+    const IndexStack *base = merge->base;
+    const unsigned i = seq % INDEX_FILE_PAGE_SLOTS;
+    const IndexEdit *edit = changes->edits.len ? index_patch_edit(changes, seq) : NULL;
+    const IndexMove *move = changes->moves.len ? index_patch_move(changes, seq) : NULL;
+
+    index_stack_stored(base, p, i, message);
+    if (move)
+        message->place = move->place;
+    if (edit) {
+        message->size = edit->size;
+        message->next = edit->next;
     }
-    IndexFileChain *chain = index_file_chain_of(merge, message->subject);
-    if (!chain)
-        return; /* of base, and as it was there */
-    uint64_t after = chain->nearest;
-    message->next = !after ? 0 : after - seq < INT32_MAX ? (uint32_t)(after - seq) : INT32_MAX;
-    chain->nearest = seq;
-    if (chain->count++ == 0)
-        chain->last = seq;
+}
+
+/* Its subjects are still ordinals of the base, and a next of 0 may lack its link. */
+static void fill_merged(IndexFileMerge *merge, size_t p, IndexFileFill *page) {
+    const uint64_t number = index_stack_page(merge->base, p)->number;
+    const IndexPatch changes = index_patch_range(&merge->in->changes, number, number + 1);
+
+    if (p % FORGET_PAGES == FORGET_PAGES - 1)
+        forget_merged(merge);
+    page->number = number;
+    page->count = 0;
+    if (changes.pages.len)
+        memcpy(page->has, changes.pages.at->live, sizeof page->has);
+    else
+        index_stack_live(merge->base, p, page->has);
+    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
+        for (uint64_t bits = page->has[word]; bits; bits &= bits - 1) {
+            const unsigned i = word * 64 + (unsigned)__builtin_ctzll(bits);
+            read_merged(merge, p, number * INDEX_FILE_PAGE_SLOTS + i, &changes,
+                        &page->messages[page->count++]);
+        }
+}
+
+static void fill(IndexFileMerge *merge, size_t n, IndexFileFill *page) {
+    if (n < merged_pages(merge))
+        fill_merged(merge, merge->base->levels[merge->kept].first_page + n, page);
+    else
+        merge->in->page(merge->in->cookie, n - merged_pages(merge), page);
+}
+
+/* Gives a message of the n-th merged page its link to a later file, and its new ordinal. */
+static void renumber_merged(IndexFileMerge *merge, size_t n, uint64_t seq,
+                            IndexFileMessage *message) {
+    const IndexStack *base = merge->base;
+    const IndexLevel *first = &base->levels[merge->kept];
+
+    if (message->next == 0 && index_stack_is_stale(base, message->subject) &&
+        !index_patch_edit(&merge->in->changes, seq)) {
+        IndexFileMessage linked;
+        index_stack_message(base, &merge->lookup, first->first_page + n,
+                            seq % INDEX_FILE_PAGE_SLOTS, &linked);
+        message->next = linked.next;
+    }
+    message->subject = merge->of_merged[message->subject - first->first_ordinal];
+}
+
+static void renumber(IndexFileMerge *merge, size_t n, IndexFileFill *page) {
+    IndexFileMessage *message = page->messages;
+    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
+        for (uint64_t bits = page->has[word]; bits; bits &= bits - 1, message++) {
+            const uint64_t seq =
+                page->number * INDEX_FILE_PAGE_SLOTS + word * 64 + (unsigned)__builtin_ctzll(bits);
+            if (message->subject == INDEX_FILE_NO_SUBJECT)
+                message->subject = merge->subject_count;
+            else if (n < merged_pages(merge))
+                renumber_merged(merge, n, seq, message);
+            else
+                message->subject = merge->of_name[message->subject];
+            message->next = index_file_next_below(seq, message->next, merge->in->end);
+        }
+}
+
+/* ---- slots ---- */
+
+typedef struct Slots {
+    VEC(IndexFilePage) pages;
+    VEC(IndexFileSegment) segments;
+    size_t segment_at; /* counted last */
+} Slots;
+
+static void count_bytes(Slots *slots, LogPosition place, uint64_t bytes) {
+    uint64_t segment = log_position_segment(place & ~LOG_POSITION_REF);
+    size_t at = slots->segment_at;
+    if (at >= slots->segments.len || slots->segments.at[at].segment != segment)
+        for (at = slots->segments.len; at-- > 0;)
+            if (slots->segments.at[at].segment == segment)
+                break;
+    if (at == SIZE_MAX) {
+        at = slots->segments.len;
+        vec_push(&slots->segments, ((IndexFileSegment){segment, 0}));
+    }
+    slots->segments.at[at].bytes += bytes;
+    slots->segment_at = at;
 }
 
 static void least(const IndexFileFill *page, IndexFileSlotsHead *out_head) {
@@ -66,23 +146,10 @@ typedef struct Columns {
         subject[INDEX_FILE_PAGE_SLOTS], next[INDEX_FILE_PAGE_SLOTS];
 } Columns;
 
-/* What follows one another in the file; with room for the 8 bytes of the last value. */
-typedef struct Packed {
-    char bytes[sizeof(IndexFileSlotsHead) + sizeof(Columns) + 8];
-    size_t len;
-} Packed;
-
-static void pack(Packed *packed, const uint64_t *values, size_t count, unsigned width) {
-    char *to = packed->bytes + packed->len;
-    for (size_t i = 0; i < count && width; i++, to += width)
-        memcpy(to, &values[i], sizeof values[i]);
-    packed->len += count * width;
-}
-
-static void put_slots(IndexFileMerge *merge, const IndexFileFill *page) {
+static void put_slots(IndexFileWriter *out, const IndexFileFill *page) {
     IndexFileSlotsHead head;
     Columns columns;
-    Packed packed = {.len = sizeof head};
+    char packed[sizeof head + sizeof columns + INDEX_FILE_SLACK], *to = packed + sizeof head;
     uint64_t all[5] = {0};
     least(page, &head);
     for (size_t i = 0; i < page->count; i++) {
@@ -104,260 +171,61 @@ static void put_slots(IndexFileMerge *merge, const IndexFileFill *page) {
     head.size_width = (uint8_t)index_file_width_of(all[2]);
     head.subject_width = (uint8_t)index_file_width_of(all[3]);
     head.next_width = (uint8_t)index_file_width_of(all[4]);
-    memcpy(packed.bytes, &head, sizeof head);
-    pack(&packed, columns.place, page->count, head.place_width);
-    pack(&packed, columns.time, page->count, head.time_width);
-    pack(&packed, columns.size, page->count, head.size_width);
-    pack(&packed, columns.subject, page->count, head.subject_width);
-    pack(&packed, columns.next, page->count, head.next_width);
-    index_writer_put(merge->out, packed.bytes, packed.len);
+    memcpy(packed, &head, sizeof head);
+    to = index_file_column_put(to, columns.place, page->count, head.place_width);
+    to = index_file_column_put(to, columns.time, page->count, head.time_width);
+    to = index_file_column_put(to, columns.size, page->count, head.size_width);
+    to = index_file_column_put(to, columns.subject, page->count, head.subject_width);
+    to = index_file_column_put(to, columns.next, page->count, head.next_width);
+    index_writer_put(out, packed, (size_t)(to - packed));
 }
 
-static void note_page(IndexFileMerge *merge, uint64_t number, const uint64_t *has, size_t count) {
-    IndexFilePage ref = {.number = number,
-                         .at = index_writer_position(merge->out) - merge->slots_at,
-                         .count = count};
-    memcpy(ref.has, has, sizeof ref.has);
-    vec_push(&merge->pages, ref);
-    merge->message_count += count;
-}
-
-/* Sequence within the page of each message. */
-static void sequences_of(const uint64_t *has, uint16_t *out_at) {
-    size_t n = 0;
-    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
-        for (uint64_t bits = has[word]; bits; bits &= bits - 1)
-            out_at[n++] = (uint16_t)(word * 64 + (unsigned)__builtin_ctzll(bits));
-}
-
-static void put_page(IndexFileMerge *merge, IndexFileFill *page) {
-    uint16_t at[INDEX_FILE_PAGE_SLOTS];
-    if (!page->count)
-        return;
-    sequences_of(page->has, at);
-    for (size_t i = page->count; i-- > 0;)
-        meet(merge, page->number * INDEX_FILE_PAGE_SLOTS + at[i], &page->messages[i]);
-    note_page(merge, page->number, page->has, page->count);
-    put_slots(merge, page);
-}
-
-static void put_new_page(IndexFileMerge *merge, size_t p, IndexFileFill *page) {
-    merge->in->page(merge->in->cookie, p, page);
-    for (size_t i = 0; i < page->count; i++)
-        if (page->messages[i].place && page->messages[i].subject != INDEX_FILE_NO_SUBJECT)
-            count_bytes(merge, page->messages[i].place, page->bytes[i]);
-    put_page(merge, page);
-}
-
-/* ---- messages of base ---- */
-
-/* First one at or above seq. */
-static size_t find_resized(const IndexFileInput *in, uint64_t seq) {
-    size_t low = 0, high = in->resized_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (in->resized[middle].seq < seq)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static bool is_whole(const IndexFileInput *in, const IndexFilePage *page, size_t p) {
-    return memcmp(in->base_has[p], page->has, sizeof page->has) == 0;
-}
-
-static bool has_resized(const IndexFileInput *in, uint64_t number) {
-    size_t at = in->resized_count ? find_resized(in, number * INDEX_FILE_PAGE_SLOTS) : 0;
-    return at < in->resized_count && in->resized[at].seq / INDEX_FILE_PAGE_SLOTS == number;
-}
-
-/* Position of the first of those that moved whose sequence is >= seq. */
-static size_t find_moved(const IndexFileInput *in, uint64_t seq) {
-    size_t low = 0, high = in->moved_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (in->moved[middle].seq < seq)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static bool has_moved(const IndexFileInput *in, uint64_t number) {
-    size_t at = in->moved_count ? find_moved(in, number * INDEX_FILE_PAGE_SLOTS) : 0;
-    return at < in->moved_count && in->moved[at].seq / INDEX_FILE_PAGE_SLOTS == number;
-}
-
-static void fill_from_base(const IndexFileMerge *merge, size_t p, IndexFileFill *page) {
-    const IndexFileInput *in = merge->in;
-    size_t page_count;
-    const IndexFilePage *from = &index_file_pages(in->base, &page_count)[p];
-    const uint64_t *has = in->base_has[p];
-    size_t resized = in->resized_count ? find_resized(in, from->number * INDEX_FILE_PAGE_SLOTS) : 0;
-    size_t moved = in->moved_count ? find_moved(in, from->number * INDEX_FILE_PAGE_SLOTS) : 0;
-    page->number = from->number;
-    page->count = 0;
-    memcpy(page->has, has, sizeof page->has);
-    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
-        for (uint64_t bits = has[word]; bits; bits &= bits - 1) {
-            unsigned i = word * 64 + (unsigned)__builtin_ctzll(bits);
-            uint64_t seq = from->number * INDEX_FILE_PAGE_SLOTS + i;
-            IndexFileMessage *message = &page->messages[page->count++];
-            index_file_message(in->base, from, i, message);
-            if (message->subject != INDEX_FILE_NO_SUBJECT)
-                message->subject = merge->of_base[message->subject];
-            while (resized < in->resized_count && in->resized[resized].seq < seq)
-                resized++;
-            if (resized < in->resized_count && in->resized[resized].seq == seq)
-                message->size = in->resized[resized].size;
-            while (moved < in->moved_count && in->moved[moved].seq < seq)
-                moved++;
-            if (moved < in->moved_count && in->moved[moved].seq == seq)
-                message->place = in->moved[moved].place;
-        }
-}
-
-/* Takes over the columns of a page to which nothing happened; only its subjects may have other
- * numbers. False: something did. */
-static bool put_as_it_is(IndexFileMerge *merge, size_t p) {
-    const IndexFileInput *in = merge->in;
-    size_t page_count, count;
-    const IndexFilePage *page = &index_file_pages(in->base, &page_count)[p];
-    const char *at = index_file_section(in->base, INDEX_FILE_SLOTS).ptr + page->at;
-    uint64_t subjects[INDEX_FILE_PAGE_SLOTS], all = 0;
-    IndexFileSlotsHead head;
-    Packed packed;
-    count = page->count;
-    if (!is_whole(in, page, p) || has_resized(in, page->number) || has_moved(in, page->number))
-        return false;
-    memcpy(&head, at, sizeof head);
-    at += sizeof head;
-    size_t before = (size_t)(head.place_width + head.time_width + head.size_width) * count;
-    uint32_t low = UINT32_MAX;
-    for (size_t i = 0; i < count; i++) {
-        uint64_t old = head.subject + index_file_column_get(at + before, head.subject_width, i);
-        if (old >= merge->base_subjects)
-            return false;
-        uint32_t now = merge->of_base[old];
-        if (index_file_bit(merge->chained, now))
-            return false;
-        subjects[i] = now;
-        low = now < low ? now : low;
-    }
-    for (size_t i = 0; i < count; i++)
-        all |= subjects[i] -= low;
-    unsigned width = head.subject_width;
-    head.subject = low;
-    head.subject_width = (uint8_t)index_file_width_of(all);
-    memcpy(packed.bytes, &head, sizeof head);
-    memcpy(packed.bytes + sizeof head, at, before);
-    packed.len = sizeof head + before;
-    pack(&packed, subjects, count, head.subject_width);
-    memcpy(packed.bytes + packed.len, at + before + width * count, head.next_width * count);
-    packed.len += head.next_width * count;
-    note_page(merge, page->number, page->has, count);
-    index_writer_put(merge->out, packed.bytes, packed.len);
-    return true;
-}
-
-static void write_messages(IndexFileMerge *merge) {
-    const IndexFileInput *in = merge->in;
+static void put_page(IndexFileMerge *merge, Slots *slots, size_t n, IndexFileFill *page) {
     IndexFileWriter *out = merge->out;
-    size_t base_pages = 0;
-    IndexFileFill *page = mem_alloc(sizeof *page);
+    IndexFilePage written = {.number = page->number,
+                             .at = index_writer_position(out) -
+                                   out->head.sections[INDEX_FILE_SLOTS].at,
+                             .count = page->count};
+
+    memcpy(written.has, page->has, sizeof written.has);
+    vec_push(&slots->pages, written);
+    out->head.message_count += page->count;
+    for (size_t i = 0; n >= merged_pages(merge) && i < page->count; i++)
+        if (page->messages[i].place && page->messages[i].subject != INDEX_FILE_NO_SUBJECT)
+            count_bytes(slots, page->messages[i].place, page->bytes[i]);
+    renumber(merge, n, page);
+    put_slots(out, page);
+}
+
+static void write_messages(IndexFileMerge *merge, IndexFileFill *page) {
+    const IndexInput *in = merge->in;
+    IndexFileWriter *out = merge->out;
+    Slots slots = {0};
+
     for (size_t i = 0; i < in->base_segment_count; i++)
         if (in->base_segments[i].bytes)
-            vec_push(&merge->segments, in->base_segments[i]);
+            vec_push(&slots.segments, in->base_segments[i]);
     index_writer_begin_section(out, INDEX_FILE_SLOTS);
-    merge->slots_at = index_writer_position(out);
-    for (size_t p = in->page_count; p-- > 0 && out->status == OK;)
-        put_new_page(merge, p, page);
-    if (in->base)
-        (void)index_file_pages(in->base, &base_pages);
-    for (size_t p = base_pages; p-- > 0 && out->status == OK;) {
-        if (put_as_it_is(merge, p))
-            continue;
-        fill_from_base(merge, p, page);
-        put_page(merge, page);
+    for (size_t n = 0; n < merged_pages(merge) + in->page_count && out->status == OK; n++) {
+        fill(merge, n, page);
+        if (page->count)
+            put_page(merge, &slots, n, page);
     }
     index_writer_end_section(out, INDEX_FILE_SLOTS);
-    mem_free(page);
-    index_writer_begin_section(out, INDEX_FILE_PAGES);
-    for (size_t p = merge->pages.len; p-- > 0;)
-        index_writer_put(out, &merge->pages.at[p], sizeof(IndexFilePage));
-    index_writer_end_section(out, INDEX_FILE_PAGES);
-    out->head.message_count = merge->message_count;
+    index_writer_put_section(out, INDEX_FILE_PAGES, slots.pages.at,
+                             slots.pages.len * sizeof(IndexFilePage));
+    index_writer_put_section(out, INDEX_FILE_SEGMENTS, slots.segments.at,
+                             slots.segments.len * sizeof(IndexFileSegment));
+    vec_done(&slots.pages);
+    vec_done(&slots.segments);
 }
 
-/* ---- states ---- */
-
-/* The next ordinal of base at or above old that is alive. */
-static uint32_t next_alive(const IndexFileMerge *merge, uint32_t old) {
-    while (old < merge->base_subjects && index_file_bit(merge->dead, old))
-        old++;
-    return old;
-}
-
-/* *old goes along with the subjects of base. */
-static IndexFileSubject state_of(const IndexFileMerge *merge, uint32_t ordinal, uint32_t *old) {
-    IndexFileSubject state = {0};
-    bool is_of_base = *old < merge->base_subjects && merge->of_base[*old] == ordinal;
-    const IndexFileChain *chain = index_file_chain_of(merge, ordinal);
-    if (chain)
-        state = (IndexFileSubject){chain->count, chain->nearest, chain->last};
-    else if (is_of_base)
-        index_file_subject(merge->in->base, *old, &state);
-    if (is_of_base)
-        *old = next_alive(merge, *old + 1);
-    return state;
-}
-
-static void put_states(IndexFileMerge *merge, uint32_t from, size_t count, uint32_t *old) {
-    uint64_t first[INDEX_FILE_STATE_BLOCK], span[INDEX_FILE_STATE_BLOCK],
-        more[INDEX_FILE_STATE_BLOCK], all[3] = {0};
-    IndexFileStatesHead head = {.first = UINT64_MAX};
-    Packed packed = {.len = sizeof head};
-    for (size_t i = 0; i < count; i++) {
-        IndexFileSubject state = state_of(merge, from + (uint32_t)i, old);
-        first[i] = state.first;
-        span[i] = state.last - state.first;
-        more[i] = state.count - 1;
-        if (first[i] < head.first)
-            head.first = first[i];
-    }
-    for (size_t i = 0; i < count; i++) {
-        first[i] -= head.first;
-        all[0] |= first[i];
-        all[1] |= span[i];
-        all[2] |= more[i];
-    }
-    head.first_width = (uint8_t)index_file_width_of(all[0]);
-    head.span_width = (uint8_t)index_file_width_of(all[1]);
-    head.count_width = (uint8_t)index_file_width_of(all[2]);
-    memcpy(packed.bytes, &head, sizeof head);
-    pack(&packed, first, count, head.first_width);
-    pack(&packed, span, count, head.span_width);
-    pack(&packed, more, count, head.count_width);
-    index_writer_put(merge->out, packed.bytes, packed.len);
-}
-
-static void write_states(IndexFileMerge *merge) {
-    IndexFileWriter *out = merge->out;
-    VEC(uint64_t) index = {0};
-    uint32_t old = next_alive(merge, 0);
-    index_writer_begin_section(out, INDEX_FILE_STATES);
-    for (uint32_t from = 0; from < merge->subject_count; from += INDEX_FILE_STATE_BLOCK) {
-        uint32_t left = merge->subject_count - from;
-        vec_push(&index, index_writer_position(out) - out->head.sections[INDEX_FILE_STATES].at);
-        put_states(merge, from, left < INDEX_FILE_STATE_BLOCK ? left : INDEX_FILE_STATE_BLOCK,
-                   &old);
-    }
-    index_writer_end_section(out, INDEX_FILE_STATES);
-    index_writer_put_section(out, INDEX_FILE_STATE_INDEX, index.at, index.len * sizeof(uint64_t));
-    vec_done(&index);
+static void write_dues(const IndexFileMerge *merge) {
+    index_writer_begin_section(merge->out, INDEX_FILE_DUES);
+    for (size_t i = 0; i < merge->in->due_count; i++)
+        if (merge->in->dues[i].seq >= merge->start)
+            index_writer_put(merge->out, &merge->in->dues[i], sizeof(IndexFileDue));
+    index_writer_end_section(merge->out, INDEX_FILE_DUES);
 }
 
 /* ---- places ---- */
@@ -368,20 +236,16 @@ typedef struct PlacesPiece {
     LogPosition last;
 } PlacesPiece;
 
-static void put_piece_of(IndexFileWriter *out, const IndexFilePlacesHead *head, const char *bytes) {
-    static const char zeros[8];
-    index_writer_put(out, head, sizeof *head);
-    index_writer_put(out, bytes, head->bytes);
-    index_writer_put(out, zeros, -(size_t)head->bytes & 7);
-}
-
 static void put_piece(IndexFileWriter *out, PlacesPiece *piece) {
+    static const char zeros[8];
     if (!piece->page_count)
         return;
     IndexFilePlacesHead head = {.bytes = (uint32_t)piece->bytes.len,
                                 .page_count = piece->page_count};
     head.checksum = index_file_places_checksum(&head, piece->bytes.ptr);
-    put_piece_of(out, &head, piece->bytes.ptr);
+    index_writer_put(out, &head, sizeof head);
+    index_writer_put(out, piece->bytes.ptr, head.bytes);
+    index_writer_put(out, zeros, -(size_t)head.bytes & 7);
     buf_clear(&piece->bytes);
     piece->page_count = 0;
     piece->last = 0;
@@ -411,103 +275,71 @@ static void piece_add_page(PlacesPiece *piece, const IndexFileFill *page) {
         piece_add(piece, page->messages[i].place);
 }
 
-/* Takes over pieces from the beginning, as long as nothing happened to their pages. Returns the
- * pages that are dealt with. */
-static size_t put_kept_pieces(IndexFileMerge *merge) {
-    const IndexFileInput *in = merge->in;
-    size_t page_count, done = 0, at = 0;
-    if (!in->base)
-        return 0;
-    const IndexFilePage *pages = index_file_pages(in->base, &page_count);
-    Slice from = index_file_section(in->base, INDEX_FILE_PLACES);
-    while (done + INDEX_FILE_PLACES_PAGES <= page_count &&
-           from.len - at >= sizeof(IndexFilePlacesHead)) {
-        IndexFilePlacesHead head;
-        memcpy(&head, from.ptr + at, sizeof head);
-        const char *bytes = from.ptr + at + sizeof head;
-        if (head.page_count != INDEX_FILE_PLACES_PAGES ||
-            head.bytes > from.len - at - sizeof head ||
-            index_file_places_checksum(&head, bytes) != head.checksum)
-            break;
-        size_t same = 0;
-        while (same < INDEX_FILE_PLACES_PAGES && is_whole(in, &pages[done + same], done + same) &&
-               !has_moved(in, pages[done + same].number))
-            same++;
-        if (same < INDEX_FILE_PLACES_PAGES)
-            break;
-        put_piece_of(merge->out, &head, bytes);
-        at += (sizeof head + head.bytes + 7) & ~(size_t)7;
-        done += INDEX_FILE_PLACES_PAGES;
-    }
-    return done;
-}
-
-/* Both sources are read again, upwards. */
-static void write_places(IndexFileMerge *merge) {
-    const IndexFileInput *in = merge->in;
+static void write_places(IndexFileMerge *merge, IndexFileFill *page) {
+    IndexFileWriter *out = merge->out;
     PlacesPiece piece = {0};
-    size_t page_count = 0;
-    IndexFileFill *page = mem_alloc(sizeof *page);
-    if (in->base)
-        (void)index_file_pages(in->base, &page_count);
-    index_writer_begin_section(merge->out, INDEX_FILE_PLACES);
-    for (size_t p = put_kept_pieces(merge); p < page_count + in->page_count; p++) {
-        if (merge->out->status != OK)
-            break;
-        if (p < page_count)
-            fill_from_base(merge, p, page);
-        else
-            in->page(in->cookie, p - page_count, page);
+
+    index_writer_begin_section(out, INDEX_FILE_PLACES);
+    for (size_t n = 0; n < merged_pages(merge) + merge->in->page_count && out->status == OK; n++) {
+        fill(merge, n, page);
         if (page->count)
             piece_add_page(&piece, page);
         if (piece.page_count == INDEX_FILE_PLACES_PAGES)
-            put_piece(merge->out, &piece);
+            put_piece(out, &piece);
     }
-    put_piece(merge->out, &piece);
-    index_writer_end_section(merge->out, INDEX_FILE_PLACES);
+    put_piece(out, &piece);
+    index_writer_end_section(out, INDEX_FILE_PLACES);
     buf_done(&piece.bytes);
-    mem_free(page);
 }
 
 /* ---- the file ---- */
 
-static void write_body(IndexFileWriter *out, const IndexFileInput *in) {
-    static const char zeros[INDEX_FILE_HEAD_BYTES];
-    IndexFileMerge merge = {.in = in, .out = out};
-    index_file_merge_texts(&merge);
-    write_messages(&merge);
-    if (out->status == OK)
-        write_states(&merge);
-    index_writer_put_section(out, INDEX_FILE_SEGMENTS, merge.segments.at,
-                             merge.segments.len * sizeof(IndexFileSegment));
-    index_writer_put_section(out, INDEX_FILE_DUES, in->dues, in->due_count * sizeof(IndexFileDue));
-    index_writer_put(out, zeros, INDEX_FILE_SLACK + (-index_writer_position(out) & 7));
-    index_writer_put_sums(out);
-    write_places(&merge);
-    mem_free(merge.dead);
-    mem_free(merge.touched);
-    index_file_merge_free_of_base(&merge);
-    mem_free(merge.chained);
-    mem_free(merge.chained_before);
-    mem_free(merge.chains);
-    index_file_merge_free_hash(&merge);
-    vec_done(&merge.fresh);
-    vec_done(&merge.pages);
-    vec_done(&merge.segments);
-    if (in->base && out->status == OK && !index_file_is_whole(in->base)) /* damaged meanwhile */
-        out->status = ERR_CORRUPT;
-    if (in->base)
-        index_file_forget(in->base);
+static bool are_merged_whole(const IndexFileMerge *merge) {
+    for (size_t l = merge->kept; l < merge->base->len; l++)
+        if (!index_file_is_whole(merge->base->levels[l].file))
+            return false;
+    return true;
 }
 
-Status index_file_write(const char *dir, const char *path, const IndexFileInput *input) {
+static void write_body(IndexFileMerge *merge) {
+    static const char zeros[INDEX_FILE_SLACK + 8];
+    const uint32_t entries =
+        merge->base->ordinal_count - merge->base->levels[merge->kept].first_ordinal;
+    const size_t of_merged_bytes = ((size_t)entries + 1) * sizeof *merge->of_merged;
+    IndexFileWriter *out = merge->out;
+    IndexFileFill *page = mem_alloc(sizeof *page);
+
+    merge->of_merged = (void *)io_memory_new(of_merged_bytes);
+    merge->of_name = mem_alloc(((size_t)merge->in->name_count + 1) * sizeof *merge->of_name);
+    index_file_merge_subjects(merge);
+    forget_merged(merge);
+    write_messages(merge, page);
+    io_memory_free((void *)merge->of_merged, of_merged_bytes);
+    mem_free(merge->of_name);
+    write_dues(merge);
+    index_writer_put(out, zeros, INDEX_FILE_SLACK + (-index_writer_position(out) & 7));
+    index_writer_put_sums(out);
+    write_places(merge, page);
+    mem_free(page);
+}
+
+Status index_file_write(const char *path, const IndexInput *input, size_t kept) {
+    static const IndexStack none;
     IndexFileWriter out;
-    if (input->base && !index_file_is_whole(input->base))
+    IndexFileMerge merge = {
+        .in = input, .out = &out, .base = input->base ? input->base : &none, .kept = kept};
+
+    merge.start = index_stack_end(merge.base, kept);
+    if (!are_merged_whole(&merge))
         return ERR_CORRUPT;
     Status status = index_writer_open(path, input->cipher, &out);
     if (status != OK)
         return status;
     out.is_hurried = input->is_hurried;
-    write_body(&out, input);
-    return index_writer_finish(&out, dir, path);
+    write_body(&merge);
+    index_lookup_done(&merge.lookup);
+    if (out.status == OK && !are_merged_whole(&merge)) /* damaged meanwhile */
+        out.status = ERR_CORRUPT;
+    forget_merged(&merge);
+    return index_writer_finish(&out, input->folder.dir, path);
 }

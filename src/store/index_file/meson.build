@@ -3,8 +3,14 @@
 store_sources += files(
   'index_file.c',
   'index_file_salvage.c',
-  'index_file_texts.c',
+  'index_file_subjects.c',
   'index_file_write.c',
+  'index_layout.c',
+  'index_name_sort.c',
+  'index_patch.c',
+  'index_stack.c',
+  'index_stack_write.c',
+  'index_table.c',
   'index_writer.c',
 )
 store_tests += files(

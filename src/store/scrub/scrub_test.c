@@ -18,6 +18,7 @@
 #include "store/format/path.h"
 #include "store/index_file/index_file.h"
 #include "store/index_file/index_file_format.h"
+#include "store/index_file/index_stack_write.h"
 #include "store/log/log.h"
 #include "store/scrub/scrub.h"
 
@@ -355,12 +356,6 @@ static Slice text_of(void *cookie, uint32_t name) {
     return LIT("a.subject");
 }
 
-static void numbered(void *cookie, uint32_t name, uint32_t ordinal) {
-    (void)cookie;
-    (void)name;
-    assert_int_equal(ordinal, 0);
-}
-
 static void page_of(void *cookie, size_t p, IndexFileFill *page) {
     (void)cookie;
     *page = (IndexFileFill){.number = p + 1, .count = INDEX_FILE_PAGE_SLOTS};
@@ -374,25 +369,26 @@ static void page_of(void *cookie, size_t p, IndexFileFill *page) {
     }
 }
 
-static void write_a_run(const char *name) {
+static void write_a_run(void) {
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
-    CLEANUP(path_free) char *path = path_join(runs, name);
-    uint32_t text = 0;
-    IndexFileInput input = {.texts = &text,
-                            .text_count = 1,
-                            .text = text_of,
-                            .numbered = numbered,
-                            .page_count = 400,
-                            .page = page_of,
-                            .cipher = log_cipher(log_)};
+    IndexStack *stack;
+    IndexInput input = {.folder = {runs, 7},
+                        .generation = 3,
+                        .end = UINT64_MAX,
+                        .name_count = 1,
+                        .text = text_of,
+                        .page_count = 400,
+                        .page = page_of,
+                        .cipher = log_cipher(log_)};
     assert_int_equal(disk_make_dirs(runs), OK);
-    assert_int_equal(index_file_write(runs, path, &input), OK);
+    assert_int_equal(index_stack_write(&input, &stack), OK);
+    index_stack_free(stack);
 }
 
 static void each_part_of_a_run_is_checked(void **state) {
     (void)state;
     uint64_t bytes;
-    write_a_run("7.3.run");
+    write_a_run();
     CLEANUP(path_free) char *path = path_join(dir, "idx/7.3.run");
     DiskFile *file;
     IndexFileHead head;
@@ -426,24 +422,26 @@ static void each_part_of_a_run_is_checked(void **state) {
 
 static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     (void)state;
-    IndexFile *run;
-    write_a_run("7.3.run");
+    IndexStack *run, *merged = NULL;
+    IndexLayout layout = {.files = {{3}, 1}};
+    write_a_run();
     CLEANUP(path_free) char *path = path_join(dir, "idx/7.3.run");
-    CLEANUP(path_free) char *next = path_join(dir, "idx/7.4.run");
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
     DiskFile *writer; /* so the file gets no lease, and damage reaches the mapping */
     assert_int_equal(disk_open(path, DISK_WRITE, &writer), OK);
-    assert_int_equal(index_file_open(path, log_cipher(log_), &run), OK);
+    assert_int_equal(
+        index_stack_open((IndexFolder){runs, 7}, &layout, log_cipher(log_), &(uint64_t){0}, &run),
+        OK);
     disk_close(writer);
-    assert_true(index_file_is_whole(run));
+    assert_true(index_file_is_whole(run->levels[0].file));
     flip("idx/7.3.run", INDEX_FILE_HEAD_BYTES + 1000);
     /* What is encrypted is not mapped: it was decrypted when it was opened. */
-    assert_true(index_file_is_whole(run) == is_encrypted);
-    uint64_t has[500][INDEX_FILE_PAGE_WORDS] = {{0}};
-    IndexFileInput input = {.base = run, .base_has = has};
-    assert_int_equal(index_file_write(runs, next, &input), is_encrypted ? OK : ERR_CORRUPT);
+    assert_true(index_file_is_whole(run->levels[0].file) == is_encrypted);
+    IndexInput input = {.folder = {runs, 7}, .generation = 4, .end = UINT64_MAX, .base = run};
+    assert_int_equal(index_stack_write(&input, &merged), is_encrypted ? OK : ERR_CORRUPT);
     assert_true(exists("idx/7.4.run") == is_encrypted);
-    index_file_free(run);
+    index_stack_free(run);
+    index_stack_free(merged);
 }
 
 static void a_damaged_copy_of_super_is_found(void **state) {

@@ -172,7 +172,7 @@ static void cold_descriptions_are_fetched_together(void **state) {
     (void)journal_want_checkpoint(world.all[0]->journal);
     world_step(200);
     restart();
-    assert_non_null(subject_index_file(&world_find_stream("OBJ_b")->subjects));
+    assert_non_null(subject_index_stack(&world_find_stream("OBJ_b")->subjects));
     world.holds_jobs = true;
     begin((ListQuery){.max = 1000});
     world_step(100);

@@ -1,0 +1,112 @@
+/* Chooses the files that stay, and makes their patch. */
+#include "store/index_file/index_stack_write.h"
+
+#include "base/mem.h"
+#include "store/index_file/index_file_merge.h"
+
+/* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
+enum { PATCH_WEIGHT = 32 };
+
+/* The new file links a subject's first new message to the older ones, so an edit that says no more
+ * is not needed. */
+static bool is_needed(const IndexStack *base, uint64_t base_end, IndexEdit *edit) {
+    IndexFileMessage written;
+    size_t page;
+    if (!index_stack_find_page(base, edit->seq / INDEX_FILE_PAGE_SLOTS, &page))
+        return false;
+    index_file_message(index_stack_level_of_page(base, page)->file, index_stack_page(base, page),
+                       edit->seq % INDEX_FILE_PAGE_SLOTS, &written);
+    edit->next = index_file_next_below(edit->seq, edit->next, base_end);
+    return edit->size != written.size || edit->next != written.next;
+}
+
+/* What it would be if all files stayed. */
+static IndexPatch make_patch(const IndexInput *in) {
+    const uint64_t base_end = index_stack_end(in->base, in->base->len);
+    IndexPatch patch = index_patch_join(&in->base->layout.patch, &in->changes);
+    size_t len = 0;
+
+    for (size_t i = 0; i < patch.edits.len; i++) {
+        IndexEdit edit = patch.edits.at[i];
+        if (!index_patch_edit(&in->changes, edit.seq) || is_needed(in->base, base_end, &edit))
+            patch.edits.at[len++] = edit;
+    }
+    patch.edits.len = len;
+    return patch;
+}
+
+static uint64_t count_removed(const IndexStack *base, const IndexPatch *part) {
+    uint64_t count = 0;
+    size_t page;
+    for (size_t i = 0; i < part->pages.len; i++)
+        if (index_stack_find_page(base, part->pages.at[i].number, &page))
+            count += index_stack_page(base, page)->count - index_file_count(part->pages.at[i].live);
+    return count;
+}
+
+static uint64_t weigh_new(const IndexInput *in) {
+    IndexFileFill *page = mem_alloc(sizeof *page);
+    uint64_t weight = in->name_count;
+    for (size_t p = 0; p < in->page_count; p++) {
+        in->page(in->cookie, p, page);
+        weight += page->count;
+    }
+    mem_free(page);
+    return weight;
+}
+
+/* A file weighs as much as it has messages and subjects. It is merged, with all later ones, when
+ * these and its own changes weigh as much. So a message is written O(log n) times, and each merge
+ * costs about what has changed since the last. */
+static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
+    const IndexStack *base = in->base;
+    const uint64_t merge_from = in->merge_from < in->generation ? in->merge_from : in->generation;
+    uint64_t later = weigh_new(in);
+    size_t kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1;
+
+    for (size_t l = base->len; l-- > 0;) {
+        const IndexFile *file = base->levels[l].file;
+        const IndexPatch part =
+            index_patch_range(patch, index_stack_end(base, l) / INDEX_FILE_PAGE_SLOTS,
+                              index_stack_end(base, l + 1) / INDEX_FILE_PAGE_SLOTS);
+        const uint64_t weight = index_file_message_count(file) + index_file_subject_count(file);
+        const uint64_t removed = count_removed(base, &part);
+        const uint64_t changed = removed + PATCH_WEIGHT * (part.edits.len + part.moves.len);
+
+        if (later + changed >= weight || base->layout.files.at[l] >= merge_from)
+            kept = l;
+        later += weight - removed;
+    }
+    return kept;
+}
+
+/* Returns how many files stay. */
+static size_t plan(const IndexInput *in, IndexLayout *layout) {
+    IndexPatch whole = make_patch(in);
+    const size_t kept = count_kept(in, &whole);
+    const IndexPatch part =
+        index_patch_range(&whole, 0, index_stack_end(in->base, kept) / INDEX_FILE_PAGE_SLOTS);
+
+    layout->files = in->base->layout.files;
+    layout->patch = index_patch_join(&part, &(IndexPatch){0});
+    index_patch_done(&whole);
+    return kept;
+}
+
+Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
+    IndexLayout layout = {0};
+    IndexFile *file;
+    const size_t kept = input->base ? plan(input, &layout) : 0;
+    char *path = index_folder_path(input->folder, input->generation);
+
+    layout.files.at[kept] = input->generation;
+    layout.files.len = kept + 1;
+    Status status = index_file_write(path, input, kept);
+    if (status == OK)
+        status = index_file_open(path, input->cipher, &file);
+    if (status == OK)
+        status = index_stack_on(input->base, file, &layout, out_stack);
+    index_layout_done(&layout);
+    mem_free(path);
+    return status;
+}

@@ -1,0 +1,46 @@
+/* Makes the next IndexStack of a stream. It writes one file, with the new messages and those of the
+ * files that are due for a merge. The older files stay, and their changes go into the patch. */
+#pragma once
+
+#include "store/index_file/index_stack.h"
+
+/* The messages of a page. subject is a name of the source (or INDEX_FILE_NO_SUBJECT), and next may
+ * lead beyond the file. */
+typedef struct IndexFileFill {
+    uint64_t number, has[INDEX_FILE_PAGE_WORDS];
+    size_t count;
+    IndexFileMessage messages[INDEX_FILE_PAGE_SLOTS]; /* [0, count), ascending */
+    uint64_t bytes[INDEX_FILE_PAGE_SLOTS];            /* of their records */
+} IndexFileFill;
+
+typedef struct IndexInput {
+    IndexFolder folder;
+    uint64_t generation; /* of the new file */
+    uint64_t end;        /* it has the messages below this sequence */
+
+    const IndexStack *base; /* NULL: none */
+    /* Since base. A message whose subject got another next message has an edit. */
+    IndexPatch changes;
+    const IndexFileSegment *base_segments; /* bytes of the records that are still live */
+    size_t base_segment_count;
+    uint64_t merge_from; /* files of this generation and later ones are merged in any case */
+
+    /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
+     * for each subject that has got or lost messages since base and still has some. */
+    void *cookie;
+    uint32_t name_count;
+    Slice (*text)(void *cookie, uint32_t name);     /* not empty; good until the end */
+    uint64_t (*first)(void *cookie, uint32_t name); /* its first message */
+    size_t page_count; /* ascending, none of them empty; each is asked for more than once */
+    void (*page)(void *cookie, size_t page, IndexFileFill *out_fill);
+
+    const IndexFileDue *dues; /* of all messages below end */
+    size_t due_count;
+    const Cipher *cipher;                 /* NULL: not encrypted */
+    const struct AtomicCount *is_hurried; /* NULL, or once it is not 0: given up, ERR_CLOSED */
+} IndexInput;
+
+/* Writes the file (by way of a temporary name), syncs it and its directory, and opens it.
+ * ERR_CORRUPT: a file that is to be merged is damaged; nothing is written, so that damage never
+ * gets a good checksum. Blocking, offload. */
+MUST_CHECK Status index_stack_write(const IndexInput *input, IndexStack **out_stack);
