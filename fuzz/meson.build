@@ -19,6 +19,7 @@ foreach name : [
   'gzip_fuzz',
   'headers_fuzz',
   'highway_fuzz',
+  'index_layout_fuzz',
   'json_fuzz',
   'jwt_fuzz',
   'leaf_parser_fuzz',

@@ -378,7 +378,11 @@ static Status load_checkpoint(Replay *replay) {
     }
     if (replay->status != OK)
         return replay->status;
-    if (store->is_index_file_lost && is_whole && checkpoint_has_older(store->dir, generation)) {
+    /* The older checkpoint may need the same file. A replica gets a snapshot instead of a replay.
+     */
+    const bool can_replay = is_complete && !replay->has_replicas;
+    if (store->is_index_file_lost && is_whole &&
+        (can_replay || checkpoint_has_older(store->dir, generation))) {
         checkpoint_set_aside(store->dir, generation);
         return ERR_AGAIN;
     }

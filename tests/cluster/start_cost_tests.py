@@ -1,9 +1,10 @@
-"""What a member of a cluster reads when it starts."""
+"""What a member of a cluster reads when it starts, and writes at a checkpoint."""
 
 import base64
 import re
 
 from replicas import configure, lead_from
+from replicated import contents, create, outrun_logs, publish_many, store_of, three
 from rig import ask, healthy_cluster, store
 from run import test
 
@@ -27,3 +28,26 @@ def a_start_reads_a_bounded_tail_of_a_log_that_has_only_grown(context):
         lead_from(wire, "S", "n2")
         for n in (0, 80, 159):
             assert base64.b64decode(ask(wire, "STREAM.MSG.GET.S", {"seq": n + 1})["message"]["data"]).decode() == f"{n}{PADDING}"
+
+
+@test(only_ours=True)
+def replicas_keep_their_large_index_files_over_checkpoints(context):
+    def index_files(member):
+        return set(store_of(member).glob("idx/*.run"))
+
+    def publish_numbers(first, end):
+        publish_many(wire, [(f"S.{n % 50}", b"%d" % n) for n in range(first, end)])
+        outrun_logs(cluster)
+
+    with three(context, "checkpoint_bytes: 1MB, clean: false") as cluster, cluster["n1"].wire() as wire:
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        publish_numbers(0, 3000)
+        largest = {member: max(index_files(member), key=lambda path: path.stat().st_size) for member in cluster}
+        publish_numbers(3000, 3300)
+        for member, path in largest.items():
+            assert index_files(member) > {path}, (member.name, path, index_files(member))
+        cluster["n2"].kill()
+        cluster["n2"].start()
+        cluster.until_healthy()
+        assert contents(cluster["n2"], "S") == contents(cluster["n1"], "S")

@@ -11,6 +11,7 @@ unflagged-killed, flagged-killed (rollups and a change of retention, before and 
 logged-killed (a consumer came into the log when its stream got interest retention), restored-killed (a touch and a lease came from an archive),
 sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
 transferred-killed (behind the checkpoint, the streams went from another account to $G),
+stacked-killed (a bucket has several index files, and the checkpoint has removals and edits of the older ones),
 erasing-stopped (only the checkpoint tells of a pending erasure),
 reset-keeps-killed, reset-removes-killed (a reset skipped messages of an interest stream, before and since its entry removes them),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
@@ -328,6 +329,23 @@ def store_objects(server):
         assert wire.api("STREAM.PURGE.OBJ_plain", {"filter": "$O.plain.C.first"})["purged"] == 2
 
 
+def stack_index_files(server):
+    """Each stop writes a checkpoint, with a smaller file than the one before. Cleaning would lead to a merge."""
+    server.jetstream += " clean: false\n"
+    server.stop()
+    server.start()
+    for count, first_key, keys in (2000, 0, 700), (600, 600, 200), (230, 780, 60):
+        with Wire(server.port) as wire:
+            create(wire, "KV_stack", ["$KV.stack.>"], max_msgs_per_subject=4, allow_msg_ttl=True)
+            for i in range(count):
+                wire.pub(f"$KV.stack.k{first_key + i % keys}", f"{count} {i}", headers={"Nats-TTL": "90000h"} if i % 50 == 0 else None)
+            ask(wire, "$KV.stack.k5", str(count))
+            assert wire.api("STREAM.MSG.DELETE.KV_stack", {"seq": 710 + count // 10, "no_erase": True})["success"]
+            assert wire.api("STREAM.PURGE.KV_stack", {"filter": f"$KV.stack.k{count // 9}"})["purged"]
+        server.stop()
+        server.start()
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -360,12 +378,14 @@ def make(binary, name):
                 outnumber_sources(server)
             if "-objects-" in name:
                 store_objects(server)
+            if "-stacked-" in name:
+                stack_index_files(server)
             if "-erasing-" in name:
                 erase_without_cleaning(server)
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-", "-transferred-")) else 5)
+                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-", "-transferred-", "-stacked-")) else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:

@@ -565,10 +565,14 @@ static void damage_is_found_and_the_places_survive(void **state) {
     Buf bytes = write_one_file(&model);
     char *path = index_folder_path(folder(), 1);
     unsigned complete = 0, unseen = 0;
+    IndexFileHead head;
+    memcpy(&head, bytes.ptr, sizeof head);
+    const size_t sums_end = head.body_end + index_file_sums_bytes(&head);
     for (int round = 0; round < 400; round++) {
         size_t at = round < 100 ? (size_t)round * 4 : rand_below(&model.rand, bytes.len);
         char flip = (char)(1 << rand_below(&model.rand, 8));
-        bool is_padding = at >= 224 && at < 4096;
+        bool is_padding = (at >= sizeof head && at < INDEX_FILE_HEAD_BYTES) ||
+                          (at >= sums_end && at < head.sections[INDEX_FILE_PLACES].at);
         bytes.ptr[at] ^= flip;
         assert_int_equal(disk_write_file(path, buf_slice(&bytes), 0600), OK);
         IndexStack *stack = NULL;
@@ -592,6 +596,26 @@ static void damage_is_found_and_the_places_survive(void **state) {
         assert_int_equal(disk_write_file(path, slice_from(bytes.ptr, cut), 0600), OK);
         assert_int_equal(reopen(&model, cipher, &(IndexStack *){NULL}), ERR_CORRUPT);
     }
+    mem_free(path);
+    mem_free(bytes.ptr);
+    model_done(&model);
+}
+
+static void no_bad_sector_takes_both_copies_of_a_place(void **state) {
+    Model model = model_new(5, 400);
+    Buf bytes = write_one_file(&model);
+    char *path = index_folder_path(folder(), 1), *harmed_bytes = mem_alloc(bytes.len);
+    for (size_t at = 0; at < bytes.len; at += DISK_ALIGN) {
+        IndexStack *stack = NULL;
+        Told told = {&model};
+        memcpy(harmed_bytes, bytes.ptr, bytes.len);
+        memset(harmed_bytes + at, 0x55, bytes.len - at < DISK_ALIGN ? bytes.len - at : DISK_ALIGN);
+        assert_int_equal(disk_write_file(path, slice_from(harmed_bytes, bytes.len), 0600), OK);
+        (void)index_file_read_places(path, tell, &told);
+        assert_true(told.right == model.known.len || reopen(&model, cipher, &stack) == OK);
+        index_stack_free(stack);
+    }
+    mem_free(harmed_bytes);
     mem_free(path);
     mem_free(bytes.ptr);
     model_done(&model);
@@ -667,6 +691,7 @@ int main(void) {
         TEST(an_index_file_without_messages_is_one),
         TEST(a_file_has_the_dues_of_its_own_messages),
         TEST(damage_is_found_and_the_places_survive),
+        TEST(no_bad_sector_takes_both_copies_of_a_place),
         TEST(files_that_do_not_belong_together_are_refused),
         TEST(damage_during_a_merge_gets_no_good_checksum),
         TEST(an_encrypted_index_file_needs_its_key),

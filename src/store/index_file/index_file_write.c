@@ -275,10 +275,13 @@ static void piece_add_page(PlacesPiece *piece, const IndexFileFill *page) {
         piece_add(piece, page->messages[i].place);
 }
 
+/* They begin in a sector of their own, so that one bad sector never takes both copies. */
 static void write_places(IndexFileMerge *merge, IndexFileFill *page) {
+    static const char zeros[DISK_ALIGN];
     IndexFileWriter *out = merge->out;
     PlacesPiece piece = {0};
 
+    index_writer_put(out, zeros, -index_writer_position(out) % DISK_ALIGN);
     index_writer_begin_section(out, INDEX_FILE_PLACES);
     for (size_t n = 0; n < merged_pages(merge) + merge->in->page_count && out->status == OK; n++) {
         fill(merge, n, page);

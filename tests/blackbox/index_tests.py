@@ -1,0 +1,123 @@
+"""A stream with several index files: what a checkpoint writes, and what the loss of a file costs."""
+
+import base64
+import json
+import subprocess
+from pathlib import Path
+
+from run import test
+from server import Server, until
+from wire import Wire
+
+OFTEN = " checkpoint_bytes: 256KB\n"  # a checkpoint for each 1,024 messages
+NO_MOVES = " clean: false\n"  # which would make a file due for a merge
+KEYS = 100
+
+
+def index_files(server):
+    """Oldest first."""
+    paths = Path(server.dir).glob("store/jetstream/idx/*.run")
+    return sorted(paths, key=lambda path: int(path.name.split(".")[1]))
+
+
+def publish(server, first, count, keys=KEYS):
+    """Message n has the payload n."""
+    with Wire(server.port) as wire:
+        for begin in range(first, first + count, 500):
+            *others, last = range(begin, min(begin + 500, first + count))
+            wire.send("".join(f"PUB S.{n % keys} {len(str(n))}\r\n{n}\r\n" for n in others))
+            assert json.loads(wire.request(f"S.{last % keys}", str(last)).data)["seq"] == last
+
+
+def fill(server, count, keys=KEYS, **config):
+    """Returns the one index file of the stream, and makes checkpoints frequent."""
+    with Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"], **config})
+    publish(server, 1, count, keys)
+    server.stop()
+    (oldest,) = index_files(server)
+    server.jetstream += OFTEN
+    server.start()
+    return oldest
+
+
+def check(server, first, last, keys=KEYS):
+    with Wire(server.port) as wire:
+        state = wire.api("STREAM.INFO.S")["state"]
+        assert (state["first_seq"], state["messages"]) == (first, last - first + 1), state
+        for seq in range(first, last - keys, 997):  # a subject's next message, in any file
+            ask = {"seq": seq + 1, "next_by_subj": f"S.{seq % keys}"}
+            message = wire.api("STREAM.MSG.GET.S", ask)["message"]
+            assert base64.b64decode(message["data"]) == b"%d" % (seq + keys), message
+        for seq in range(last - keys + 1, last + 1, max(1, keys // 20)):
+            message = wire.api("STREAM.MSG.GET.S", {"last_by_subj": f"S.{seq % keys}"})["message"]
+            assert base64.b64decode(message["data"]) == b"%d" % seq, message
+
+
+def with_several_files(server, **config):
+    oldest = fill(server, 20_000, **config)
+    publish(server, 20_001, 4000)
+    server.until_at_rest()
+    server.stop()
+    assert index_files(server)[0] == oldest and len(index_files(server)) > 1
+    return oldest
+
+
+@test(heavy=True)
+def a_checkpoint_writes_what_has_changed_whatever_is_stored(context):
+    for count in 20_000, 100_000:
+        kinds = (KEYS, {}), (KEYS, {"max_msgs": count}), (count, {"max_msgs_per_subject": 1})
+        for keys, config in kinds:
+            with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
+                oldest = fill(server, count, keys, **config)
+                publish(server, count + 1, 4000, keys)
+                until(lambda: len(index_files(server)) > 1, "a further file")
+                server.until_at_rest()
+                server.kill()
+                assert index_files(server)[0] == oldest, (count, config)
+                sizes = [path.stat().st_size for path in index_files(server)[1:]]
+                assert max(sizes) < 4000 * 50, (count, config, sizes)
+                server.start()
+                check(server, 4001 if config else 1, count + 4000, keys)
+
+
+@test()
+def a_corrupt_older_file_costs_nothing(context):
+    with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
+        oldest = with_several_files(server, max_msgs=20_000)
+        with oldest.open("r+b") as file:
+            file.seek(8192)
+            file.write(bytes(4096))
+        server.start()
+        assert f"path={oldest} places_lost=0" in server.log_text()
+        check(server, 4001, 24_000)
+        until(lambda: not oldest.exists(), "the file to go")
+
+
+@test()
+def a_missing_older_file_is_reported_and_rebuilt_from_a_complete_log(context):
+    with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
+        oldest = with_several_files(server)
+        oldest.unlink()
+        words = [context.binary, "check-store", f"{server.dir}/store"]
+        done = subprocess.run(words, capture_output=True, text=True)
+        assert done.returncode == 1 and f"{oldest.name}: missing" in done.stdout, done
+        server.start()
+        check(server, 1, 24_000)
+
+
+@test()
+def a_backup_has_all_files(context):
+    with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
+        with_several_files(server, max_msgs=20_000)
+        store = Path(server.dir, "store")
+        for target, more in (f"{server.dir}/copy", []), (f"{server.dir}/repo", ["--keep", "1d"]):
+            for words in ["backup", store, target, *more], ["backup", "--verify", target]:
+                subprocess.run([context.binary, *words], check=True, capture_output=True)
+            store.rename(f"{target}.before")
+            words = [context.binary, "restore", target, store / "jetstream"]
+            subprocess.run(words, check=True, capture_output=True)
+            server.start()
+            check(server, 4001, 24_000)
+            assert "corrupt" not in server.log_text()
+            server.stop()
