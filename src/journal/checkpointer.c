@@ -175,11 +175,11 @@ static bool has_grown(const Checkpointer *checkpointer) {
                checkpointer->log_bytes / JOURNAL_CHECKPOINT_RECORD_SHARE;
 }
 
-/* A dead record keeps its space for three checkpoints. So they come sooner from half of the size
- * that the log should stay near. */
+/* A dead record keeps its space for three checkpoints. So they come sooner in a log that is
+ * too large. */
 static bool needs_space(const Checkpointer *checkpointer) {
     const Log *log = checkpointer->store->log;
-    if (log_bytes_used(log) < log_size_goal(log) / 2)
+    if (!log_needs_space(log))
         return false;
     uint64_t grown = log_bytes_after(log, checkpointer->begun_last);
     return grown >= log_reclaim_step(log) && grown / LOG_PER_STATE_MIN >= checkpointer->state_bytes;

@@ -1,5 +1,8 @@
 /* When checkpoints are made and what they free; the pace of the work beside them. */
 #include "journal/journal_rig.h"
+#include "store/log/log_space.h"
+
+enum { MIB = 1024 * 1024, VALUE_BYTES = 128 * 1024 };
 
 static void checkpoints_free_the_log_and_are_what_a_restart_begins_with(void **state) {
     (void)state;
@@ -93,6 +96,39 @@ static void a_worker_that_sleeps_makes_checkpoints_of_what_others_write(void **s
     close_store();
 }
 
+/* With the default sizes, and too little for a checkpoint by growth. Returns the log's size. */
+static uint64_t write_values(unsigned mib, bool do_stay) {
+    open_store(64 * MIB);
+    Tally *one = tally_new(1, 0, false);
+    start();
+    Log *log = journal_log(all[0]->journal);
+    for (uint64_t i = 1; i <= mib * (MIB / VALUE_BYTES); i++) {
+        append_bytes(one, i, VALUE_BYTES);
+        if (i % 16)
+            continue;
+        turns_until_applied(one);
+        if (do_stay)
+            log_add_live(log, one->live[i % LIVE_MAX].place, 16 * VALUE_BYTES);
+    }
+    uint64_t bytes = log_bytes_used(log);
+    assert_true((log_floor(log) == 0) == do_stay);
+    close_store();
+    return bytes;
+}
+
+static void a_log_that_is_mostly_dead_is_given_up_sooner(void **state) {
+    (void)state;
+    assert_in_range(write_values(240, false), 8 * MIB, 160 * MIB);
+}
+
+static void a_log_that_only_grows_gets_no_checkpoint_for_space(void **state) {
+    (void)state;
+    char path[100];
+    (void)write_values(170, true);
+    (void)snprintf(path, sizeof path, "%s/checkpoint.1", dir);
+    assert_int_not_equal(access(path, F_OK), 0);
+}
+
 static void turns_until_at_rest(void) {
     while (!journal_store_is_at_rest(store))
         for (unsigned i = 0; i <= WORKERS; i++)
@@ -153,6 +189,30 @@ static void a_move_goes_on_in_small_pieces_with_pauses_once_clients_write(void *
     close_store();
 }
 
+static void a_move_keeps_up_with_clients_when_the_log_needs_space(void **state) {
+    (void)state;
+    offload = offload_new(1);
+    open_store(64 * MIB);
+    Tally *one = tally_new(1, 0, false);
+    start();
+    Journal *journal = all[0]->journal;
+    log_set_size_goal(journal_log(journal), 64 * MIB);
+    GroupMove move = {.kind = MOVE_OUT, .entry_bytes = 500000, .piece_bytes = 20000};
+    for (unsigned mib = 1; mib <= 40; mib++) {
+        append_bytes(one, 1, MIB);
+        turns_until_applied(one); /* the log's head may lag by the last block */
+        append_moved(one, &move);
+        uint64_t pause_ns = journal_move_pause_ns(journal, &move);
+        if (mib == 20)
+            assert_true(pause_ns > 0 && move.piece_bytes < 100000);
+        if (mib == 40)
+            assert_true(pause_ns == 0 && move.piece_bytes > MIB / 4);
+    }
+    offload_stop(offload);
+    offload = NULL;
+    close_store();
+}
+
 static void a_checkpoint_that_is_asked_for_is_made_though_little_is_new(void **state) {
     (void)state;
     open_store(1024 * 1024);
@@ -190,8 +250,11 @@ int main(void) {
         TEST(checkpoints_free_the_log_and_are_what_a_restart_begins_with),
         TEST(checkpoints_are_made_of_many_small_entries_too),
         TEST(a_worker_that_sleeps_makes_checkpoints_of_what_others_write),
+        TEST(a_log_that_is_mostly_dead_is_given_up_sooner),
+        TEST(a_log_that_only_grows_gets_no_checkpoint_for_space),
         TEST(a_store_is_at_rest_until_something_is_to_be_done),
         TEST(a_move_goes_on_in_small_pieces_with_pauses_once_clients_write),
+        TEST(a_move_keeps_up_with_clients_when_the_log_needs_space),
         TEST(a_checkpoint_that_is_asked_for_is_made_though_little_is_new),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

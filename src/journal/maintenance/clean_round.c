@@ -18,6 +18,8 @@ enum {
     /* So many bytes a second then, or half of what clients make the log grow by, if that is more.
      * But as long as a piece took, nothing is done after it. */
     ROUND_BUSY_BYTES_PER_S = 10 * 1024 * 1024,
+    /* A log that needs space gets that half in any case: in pieces of up to so many entries. */
+    ROUND_PIECE_ENTRIES_MAX = 4,
     ROUND_PAUSE_NS_MAX = 50 * 1000 * 1000,
 };
 
@@ -192,15 +194,19 @@ static void run_some(Task *task) {
 /* What the last piece was: bytes, how long it took without the pause before it, and with it. */
 typedef struct Piece {
     uint64_t bytes, worked_ns, passed_ns;
+    uint64_t share; /* half of what clients have written meanwhile */
 } Piece;
 
-static uint64_t busy_pause_ns(const JournalStore *store, const GroupMove *move, Piece piece) {
+static uint64_t share_of_growth(const JournalStore *store, const GroupMove *move, uint64_t bytes) {
     uint64_t grown = log_bytes_after(store->log, move->head);
-    uint64_t own = piece.bytes + 2 * 4096; /* with its block */
-    uint64_t share = grown > own ? (grown - own) / 2 : 0;
+    uint64_t own = bytes + 2 * 4096; /* with its block */
+    return grown > own ? (grown - own) / 2 : 0;
+}
+
+static uint64_t busy_pause_ns(Piece piece) {
     uint64_t step_ns = piece.bytes * NS_PER_S / ROUND_BUSY_BYTES_PER_S;
-    if (share && piece.bytes * piece.passed_ns / share < step_ns)
-        step_ns = piece.bytes * piece.passed_ns / share;
+    if (piece.share && piece.bytes * piece.passed_ns / piece.share < step_ns)
+        step_ns = piece.bytes * piece.passed_ns / piece.share;
     return step_ns > 2 * piece.worked_ns ? step_ns - piece.worked_ns : piece.worked_ns;
 }
 
@@ -219,16 +225,21 @@ uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move) {
     uint64_t now_ns = clock_mono_ns(), others = count_others(store, move);
     piece.passed_ns = now_ns - move->completed_ns;
     piece.worked_ns = piece.passed_ns - clamp(move->pause_ns, 0, piece.passed_ns);
+    piece.share = share_of_growth(store, move, piece.bytes);
     if (others != move->others_seen)
         move->busy_ns = now_ns;
     bool is_busy = move->busy_ns && now_ns - move->busy_ns < NS_PER_S;
-    uint64_t pause_ns = is_busy ? busy_pause_ns(store, move, piece) : piece.worked_ns / 4;
+    uint64_t pause_ns = is_busy ? busy_pause_ns(piece) : piece.worked_ns / 4;
     uint64_t bytes = is_busy ? busy_piece_bytes(move, piece) : UINT64_MAX;
     if (is_urgent(store->log)) {
         pause_ns = 0;
         bytes = UINT64_MAX;
     }
     move->piece_bytes = clamp(bytes, 0, move->entry_bytes);
+    if (move->kind == MOVE_OUT && piece.share > move->piece_bytes && log_needs_space(store->log)) {
+        pause_ns = 0;
+        move->piece_bytes = clamp(piece.share, 0, ROUND_PIECE_ENTRIES_MAX * move->entry_bytes);
+    }
     move->pause_ns = clamp(pause_ns, 0, ROUND_PAUSE_NS_MAX);
     move->head = log_head(store->log);
     move->bytes_seen = move->bytes;

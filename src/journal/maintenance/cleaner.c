@@ -2,13 +2,13 @@
  *
  * What is live in a segment is appended again, by its groups; two checkpoints later nothing live is
  * in the segment, and it is recycled as any other. While clients write, only segments are cleaned
- * of which less than half is live, after each checkpoint. When they do not, checkpoints are made
- * until what is dead is given up, then the emptiest segments are cleaned until the log is little
- * larger than what is live in it; at last the log goes on in a smaller segment. When much of the
- * store is removed, checkpoints follow at once, and spare segments go without the usual wait. When
- * space is low, whatever yields most goes first, as far as there is room for it. Otherwise erasures
- * go first (clean_erase.c). Replicas deduplicate their payloads in rounds of the same kind
- * (share.h). */
+ * of which less than half is live: after each checkpoint, or round after round in a log that needs
+ * space (log_space.h). When they do not, checkpoints are made until what is dead is given up, then
+ * the emptiest segments are cleaned until the log is little larger than what is live in it; at last
+ * the log goes on in a smaller segment. When much of the store is removed, checkpoints follow at
+ * once, and spare segments go without the usual wait. When space is low, whatever yields most goes
+ * first, as far as there is room for it. Otherwise erasures go first (clean_erase.c). Replicas
+ * deduplicate their payloads in rounds of the same kind (share.h). */
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -78,6 +78,7 @@ struct Cleaner {
     unsigned quiet_doublings;
     CleanRound *round;
     CleanOrder order;
+    bool is_stepping; /* the round gains one reclaim step, and the next one follows it at once */
     Packer packer;
     Eraser eraser;
     AtomicCount share_requests;
@@ -100,6 +101,7 @@ typedef struct Look {
 } Look;
 
 static void on_timer(Timer *timer);
+static void take_next_step(Cleaner *cleaner);
 
 Cleaner *cleaner_new(JournalStore *store, uint64_t interval_ns) {
     Cleaner *cleaner = mem_zalloc(sizeof *cleaner);
@@ -138,8 +140,9 @@ static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
+/* Also tells the log what is live. */
 static void look(const Cleaner *cleaner, Look *out) {
-    const Log *log = cleaner->store->log;
+    Log *log = cleaner->store->log;
     LogPosition head = log_head(log);
     /* Checkpoints free what is kept for late followers only when space is low. */
     uint64_t floor = log_position_segment(
@@ -157,6 +160,7 @@ static void look(const Cleaner *cleaner, Look *out) {
         else if (segment.dead)
             out->gain += segment.live ? segment.dead : segment.bytes;
     }
+    log_note_live(log, out->live);
 }
 
 /* Less than this is not worth a checkpoint. */
@@ -304,6 +308,10 @@ static void on_round_done(void *cookie, const GroupMove *move) {
             note_left(cleaner, &segment);
     cleaner->head = log_head(log);
     cleaner->looked_ns = clock_mono_ns();
+    bool goes_on = cleaner->is_stepping && !move->is_cut_short;
+    cleaner->is_stepping = false;
+    if (goes_on)
+        take_next_step(cleaner);
 }
 
 static bool begin(Cleaner *cleaner) {
@@ -497,6 +505,29 @@ static bool tidy(Cleaner *cleaner, const Look *seen) {
     return pack(cleaner, seen) || trim(cleaner) || shrink(cleaner, seen);
 }
 
+/* A round frees its segments only at its end. So a log that needs space gets short rounds. */
+static bool clean_emptiest(Cleaner *cleaner, const Look *seen) {
+    const Log *log = cleaner->store->log;
+    bool needs_space = log_needs_space(log);
+    choose(cleaner,
+           seen->used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_OVER_GOAL : CLEAN_LIVE_PERCENT,
+           needs_space ? log_reclaim_step(log) : UINT64_MAX, CLEAN_ROUND_BYTES);
+    cleaner->is_stepping = needs_space && cleaner->order.count;
+    return begin(cleaner);
+}
+
+/* The next look decides if other work waits. */
+static void take_next_step(Cleaner *cleaner) {
+    JournalStore *store = cleaner->store;
+    Look seen;
+    if (log_is_tight(store->log) || log_is_failed(store->log) ||
+        eraser_has_work(&cleaner->eraser, store) || has_share_requests(cleaner))
+        return;
+    look(cleaner, &seen);
+    notice_removal(cleaner, &seen);
+    (void)clean_emptiest(cleaner, &seen);
+}
+
 /* True when something was begun. */
 static bool decide(Cleaner *cleaner) {
     Checkpointer *checkpointer = cleaner->store->checkpointer;
@@ -507,8 +538,11 @@ static bool decide(Cleaner *cleaner) {
         return true;
     look(cleaner, &seen);
     notice_removal(cleaner, &seen);
-    if (!checkpointer_is_idle(checkpointer))
+    if (!checkpointer_is_idle(checkpointer)) {
+        if (log_needs_space(log) && cleaner->idle_looks == 0) /* it may seldom be idle then */
+            take_next_step(cleaner);
         return true;
+    }
     if (log_is_tight(log)) /* it may be the spare segments that fill the disk */
         return make_room(cleaner, &seen) ||
                (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && trim(cleaner));
@@ -518,10 +552,7 @@ static bool decide(Cleaner *cleaner) {
         (void)trim(cleaner);
     if (generation != cleaner->generation) {
         cleaner->generation = generation;
-        choose(cleaner,
-               seen.used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_OVER_GOAL : CLEAN_LIVE_PERCENT,
-               UINT64_MAX, CLEAN_ROUND_BYTES);
-        if (begin(cleaner))
+        if (clean_emptiest(cleaner, &seen))
             return true;
         cleaner->packer.is_due = true;
     }

@@ -133,6 +133,7 @@ struct Log {
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
     AtomicCount last_block, is_end_asked;
     AtomicCount size_goal;       /* 0: none */
+    AtomicCount wasteful_bytes;  /* a log of this size is mostly dead; 0: not known */
     AtomicCount submitted_bytes; /* of batches that are not given back yet */
     AtomicCount small_wait_ns;
     LogCounts counts;
@@ -180,6 +181,8 @@ MUST_CHECK Status log_open_head(Log *log, DiskFile **out_file);
 /* Nothing is written to the head segment any more: gives back what lies behind bytes. */
 void log_cut_head(Log *log, uint64_t bytes);
 void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
+/* log_space.c: how many spares stay while clients write. */
+size_t log_spares_max(const Log *log);
 /* max: how many stay at most. */
 void log_remove_spares(Log *log, size_t max);
 

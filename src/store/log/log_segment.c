@@ -346,7 +346,7 @@ static bool give_up_dead_segments(Log *log, bool (*give_up)(Log *log, size_t i))
 
 void log_recycle(Log *log) {
     if (give_up_dead_segments(log, recycle_one))
-        log_remove_spares(log, LOG_SPARES_MAX);
+        log_remove_spares(log, log_spares_max(log));
 }
 
 void log_remove_old_segments(Log *log) {

@@ -9,6 +9,8 @@
 
 enum {
     SIZE_GOAL_MIN = 64 * 1024 * 1024,
+    /* A smaller log has no segment to give back. */
+    WASTEFUL_BYTES_MIN = 2 * LOG_SEGMENT_BYTES,
     RECLAIM_STEPS = 16,
     USUAL_SEGMENT_BYTES_MIN = 2 * LOG_BLOCK_BYTES_MAX,
 };
@@ -24,18 +26,44 @@ uint64_t log_size_goal(const Log *log) {
     return goal ? goal : UINT64_MAX;
 }
 
+/* Below twice, a stream that only grows would pay for the padding of its blocks with checkpoints
+ * that free nothing: cleaning takes only segments that are less than half live. */
+void log_note_live(Log *log, uint64_t bytes) {
+    atomic_count_set(&log->wasteful_bytes,
+                     2 * bytes > WASTEFUL_BYTES_MIN ? 2 * bytes : WASTEFUL_BYTES_MIN);
+}
+
+static bool is_wasteful(const Log *log) {
+    uint64_t bytes = atomic_count_get(&log->wasteful_bytes);
+    return bytes && log_bytes_used(log) >= bytes;
+}
+
+bool log_needs_space(const Log *log) {
+    return log_bytes_used(log) >= log_size_goal(log) / 2 || is_wasteful(log);
+}
+
 /* Replicated memory streams are in the log too, so it can be far larger than its goal. */
-uint64_t log_reclaim_step(const Log *log) {
-    uint64_t goal = log_size_goal(log), half = log_bytes_used(log) / 2;
+static uint64_t step_towards(const Log *log, uint64_t goal) {
+    uint64_t half = log_bytes_used(log) / 2;
     return (goal > half ? goal : half) / RECLAIM_STEPS;
 }
 
+uint64_t log_reclaim_step(const Log *log) {
+    return step_towards(log, is_wasteful(log) ? 0 : log_size_goal(log));
+}
+
 uint64_t log_usual_segment_bytes(const Log *log) {
-    uint64_t max = log->options.segment_bytes, step = log_reclaim_step(log);
+    uint64_t max = log->options.segment_bytes, step = step_towards(log, log_size_goal(log));
     uint64_t bytes = USUAL_SEGMENT_BYTES_MIN;
     while (bytes < max && 2 * bytes <= step)
         bytes *= 2;
     return bytes < max ? bytes : max;
+}
+
+/* A checkpoint gives up about one step, and one more segment covers the wait for the next. */
+size_t log_spares_max(const Log *log) {
+    uint64_t count = log_reclaim_step(log) / log_usual_segment_bytes(log) + LOG_SPARES_MAX_IDLE;
+    return is_wasteful(log) && count < LOG_SPARES_MAX ? count : LOG_SPARES_MAX;
 }
 
 void log_add_dead(Log *log, LogPosition place, uint64_t bytes) {

@@ -2,6 +2,7 @@
  * for it; segments get smaller, and checkpoints and cleaning come sooner. Any thread. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct Log Log;
@@ -11,7 +12,12 @@ void log_set_size_goal(Log *log, uint64_t bytes);
  */
 uint64_t log_size_goal(const Log *log);
 
-/* A sixteenth of the goal, or of half the log if that is larger: space comes back in such steps. */
+/* Until this is called, only the size goal makes the log need space. */
+void log_note_live(Log *log, uint64_t bytes);
+/* The log has reached half of its size goal, or twice its live bytes. */
+bool log_needs_space(const Log *log);
+/* Space then comes back in such steps: a sixteenth of the goal, or of half the log if that is
+ * larger or the log is mostly dead. */
 uint64_t log_reclaim_step(const Log *log);
 /* Of new segments. A block that needs more gets a larger one, up to log_segment_bytes. */
 uint64_t log_usual_segment_bytes(const Log *log);
