@@ -32,9 +32,12 @@ __all__ = [
 Figures = dict[str, float]
 
 
-def add_generator_options(parser: argparse.ArgumentParser) -> None:
+def add_generator_options(parser: argparse.ArgumentParser, *, can_pin: bool = True) -> None:
     parser.add_argument("--generator", type=Path, default=ROOT / "build/bench/loadgen")
-    parser.add_argument("--no-pin", action="store_true", help="let the servers use all cores")
+    if can_pin:
+        parser.add_argument("--no-pin", action="store_true", help="let the servers use all cores")
+    else:
+        parser.set_defaults(no_pin=True)
 
 
 class Generator:
@@ -69,13 +72,15 @@ class Generator:
 
 
 @contextmanager
-def started(binary: str, count: int, jetstream: str | None) -> Iterator[list[Server]]:
+def started(
+    binary: str, count: int, jetstream: str | None, conf: str = ""
+) -> Iterator[list[Server]]:
     """jetstream: more lines for that block of the configuration; None turns JetStream off."""
     if count == 1:
-        with Server(binary, jetstream=jetstream is not None and f"{jetstream}\n") as server:
+        with Server(binary, conf, jetstream=jetstream is not None and f"{jetstream}\n") as server:
             yield [server]
         return
-    cluster = Cluster(binary, count, jetstream=True, room=jetstream)
+    cluster = Cluster(binary, count, conf=conf, jetstream=True, room=jetstream)
     for member in cluster:
         member.routes = [other.route for other in cluster]
     with cluster:
