@@ -164,6 +164,32 @@ static void successor_is_elected_after_a_failed_handoff(void) {
     cluster_finish();
 }
 
+/* The successor lags, so Raft gives the transfer up. Between far servers the leader then keeps the
+ * publishes for seconds more, while its group is quiet. The audit must not begin in that time. */
+static void failed_transfer_ends_before_the_cluster_settles(void) {
+    char subject[64], body[64];
+
+    begin(3);
+    stretch_all();
+    world.servers[b].is_disk_stalled = true;
+    publish(a, book, 1);
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.LEADER.STEPDOWN.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", b);
+    (void)client_ask(a, book, subject, body);
+    for (unsigned ms = 0; state_on(a) != HANDOFF_SEALED; ms++) {
+        if (ms == HAND_OVER_MS)
+            seed_fail("the leader does not seal");
+        world_run(1);
+    }
+    const Request *kept = client_publish(a, book);
+    world_run(FAILOVER_MS * 3 / 4);
+    fault_heal_all();
+    watch_until_settled(SETTLE_MS);
+    if (client_answer_count(kept) != 1)
+        seed_fail("the cluster counts as settled while its leader keeps a publish");
+    cluster_finish();
+}
+
 /* Clients take the name of a leader as the sign that they may publish. */
 static void leader_without_majority_does_not_name_itself(void) {
     Buf info = {0};
@@ -285,6 +311,7 @@ const ClusterScenario cluster_handoff_scenarios[] = {
     SCENARIO(far_step_downs_store_each_publish),
     SCENARIO(successor_fails_in_a_handoff),
     SCENARIO(successor_is_elected_after_a_failed_handoff),
+    SCENARIO(failed_transfer_ends_before_the_cluster_settles),
     SCENARIO(leader_without_majority_does_not_name_itself),
     SCENARIO(slow_disk_gives_up_all_its_leads),
     SCENARIO(hanging_disk_gives_up_all_its_leads),

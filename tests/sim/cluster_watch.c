@@ -248,7 +248,18 @@ static const char *trouble_of(const Book *book) {
         return book_is_live(book) ? "is gone" : NULL;
     if (led->group.replica && stream_reach(led) != REACH_CLUSTER)
         return "has a leader that is stepping down";
+    if (led->group.held) /* behind a pause, or the lock of a transaction */
+        return "has writes that wait";
     return count == led->config->num_replicas ? NULL : "has another number of replicas";
+}
+
+/* A group whose transfer has failed is quiet, but its leader keeps back writes until the step-down
+ * ends. */
+static bool has_step_downs(unsigned n) {
+    for (unsigned i = 0; i < world.servers[n].all[0]->count; i++)
+        if (world.servers[n].all[i]->jetstream->step_downs.len)
+            return true;
+    return false;
 }
 
 static const char *trouble_of_catalog(void) {
@@ -260,6 +271,8 @@ static const char *trouble_of_catalog(void) {
         machine_enter(n);
         if (link_sim_is_connecting())
             return "is on a server whose links are not up yet";
+        if (has_step_downs(n))
+            return "is on a server with a step-down under way";
         if (!journal_leader(group))
             return "has no leader";
         if (group->index_applied != first->index_last)

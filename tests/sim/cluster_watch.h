@@ -17,7 +17,8 @@ void watch_outvote(uint32_t group, uint64_t replica);
 /* The server that serves the stream in the highest term; NOBODY. */
 unsigned watch_leader_of(const Book *book);
 bool watch_is_quiet(unsigned n, const Book *book);
-/* Runs until all streams are led, have their replicas, and these are equal and quiet. */
+/* Runs until all streams are led, have their replicas, and these are equal and quiet. No
+ * write waits in a leader then: the audit takes what is confirmed for applied by every replica. */
 void watch_until_settled(uint64_t ms_max);
 /* Of a settled cluster: each replica has what the ledger says, byte for byte; each server takes
  * writes and reads; consumers deliver all that was not acknowledged. */
