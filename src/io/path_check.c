@@ -128,9 +128,9 @@ Status path_check_local(Slice path, Buf *out_why) {
     if (!is_remote(path) || !slice_cut(&path, ':', &scheme))
         return OK;
     buf_printf(out_why,
-               "\"%.*s:...\" looks like a URL or a remote path, and only local folders work. "
-               "Mount the storage, or copy with rclone or rsync. For a local folder of that name, "
-               "begin with ./",
+               "\"%.*s:...\" looks like a URL or a remote path, but a local folder is needed. "
+               "Only backups can go to s3:// URLs; mount other storage, or copy with rclone or "
+               "rsync. For a local folder of that name, begin with ./",
                SLICE_ARG(scheme));
     return ERR_SYNTAX;
 }
