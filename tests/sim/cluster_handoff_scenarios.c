@@ -190,6 +190,34 @@ static void failed_transfer_ends_before_the_cluster_settles(void) {
     cluster_finish();
 }
 
+/* The successor's election waits for its disk, and the leader gives up. Its own disk has failed, so
+ * it makes no further entry: the successor still wins, and stores what the leader would refuse. */
+static void failed_leader_refuses_nothing_that_its_successor_stores(void) {
+    begin(3);
+    Book *other = cluster_make_book(BOOK_LOG, 3);
+    machine_enter(a);
+    disk_sim_fail_for(1, UINT32_MAX);
+    for (unsigned ms = 0; state_on(a) != HANDOFF_SEALED; ms++) {
+        if (ms == HAND_OVER_MS)
+            seed_fail("the leader does not step down");
+        if (ms % RETRY_MS == 0)
+            (void)client_publish(a, other);
+        world_run(1);
+    }
+    const unsigned successor = state_on(b) != HANDOFF_NONE ? b : c;
+    world.servers[successor].is_disk_stalled = true;
+    for (unsigned ms = 0; state_on(a) == HANDOFF_SEALED && ms < HAND_OVER_MS; ms++) {
+        if (ms % RETRY_MS == 0)
+            send_one(a);
+        world_run(1);
+    }
+    world_run(2 * RETRY_MS);
+    world.servers[successor].is_disk_stalled = false;
+    world_run(4 * RETRY_MS);
+    fault_heal_all();
+    cluster_finish();
+}
+
 /* Clients take the name of a leader as the sign that they may publish. */
 static void leader_without_majority_does_not_name_itself(void) {
     Buf info = {0};
@@ -312,6 +340,7 @@ const ClusterScenario cluster_handoff_scenarios[] = {
     SCENARIO(successor_fails_in_a_handoff),
     SCENARIO(successor_is_elected_after_a_failed_handoff),
     SCENARIO(failed_transfer_ends_before_the_cluster_settles),
+    SCENARIO(failed_leader_refuses_nothing_that_its_successor_stores),
     SCENARIO(leader_without_majority_does_not_name_itself),
     SCENARIO(slow_disk_gives_up_all_its_leads),
     SCENARIO(hanging_disk_gives_up_all_its_leads),

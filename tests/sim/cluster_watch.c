@@ -12,6 +12,7 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/stream/handoff.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
@@ -248,7 +249,8 @@ static const char *trouble_of(const Book *book) {
         return book_is_live(book) ? "is gone" : NULL;
     if (led->group.replica && stream_reach(led) != REACH_CLUSTER)
         return "has a leader that is stepping down";
-    if (led->group.held) /* behind a pause, or the lock of a transaction */
+    /* Behind a pause, the lock of a transaction, or a handoff that has failed. */
+    if (led->group.held || handoff_state(led) == HANDOFF_RESUMING)
         return "has writes that wait";
     return count == led->config->num_replicas ? NULL : "has another number of replicas";
 }

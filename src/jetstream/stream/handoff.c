@@ -17,6 +17,7 @@
 enum {
     /* Both sides look at their state so often, and the leader repeats its last notice. */
     TICK_MS = 100,
+    RESUME_TICK_MS = 10, /* publishes wait meanwhile */
     /* A server that stands still delays each of the two syncs by so much. Followers give up
      * their leader after as long a silence. */
     SYNC_MS = 1000,
@@ -206,12 +207,26 @@ void handoff_confirm_seal(Stream *stream) {
 void handoff_cancel(Stream *stream) {
     Handoff *handoff = handoff_of(stream);
 
-    if (!handoff || !stream->is_started)
+    if (!handoff || !stream->is_started || handoff->state == HANDOFF_RESUMING)
         return;
     tell(handoff, NOTICE_CANCEL);
-    if (handoff->state == HANDOFF_SEALED) /* any entry voids the seal */
+    if (handoff->state != HANDOFF_SEALED) {
+        end(handoff, stream_is_served(stream));
+        return;
+    }
+    handoff->sealed_index = stream->group.index_last;
+    enter(handoff, HANDOFF_RESUMING, STANDBY_MS + SYNC_MS, ELECTION_ROUND_TRIPS);
+    timer_set(stream->js->home, &handoff->timer, stream->js->home->now_ns);
+}
+
+/* Any entry voids the seal. If the log takes none, the successor has given up in the end. */
+static void tick_resuming(Handoff *handoff) {
+    Stream *stream = handoff->stream;
+
+    if (stream->group.index_applied > handoff->sealed_index || is_overdue(handoff))
+        end(handoff, stream_is_served(stream));
+    else if (!stream->parts->expiry.is_in_flight)
         stream_log_expiry(stream);
-    end(handoff, stream_is_served(stream));
 }
 
 static void tick_leader(Handoff *handoff) {
@@ -331,9 +346,13 @@ void handoff_after_lead(Stream *stream) {
 static void on_timer(Timer *timer) {
     Handoff *handoff = CONTAINER_OF(timer, Handoff, timer);
     Worker *home = handoff->stream->js->home;
+    const bool is_resuming = handoff->state == HANDOFF_RESUMING;
 
-    timer_set(home, timer, home->now_ns + (uint64_t)TICK_MS * NS_PER_MS);
-    if (handoff->stream->is_started)
+    timer_set(home, timer,
+              home->now_ns + (uint64_t)(is_resuming ? RESUME_TICK_MS : TICK_MS) * NS_PER_MS);
+    if (is_resuming)
+        tick_resuming(handoff);
+    else if (handoff->stream->is_started)
         tick_leader(handoff);
     else
         tick_successor(handoff);

@@ -10,6 +10,9 @@
  * 4. The successor stores what it has kept of the later generations, if it wins the next term with
  *    no entry behind that index. Else another leader may have stored them, and it drops them.
  *
+ * A leader that stays after its seal keeps the publishes until it has committed an entry behind
+ * that index. Before that the successor may still store them, so the leader must not refuse one.
+ *
  * Publishers are paused while either keeps much. Needs RECOVERY_LEVEL. */
 #pragma once
 
@@ -24,6 +27,7 @@ typedef enum HandoffState {
     HANDOFF_ASKING,
     HANDOFF_RAISING,
     HANDOFF_SEALED,
+    HANDOFF_RESUMING, /* it has given up after the seal */
     /* The successor. */
     HANDOFF_SUBSCRIBING,
     HANDOFF_ANNOUNCING,
@@ -39,7 +43,8 @@ HandoffState handoff_state(const Stream *stream);
 void handoff_begin(Stream *stream, uint64_t successor);
 /* It is sealed, and the transfer follows: tells the successor of the entries since. */
 void handoff_confirm_seal(Stream *stream);
-/* The leader stays, and stores what it has kept. Harmless on any other replica. */
+/* The leader stays, and stores what it has kept: at once, or after HANDOFF_RESUMING. Harmless on
+ * any other replica. */
 void handoff_cancel(Stream *stream);
 
 /* Around stream_start, on any replica that has won an election. */

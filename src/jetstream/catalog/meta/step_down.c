@@ -20,6 +20,7 @@ enum { STEP_DOWNS_AT_ONCE = 256 };
 enum { SLOW_DISK_STEP_DOWNS_AT_ONCE = 1024 };
 
 typedef enum StepDownState {
+    STEP_WAITING,      /* for the end of a handoff that has failed */
     STEP_HANDING_OFF,  /* stream/handoff.h */
     STEP_REPUBLISHING, /* the last publishes are applied, so that the successor repeats none */
     STEP_WITHDRAWING,  /* in place of these two, without a handoff */
@@ -213,6 +214,14 @@ static void continue_withdrawal(StepDown *down, Stream *stream) {
 
 /* ---- the steps ---- */
 
+static void try_handoff(StepDown *down, Stream *stream) {
+    down->state = STEP_WAITING;
+    if (!stream_is_served(stream) || handoff_state(stream) != HANDOFF_NONE)
+        return;
+    down->state = STEP_HANDING_OFF;
+    handoff_begin(stream, down->to);
+}
+
 static void continue_handoff(StepDown *down, Stream *stream) {
     const HandoffState state = handoff_state(stream);
 
@@ -236,6 +245,8 @@ static void continue_handoff(StepDown *down, Stream *stream) {
 
 /* False: its time is over. */
 static bool advance(StepDown *down, JournalGroup *group) {
+    if (down->state == STEP_WAITING)
+        try_handoff(down, stream_of(group));
     if (down->state == STEP_HANDING_OFF || down->state == STEP_REPUBLISHING)
         continue_handoff(down, stream_of(group));
     else if (down->state == STEP_WITHDRAWING)
@@ -295,11 +306,12 @@ static void on_timer(Timer *timer) {
 /* draft has to, cause and may_choose_again. */
 static Status begin(JetStream *js, JournalGroup *group, StepDown draft) {
     Stream *stream = stream_of(group);
+    const HandoffState handoff = stream ? handoff_state(stream) : HANDOFF_NONE;
 
     if (draft.to == 0)
         return ERR_NOT_FOUND;
     if (journal_is_paused(group) || map64_get(&js->step_downs, group->id) ||
-        (stream && handoff_state(stream) != HANDOFF_NONE))
+        (handoff != HANDOFF_NONE && handoff != HANDOFF_RESUMING))
         return ERR_BUSY;
     StepDown *down = mem_alloc(sizeof *down);
     *down = draft;
@@ -315,8 +327,7 @@ static Status begin(JetStream *js, JournalGroup *group, StepDown draft) {
         pause_group(down, group);
     } else if (stream_is_served(stream) && jetstream_is_clustered(js) &&
                jetstream_has_level(js, RECOVERY_LEVEL)) {
-        down->state = STEP_HANDING_OFF;
-        handoff_begin(stream, down->to);
+        try_handoff(down, stream);
     } else {
         down->state = STEP_WITHDRAWING;
         withdraw(down, stream, REACH_SERVER);
