@@ -174,8 +174,10 @@ def outlives(context, harm):
             pattern = f"{server.dir}/store/jetstream/idx/*.run"
             hit = sorted(glob.glob(pattern), key=lambda path: int(path.split(".")[-2]))
             assert hit
-            for path in hit:
-                harm(path)
+            harm(hit[0])
+            for path in hit[1:]:
+                with contextlib.suppress(FileNotFoundError):  # merged already, with the first
+                    harm(path)
             check(wire)
             until(lambda: not set(hit) & set(glob.glob(pattern)), "the files are replaced")
         server.kill()
