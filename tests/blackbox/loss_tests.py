@@ -163,7 +163,7 @@ def a_target_that_has_lost_history_is_damaged_and_restores_its_newest_state(cont
         server.until_at_rest()
         wire.request("PAD", "behind the checkpoint")
         block = str(tool(server, "backup", store, target)["last_block"])
-        (index_file,) = glob.glob("idx/*.run", root_dir=target)
+        index_file = min(glob.glob("idx/*.run", root_dir=target))
         wire.api("STREAM.DELETE.S")
         pass_with_floor(server, wire)
         for _ in range(2):
@@ -199,7 +199,7 @@ def a_restore_without_the_key_says_what_it_could_not_check(context):
 @test()
 def an_index_file_with_a_whole_head_replaces_another_of_its_name_and_size(context):
     def spoil_head(folder):
-        (path,) = glob.glob(f"{folder}/idx/*.run")
+        path = min(glob.glob(f"{folder}/idx/*.run"))
         with open(path, "r+b") as file:
             file.seek(40)
             file.write(b"other")

@@ -43,10 +43,12 @@ def replicas_keep_their_large_index_files_over_checkpoints(context):
         create(cluster, "PAD", max_msgs=1)
         create(cluster, "S")
         publish_numbers(0, 3000)
-        largest = {member: max(index_files(member), key=lambda path: path.stat().st_size) for member in cluster}
-        publish_numbers(3000, 3300)
-        for member, path in largest.items():
-            assert index_files(member) > {path}, (member.name, path, index_files(member))
+        have_kept = set()
+        for first in 3000, 3300:  # a merge of all files may be due in one round, but not in both
+            largest = {member: max(index_files(member), key=lambda path: path.stat().st_size) for member in cluster}
+            publish_numbers(first, first + 300)
+            have_kept |= {member.name for member, path in largest.items() if index_files(member) > {path}}
+        assert have_kept == {"n1", "n2", "n3"}, have_kept
         cluster["n2"].kill()
         cluster["n2"].start()
         cluster.until_healthy()
