@@ -214,6 +214,29 @@ static void get_waits_on_a_replica_that_leaves(void) {
     cluster_finish();
 }
 
+/* C answers late, so its leader sends it no further append with the commit of its removal. The
+ * catalog need not say that it leaves: the change may be cancelled by then. */
+static void removed_replica_knows_that_it_is_behind(void) {
+    ConsensusMember members[3];
+    begin(3);
+    const JournalGroup *led = &server_stream(a, book->name)->group;
+    const JournalGroup *late = &server_stream(c, book->name)->group;
+    const uint64_t of_c = journal_replica(late), until_ms = world.now_ms + SETTLE_MS;
+    must(client_scale(a, book, 1), "an update");
+    world_run(RETRY_MS / 2);
+    machine_enter(a);
+    (void)(consensus_unreachable(led->replica->engine, of_c) == OK);
+    world.servers[b].disk_ms = RETRY_MS / 5;
+    world.servers[c].disk_ms = 5 * RETRY_MS;
+    for (; journal_members(led, members, 3) == 3; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the stream keeps its replicas");
+    world_run(RETRY_MS / 5);
+    if (members[0].replica != of_c && members[1].replica != of_c && !journal_is_behind(late, 0))
+        seed_fail("the removed replica takes itself for current");
+    cluster_finish();
+}
+
 /* The stream was on A, and is made anew on B. B cannot apply that, so each sends to the other. */
 static void two_servers_take_each_other_for_the_leader(void) {
     Book *books[6];
@@ -364,6 +387,7 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(leader_stalls_with_a_batch_on_its_way),
     SCENARIO(reads_come_back_to_their_server),
     SCENARIO(get_waits_on_a_replica_that_leaves),
+    SCENARIO(removed_replica_knows_that_it_is_behind),
     SCENARIO(two_servers_take_each_other_for_the_leader),
     SCENARIO(get_follows_a_create_at_once),
     SCENARIO(many_gets_wait_for_a_server_that_is_down),

@@ -351,7 +351,7 @@ void replica_pump(Replica *replica) {
         if (!replica_called(replica, consensus_pump(replica->engine, &sync_id)))
             return;
         if (replica->is_leading && replica->committed > committed)
-            replica_send_notices(replica);
+            replica_send_notices(replica, committed);
         if (sync_id)
             vec_push(&replica->syncs, ((PendingSync){sync_id, replica->written}));
     } while (tell_synced(replica));

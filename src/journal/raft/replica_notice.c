@@ -7,23 +7,34 @@
 /* Further members learn of the commit with the next heartbeat. */
 enum { MEMBERS_MAX = 64 };
 
-void replica_send_notices(const Replica *replica) {
+/* durable: what that member is known to have. */
+static void send_notice(const Replica *replica, uint64_t to, uint64_t durable) {
     const ReplicaWire *wire = replica->journal->wire;
+    const uint64_t commit = replica->committed;
+    const ConsensusMessage notice = {.type = CONSENSUS_HEARTBEAT,
+                                     .from = replica->id,
+                                     .to = to,
+                                     .term = replica->term,
+                                     .commit = durable < commit ? durable : commit,
+                                     .hint = commit,
+                                     .asker = REPLICA_NOTICE};
+    if (wire && to != replica->id)
+        wire->send(wire->cookie, replica->group->id, &notice, NULL, 0,
+                   replica_notice_is_urgent(replica, to));
+}
+
+void replica_send_notices(const Replica *replica, uint64_t committed_before) {
     ConsensusProgress members[MEMBERS_MAX];
-    uint64_t commit = replica->committed;
-    size_t count = wire ? consensus_progress(replica->engine, members, MEMBERS_MAX) : 0;
-    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
-        const ConsensusMessage notice = {.type = CONSENSUS_HEARTBEAT,
-                                         .from = replica->id,
-                                         .to = members[i].replica,
-                                         .term = replica->term,
-                                         .commit = members[i].durable < commit ? members[i].durable
-                                                                               : commit,
-                                         .hint = commit,
-                                         .asker = REPLICA_NOTICE};
-        if (notice.to != replica->id)
-            wire->send(wire->cookie, replica->group->id, &notice, NULL, 0,
-                       replica_notice_is_urgent(replica, notice.to));
+    const size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
+
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
+        send_notice(replica, members[i].replica, members[i].durable);
+    /* The engine forgets a member as soon as its removal is committed. */
+    for (size_t i = 0; i < replica->tail.changes.len; i++) {
+        const ConsensusChange *change = &replica->tail.changes.at[i];
+        if (change->entry.kind == ENTRY_REMOVE && change->index > committed_before &&
+            change->index <= replica->committed)
+            send_notice(replica, change->entry.replica, 0);
     }
 }
 

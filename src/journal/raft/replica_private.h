@@ -396,7 +396,7 @@ bool replica_has_met_founders(const Replica *replica);
 
 /* replica_notice.c */
 /* Leader: sends the new commit to the followers at once. */
-void replica_send_notices(const Replica *replica);
+void replica_send_notices(const Replica *replica, uint64_t committed_before);
 /* Before the engine gets message: raises its commit as far as notices allow. */
 void replica_take_notice(Replica *replica, ConsensusMessage *message);
 

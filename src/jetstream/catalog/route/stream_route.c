@@ -28,7 +28,7 @@ static bool is_whole(const StreamRef *ref) {
            !(cluster_clock_is_awaited(stream->js->clock) && stream_has_expired(stream));
 }
 
-/* The leader stops telling it of commits at some point, and does not say so. */
+/* The leader stops telling it of commits at some point. Its last notice may be lost. */
 static bool is_leaving(const Stream *stream) {
     const StreamAssignment *assigned = stream->assigned;
     return assigned && assigned->assignment.change != CHANGE_NONE &&
