@@ -279,7 +279,11 @@ void ledger_check_fast_batches(const Book *book) {
             continue;
         if (value->is_confirmed && !value->seq)
             seed_fail("%s has lost value %u of a fast batch", book->name, number_of(value));
-        if (value->seq && value->fast_seq > 1 && (!value[-1].seq || value[-1].seq > value->seq))
+        if (!value->seq || value->fast_seq == 1)
+            continue;
+        /* A sudden rescue makes the ledger forget sequences, and no audit finds that of a message
+         * which a client has deleted. Only stored messages are deleted. */
+        if (value[-1].seq ? value[-1].seq > value->seq : value[-1].removed == NO)
             seed_fail("%s has %" PRIu64 " behind a gap in its fast batch", book->name, value->seq);
     }
 }
