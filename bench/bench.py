@@ -8,7 +8,7 @@ import statistics
 import sys
 from typing import NamedTuple
 
-from harness import Figures, Generator, add_generator_options, started
+from harness import Figures, Generator, add_generator_options, expand, started
 
 
 class Variant(NamedTuple):
@@ -30,7 +30,7 @@ SPEED = "cpu_us_op ops_s p50_us p99_us p999_us mb_s"
 
 
 class Workload(NamedTuple):
-    load: str  # {time} stands for --time, and --scale multiplies a number in braces
+    load: str  # before expand
     variants: str
     figures: str = SPEED
     before: str = ""  # a load that is not measured
@@ -72,11 +72,6 @@ WORKLOADS = {
     "memory_subscriptions": Workload("submem --n {1000000} --conns 10", "core", "bytes_per_sub"),
     "memory_watchers": Workload("kvwatch --watchers {5000} --updates 1", "file", "watcher_bytes"),
 }
-
-
-def expand(load: str, options: argparse.Namespace) -> str:
-    load = load.replace("{time}", f"--time {options.time}")
-    return re.sub(r"\{(\d+)\}", lambda n: str(max(1, round(int(n[1]) * options.scale))), load)
 
 
 def measure(

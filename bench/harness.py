@@ -3,6 +3,7 @@
 import argparse
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -15,7 +16,7 @@ from rig import Cluster  # type: ignore[import-not-found]  # noqa: E402
 from stretched import limit, stretched  # type: ignore[import-not-found]  # noqa: E402
 from wire import Wire  # type: ignore[import-not-found]  # noqa: E402
 
-from server import Server, until  # type: ignore[import-not-found]  # noqa: E402
+from server import Server, free_port, until  # type: ignore[import-not-found]  # noqa: E402
 
 __all__ = [
     "Figures",
@@ -23,6 +24,8 @@ __all__ = [
     "Server",
     "Wire",
     "add_generator_options",
+    "expand",
+    "free_port",
     "limit",
     "started",
     "stretched",
@@ -38,6 +41,12 @@ def add_generator_options(parser: argparse.ArgumentParser, *, can_pin: bool = Tr
         parser.add_argument("--no-pin", action="store_true", help="let the servers use all cores")
     else:
         parser.set_defaults(no_pin=True)
+
+
+def expand(load: str, options: argparse.Namespace) -> str:
+    """{time} stands for --time, and --scale multiplies a number in braces."""
+    load = load.replace("{time}", f"--time {options.time}")
+    return re.sub(r"\{(\d+)\}", lambda n: str(max(1, round(int(n[1]) * options.scale))), load)
 
 
 class Generator:

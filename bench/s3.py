@@ -1,72 +1,66 @@
-#!/usr/bin/env python3
-"""Server CPU for each S3 request, beside MinIO: the median of rounds that alternate."""
+"""The S3 workloads of compare.py. Each reads what those before it have stored."""
 
-import argparse
 import os
-import statistics
-from collections.abc import Callable
+import random
+import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
 
-from s3_client import MIB, Endpoint, Request, endpoint_of, holdwater, minio
+from harness import Figures
+from s3_client import MIB, Endpoint, Request
 
-SMALL_OBJECTS, LARGE_OBJECTS, LISTINGS = 2000, 4, 20
-Workload = Callable[[Endpoint, int], list[Request]]
-
-
-def objects(method: str, size: int, count: int) -> Workload:
-    """Each round has keys of its own, and no two bodies are equal."""
-
-    def make(server: Endpoint, round: int) -> list[Request]:
-        targets = (f"/bench/{size}/{round}/{number:06}" for number in range(count))
-        return [server.sign(method, t, os.urandom(size if method == "PUT" else 0)) for t in targets]
-
-    return make
+SMALL_OBJECTS, LARGE_OBJECTS, LISTINGS, CONNECTIONS = 2000, 4, 20, 16
+SAMPLES_FOR_P99 = 100
 
 
-def listings(server: Endpoint, round: int) -> list[Request]:
-    return [server.sign("GET", f"/bench?list-type=2&prefix=4096%2F{round}%2F")] * LISTINGS
+def measure(
+    server: Endpoint, requests: list[Request], connections: int, cores: set[int]
+) -> tuple[Figures, list[bytes]]:
+    """Also returns the bodies of the answers, in the order of the requests."""
 
+    def client(at: int) -> list[tuple[bytes, float]]:
+        os.sched_setaffinity(0, cores)
+        return list(server.timed(requests[at::connections]))
 
-def cost_us(server: Endpoint, requests: list[Request], connections: int) -> float:
-    before = server.cpu_us()
+    count, cpu_us, own, began = (
+        len(requests),
+        server.cpu_us(),
+        time.process_time(),
+        time.monotonic(),
+    )
     with ThreadPoolExecutor(connections) as pool:
-        list(pool.map(server.send, (requests[at::connections] for at in range(connections))))
-    return (server.cpu_us() - before) / len(requests)
+        shares = list(pool.map(client, range(connections)))
+    figures = {
+        "ops_s": count / (time.monotonic() - began),
+        "cpu_us_op": (server.cpu_us() - cpu_us) / count,
+        "load_us_op": (time.process_time() - own) * 1e6 / count,
+        "hwm_kb": server.peak_mb() * 1e6 / 1024,
+    }
+    answers = [shares[at % connections][at // connections] for at in range(count)]
+    took_us = sorted(us for _, us in answers)
+    figures["p50_us"] = took_us[count // 2]
+    if count >= SAMPLES_FOR_P99:
+        figures["p99_us"] = took_us[count * 99 // 100]
+    return figures, [body for body, _ in answers]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", required=True)
-    parser.add_argument("--minio", help="its program; without it, only Holdwater is measured")
-    parser.add_argument("--servers", type=int, default=1, help="of Holdwater, and replicas")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--connections", type=int, default=16, help="for small objects")
-    options = parser.parse_args()
-    workloads: list[tuple[str, Workload, int]] = [
-        ("PUT 4 KiB", objects("PUT", 4096, SMALL_OBJECTS), options.connections),
-        ("GET 4 KiB", objects("GET", 4096, SMALL_OBJECTS), options.connections),
-        ("list 1,000", listings, 1),
-        ("PUT 64 MiB", objects("PUT", 64 * MIB, LARGE_OBJECTS), 1),
-        ("GET 64 MiB", objects("GET", 64 * MIB, LARGE_OBJECTS), 1),
-    ]
-    with ExitStack() as stack:
-        servers = [endpoint_of(stack.enter_context(holdwater(options.binary, options.servers)))]
-        if options.minio:
-            servers.append(stack.enter_context(minio(options.minio)))
-        for server in servers:
-            server.send([server.sign("PUT", "/bench")])
-        print("CPU, us       Holdwater", "     MinIO  ratio" if options.minio else "")
-        for name, workload, connections in workloads:
-            rounds = [
-                [cost_us(server, workload(server, round), connections) for server in servers]
-                for round in range(options.rounds)
-            ]
-            costs = [statistics.median(column) for column in zip(*rounds, strict=True)]
-            ratio = f"{costs[0] / costs[1]:6.2f}" if options.minio else ""
-            print(f"{name:12}", *(f"{cost:10.0f}" for cost in costs), ratio, flush=True)
-        print(f"{'peak MB':12}", *(f"{server.peak_mb():10.0f}" for server in servers))
-
-
-if __name__ == "__main__":
-    main()
+def run(server: Endpoint, scale: float, cores: set[int]) -> dict[str, Figures]:
+    """cores: those of the client. Raises RuntimeError on a wrong answer."""
+    results = {}
+    server.send([server.sign("PUT", "/bench")])
+    small, large = (max(1, round(count * scale)) for count in (SMALL_OBJECTS, LARGE_OBJECTS))
+    for name, size, count, connections in (
+        ("4 KiB", 4096, small, CONNECTIONS),
+        ("64 MiB", 64 * MIB, large, 1),
+    ):
+        objects = {f"/bench/{size}/{at:06}": random.randbytes(size) for at in range(count)}
+        puts = [server.sign("PUT", target, body) for target, body in objects.items()]
+        results[f"PUT {name}"], _ = measure(server, puts, connections, cores)
+        gets = [server.sign("GET", target) for target in objects]
+        results[f"GET {name}"], bodies = measure(server, gets, connections, cores)
+        if bodies != list(objects.values()):
+            raise RuntimeError(f"an object of {name} came back changed")
+    listings = [server.sign("GET", "/bench?list-type=2&prefix=4096%2F")] * LISTINGS
+    results["list 1,000 keys"], pages = measure(server, listings, 1, cores)
+    if any(page.count(b"<Key>") != min(small, 1000) for page in pages):
+        raise RuntimeError("a listing has the wrong number of keys")
+    return results

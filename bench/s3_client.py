@@ -8,6 +8,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -48,17 +49,22 @@ class Endpoint:
         S3SigV4Auth(Credentials(USER, PASSWORD), "s3", "us-east-1").add_auth(request)
         return Request(method, target, body, dict(request.headers))
 
-    def send(self, requests: list[Request]) -> bytes:
-        """One after the other, on one connection. Returns the last body."""
-        connection, body = http.client.HTTPConnection("127.0.0.1", self.port), b""
+    def timed(self, requests: list[Request]) -> Iterator[tuple[bytes, float]]:
+        """One after the other, on one connection: the body of each answer, and its µs."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.port)
         for request in requests:
+            began = time.monotonic()
             connection.request(request.method, request.target, request.body, request.headers)
             response = connection.getresponse()
             body = response.read()
             if response.status >= 300:
                 raise RuntimeError(f"{request.method} {request.target}: {body!r}")
+            yield body, (time.monotonic() - began) * 1e6
         connection.close()
-        return body
+
+    def send(self, requests: list[Request]) -> bytes:
+        """Returns the last body."""
+        return deque(self.timed(requests), maxlen=1)[0][0]
 
     def cpu_us(self) -> float:
         """By the CPU clocks of the processes, as clock_getcpuclockid names them."""
