@@ -25,6 +25,17 @@ bool mirror_can_copy(const json_t *config) {
            !json_is_true(json_object_get(config, "allow_msg_schedules"));
 }
 
+bool mirror_would_lose(const Move *move) {
+    json_auto_t *info =
+        side_call(move->from, json_pack("{sb}", "hw_chunks", true), "STREAM.INFO.%s", move->name);
+
+    if (!info) /* nats-server refuses the field, or ignores it */
+        return move->from->code != CODE_INVALID_JSON;
+    if (!json_object_get(info, "hw_leases")) /* release 0.2.0 does not count them */
+        return json_object_get(info, "hw_chunks") != NULL;
+    return number_of(info, "hw_touched") > 0 || number_of(info, "hw_leases") > 0;
+}
+
 static json_t *mirror_config(const Move *move) {
     static const char *const later[] = {"subjects",
                                         "first_seq",
@@ -109,6 +120,8 @@ static bool can_differ_unseen(const Move *move) {
 bool mirror_finish(const Move *move) {
     bool is_in_doubt = can_differ_unseen(move);
 
+    if (mirror_would_lose(move))
+        return side_fail(move->from, "it may have touched keys or leases, which a mirror lacks");
     if (!catch_up(move, 0))
         return false;
     for (int i = 0; i < COMPARISONS; i++) {

@@ -216,7 +216,8 @@ static bool go_on(const Move *move, const json_t *from, const json_t *to) {
     bool is_mirrored =
         options->old_domain && mirror_can_copy(move->original) &&
         ((state_of(from, "bytes") >= options->mirror_bytes && consumers_can_copy(move)) ||
-         strcmp(text_of(move->original, "storage"), "memory") == 0);
+         strcmp(text_of(move->original, "storage"), "memory") == 0) &&
+        !mirror_would_lose(move);
     (void)printf("%s: %lld messages, %lld bytes, %lld consumers, by %s\n", move->name,
                  state_of(from, "messages"), state_of(from, "bytes"),
                  state_of(from, "consumer_count"), is_mirrored ? "mirror" : "snapshot");

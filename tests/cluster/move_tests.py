@@ -85,11 +85,11 @@ def until_reached(server):
 
 
 @contextlib.contextmanager
-def two_servers(context):
+def two_servers(context, old_binary=None):
     with hold_port() as held:
         hub, leaf = leafnodes(held.getsockname()[1])
         with (
-            Server(genuine(context), ACCOUNTS + hub, jetstream="domain: old\n") as old,
+            Server(old_binary or genuine(context), ACCOUNTS + hub, jetstream="domain: old\n") as old,
             Server(context.binary, ACCOUNTS + leaf, jetstream="domain: new\n") as new,
         ):
             until_reached(new)
@@ -209,6 +209,43 @@ def every_kind_of_stream_is_moved_as_it_is(context):
         assert store(there, "kept", "4")["domain"] == "new"
         until_derived(here, 5)
         assert move(context, old, new, "--all").count("was moved before") == len(before)
+
+
+def touch(wire, stream, **body):
+    return wire.api(f"HW.TOUCH.{stream}", {"subject": stream.lower(), **body})
+
+
+@test(only_ours=True)
+def touches_and_leases_are_moved(context):
+    with two_servers(context, context.binary) as (old, new, there, here):
+        for stream in ("PLAIN", "TOUCHED", "LEASED"):
+            make(there, stream, allow_msg_ttl=True, storage="memory" if stream == "LEASED" else "file")
+            store(there, stream.lower(), "x", {"HW-Lease" if stream == "LEASED" else "Nats-TTL": "1h"})
+        expires = touch(there, "TOUCHED", ttl="100h")["expires"]
+        said = move(context, old, new, "--all", "--mirror-above", "0")
+        assert said.count("by mirror") == 1 and "PLAIN: 1 messages" in said.split("by mirror")[0].splitlines()[-1], said
+        assert expires in json.dumps(ask(here, "HW.KEYS.TOUCHED", {"expiry": True}))
+        for stream in ("TOUCHED", "LEASED"):  # the new side would not learn of it
+            assert touch(there, stream, ttl="5h")["error"]["err_code"] == 10109
+        assert touch(here, "LEASED", seq=1, ttl="1s")["success"]
+        ask(here, "STREAM.INFO.LEASED", wanted=lambda info: info["state"]["last_seq"] == 2)
+
+
+@test(only_ours=True)
+def a_touch_while_the_mirror_copies_is_moved(context):
+    with two_servers(context, context.binary) as (old, new, there, here):
+        make(there, "S", 1, allow_msg_ttl=True)
+        make_consumer(there, "S")
+        there.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", there.new_inbox())  # the move waits for its ack
+        there.sub(paused := "$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
+        there.flush()
+        with ThreadPoolExecutor() as pool:
+            said = pool.submit(move, context, old, new, "S", "--mirror-above", "0")
+            there.take(lambda op: getattr(op, "subject", "") == paused)
+            answer = touch(there, "S", ttl="100h")
+        assert "by mirror" in said.result()
+        if "error" not in answer:  # else the fence came first
+            assert answer["expires"] in json.dumps(ask(here, "HW.KEYS.S", {"expiry": True}))
 
 
 def leave_a_mirror(context, old, new, there, here, count):

@@ -45,6 +45,10 @@ void api_on_hw_touch(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
         return;
     }
+    if (stream_is_fenced(stream)) { /* its successor would not learn of it */
+        api_reply_error(call, api_error(JSStreamSealedErr));
+        return;
+    }
     if (body.connection) {
         if (body.bind.len || !call->presence.len) {
             api_reply_error(call, api_error(JSBadRequestErr));

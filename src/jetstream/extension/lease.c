@@ -7,6 +7,7 @@
 #include "io/clock.h"
 #include "jetstream/extension/stream_refresh.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/stream_subjects.h"
 #include "proto/subject.h"
 
 enum { ENDS_PER_TICK = 1000, QUEUE_SLACK = 1024 };
@@ -25,6 +26,10 @@ typedef struct Leases {
 
 Lease *lease_find(const Stream *stream, uint64_t seq) {
     return stream->leases ? map64_get(&stream->leases->by_seq, seq) : NULL;
+}
+
+static size_t count_leases(const Stream *stream) {
+    return stream->leases ? stream->leases->by_seq.len : 0;
 }
 
 static int64_t ends_at(const Lease *lease) {
@@ -78,11 +83,13 @@ static void write_end(const Stream *stream, uint64_t seq, Slice bind, Buf *out) 
     buf_append_lit(out, "\r\n\r\n");
 }
 
-/* A marker that no consumer of an interest stream wants would take a sequence and end nothing. */
+/* A marker that no consumer of an interest stream wants would take a sequence and end nothing. In a
+ * fenced stream it would fail the move. */
 static void propose_end(Stream *stream, const Lease *lease) {
     Buf headers = {0};
     Slice subject;
-    if (stream_subject_of(stream, lease->seq, &subject) || stream_passes_by(stream, subject))
+    if (stream_subject_of(stream, lease->seq, &subject) || stream_passes_by(stream, subject) ||
+        stream_is_fenced(stream))
         return;
     subject = arena_copy(stream->group.home->turn, subject); /* admitting it may expire others */
     write_end(stream, lease->seq, lease->bind, &headers);
@@ -390,6 +397,7 @@ const LeaseOps lease_ops = {
     .admit = admit,
     .check = check,
     .on_stored = on_stored,
+    .count = count_leases,
     .forget = forget,
     .apply_refresh = stream_apply_refresh,
     .set_back = set_back,

@@ -4,6 +4,7 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "proto/json_members.h"
 
@@ -31,7 +32,10 @@ void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *option
     piece_sweep_info_write(out, stream);
     txn_state_info_write(out, stream);
     json_add_time(out, "ts", clock_wall_ns());
-    if (options->chunks)
-        buf_printf(out, ",\"hw_chunks\":{\"messages\":%zu,\"bytes\":%llu}", stream->blob_uses.len,
-                   (unsigned long long)stream_blob_bytes(stream));
+    if (!options->chunks)
+        return;
+    buf_printf(out, ",\"hw_chunks\":{\"messages\":%zu,\"bytes\":%llu}", stream->blob_uses.len,
+               (unsigned long long)stream_blob_bytes(stream));
+    json_add_u64(out, "hw_touched", stream_given_dues(stream)->len);
+    json_add_u64(out, "hw_leases", stream->js->leases->count(stream));
 }

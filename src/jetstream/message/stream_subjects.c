@@ -21,3 +21,9 @@ void stream_subjects_on_config(Stream *stream) {
     filter_lookup_free(stream->messages->subject_lookup);
     stream->messages->subject_lookup = NULL;
 }
+
+bool stream_is_fenced(const Stream *stream) {
+    const StreamConfig *config = stream->config;
+    return config->subject_count == 1 &&
+           slice_starts_with(config->subjects[0], LIT("holdwater.moved."));
+}

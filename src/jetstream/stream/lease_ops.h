@@ -13,6 +13,7 @@ typedef struct LeaseOps {
     ApiError (*check)(const PubCase *pub, uint64_t *out_current);
     /* A message was stored as seq; before: the one that was the subject's last. */
     void (*on_stored)(Stream *stream, const StoreMsg *msg, uint64_t before, uint64_t seq);
+    size_t (*count)(const Stream *stream);
     /* The message is gone. */
     void (*forget)(Stream *stream, uint64_t seq);
     /* RECORD_REFRESH; call may be NULL, is taken. */
