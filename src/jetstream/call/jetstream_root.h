@@ -85,17 +85,18 @@ struct JetStream {
     uint64_t former_failed_writes; /* of streams that have left this worker */
     bool lacks_room[2];            /* by Storage: catalog/meta/unfit.h */
     struct UsageTable *held;       /* usage.h: the bytes among it, as other workers may read them */
-    struct BatchCounts *batch_counts; /* batch_counts.h; one for all workers */
-    struct PrefixFilter *subjects;    /* of all streams; one for all workers */
-    struct DamageWatch *damage;       /* damage.h; on worker 0 */
-    struct BlobTable *blobs;          /* one for all workers */
-    const struct LeaseOps *leases;    /* stream/lease_ops.h */
-    void (*sweep_uploads)(Stream *);  /* object/upload/upload_sweep.h */
-    void (*unmark_bucket)(Stream *);  /* object/bucket/stream_request.h */
-    struct FrameCache *frames;        /* frame_read.h; NULL until the first was read */
-    const RemoteOps *remote_ops;      /* NULL: there are no other servers */
-    const ClusterClock *clock;        /* NULL likewise */
-    Map64 servers;                    /* number -> RemoteServer: other members of the cluster */
+    struct BatchCounts *batch_counts;    /* batch_counts.h; one for all workers */
+    struct PrefixFilter *subjects;       /* of all streams; one for all workers */
+    struct DamageWatch *damage;          /* damage.h; on worker 0 */
+    struct BlobTable *blobs;             /* one for all workers */
+    const struct LeaseOps *leases;       /* stream/lease_ops.h */
+    void (*sweep_uploads)(Stream *);     /* object/upload/upload_sweep.h */
+    void (*unmark_bucket)(Stream *);     /* object/bucket/stream_request.h */
+    bool (*is_mirrored)(const Stream *); /* catalog/alternates.h */
+    struct FrameCache *frames;           /* frame_read.h; NULL until the first was read */
+    const RemoteOps *remote_ops;         /* NULL: there are no other servers */
+    const ClusterClock *clock;           /* NULL likewise */
+    Map64 servers;                       /* number -> RemoteServer: other members of the cluster */
     Map64 server_clusters; /* number -> C string: their clusters, in a super-cluster only */
     Account *system;       /* the system account on this worker */
     Map mirrors;           /* catalog/alternates.c */

@@ -85,7 +85,7 @@ void alternates_note(Catalog *catalog, const Asset *asset, bool is_there) {
     const StreamConfig *config = asset->config;
     Worker *here = catalog->js->home;
 
-    if (!catalog->js->options->links || !config->has_mirror || config->mirror.has_external)
+    if (!config->has_mirror || config->mirror.has_external)
         return;
     for (unsigned i = 0; i < here->count; i++) {
         MirrorMail *news = mem_alloc(sizeof *news);
@@ -123,15 +123,26 @@ static void write_some(Buf *out, const Stream *stream, const Mirrors *mirrors, S
     }
 }
 
+static const Mirrors *mirrors_of(const Stream *stream) {
+    Buf key = {0};
+
+    if (stream->js->mirrors.len == 0)
+        return NULL;
+    write_key(&key, account_name(stream->account), stream_name(stream));
+    const Mirrors *mirrors = map_get(&stream->js->mirrors, buf_slice(&key));
+    buf_done(&key);
+    return mirrors;
+}
+
+bool alternates_exist(const Stream *stream) {
+    return mirrors_of(stream) != NULL;
+}
+
 Slice alternates_of(const Stream *stream, uint32_t origin) {
     const JetStream *js = stream->js;
-    Buf key = {0}, text = {0};
+    const Mirrors *mirrors = jetstream_is_clustered(js) ? mirrors_of(stream) : NULL;
+    Buf text = {0};
 
-    if (js->mirrors.len == 0 || !jetstream_is_clustered(js))
-        return (Slice){0};
-    write_key(&key, account_name(stream->account), stream_name(stream));
-    const Mirrors *mirrors = map_get(&js->mirrors, buf_slice(&key));
-    buf_done(&key);
     if (!mirrors)
         return (Slice){0};
     write_some(&text, stream, mirrors, jetstream_cluster_of(js, origin), true);

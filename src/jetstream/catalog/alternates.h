@@ -9,6 +9,9 @@ typedef struct Asset Asset;
 /* On the catalog's worker: the stream was added or has other replicas now, or it is removed. */
 void alternates_note(Catalog *catalog, const Asset *asset, bool is_there);
 
+/* For JetStream.is_mirrored. The mirror need not be running. */
+bool alternates_exist(const Stream *stream);
+
 /* The JSON list, in the turn's arena; empty when there is no mirror, or no cluster. Those in the
  * cluster of the client's server (ApiCall.origin) come first. */
 Slice alternates_of(const Stream *stream, uint32_t origin);

@@ -96,7 +96,7 @@ void object_answer(ApiCall *call, ObjectResult result, const ObjectMessage *answ
 
 /* ---- the verb ---- */
 
-static ObjectResult check_bucket(const Stream *stream, const ObjectVerb *verb) {
+static ObjectResult check_bucket(Stream *stream, const ObjectVerb *verb) {
     if (stream->config->has_subject_transform)
         return (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's stream transforms subjects")};
     return verb_needs_writable_bucket(verb) ? object_store_check_writable(stream)

@@ -37,10 +37,23 @@ static void abandon(ObjectStep *step, ApiCall *call, Stream *stream) {
 
 /* ---- subjects ---- */
 
+/* Nothing but its messages says that a bucket was a mirror. Most tell by the first one. */
+static bool may_have_been_mirror(Stream *stream) {
+    const Slice bucket = bucket_of_object_stream(stream_name(stream));
+    Slice first;
+
+    return !stream->config->source_count &&
+           stream_subject_of(stream, msg_index_next(stream->index, stream->state.first_seq),
+                             &first) == OK &&
+           !object_subject_is(first, bucket, OBJECT_CHUNK) &&
+           !object_subject_is(first, bucket, OBJECT_META);
+}
+
 Slice object_store_token(Stream *stream) {
     const Slice objects = LIT(OBJECT_SUBJECT_PREFIX "*.*.>");
-    const uint64_t seq =
-        stream->config->has_mirror ? stream_last(stream, &(Filters){&objects, 1}, 0) : 0;
+    const uint64_t seq = stream->config->has_mirror || may_have_been_mirror(stream)
+                             ? stream_last(stream, &(Filters){&objects, 1}, 0)
+                             : 0;
     Slice subject;
 
     if (seq && stream_subject_of(stream, seq, &subject) == OK && subject.len)
@@ -129,7 +142,7 @@ void object_store_load(ObjectStep *step, ApiCall *call, Stream *stream, Slice su
 
 /* ---- what a bucket takes ---- */
 
-ObjectResult object_store_check_writable(const Stream *stream) {
+ObjectResult object_store_check_writable(Stream *stream) {
     const StreamConfig *config = stream->config;
 
     if (config->has_mirror)
@@ -143,6 +156,11 @@ ObjectResult object_store_check_writable(const Stream *stream) {
     if (config->retention != RETENTION_LIMITS)
         return (ObjectResult){OBJECT_READ_ONLY,
                               LIT("the bucket's stream keeps messages only for consumers")};
+    /* An object under its own name would hide all others. */
+    if (!slice_equal(object_store_token(stream), bucket_of_object_stream(config->name)))
+        return (ObjectResult){OBJECT_READ_ONLY,
+                              LIT("the bucket was a mirror and has the subjects of another bucket; "
+                                  "mirror it into a bucket of that name, and promote that one")};
     return (ObjectResult){0};
 }
 

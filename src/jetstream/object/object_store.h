@@ -10,15 +10,15 @@
 
 #define OBJECT_PRIVATE_PREFIX "$HW."
 
-/* The bucket as the stream's subjects name it: a mirror may have those of its origin. Borrowed for
- * the turn. */
+/* The bucket as the stream's subjects name it: a mirror may have those of its origin, also after
+ * its promotion. Borrowed for the turn. */
 Slice object_store_token(Stream *stream);
 /* The subject of the newest description of name, in UTF-8 or Latin-1; the first if it has none. In
  * the turn's arena. */
 Slice object_store_find(Stream *stream, Slice name);
 
 /* OBJECT_READ_ONLY and why, unless writes and purges are allowed. */
-ObjectResult object_store_check_writable(const Stream *stream);
+ObjectResult object_store_check_writable(Stream *stream);
 
 typedef struct ObjectStep ObjectStep;
 struct ObjectStep { /* embedded in the verb's own state, if it has any */

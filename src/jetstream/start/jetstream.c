@@ -195,6 +195,7 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
         all[i]->jetstream->leases = &lease_ops;
         all[i]->jetstream->sweep_uploads = upload_sweep;
         all[i]->jetstream->unmark_bucket = stream_request_unmark;
+        all[i]->jetstream->is_mirrored = alternates_exist;
     }
     Status status = open_store(options, all, callbacks, &store);
     if (status != OK) {

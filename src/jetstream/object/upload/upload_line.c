@@ -62,7 +62,8 @@ bool upload_line_is_usable(const UploadSession *session) {
     Stream *stream = session->stream;
     return upload_line_can_grow(&session->line) &&
            !(session->line.may_have_deleted &&
-             consumer_set_wants(stream->serving, upload_chunk_subject(stream, session->id)));
+             (stream->js->is_mirrored(stream) ||
+              consumer_set_wants(stream->serving, upload_chunk_subject(stream, session->id))));
 }
 
 bool upload_line_is_free(const UploadLine *line) {

@@ -105,7 +105,7 @@ bool upload_is_abandoned(Stream *stream, Slice id) {
     return true;
 }
 
-bool upload_is_read_only(const Stream *stream) {
+bool upload_is_read_only(Stream *stream) {
     return object_store_check_writable(stream).status != OBJECT_OK;
 }
 

@@ -38,6 +38,6 @@ bool upload_part_is_whole(Stream *stream, Slice id, const UploadPart *part);
 /* Nothing of the upload has been stored for upload_timeout. O(parts) if its head is that old. */
 bool upload_is_abandoned(Stream *stream, Slice id);
 
-bool upload_is_read_only(const Stream *stream);
+bool upload_is_read_only(Stream *stream);
 /* Proposes a purge for which nobody waits, if the bucket allows one. */
 void upload_discard(Stream *stream, Slice subject);

@@ -113,7 +113,8 @@ typedef struct Marker {
 static const JsonField marker_rows[] = {JSON_ROW(Marker, s3, "hw_s3", JSON_RAW)};
 static const JsonSchema marker_schema = JSON_SCHEMA("ObjectInfo", marker_rows);
 
-/* The purge ends at the marker, so a description that is in flight stays. */
+/* The purge ends at the marker, so a description that is in flight stays. A mirror that is away
+ * learns of the delete only by the marker. */
 static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) {
     Stream *stream = sweep->stream;
     const int64_t timeout_ns = piece_sweep_timeout_ns(stream);
@@ -124,7 +125,8 @@ static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) 
         return;
     sweep->has_markers = true;
     map64_put(&sweep->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)msg->seq);
-    if (is_older(stream, msg->seq, timeout_ns < DELETE_MARKER_NS ? timeout_ns : DELETE_MARKER_NS))
+    if (is_older(stream, msg->seq, timeout_ns < DELETE_MARKER_NS ? timeout_ns : DELETE_MARKER_NS) &&
+        !stream->js->is_mirrored(stream))
         upload_purge(stream, msg->subject, msg->seq + 1);
 }
 

@@ -1,7 +1,7 @@
 /* PieceSweep: removes the pieces of object uploads that broke off (upload.h). Pieces that no
  * description names go when the newest of them is upload_timeout old, unless they are in use
  * (object_pins.h) or belong to an open multipart upload. It also removes the descriptions that
- * deletes through S3 have left, after an hour.
+ * deletes through S3 have left, after an hour, unless the bucket has a mirror.
  *
  * Two kinds go at any age: the chunks of objects that S3 has deleted or replaced, and those of
  * abandoned PUTs (open_puts.h). A new leader sweeps for them once readers have renewed their pins.
