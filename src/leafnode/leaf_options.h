@@ -28,6 +28,7 @@ typedef struct LeafRemoteOptions {
     size_t account;     /* its index */
     Slice seed;         /* of the key that it proves to have; empty = none */
     Slice credentials;  /* a file with a token and its seed; empty = none */
+    Slice cluster_name; /* that the other side is told; empty = the real one */
     const Slice *deny_imports, *deny_exports;
     size_t deny_import_count, deny_export_count;
     bool is_hub;      /* we play the hub although we connect */

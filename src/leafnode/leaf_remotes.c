@@ -55,6 +55,7 @@ LeafRemoteOptions leaf_remote_copy_options(Arena *arena, const LeafRemoteOptions
     to.account_name = arena_copy(arena, from->account_name);
     to.seed = arena_copy(arena, from->seed);
     to.credentials = arena_copy(arena, from->credentials);
+    to.cluster_name = arena_copy(arena, from->cluster_name);
     to.deny_imports = slice_list_copy(arena, from->deny_imports, from->deny_import_count);
     to.deny_exports = slice_list_copy(arena, from->deny_exports, from->deny_export_count);
     to.proxy = copy_url(arena, &from->proxy);
@@ -75,7 +76,7 @@ static void print_options(Buf *out, const LeafRemoteOptions *options) {
         buf_printf(out, "%u,%d%d%d%.*s", url->port, url->has_password, url->wants_tls,
                    url->is_websocket, SLICE_ARG(url->path));
     }
-    print_list(out, (const Slice[]){options->seed, options->credentials}, 2);
+    print_list(out, (const Slice[]){options->seed, options->credentials, options->cluster_name}, 3);
     print_list(
         out, (const Slice[]){options->proxy.host, options->proxy.user, options->proxy.password}, 3);
     buf_printf(out, "%u,%lld,%d%d", options->proxy.port, (long long)options->proxy_timeout_ns,

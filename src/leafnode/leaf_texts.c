@@ -168,7 +168,8 @@ Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *ta
     json_add_text_unless_empty(out, "domain", facts->domain);
     json_add_text_unless_empty(out, "name", facts->server_name);
     json_add_true_if(out, "is_hub", options->is_hub);
-    json_add_text_unless_empty(out, "cluster", facts->cluster);
+    json_add_text_unless_empty(out, "cluster",
+                               options->cluster_name.len ? options->cluster_name : facts->cluster);
     json_add_true_if(out, "headers", !facts->no_header_support);
     json_add_true_if(out, "jetstream",
                      facts->account_has_jetstream &&

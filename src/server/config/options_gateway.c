@@ -177,6 +177,20 @@ static bool is_without_effect(const Options *options) {
     return gateway->link.port == 0 && (gateway->link.name.len == 0 || is_own);
 }
 
+/* A hub passes a message on to every leafnode that is not of the sender's cluster. */
+static void note_unnamed_remotes(Options *options) {
+    for (size_t i = 0; i < options->leafnodes.remote_count; i++) {
+        const LeafRemoteOptions *remote = &options->leafnodes.remotes[i];
+        if (remote->cluster_name.len || remote->is_hub || remote->is_disabled)
+            continue;
+        buf_append_lit(&options->oddities,
+                       "a leafnode remote has no cluster_name: if another cluster of this "
+                       "super-cluster dials that hub too, messages between the two arrive twice. "
+                       "Give all these remotes the same cluster_name\n");
+        return;
+    }
+}
+
 void options_resolve_gateway(Options *options) {
     ClusterOptions *link = &options->gateway.link;
 
@@ -187,6 +201,8 @@ void options_resolve_gateway(Options *options) {
         vec_push(&options->ignored, LIT("gateway: it has no port"));
     else if (link->port != 0 && options->cluster.name.len == 0)
         options->cluster.name = link->name;
+    if (link->port != 0)
+        note_unnamed_remotes(options);
 }
 
 Status options_check_gateway(const Options *options, Buf *out_error) {

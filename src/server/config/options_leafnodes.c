@@ -62,6 +62,7 @@ static const Directive remote_rows[] = {
     READ(LeafRemoteOptions, "nkey|seed", read_remote_seed, seed),
     READ(LeafRemoteOptions, "tls", read_remote_tls, tls),
     READ(LeafRemoteOptions, "proxy", read_proxy, proxy),
+    ROW(LeafRemoteOptions, "cluster_name", TEXT, cluster_name, NULL),
     ROW(LeafRemoteOptions, "hub", BOOL, is_hub, NULL),
     READ(LeafRemoteOptions, "deny_imports|deny_import", read_denied, deny_imports),
     READ(LeafRemoteOptions, "deny_exports|deny_export", read_denied, deny_exports),
@@ -300,6 +301,8 @@ static void read_remotes(OptionsReader *reader, const ConfValue *value, void *ta
         remote->account = account_of(reader, remote->account_name);
         if (remote->seed.len && remote->credentials.len)
             reader_fail(reader, one, "Remote leafnode can not have both creds and nkey defined");
+        if (slice_find(remote->cluster_name, ' ') < remote->cluster_name.len)
+            reader_fail(reader, one, "cluster_name of a remote cannot contain spaces");
         if (remote->url_count == 0)
             reader_fail(reader, one, "remote leafnode entry has no url");
         else if (remote->proxy.host.len && !remote->urls[0].is_websocket)

@@ -111,6 +111,8 @@ static void values_that_look_otherwise_than_they_are_are_noted(void **state) {
         {"server_name: \xE2\x80\x9C"
          "a\xE2\x80\x9D",
          "f.conf:1:1: \"server_name\" begins with a typographic quote"},
+        {"gateway { name: a, port: 7222 }, leafnodes { remotes: [{ url: \"nats://hub\" }] }",
+         "a leafnode remote has no cluster_name"},
         {"server_tags: [a, \"b\xE2\x80\x8B\"]", "f.conf:1:18: \"server_tags\" holds a blank"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
