@@ -17,6 +17,7 @@ typedef struct MoveOptions {
     const char *old_domain;  /* NULL: the new side cannot reach it, so nothing is mirrored */
     json_int_t mirror_bytes; /* smaller streams go as a snapshot */
     json_int_t replicas;     /* 0: as many as before */
+    json_t *clusters;        /* old name -> new name; NULL: the new side chooses */
     bool can_pause;          /* the old side pauses consumers */
     bool is_dry;
 } MoveOptions;

@@ -18,6 +18,8 @@ static const char usage[] =
     "    --all                    Every stream of the account\n"
     "    --dry-run                Only say what would be moved, and how\n"
     "    --replicas N             Of the new streams (default: as before)\n"
+    "    --clusters OLD=NEW,...   Where the streams of each old cluster go (default: that of "
+    "--to)\n"
     "    --mirror-above BYTES     Larger streams are mirrored first (default: 33554432)\n"
     "    --from-creds FILE, --from-nkey FILE\n"
     "    --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
@@ -26,7 +28,7 @@ static const char usage[] =
 typedef struct Command {
     Side from, to;
     MoveOptions options;
-    const char *replicas, *mirror_above, *all, *dry_run, *help; /* NULL: not given */
+    const char *replicas, *clusters, *mirror_above, *all, *dry_run, *help; /* NULL: not given */
     char **streams;
     int stream_count;
     Buf error;
@@ -48,6 +50,7 @@ static bool read_flags(Command *command, int argc, char **argv) {
         {"from-tlskey", &from->tls_key},
         {"to-tlskey", &to->tls_key},
         {"replicas", &command->replicas},
+        {"clusters", &command->clusters},
         {"mirror-above", &command->mirror_above},
         {"all", &command->all, true},
         {"dry-run", &command->dry_run, true},
@@ -60,6 +63,22 @@ static bool read_flags(Command *command, int argc, char **argv) {
     command->streams = argv + end;
     command->stream_count = argc - end;
     return true;
+}
+
+/* "a=b,c=d" as an object. NULL: it is malformed, or names an old cluster twice. */
+static json_t *parse_clusters(const char *text) {
+    json_auto_t *clusters = json_object();
+    Slice rest = slice_of_text(text), pair;
+
+    while (slice_cut(&rest, ',', &pair)) {
+        const size_t at = slice_find(pair, '='), count = json_object_size(clusters);
+        if (at == 0 || at + 1 >= pair.len ||
+            json_object_setn_new(clusters, pair.ptr, at,
+                                 json_stringn(pair.ptr + at + 1, pair.len - at - 1)) != 0 ||
+            json_object_size(clusters) == count)
+            return NULL;
+    }
+    return json_object_size(clusters) ? json_incref(clusters) : NULL;
 }
 
 /* NULL: nothing is wrong. */
@@ -79,6 +98,10 @@ static const char *check_flags(Command *command) {
         if (!name[0] || strpbrk(name, " \t\r\n.*>") || !succeeded(json_string(name)))
             return "names of streams are UTF-8, without blanks, dots and wildcards";
     }
+    command->options.clusters = command->clusters ? parse_clusters(command->clusters) : NULL;
+    if (command->clusters && !command->options.clusters)
+        return "--clusters takes pairs such as old-east=east,old-west=west, one for each old "
+               "cluster";
     return NULL;
 }
 
@@ -172,6 +195,7 @@ int move_command_run(int argc, char **argv) {
     side_close(&command.from);
     side_close(&command.to);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
+    json_decref(command.options.clusters);
     buf_done(&command.error);
     return code;
 }

@@ -66,6 +66,32 @@ static json_t *fenced(const Move *move, const json_t *config, const char *key, c
     return copy;
 }
 
+/* "": its server is in none. */
+static const char *cluster_of(const json_t *info) {
+    return text_of(json_object_get(info, "cluster"), "name");
+}
+
+static void set_cluster(json_t *config, json_t *name) {
+    if (!json_is_object(json_object_get(config, "placement")))
+        json_object_set_new(config, "placement", json_object());
+    json_object_set(json_object_get(config, "placement"), "cluster", name);
+}
+
+/* A stream that was not pinned to its cluster is pinned only until the commit. */
+static bool place(const Move *move, const json_t *from) {
+    json_t *name = json_object_get(move->options->clusters, cluster_of(from));
+
+    if (!move->options->clusters)
+        return true;
+    if (!name)
+        return side_fail(move->from, "--clusters does not name its cluster \"%s\"",
+                         cluster_of(from));
+    set_cluster(move->staged, name);
+    if (text_of(json_object_get(move->original, "placement"), "cluster")[0])
+        set_cluster(move->target, name);
+    return true;
+}
+
 static bool make_configs(Move *move, const json_t *from) {
     const char *saved = mark_of(from, MOVED_KEY);
 
@@ -85,7 +111,7 @@ static bool make_configs(Move *move, const json_t *from) {
     json_int_t consumers = state_of(from, "consumer_count");
     if (limit > 0 && limit < consumers) /* an update has lowered it */
         json_object_set_new(move->staged, "max_consumers", json_integer(consumers));
-    return true;
+    return place(move, from);
 }
 
 /* Returns when publishes that the stream had accepted before are stored. */
@@ -196,8 +222,10 @@ static bool bring_over(const Move *move, bool is_mirrored, bool has_mirror) {
         return roll_back(move);
     if (!commit(move))
         return false;
-    (void)printf("%s: moved; it took no writes for %.1f s\n", move->name,
-                 (double)(clock_mono_ns() - fenced_ns) / NS_PER_S);
+    const double paused_s = (double)(clock_mono_ns() - fenced_ns) / NS_PER_S;
+    json_auto_t *info = move_info(move, move->to);
+    (void)printf("%s: moved%s%s; it took no writes for %.1f s\n", move->name,
+                 cluster_of(info)[0] ? " to cluster " : "", cluster_of(info), paused_s);
     return consumers_resume(move, move->to);
 }
 
@@ -221,6 +249,10 @@ static bool go_on(const Move *move, const json_t *from, const json_t *to) {
     (void)printf("%s: %lld messages, %lld bytes, %lld consumers, by %s\n", move->name,
                  state_of(from, "messages"), state_of(from, "bytes"),
                  state_of(from, "consumer_count"), is_mirrored ? "mirror" : "snapshot");
+    const char *pinned = text_of(json_object_get(move->original, "placement"), "cluster");
+    if (pinned[0] && !options->clusters)
+        (void)printf("%s: without --clusters it loses its placement in cluster %s\n", move->name,
+                     pinned);
     return options->is_dry || bring_over(move, is_mirrored, json_object_get(to, "mirror") != NULL);
 }
 

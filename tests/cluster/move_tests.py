@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from certs import Certs
 from line import Line
+from regions import SuperCluster
 from replicated import publish_many
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from run import Skip, test
@@ -174,6 +175,52 @@ def a_cluster_is_moved_while_its_clients_publish(context):
             assert pull(here, stream) == 2
             assert len(ask(here, f"STREAM.INFO.{stream}")["cluster"]["replicas"]) == 2
             assert store(here, stream.lower(), "4")["duplicate"]
+
+
+def publish_without_id(wire, subject):
+    """An id would hide a second copy. Returns the number of attempts."""
+    answers = []
+
+    def attempt():
+        answers.append(answer := wire.request(subject, "x", timeout=6))
+        return answer and answer.data and b'"error"' not in answer.data
+
+    until(attempt, f"an acknowledgement on {subject}")
+    return len(answers)
+
+
+@test(only_ours=True)
+def a_super_cluster_is_moved_region_by_region_and_stores_each_publish_once(context):
+    before = types.SimpleNamespace(binary=genuine(context), is_ours=False)
+    old = SuperCluster(before, {"a": 2, "b": 2}, jetstream=True, domain="old")
+    new = SuperCluster(context, {"east": 2, "west": 2}, jetstream=True, domain="new")
+    for member in old["a"]:
+        member.held.append(port := hold_port())
+        hub, leaf = leafnodes(port.getsockname()[1])
+        member.more += hub
+    for member in new:
+        member.more += leaf.replace("account: A", "account: A, cluster_name: new")
+    with old, new:
+        old.until_healthy(), new.until_healthy()
+        for member in new:
+            until_reached(member)
+        wires = {region: side[region][0].wire() for side, pair in ((old, "ab"), (new, ("east", "west"))) for region in pair}
+        make(wires["a"], "NEAR", 1, num_replicas=2)
+        make(wires["b"], "PINNED", 1, num_replicas=2, placement={"cluster": "b"})
+        make(wires["b"], "FREE", 1, num_replicas=2, storage="memory")
+        words = (context, old["a"][0], new["east"][0], "--all")
+        assert "PINNED: without --clusters it loses its placement in cluster b" in move(*words, "--dry-run")
+        assert move(*words, "--dry-run", "--clusters", "a=east", code=1).count('does not name its cluster "b"') == 2
+        for mistake in ("", "a", "a=", "=east", "a=east,a=west"):
+            move(*words, "--clusters", mistake, code=2)
+        said = move(*words, "--clusters", "a=east,b=west")
+        assert "by mirror" in said and "by snapshot" in said, said
+        for stream, region in (("NEAR", "east"), ("PINNED", "west"), ("FREE", "west")):
+            assert f"{stream}: moved to cluster {region};" in said, said
+            sent = sum(publish_without_id(wire, stream.lower()) for wire in wires.values() for _ in range(3))
+            info = ask(wires["east"], f"STREAM.INFO.{stream}")
+            assert info["cluster"]["name"] == region and 13 <= info["state"]["messages"] <= 1 + sent, (sent, info)
+            assert info["config"].get("placement", {}).get("cluster") == ("west" if stream == "PINNED" else None)
 
 
 @test(only_ours=True)
