@@ -79,7 +79,7 @@ def restored_leases_end_with_their_markers(context):
 
 
 @test()
-def a_restored_mirror_or_source_has_no_leases(context):
+def a_restored_mirror_keeps_leases_for_its_promotion_and_a_source_has_none(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
         wire.api("STREAM.CREATE.S", CONFIG)
         wire.request("s.key", "x", {"HW-Lease": "1h"})
@@ -87,7 +87,10 @@ def a_restored_mirror_or_source_has_no_leases(context):
             wire.api(f"STREAM.CREATE.{name}", {"name": name} | config)
             until(lambda name=name: last(wire, "s.key", name), name)
             back_up_and_delete(wire, name)(wire)
-            assert "error" in wire.api(f"HW.TOUCH.{name}", {"subject": "s.key"}), name
+        assert "error" in wire.api("HW.TOUCH.C", {"subject": "s.key"})
+        wire.api("STREAM.UPDATE.M", {"name": "M", "subjects": ["m"]})
+        assert wire.api("HW.TOUCH.M", {"subject": "s.key", "ttl": "1s"}).get("success")
+        until(lambda: "expired" in headers_of(last(wire, "s.key", "M")), "the end of the lease")
 
 
 @test()

@@ -7,6 +7,7 @@
 #include "jetstream/archive/restore_private.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/stream_write.h"
 #include "proto/headers.h"
@@ -94,13 +95,6 @@ static void take_state(Restore *restore, Slice json) {
     }
 }
 
-/* What a mirror or a source has copied is no lease there, and some streams can have none. */
-static bool is_leased(const StreamConfig *config, const PubHeaders *ask) {
-    return ask->lease.len && !config->has_mirror &&
-           !(config->source_count && ask->stream_source.len) &&
-           config->retention == RETENTION_LIMITS && !config->allow_msg_counter;
-}
-
 /* False: its time to live is over, and its sequence becomes a gap. While its marker would still be
  * there, a message is restored all the same: it expires when the stream starts, and leaves it. */
 static bool find_end(const Restore *restore, const ArchiveItem *item, CopyEnd *out_end) {
@@ -110,7 +104,7 @@ static bool find_end(const Restore *restore, const ArchiveItem *item, CopyEnd *o
     if (item->headers.len)
         pub_headers_parse(item->headers, &ask);
     int64_t due_ns = given_ns ? given_ns : stream_ttl_flags(&ask, item->time_ns, &(uint32_t){0});
-    *out_end = (CopyEnd){given_ns, is_leased(config, &ask)};
+    *out_end = (CopyEnd){given_ns, stream_copy_is_leased(restore->stream, &ask)};
     int64_t marker_ns =
         stream_has_markers(restore->stream) && !ask.is_purge_operation && !ask.is_marker
             ? config->subject_delete_marker_ttl_ns

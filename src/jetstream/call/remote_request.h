@@ -21,6 +21,7 @@ enum {
     OBJECTS_LEVEL = 9,         /* the calls of jetstream/object, and RECORD_TXN_PRIVATE */
     RECOVERY_LEVEL = 10,       /* S3 writes outlast a leader */
     INDEX_STACK_LEVEL = 10,    /* a stream may have several index files */
+    MIRROR_LEASES_LEVEL = 10,  /* streams apply SOURCE_LEASED */
     OWN_LEVEL = RECOVERY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,

@@ -43,9 +43,14 @@ static int64_t after(int64_t time_ns, int64_t ttl_ns) {
     return time_ns > INT64_MAX - ttl_ns ? INT64_MAX : time_ns + ttl_ns;
 }
 
+/* A mirror's leases rest: it gets their ends from its origin. */
+static bool ends_leases(const Stream *stream) {
+    return stream_is_served(stream) && !stream->config->has_mirror;
+}
+
 static void arm(Stream *stream) {
     Leases *leases = stream->leases;
-    if (!stream_is_served(stream) || !leases->dues.len)
+    if (!ends_leases(stream) || !leases->dues.len)
         return;
     int64_t wait_ns = leases->dues.heap[0].due_ns - jetstream_now_ns(stream->js);
     wait_ns = wait_ns < 0 ? 0 : wait_ns > sleep_max_ns ? sleep_max_ns : wait_ns;
@@ -194,7 +199,7 @@ static Lease *put(Stream *stream, uint64_t seq, int64_t ttl_ns, int64_t due_ns, 
 }
 
 static void tend(Lease *lease) {
-    if (!stream_is_served(lease->stream))
+    if (!ends_leases(lease->stream))
         return;
     if (lease->bind.len)
         watch_bind(lease, grace_after_loss(lease));
@@ -327,6 +332,8 @@ static void leases_free(Stream *stream) {
 static void start(Stream *stream) {
     uint64_t seq;
     void *value;
+    if (stream->config->has_mirror)
+        return;
     for (size_t at = 0; map64_next(&stream->leases->by_seq, &at, &seq, &value);) {
         Lease *lease = value;
         if (lease->bind.len)
@@ -334,6 +341,17 @@ static void start(Stream *stream) {
         else
             queue(stream, seq, lease->due_ns);
     }
+}
+
+static void restart(Stream *stream, int64_t now_ns) {
+    uint64_t seq;
+    void *value;
+    for (size_t at = 0; map64_next(&stream->leases->by_seq, &at, &seq, &value);) {
+        Lease *lease = value;
+        lease->due_ns = after(now_ns, lease->ttl_ns);
+    }
+    if (stream_is_served(stream))
+        start(stream);
 }
 
 static void stop(Stream *stream) {
@@ -401,6 +419,7 @@ const LeaseOps lease_ops = {
     .forget = forget,
     .apply_refresh = stream_apply_refresh,
     .set_back = set_back,
+    .restart = restart,
     .start = start,
     .stop = stop,
     .free = leases_free,

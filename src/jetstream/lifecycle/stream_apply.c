@@ -50,6 +50,8 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
         stream->is_unpackable = false;
         journal_ask_pack(stream->js->journal, true);
     }
+    if (old->has_mirror && !config->has_mirror && stream->leases)
+        stream->js->leases->restart(stream, record->time_ns);
     stream_job_add_trim(stream, old, record->time_ns);
     if ((record->flags & RECORD_DROPS_CONSUMED) && old->retention == RETENTION_LIMITS &&
         config->retention == RETENTION_INTEREST)

@@ -2,6 +2,7 @@
  * state. */
 #include "jetstream/source/source_origin.h"
 
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_group.h"
 
 typedef enum SourceVerdict {
@@ -92,8 +93,20 @@ static void set_position(Sources *sources, SourceEntry entry) {
     source_positions_set(&sources->positions, &entry);
 }
 
+/* The message replaces the lease that its subject had. */
+static void store_mirrored(Stream *stream, StoreMsg store, const Entry *applied) {
+    const bool is_leased = applied->record->flags & SOURCE_LEASED;
+    const uint64_t before = stream->leases ? stream_last_of(stream, store.subject) : 0;
+
+    stream_store_and_notify(stream, &store, applied->context);
+    if (!is_leased && !stream->leases)
+        return;
+    store.ask = is_leased ? store.ask : NULL;
+    stream->js->leases->on_stored(stream, &store, before, stream->state.last_seq);
+}
+
 static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
-                const StoreMsg *store, const ProposalContext *context) {
+                const StoreMsg *store, const Entry *applied) {
     if (entry->is_mirror && verdict != SOURCE_REFUSE && entry->before > stream->state.last_seq) {
         skip_to(stream, entry->before); /* the message of the lost entry */
         stream_add_lost(stream);
@@ -102,8 +115,10 @@ static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
         skip_to(stream, verdict == SOURCE_PASS ? entry->seq + 1 : entry->seq);
     if (verdict == SOURCE_SKIP)
         stream_pass_by(stream, store);
+    else if (verdict == SOURCE_STORE && entry->is_mirror)
+        store_mirrored(stream, *store, applied);
     else if (verdict == SOURCE_STORE)
-        stream_store_and_notify(stream, store, context);
+        stream_store_and_notify(stream, store, applied->context);
     if (!entry->is_mirror && verdict != SOURCE_REFUSE)
         source_positions_set(&stream->sources->positions, entry);
     else if (verdict != SOURCE_REFUSE && entry->time_ns)
@@ -162,7 +177,7 @@ void source_apply(Stream *stream, const Entry *applied) {
     if (is_taken && entry.is_mirror && ask && ask->stream_source.len)
         sources_note_mirrored(stream->sources, ask->stream_source);
     if (verdict != SOURCE_DETACHED)
-        act(stream, verdict, &entry, &store, context);
+        act(stream, verdict, &entry, &store, applied);
     if (context && record->flags & RECORD_COUNTED)
         counters_completed(stream, &message);
     if (context)

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/usage.h"
 #include "proto/headers.h"
@@ -162,6 +163,14 @@ static bool rolls_up(const Stream *stream, Slice headers) {
            value.len > 0 && stream_may_flag_rules(stream);
 }
 
+static bool is_leased(const Stream *stream, Slice headers) {
+    PubHeaders ask;
+    if (!headers.len)
+        return false;
+    pub_headers_parse(headers, &ask);
+    return stream_copy_is_leased(stream, &ask);
+}
+
 static void append(SourceOrigin *source, const Message *message, const Delivered *delivered) {
     Sources *sources = source->sources;
     Stream *stream = sources->stream;
@@ -179,6 +188,8 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
                     .payload = message->payload};
     if (rolls_up(stream, draft.headers))
         draft.flags |= SOURCE_ROLLS_UP;
+    if (source->is_mirror && is_leased(stream, draft.headers))
+        draft.flags |= SOURCE_LEASED;
     /* A lower limit that is on its way could pass over a message which the origin then removes. */
     if (is_full(stream, &draft) || (source->acks_by_flow && stream_awaits_config(stream))) {
         source_origin_restart(source);

@@ -20,6 +20,8 @@ typedef struct LeaseOps {
     void (*apply_refresh)(Stream *stream, const Record *record, ApiCall *call);
     /* The clock was ahead: what was refreshed later than now_ns counts as refreshed then. */
     void (*set_back)(Stream *stream, int64_t now_ns);
+    /* A mirror is promoted: its leases, which have rested, count as refreshed at now_ns. */
+    void (*restart)(Stream *stream, int64_t now_ns);
     /* After recovery: looks who listens, sets the timer. */
     void (*start)(Stream *stream);
     /* Another server looks after them. */
@@ -30,6 +32,9 @@ typedef struct LeaseOps {
     void (*save)(Stream *stream, Buf *out);
     Status (*load)(Stream *stream, Slice bytes);
 } LeaseOps;
+
+/* Whether a restored or mirrored message with these headers is to be a lease in this stream. */
+bool stream_copy_is_leased(const Stream *stream, const PubHeaders *ask);
 
 static inline void leases_save(Stream *stream, Buf *out) {
     stream->js->leases->save(stream, out);

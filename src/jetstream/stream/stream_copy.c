@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/stream_write.h"
@@ -18,6 +19,14 @@ static void put_prefix(char *to, uint64_t seq, int64_t time_ns) {
 static void propose(Stream *stream, const Record *draft) {
     ProposalContext context = {.kind = PROPOSED_COPY};
     stream_submit(stream, draft, &context);
+}
+
+/* What a source has copied is no lease there, nor in a mirror of that stream. */
+bool stream_copy_is_leased(const Stream *stream, const PubHeaders *ask) {
+    const StreamConfig *config = stream->config;
+    return ask->lease.len && config->retention == RETENTION_LIMITS && !config->allow_msg_counter &&
+           !((config->has_mirror || config->source_count) && ask->stream_source.len) &&
+           (!config->has_mirror || jetstream_has_level(stream->js, MIRROR_LEASES_LEVEL));
 }
 
 void stream_propose_copy(Stream *stream, const StoredMsg *msg, CopyEnd end) {

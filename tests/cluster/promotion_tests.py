@@ -1,0 +1,58 @@
+"""A mirror is promoted: the leases of its origin begin anew."""
+
+import base64
+
+from replicas import configure
+from rig import ACCOUNTS, ask, healthy_cluster, store
+from run import test
+from server import Server, until
+from wire import Wire
+
+
+def last_of(wire, stream, subject):
+    message = ask(wire, f"STREAM.MSG.GET.{stream}", {"last_by_subj": subject})["message"]
+    return message["seq"], base64.b64decode(message.get("hdrs", "")).decode()
+
+
+def check_promotion(connect, restart, replicas):
+    with connect() as wire:
+        configure(wire, "CREATE", "S", replicas, subjects=["s.*"])
+        configure(wire, "CREATE", "M", replicas, mirror={"name": "S"})
+        held = store(wire, "s.held", "held", {"HW-Lease": "1h"})["seq"]
+        store(wire, "s.kept", "leased", {"HW-Lease": "1h"})
+        kept = store(wire, "s.kept", "for good")["seq"]
+        short = store(wire, "s.short", "short", {"HW-Lease": "1h"})["seq"]
+        ask(wire, "STREAM.INFO.M", wanted=lambda info: info.get("state", {}).get("last_seq") == short)
+        ask(wire, "STREAM.DELETE.S")
+        ask(wire, "HW.TOUCH.M", {"subject": "s.short", "seq": short, "ttl": "1s"})
+        configure(wire, "CREATE", "CLOCK", replicas, subjects=["clock"])
+        store(wire, "clock", "later", {"HW-Lease": "2s"})
+        until(lambda: "HW-Lease-Ended" in last_of(wire, "CLOCK", "clock")[1], "the end of a later lease")
+        assert last_of(wire, "M", "s.short")[0] == short  # a mirror stores nothing of its own
+    restart()
+    with connect() as wire:
+        configure(wire, "UPDATE", "M", replicas, subjects=["s.*"])
+        until(lambda: "HW-Lease-Ended: expired" in last_of(wire, "M", "s.short")[1], "the end of the lease")
+        assert ask(wire, "STREAM.INFO.M", {"hw_chunks": True})["hw_leases"] == 1
+        ask(wire, "HW.TOUCH.M", {"subject": "s.held", "seq": held})
+        assert last_of(wire, "M", "s.kept")[0] == kept
+
+
+@test(only_ours=True)
+def leases_end_in_a_promoted_mirror(context):
+    with Server(context.binary, ACCOUNTS, jetstream=True) as server:
+        check_promotion(lambda: Wire(server.port), lambda: (server.stop(), server.start()), 1)
+
+
+@test(only_ours=True)
+def leases_end_in_a_promoted_mirror_with_three_replicas(context):
+    with healthy_cluster(context.binary) as cluster:
+
+        def restart():
+            for member in cluster:
+                member.kill()
+            for member in cluster:
+                member.start()
+            cluster.until_healthy()
+
+        check_promotion(cluster["n1"].wire, restart, 3)
