@@ -5,7 +5,8 @@ executable(
   'loadgen',
   files(
     'load/conn.c', 'load/consume.c', 'load/control.c', 'load/main.c', 'load/measure.c', 'load/objects.c',
-    'load/options.c', 'load/pubsub.c', 'load/requests.c', 'load/scale.c', 'load/store.c', 'load/watch.c',
+    'load/options.c', 'load/pubsub.c', 'load/requests.c', 'load/scale.c', 'load/scan.c', 'load/store.c',
+    'load/watch.c',
   ),
   c_args: '-Wno-conversion', # its statistics mix counts and doubles throughout
   build_by_default: false,

@@ -10,10 +10,12 @@ import signal
 import subprocess
 import time
 from collections import Counter
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+from expiring import STREAM, Sessions
 from harness import Figures, Generator, Server, Wire, add_generator_options, started, until
 
 MIB = 2**20
@@ -103,14 +105,46 @@ def api(wire: Wire, subject: str, body: dict[str, Any] | None = None) -> Any:
     return answer
 
 
+def make_leader(server: Server, stream: str) -> Server:
+    """So that what is read next comes from this server's copy."""
+    with Wire(server.port) as wire:
+
+        def leads() -> bool:
+            info = wire.api(f"STREAM.INFO.{stream}", timeout=2)
+            if isinstance(info, dict) and info.get("cluster", {}).get("leader") == server.name:
+                return True
+            body = {"placement": {"preferred": server.name}}
+            wire.api(f"STREAM.LEADER.STEPDOWN.{stream}", body, timeout=2)
+            time.sleep(0.5)
+            return False
+
+        until(leads, f"{server.name} as the leader")
+    return server
+
+
+def check(bench: Bench, server: Server, scan: str, count: int, digest: float) -> str:
+    """Reads the whole stream, and compares sequences and values with what was acknowledged."""
+    figures = bench.load([server], f"scan {scan}")
+    if (figures["ops"], figures["digest"]) != (count, digest % 2**64):
+        raise RuntimeError(f"not {count} messages with the digest {digest % 2**64}: {figures}")
+    return f"all {count:,} messages are as written, read in {figures['sec']:.0f} s, {memory(server)}"
+
+
+def kill_and_wipe(servers: list[Server], stream: str, check: Callable[[Server], str]) -> None:
+    for server, wipe in (servers[1], False), (servers[2], True):
+        show(f"{restart(server, stream, wipe=wipe)}, {memory(server)}")
+        show(check(make_leader(server, stream)))
+
+
 def events(bench: Bench) -> None:
     """one stream grows to 100 million messages: CPU, bytes written, memory, start, a seek"""
-    step = bench.count(10_000_000)
+    step, digest = bench.count(10_000_000), 0
     with started(bench.binary, 1, "") as servers:
         server = servers[0]
         for steps in range(1, 11):
             reuse = " --reuse" if steps > 1 else ""
             figures = bench.load(servers, f"jspub --size 32 --n {step} --window 1024{reuse}")
+            digest += int(figures["digest"])
             show(
                 f"{steps * step:,} messages: {figures['cpu_us_op']:.2f} µs of CPU, longest wait "
                 f"{figures['max_us'] / 1000:.0f} ms, {figures['disk_bytes'] / MIB:.0f} MiB "
@@ -126,6 +160,28 @@ def events(bench: Bench) -> None:
                 raise RuntimeError(f"no message from the middle: {message}")
             seconds = time.monotonic() - began
         show(f"first message from the middle after {seconds:.2f} s, {memory(server)}")
+        show(check(bench, server, "--name BENCH --size 32", 10 * step, digest))
+
+
+def keys(bench: Bench) -> None:
+    """a bucket grows to 30 million keys, and some are overwritten: CPU, memory, disk, start"""
+    count = bench.count(30_000_000)
+    bucket = f"--keys {count} --size 32 --window 1024"
+    with started(bench.binary, 1, "") as servers:
+        server, after = servers[0], 0
+        for puts, how in (count, "--seqkeys"), (count // 10, "--reuse"):
+            figures = bench.load(servers, f"kvput {bucket} --n {puts} {how}")
+            show(
+                f"{puts:,} puts to {count:,} keys: {figures['cpu_us_op']:.2f} µs of CPU, longest "
+                f"wait {figures['max_us'] / 1000:.0f} ms, {figures['disk_bytes'] / MIB:.0f} MiB "
+                f"written, disk {disk_mib(server)} MiB, {memory(server)}"
+            )
+            show(f"{restart(server, 'KV_b')}, {memory(server)}")
+            gets = bench.load(servers, f"kvget {bucket} --reuse --n {count // 30}")
+            show(f"a get at random: {gets['cpu_us_op']:.2f} µs of CPU, {memory(server)}")
+            scan = f"--name KV_b --size 32 --after {after}"
+            show(check(bench, server, scan, count, figures["digest"]))
+            after += puts
 
 
 def written_at_rest(bench: Bench, server: Server) -> int:
@@ -172,8 +228,32 @@ def sessions(bench: Bench) -> None:
                 f"{latencies(figures)}, written {times:.2f} times, disk {disk} MiB, "
                 f"{memory(servers[0])}"
             )
-        show(restart(servers[1], "KV_b"))
-    show(f"the disk peaks at {peak * 1024 / keys:.1f} times the values")
+        show(f"the disk peaks at {peak * 1024 / keys:.1f} times the values")
+        scan = f"--name KV_b --size 1024 --after {9 * keys}"  # the digest is the last load's
+        kill_and_wipe(servers, "KV_b", lambda at: check(bench, at, scan, keys, figures["digest"]))
+
+
+def expiry(bench: Bench) -> None:
+    """an hour of 1,500 puts a second to sessions with a TTL, on three replicas: disk, memory"""
+    bucket, rate = Sessions(max(40, round(bench.seconds(300)))), 1500
+    with started(bench.binary, 3, "") as servers:
+        with Wire(servers[0].port) as wire:
+            api(wire, f"STREAM.CREATE.{STREAM}", bucket.config)
+            began = time.monotonic()
+            for _ in range(30):
+                for _ in range(bench.count(120) * 10):
+                    bucket.put(wire, rate // 10)
+                    time.sleep(max(0, began + bucket.puts / rate - time.monotonic()))
+                bucket.forget_old()
+                state = api(wire, f"STREAM.INFO.{STREAM}")["state"]
+                show(
+                    f"{(time.monotonic() - began) / 60:.1f} min: {state['messages']:,} sessions of "
+                    f"{state['bytes'] // MIB} MiB, {written(servers[0]) // MIB} MiB written, disk "
+                    f"{' / '.join(str(disk_mib(server)) for server in servers)} MiB, "
+                    f"{memory(servers[0])}"
+                )
+        show(f"{bucket.puts:,} puts, of which {bucket.repeated} were repeated")
+        kill_and_wipe(servers, STREAM, bucket.check)
 
 
 def objects(bench: Bench) -> None:
@@ -184,8 +264,8 @@ def objects(bench: Bench) -> None:
             f"{figures['ops'] / 8:.0f} MiB put: {written(servers[0]) // MIB} MiB written, "
             f"disk {disk_mib(servers[0])} MiB, {memory(servers[0])}"
         )
-        show(restart(servers[1], "OBJ_b"))
-        show(f"{restart(servers[2], 'OBJ_b', wipe=True)}, {memory(servers[2])}")
+        scan, count = "--name OBJ_b --size 131072", int(figures["ops"]) + 1  # and the metadata
+        kill_and_wipe(servers, "OBJ_b", lambda at: check(bench, at, scan, count, figures["digest"]))
 
 
 def take_majority(servers: list[Server]) -> Server:
@@ -288,7 +368,9 @@ def tail(bench: Bench) -> None:
             show(f"bare: {latencies(bare_syncs(servers[0].dir, seconds))}")
 
 
-RUNS = {run.__name__: run for run in (events, neighbour, sessions, objects, orphan, cores, tail)}
+RUNS = {
+    run.__name__: run for run in (events, keys, neighbour, sessions, expiry, objects, orphan, cores, tail)
+}
 
 
 def main() -> None:

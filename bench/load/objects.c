@@ -44,6 +44,7 @@ void run_objput(void) {
     request_stream_info(n);
     if (json_number(answer, "messages", 0) != acks + 1)
         fail("object stream has %" PRIu64 " messages", json_number(answer, "messages", 0));
+    add_result(",\"digest\":%" PRIu64, acked_digest);
     add_result(",\"mb_s\":%.1f,\"mb_cpu_s\":%.1f",
                options.n * (double)options.size / 1e6 / (usage_after.t - usage_before.t),
                options.n * (double)options.size / 1e6 /

@@ -72,6 +72,7 @@ static const Option table[] = {
     {"--n", .count = &options.n},
     {"--warm", .count = &options.warm},
     {"--keys", .count = &options.keys},
+    {"--after", .count = &options.after},
     {"--winbytes", .count = &options.winbytes},
     {"--time", .real = &options.time},
     {"--rate", .real = &options.rate},

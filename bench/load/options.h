@@ -11,10 +11,11 @@ typedef struct Options {
     int port[SERVERS_MAX], server_count;
     int pids[SERVERS_MAX], pid_count; /* the processes to measure */
     const char *workload, *storage, *ack;
-    const char *name; /* of the bucket */
+    const char *name; /* of the bucket, or of the stream to scan */
     uint64_t n;       /* operations to do; a workload leaves the number that it measured */
     uint64_t warm;    /* operations before those */
     uint64_t keys;
+    uint64_t after;    /* a sequence */
     uint64_t winbytes; /* published but not yet delivered, at most */
     double time;       /* seconds to run instead of n, the first tenth as a warm-up */
     double rate;       /* publishes a second; 0: unlimited */

@@ -13,6 +13,7 @@
 
 static uint64_t max_seq;
 uint64_t acks;
+uint64_t acked_digest;
 static uint64_t *key_revisions;
 static uint32_t *key_operations;
 static bool is_kv;
@@ -73,6 +74,16 @@ uint64_t seq_of(Message *m) {
     return v;
 }
 
+void digest_add(uint64_t *digest, uint64_t seq, uint64_t key, uint64_t operation) {
+    const uint64_t parts[] = {seq, key, operation};
+    uint64_t hash = 0;
+    for (int i = 0; i < 3; i++) {
+        hash = (hash + parts[i]) * 0x9e3779b97f4a7c15;
+        hash ^= hash >> 32;
+    }
+    *digest += hash;
+}
+
 int publish_done(Conn *c, int s, Slot *q, Message *m) {
     uint64_t v = memmem(m->payload, m->payload_len, "\"error\"", 7) ? 0 : seq_of(m);
     if (!v) {
@@ -84,6 +95,7 @@ int publish_done(Conn *c, int s, Slot *q, Message *m) {
     if (v > max_seq)
         max_seq = v;
     acks++;
+    digest_add(&acked_digest, v, q->a, q->b);
     if (is_kv && v > key_revisions[q->a]) {
         key_revisions[q->a] = v;
         key_operations[q->a] = q->b;
@@ -113,6 +125,7 @@ void run_jspub(void) {
         fail("stream has %" PRIu64 " messages, acked %" PRIu64, json_number(answer, "messages", 0),
              acks + had);
     add_result(",\"stream_bytes\":%" PRIu64, json_number(answer, "bytes", 0));
+    add_result(",\"digest\":%" PRIu64, acked_digest);
 }
 
 void kv_names(void) {
@@ -165,15 +178,20 @@ void run_kvput(void) {
     if (json_number(answer, "last_seq", 0) != base + acks)
         fail("last_seq %" PRIu64 " acked %" PRIu64, json_number(answer, "last_seq", 0),
              base + acks);
-    uint64_t dist = 0;
-    for (uint64_t k = 0; k < options.keys; k++)
-        dist += key_revisions[k] != 0;
+    uint64_t dist = 0, digest = 0; // of the last put to each key
+    for (uint64_t k = 0; k < options.keys; k++) {
+        if (!key_revisions[k])
+            continue;
+        dist++;
+        digest_add(&digest, key_revisions[k], k, key_operations[k]);
+    }
     if (!base && options.history == 1 && json_number(answer, "messages", 0) != dist)
         fail("bucket has %" PRIu64 " values, wanted %" PRIu64, json_number(answer, "messages", 0),
              dist);
     uint64_t by = json_number(answer, "bytes", 0);
     kv_sample(200);
     add_result(",\"distinct\":%" PRIu64 ",\"stream_bytes\":%" PRIu64, dist, by);
+    add_result(",\"digest\":%" PRIu64, digest);
 }
 
 static void get_issue(Conn *c, int s, Slot *q) {
