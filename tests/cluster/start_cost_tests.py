@@ -1,14 +1,18 @@
-"""What a member of a cluster reads when it starts, and writes at a checkpoint."""
+"""What a server, alone or in a cluster, reads when it starts, and writes at a checkpoint."""
 
 import base64
 import re
+from pathlib import Path
 
 from replicas import configure, lead_from
-from replicated import contents, create, outrun_logs, publish_many, store_of, three
+from replicated import call, contents, create, lead, outrun_logs, publish_many, store_of, three
 from rig import ask, healthy_cluster, store
 from run import test
+from server import Server
+from wire import Wire
 
 PADDING = "x" * 100_000
+SMALL_LOG = "checkpoint_bytes: 256KB, segment_bytes: 256KB"
 
 
 @test(only_ours=True)
@@ -28,6 +32,53 @@ def a_start_reads_a_bounded_tail_of_a_log_that_has_only_grown(context):
         lead_from(wire, "S", "n2")
         for n in (0, 80, 159):
             assert base64.b64decode(ask(wire, "STREAM.MSG.GET.S", {"seq": n + 1})["message"]["data"]).decode() == f"{n}{PADDING}"
+
+
+def io_bytes(server, name):
+    """rchar or wchar: what it has passed through system calls, whatever the file system makes of it."""
+    return int(re.search(rf"{name}: (\d+)", Path(f"/proc/{server.process.pid}/io").read_text())[1])
+
+
+def bytes_do_not_follow_the_size(server, back):
+    """back: waits until the restarted server leads the stream S."""
+
+    def messages(wire):
+        return call(wire, "STREAM.INFO.S")["state"]["messages"]
+
+    stored, written, data = 0, [], "x" * 200
+    for size in 5000, 50_000:
+        before, had = io_bytes(server, "wchar"), stored
+        with Wire(server.port) as wire:
+            while stored < size:  # a change of leader may lose some
+                wire.send("".join(f"PUB S.{n % 7} {len(data)}\r\n{data}\r\n" for n in range(499)))
+                wire.request("S.last", data, timeout=3)
+                stored = messages(wire)
+        server.until_at_rest()
+        written.append((io_bytes(server, "wchar") - before) / (stored - had))
+        server.kill()
+        server.start()
+        back()
+        read = io_bytes(server, "rchar")
+        assert read < 3_000_000, f"{read} bytes read at a start with {stored} messages"  # of a log of 14 MB
+        with Wire(server.port) as wire:
+            stored, least = messages(wire), stored
+        assert stored >= least
+    assert written[1] < 1.5 * written[0], f"bytes written for a message: {written}"
+
+
+@test(only_ours=True)
+def bytes_written_and_read_at_a_start_do_not_grow_with_one_replica(context):
+    with Server(context.binary, jetstream=SMALL_LOG + "\n", monitor=True) as server:
+        with Wire(server.port) as wire:
+            call(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"]})
+        bytes_do_not_follow_the_size(server, lambda: None)
+
+
+@test(only_ours=True)
+def bytes_written_and_read_at_a_start_do_not_grow_with_three_replicas(context):
+    with three(context, SMALL_LOG) as cluster:
+        create(cluster, "S")
+        bytes_do_not_follow_the_size(cluster["n1"], lambda: lead(cluster["n1"], "S"))
 
 
 @test(only_ours=True)
