@@ -96,6 +96,8 @@ def listing(servers: Any, options: argparse.Namespace) -> None:
     server, size = endpoint_of(servers, servers.leader("many") + 1), 0
     for goal in options.count // 10, options.count:
         add_empty_objects(servers, range(size, goal))
+        for member in servers:  # or checkpoints and cleaning would count as the listing's CPU
+            member.until_at_rest()
         size, began = goal, time.monotonic()
         server.send([server.sign("GET", "/many?list-type=2")])
         first_s, before, pages, keys = time.monotonic() - began, server.cpu_us(), 0, [""]

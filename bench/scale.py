@@ -13,10 +13,10 @@ from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 from expiring import STREAM, Sessions
 from harness import Figures, Generator, Server, Wire, add_generator_options, started, until
+from reading import GROUPS, api, measure, requests
 
 MIB = 2**20
 START_S_MAX = 3600
@@ -98,13 +98,6 @@ def restart(server: Server, stream: str, *, wipe: bool = False) -> str:
     return f"back {seconds:.1f} s after a {'wipe' if wipe else 'kill'}, {read} MiB read"
 
 
-def api(wire: Wire, subject: str, body: dict[str, Any] | None = None) -> Any:
-    answer = wire.api(subject, body)
-    if not isinstance(answer, dict) or "error" in answer:
-        raise RuntimeError(f"{subject}: {answer}")
-    return answer
-
-
 def make_leader(server: Server, stream: str) -> Server:
     """So that what is read next comes from this server's copy."""
     with Wire(server.port) as wire:
@@ -182,6 +175,23 @@ def keys(bench: Bench) -> None:
             scan = f"--name KV_b --size 32 --after {after}"
             show(check(bench, server, scan, count, figures["digest"]))
             after += puts
+
+
+def reads(bench: Bench) -> None:
+    """new replicas, consumers, info and purges at 2 and 20 million messages: CPU, others' waits"""
+    for count in bench.count(2_000_000), bench.count(20_000_000):
+        for subjects in 100, max(100, count // 10):
+            show(f"{count:,} messages on {subjects:,} subjects")
+            with started(bench.binary, 3, "", "workers: 1\n") as servers:
+                load = f"jspub --size 32 --n {count} --subjects {subjects} --groups {GROUPS}"
+                bench.load(servers, f"{load} --window 1024 --replicas 1")
+                with Wire(servers[0].port) as wire:
+                    leader = api(wire, "STREAM.INFO.BENCH")["cluster"]["leader"]
+                servers.sort(key=lambda server: server.name != leader)
+                with Wire(servers[0].port) as wire:
+                    for name, request in requests(wire, count):
+                        show(f"  {name:52} {measure(servers, request)}")
+                show(f"  {memory(servers[0])}")
 
 
 def written_at_rest(bench: Bench, server: Server) -> int:
@@ -369,7 +379,7 @@ def tail(bench: Bench) -> None:
 
 
 RUNS = {
-    run.__name__: run for run in (events, keys, neighbour, sessions, expiry, objects, orphan, cores, tail)
+    run.__name__: run for run in (events, keys, reads, neighbour, sessions, expiry, objects, orphan, cores, tail)
 }
 
 

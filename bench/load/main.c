@@ -39,7 +39,7 @@ static const struct {
     {"kvwatch", run_kvwatch}, {"info", run_info},     {"pull", run_pull},
     {"push", run_push},       {"replay", run_replay}, {"objput", run_objput},
     {"objget", run_objget},   {"storm", run_storm},   {"idle", run_idle},
-    {"submem", run_submem}, {"scan", run_scan},
+    {"submem", run_submem},   {"scan", run_scan},
 };
 
 int main(int argc, char **argv) {

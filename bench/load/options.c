@@ -83,6 +83,7 @@ static const Option table[] = {
     {"--pubs", .small = &options.pubs},
     {"--subs", .small = &options.subs},
     {"--subjects", .small = &options.subjects},
+    {"--groups", .small = &options.groups},
     {"--replicas", .small = &options.replicas},
     {"--batch", .small = &options.batch},
     {"--history", .small = &options.history},

@@ -23,6 +23,7 @@ typedef struct Options {
     double hold;       /* seconds for which idle connections stay */
     int window;        /* outstanding requests of each connection */
     int size, conns, pubs, subs, subjects, replicas, batch, history, watchers, updates, responders;
+    int groups;   /* of jspub's subjects, which then are js.GROUP.NUMBER */
     bool spread;  /* connect to all servers in turn */
     bool core;    /* plain subscriptions instead of watchers */
     bool seqkeys; /* keys in order instead of at random */

@@ -36,7 +36,8 @@ static void on_scanned(Conn *c, Message *m) {
     const bool is_of_object = m->subject[1] == 'O';
     if (is_of_object && memmem(m->subject, m->subject_len, ".M.", 3))
         return;
-    if (m->payload_len != options.size || memcmp(m->payload + 16, pattern + 16, options.size - 16)) {
+    if (m->payload_len != options.size ||
+        memcmp(m->payload + 16, pattern + 16, options.size - 16)) {
         fail("content differs at %" PRIu64, seq);
         return;
     }
@@ -69,7 +70,8 @@ void run_scan(void) {
                              options.name, delivery_inbox);
     on_msg = on_scanned;
     measure_begin();
-    publish(c, subject, strlen(subject), control_inbox, strlen(control_inbox), NULL, 0, config, len);
+    publish(c, subject, strlen(subject), control_inbox, strlen(control_inbox), NULL, 0, config,
+            len);
     await_messages(INFINITY);
     measure_end();
     options.n = consumed;

@@ -56,7 +56,12 @@ void publish_issue(Conn *c, int s, Slot *q) {
         memcpy(sj, subject_prefix, subject_prefix_len);
     } else {
         memcpy(sj, "js.", 3);
-        sl = 3 + write_number(sj + 3, q->a);
+        sl = 3;
+        if (options.groups) {
+            sl += write_number(sj + sl, q->a % (uint64_t)options.groups);
+            sj[sl++] = '.';
+        }
+        sl += write_number(sj + sl, q->a);
     }
     send_request(c, s, sj, sl, NULL, 0, value, options.size);
 }
