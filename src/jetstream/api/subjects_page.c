@@ -5,6 +5,7 @@
 #include "jetstream/catalog/listings.h"
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_search.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/first_subjects.h"
 #include "jetstream/stream/stream_keys.h"
@@ -38,21 +39,51 @@ static bool take_few(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
-static bool make_of_few(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
+static void write_few(FirstSubjects *subjects, uint64_t offset, SubjectsPage *page) {
+    first_subjects_sort(subjects);
+    page->total = subjects->len;
+    for (size_t i = offset; i < subjects->len; i++)
+        write_one(&page->list, subjects->at[i].subject, subjects->at[i].count);
+}
+
+/* SCAN_STOPPED: many match. SCAN_PAUSED: it takes more than a turn to tell. */
+static ScanEnd make_of_few(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
+    SubjectIndex *index = &stream->subjects;
+    SubjectCursor cursor = subject_cursor_at(index, 0);
+    uint64_t looks = SUBJECTS_PER_TURN;
     FirstSubjects subjects;
+    ScanEnd end;
     bool begins_open = filter.ptr[0] == '*' || filter.ptr[0] == '>';
     if (stream->state.num_subjects > FEW_SUBJECTS && begins_open)
-        return false;
+        return SCAN_STOPPED;
     first_subjects_init(&subjects, FEW_SUBJECTS);
-    bool is_whole = subject_index_scan(&stream->subjects, filter, take_few, &subjects);
-    if (is_whole) {
-        first_subjects_sort(&subjects);
-        page->total = subjects.len;
-        for (size_t i = offset; i < subjects.len; i++)
-            write_one(&page->list, subjects.at[i].subject, subjects.at[i].count);
-    }
+    if (stream->state.num_subjects > FEW_SUBJECTS && subject_has_wildcard(filter))
+        end = subject_index_scan_some(index, filter, &cursor, &looks, take_few, &subjects);
+    else
+        end = subject_index_scan(index, filter, take_few, &subjects) ? SCAN_WHOLE : SCAN_STOPPED;
+    if (end == SCAN_WHOLE)
+        write_few(&subjects, offset, page);
     first_subjects_done(&subjects);
-    return is_whole;
+    return end;
+}
+
+/* The same, when a search has found the last message of each. False: many match. */
+static bool make_of_found(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
+    FirstSubjects subjects;
+    uint64_t *lasts;
+    const size_t count =
+        stream_few_last_per_subject(stream, &(Filters){&filter, 1}, 0, 0, FEW_SUBJECTS, &lasts);
+    if (count <= FEW_SUBJECTS) {
+        first_subjects_init(&subjects, FEW_SUBJECTS);
+        for (size_t i = 0; i < count; i++) {
+            const SubjectId id = msg_index_get(stream->index, lasts[i])->subject;
+            (void)take_few(&subjects, id, subject_index_entry(&stream->subjects, id));
+        }
+        write_few(&subjects, offset, page);
+        first_subjects_done(&subjects);
+    }
+    mem_free(lasts);
+    return count <= FEW_SUBJECTS;
 }
 
 /* ---- many ---- */
@@ -65,12 +96,15 @@ typedef struct PageWalk {
     PageReady *ready;
     Buf filter, after; /* after: the last one that was looked at */
     Slice literal;     /* what every match begins with */
+    Slice pattern;     /* the filter, for the search */
+    Search *search;    /* whether few match; NULL once that is known */
     uint64_t offset, seen, count;
     bool is_total_known;
     Buf end; /* the last one on the page, when it is full */
 } PageWalk;
 
 static void walk_free(PageWalk *walk) {
+    search_free(walk->search);
     listing_end_walk(walk->stream->js);
     buf_done(&walk->page.list);
     buf_done(&walk->filter);
@@ -140,6 +174,19 @@ static void on_waited(Wait *wait, WaitEnd end) {
     walk_free(walk);
 }
 
+static void on_searched(void *cookie) {
+    PageWalk *walk = cookie;
+    wait_cancel(&walk->wait);
+    if (make_of_found(walk->stream, walk->pattern, walk->offset, &walk->page)) {
+        walk->ready(walk->call, walk->stream, &walk->page);
+        walk_free(walk);
+        return;
+    }
+    search_free(walk->search);
+    walk->search = NULL;
+    walk_on(walk);
+}
+
 /* Where the page before ended. */
 static void resume(PageWalk *walk) {
     const KeyMark *mark =
@@ -153,7 +200,7 @@ static void resume(PageWalk *walk) {
 }
 
 static void make_of_many(ApiCall *call, Stream *stream, Slice filter, uint64_t offset,
-                         PageReady *ready) {
+                         bool may_be_few, PageReady *ready) {
     PageWalk *walk = mem_zalloc(sizeof *walk);
     walk->call = call;
     walk->stream = stream;
@@ -162,20 +209,33 @@ static void make_of_many(ApiCall *call, Stream *stream, Slice filter, uint64_t o
     buf_append(&walk->filter, filter);
     walk->literal = subject_literal_begin(buf_slice(&walk->filter));
     walk->wait.done = on_waited;
+    link_init(&walk->wait.link);
+    walk->pattern = buf_slice(&walk->filter);
     resume(walk);
     if (stream_all_filter(filter)) {
         walk->page.total = stream->state.num_subjects;
         walk->is_total_known = true;
     }
-    walk_on(walk);
+    /* A search is several times quicker than a walk in order, but holds the stream's writes. */
+    if (may_be_few && offset < FEW_SUBJECTS)
+        walk->search = search_begin(
+            stream, &(SearchWanted){SEARCH_LASTS, {&walk->pattern, 1}, .max = FEW_SUBJECTS},
+            on_searched, walk);
+    if (!walk->search)
+        walk_on(walk);
+    else if (search_is_done(walk->search))
+        on_searched(walk);
+    else
+        stream_wait_for_end(stream, &walk->wait);
 }
 
 void subjects_page_make(ApiCall *call, Stream *stream, Slice filter, uint64_t offset,
                         PageReady *ready) {
     SubjectsPage page = {0};
-    if (!make_of_few(stream, filter, offset, &page)) {
+    const ScanEnd end = make_of_few(stream, filter, offset, &page);
+    if (end != SCAN_WHOLE) {
         if (listing_begin_walk(call))
-            make_of_many(call, stream, filter, offset, ready);
+            make_of_many(call, stream, filter, offset, end == SCAN_PAUSED, ready);
         return;
     }
     ready(call, stream, &page);

@@ -1,6 +1,7 @@
 /* SubjectsPage: subjects of a stream with their counts, LIMIT_API_SUBJECTS_PER_PAGE at a time, as
- * stream info shows them. Few are gathered at once; of many, one page costs what is on it, if the
- * one before was asked for lately, and is made over many turns (stream_keys.h). */
+ * stream info shows them. Few are gathered at once, or by a search if the filter passes many
+ * others. Of many, one page costs what is on it, if the one before was asked for lately, and is
+ * made over many turns (stream_keys.h). */
 #pragma once
 
 #include "jetstream/call/call.h"

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "jetstream/message/messages_private.h"
 #include "rig/world.h"
 
 enum { SUBJECTS = 9100 }; /* more than are gathered at once */
@@ -30,11 +31,8 @@ static unsigned page(const char *filter, unsigned offset, unsigned total, unsign
     return count;
 }
 
-static void a_page_has_every_subject_once(void **state) {
-    (void)state;
-    static unsigned char seen[SUBJECTS];
-    (void)world_ask("$JS.API.STREAM.CREATE.S",
-                    "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\"}");
+static void fill(const char *config) {
+    (void)world_ask("$JS.API.STREAM.CREATE.S", config);
     for (unsigned i = 0; i < SUBJECTS; i++) {
         char subject[32];
         (void)snprintf(subject, sizeof subject, "s.%u.%u", i % 7, i);
@@ -43,6 +41,12 @@ static void a_page_has_every_subject_once(void **state) {
             world_step(1);
     }
     world_step(4);
+}
+
+static void a_page_has_every_subject_once(void **state) {
+    (void)state;
+    static unsigned char seen[SUBJECTS];
+    fill("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\"}");
     static const char *const filters[] = {">", "s.*.*"};
     for (unsigned f = 0; f < 2; f++) {
         memset(seen, 0, sizeof seen);
@@ -57,9 +61,35 @@ static void a_page_has_every_subject_once(void **state) {
     assert_int_equal(page("s.3.*", 1300 - 2, 1300, seen), 2);
 }
 
+static void a_filter_that_passes_many_subjects_takes_steps_however_few_match(void **state) {
+    (void)state;
+    static unsigned char seen[SUBJECTS];
+    fill("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(60);
+    const Stream *stream = world_find_stream("S");
+    assert_non_null(subject_index_stack(&stream->subjects));
+    assert_int_equal(page("s.3.*", 0, 1300, seen), 1300);
+    assert_int_equal(page("s.3.3", 0, 1, seen), 1);
+    assert_int_equal(stream->messages->looks, 0); /* only a search counts them */
+    assert_int_equal(page("s.*.77", 0, 1, seen), 1);
+    assert_int_equal(seen[77], 1);
+    assert_in_range(stream->messages->looks, 8192, 2 * SUBJECTS);
+    assert_int_equal(page("s.*.77", 1, 1, seen), 0);
+    assert_null(stream->subjects.order);
+
+    world_tell("$JS.API.STREAM.INFO.S", "r", "{\"subjects_filter\":\"s.*.77\"}");
+    world_tell("$JS.API.STREAM.DELETE.S", "", "");
+    world_step(60);
+    assert_null(world_find_stream("S"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_page_has_every_subject_once, world_setup, world_teardown),
+        cmocka_unit_test_setup_teardown(
+            a_filter_that_passes_many_subjects_takes_steps_however_few_match, world_setup,
+            world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
