@@ -26,6 +26,7 @@ class Bench:
     def __init__(self, options: argparse.Namespace) -> None:
         self.binary: str = options.binary
         self.scale: float = options.scale
+        self.replicas: int = options.replicas
         self.load = Generator(options).run
 
     def count(self, full: int) -> int:
@@ -120,7 +121,9 @@ def check(bench: Bench, server: Server, scan: str, count: int, digest: float) ->
     figures = bench.load([server], f"scan {scan}")
     if (figures["ops"], figures["digest"]) != (count, digest % 2**64):
         raise RuntimeError(f"not {count} messages with the digest {digest % 2**64}: {figures}")
-    return f"all {count:,} messages are as written, read in {figures['sec']:.0f} s, {memory(server)}"
+    return (
+        f"all {count:,} messages are as written, read in {figures['sec']:.0f} s, {memory(server)}"
+    )
 
 
 def kill_and_wipe(servers: list[Server], stream: str, check: Callable[[Server], str]) -> None:
@@ -160,7 +163,7 @@ def keys(bench: Bench) -> None:
     """a bucket grows to 30 million keys, and some are overwritten: CPU, memory, disk, start"""
     count = bench.count(30_000_000)
     bucket = f"--keys {count} --size 32 --window 1024"
-    with started(bench.binary, 1, "") as servers:
+    with started(bench.binary, bench.replicas, "") as servers:
         server, after = servers[0], 0
         for puts, how in (count, "--seqkeys"), (count // 10, "--reuse"):
             figures = bench.load(servers, f"kvput {bucket} --n {puts} {how}")
@@ -170,6 +173,8 @@ def keys(bench: Bench) -> None:
                 f"written, disk {disk_mib(server)} MiB, {memory(server)}"
             )
             show(f"{restart(server, 'KV_b')}, {memory(server)}")
+            if len(servers) > 1:
+                make_leader(server, "KV_b")
             gets = bench.load(servers, f"kvget {bucket} --reuse --n {count // 30}")
             show(f"a get at random: {gets['cpu_us_op']:.2f} µs of CPU, {memory(server)}")
             scan = f"--name KV_b --size 32 --after {after}"
@@ -379,7 +384,8 @@ def tail(bench: Bench) -> None:
 
 
 RUNS = {
-    run.__name__: run for run in (events, keys, reads, neighbour, sessions, expiry, objects, orphan, cores, tail)
+    run.__name__: run
+    for run in (events, keys, reads, neighbour, sessions, expiry, objects, orphan, cores, tail)
 }
 
 
@@ -392,6 +398,7 @@ def main() -> None:
     parser.add_argument("runs", nargs="+", choices=RUNS, metavar="RUN")
     parser.add_argument("--binary", required=True, help="Holdwater or nats-server")
     parser.add_argument("--scale", type=float, default=1, help="multiplies counts and times")
+    parser.add_argument("--replicas", type=int, choices=(1, 3), default=1, help="of the run keys")
     add_generator_options(parser, can_pin=False)
     options = parser.parse_args()
     if options.scale <= 0:
