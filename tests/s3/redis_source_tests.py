@@ -89,7 +89,8 @@ def copy_redis_believes_a_replica_only_while_it_has_a_link(context):
             replica.kill()
             replica.start()
             until_said(copy, "has no link to its primary")
-            old.client.execute_command("ACL SETUSER default +@all")
+            # Not SYNC: a replica that falls back to it can get a link that carries nothing.
+            old.client.execute_command("ACL SETUSER default +psync")
             until_said(copy, "following changes", 2)
             assert last_revision(wire) == 100
             ends_with(0, [*words, "--verify"])
