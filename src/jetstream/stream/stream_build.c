@@ -18,6 +18,7 @@ enum {
     SLICE_LOOK = 16,                 /* steps between two looks at the clock */
     TAKE_BACK_STEP = 8,              /* buckets of subjects */
     CONSUMERS_MANY = 128,            /* more are not saved in one turn */
+    FULL_FILE_FACTOR = 1024, /* a full index file has the messages of about eight checkpoints */
 };
 
 static void run_slice(Task *task);
@@ -173,6 +174,7 @@ static void begin_index_file(StreamBuild *build, uint64_t cut) {
     build->folder = journal_index_folder(stream->js->journal, stream->group.id);
     build->generation = generation;
     build->merge_from = stream->index->base ? first_to_replace(stream) : 0;
+    build->full_count = FULL_FILE_FACTOR * journal_inline_max(stream->js->journal);
     build->is_hurried = journal_is_hurried(stream->js->journal);
     build->cipher = journal_cipher(stream->js->journal);
     if (stream->index->base)

@@ -19,7 +19,7 @@ struct StreamBuild {
     Status status;
     Task task;
     IndexFolder folder;
-    uint64_t generation, merge_from; /* as in IndexInput */
+    uint64_t generation, merge_from, full_count; /* as in IndexInput */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
     bool is_void; /* the stream lost all messages meanwhile: only the checkpoint uses the index file

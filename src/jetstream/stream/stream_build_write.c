@@ -76,6 +76,7 @@ void stream_build_write(OffloadJob *job) {
                               .base_segments = build->base_segments,
                               .base_segment_count = build->base_segment_count,
                               .merge_from = build->merge_from,
+                              .full_count = build->full_count,
                               .cookie = build,
                               .name_count = (uint32_t)build->names.len,
                               .text = text_of_name,

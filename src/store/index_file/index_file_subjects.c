@@ -161,9 +161,11 @@ static void begin_sources(Subjects *subjects) {
     advance(subjects, base->len);
 }
 
+_Static_assert(INDEX_FILES_MAX < 64, "the files and the names have a bit each");
+
 /* A bit for each source that stands at the least text; 0 at the end. */
-static unsigned find_least(const Subjects *subjects, Slice *out_text) {
-    unsigned found = 0;
+static uint64_t find_least(const Subjects *subjects, Slice *out_text) {
+    uint64_t found = 0;
     for (size_t l = 0; l <= subjects->merge->base->len; l++) {
         const Source *source = &subjects->sources[l];
         if (!source->has_text)
@@ -174,7 +176,7 @@ static unsigned find_least(const Subjects *subjects, Slice *out_text) {
             *out_text = source->text;
         }
         if (order <= 0)
-            found |= 1u << l;
+            found |= 1ull << l;
     }
     return found;
 }
@@ -201,7 +203,7 @@ static void add_follows(const IndexFileMerge *merge, size_t l, uint32_t ordinal,
         before->follows.link = own.link;
 }
 
-static Before find_before(const Subjects *subjects, unsigned found, Slice text) {
+static Before find_before(const Subjects *subjects, uint64_t found, Slice text) {
     const IndexFileMerge *merge = subjects->merge;
     const IndexStack *base = merge->base;
     Before before = {.ordinal = NONE, .follows.replaces = NONE};
@@ -247,7 +249,7 @@ static bool make_entry(const Subjects *subjects, const Before *before, uint32_t 
     return now->first && now->first <= now->last;
 }
 
-static void merge_one(Subjects *subjects, unsigned found, Slice text) {
+static void merge_one(Subjects *subjects, uint64_t found, Slice text) {
     IndexFileMerge *merge = subjects->merge;
     const size_t len = merge->base->len;
     const uint32_t first_merged = merge->base->levels[merge->kept].first_ordinal;
@@ -273,11 +275,11 @@ static void merge_one(Subjects *subjects, unsigned found, Slice text) {
 
 static void merge_all(Subjects *subjects) {
     Slice text = {0};
-    for (unsigned found;
+    for (uint64_t found;
          subjects->merge->out->status == OK && (found = find_least(subjects, &text));) {
         merge_one(subjects, found, text);
         for (; found; found &= found - 1)
-            advance(subjects, (size_t)__builtin_ctz(found));
+            advance(subjects, (size_t)__builtin_ctzll(found));
     }
 }
 

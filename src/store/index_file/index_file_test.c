@@ -35,7 +35,7 @@ typedef struct Model {
     size_t written; /* of known: these are in the stack */
     Key *keys;
     uint32_t key_count;
-    uint64_t last_seq, generation, merge_from;
+    uint64_t last_seq, generation, merge_from, full_count;
     uint64_t gap; /* now and then between two sequences */
     IndexStack *stack;
     VEC(uint32_t) names;
@@ -233,6 +233,7 @@ static Status write_with(Model *model, Slice (*text)(void *cookie, uint32_t name
                               .base_segments = &old,
                               .base_segment_count = 1,
                               .merge_from = model->merge_from,
+                              .full_count = model->full_count,
                               .cookie = model,
                               .name_count = (uint32_t)model->names.len,
                               .text = text,
@@ -427,6 +428,7 @@ static void a_stack_has_what_the_model_has(void **state) {
         Model model = model_new(seed, key_counts[seed % 5]);
         if (seed % 3 == 0)
             model.gap = 1ull << 31;
+        model.full_count = seed % 2 ? 100 : 0;
         add_many(&model, 3000);
         for (int generation = 0; generation < 14; generation++) {
             model.merge_from = rand_below(&model.rand, 10) ? UINT64_MAX : model.generation;
@@ -471,13 +473,35 @@ static void a_checkpoint_costs_what_has_changed(void **state) {
     }
 }
 
-static void files_are_merged_on_demand_and_beyond_their_limit(void **state) {
+static void full_files_stay_until_they_are_too_many_or_mostly_removed(void **state) {
+    Model model = model_new(1, 3);
+    model.full_count = 100;
+    for (size_t count = 1; count <= INDEX_FILES_MAX; count++) {
+        add_many(&model, 100);
+        write_stack(&model);
+        assert_int_equal(model.stack->len, count);
+    }
+    check_all(&model);
+    for (size_t count = 1; count <= 10; count++) {
+        add_many(&model, 100);
+        write_stack(&model);
+        assert_int_equal(model.stack->len, count);
+    }
+    for (size_t i = 0; i < model.written * 2 / 3; i++)
+        remove_at(&model, i);
+    write_stack(&model);
+    assert_int_equal(model.stack->len, 1);
+    check_all(&model);
+    model_done(&model);
+}
+
+static void files_are_merged_on_demand(void **state) {
     Model model = model_new(1, 1);
-    for (unsigned count = 1 << 15; count >= 4; count /= 2) {
+    for (unsigned count = 1 << 9; count >= 4; count /= 2) {
         add_many(&model, count - 3);
         write_stack(&model);
     }
-    assert_int_equal(model.stack->len, INDEX_FILES_MAX);
+    assert_int_equal(model.stack->len, 8);
     check_all(&model);
     model.merge_from = 3;
     write_stack(&model);
@@ -686,7 +710,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_stack_has_what_the_model_has),
         TEST(a_checkpoint_costs_what_has_changed),
-        TEST(files_are_merged_on_demand_and_beyond_their_limit),
+        TEST(full_files_stay_until_they_are_too_many_or_mostly_removed),
+        TEST(files_are_merged_on_demand),
         TEST(files_stay_small_and_quick_while_subjects_come_and_go),
         TEST(an_index_file_without_messages_is_one),
         TEST(a_file_has_the_dues_of_its_own_messages),

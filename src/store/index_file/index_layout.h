@@ -13,7 +13,7 @@
 
 #include "store/index_file/index_patch.h"
 
-enum { INDEX_FILES_MAX = 12 }; /* of a stream; beyond that the newest ones are merged */
+enum { INDEX_FILES_MAX = 63 }; /* of a stream; beyond that they are merged */
 
 /* Their generations, oldest first. */
 typedef struct IndexFileList {

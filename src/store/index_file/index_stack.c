@@ -6,6 +6,7 @@
 
 enum { HAS_REMOVALS = 1, HAS_EDITS = 2, HAS_MOVES = 4 }; /* page_patches */
 enum { LOOKUP_ENTRIES_MAX = 32 * 1024 };
+enum { PREFETCH_FILES_MAX = 8 }; /* only a stream with few subjects has more */
 
 /* What the later files say of a stale entry. */
 typedef struct IndexSuccessor {
@@ -266,12 +267,14 @@ static IndexSuccessor find_successor(const IndexStack *stack, uint32_t stale, Bu
         IndexFileFollows follows;
         if (!index_file_find(level->file, buf_slice(text), hash, &ordinal))
             continue;
-        if (!found.link) {
-            index_file_follows(level->file, ordinal, &follows);
-            found.link = index_patch_removes(&stack->layout.patch, follows.link) ? 0 : follows.link;
-        }
+        index_file_follows(level->file, ordinal, &follows);
+        found.link = index_patch_removes(&stack->layout.patch, follows.link) ? 0 : follows.link;
         if (!index_stack_is_stale(stack, level->first_ordinal + ordinal)) {
             found.current = level->first_ordinal + ordinal;
+            break;
+        }
+        if (found.link) {
+            (void)index_stack_find(stack, buf_slice(text), &found.current);
             break;
         }
     }
@@ -338,11 +341,12 @@ bool index_stack_page_places(const IndexStack *stack, size_t page, LogPosition *
 bool index_stack_find_below(const IndexStack *stack, size_t levels, Slice subject,
                             uint32_t *out_ordinal) {
     const uint64_t hash = index_file_hash(subject);
+    const bool is_newest_first = index_has_few_subjects(stack->ordinal_count, stack->message_count);
     uint32_t ordinal;
 
-    /* The oldest file has the most subjects, and only one entry of a subject is not stale. */
-    for (size_t l = 0; l < levels; l++) {
-        const IndexLevel *level = &stack->levels[l];
+    /* Only one entry of a subject is not stale. Most keys of a bucket have it in the oldest file. */
+    for (size_t n = 0; n < levels; n++) {
+        const IndexLevel *level = &stack->levels[is_newest_first ? levels - 1 - n : n];
         if (index_file_find(level->file, subject, hash, &ordinal) &&
             (stack->len == 1 || !index_stack_is_stale(stack, level->first_ordinal + ordinal))) {
             *out_ordinal = level->first_ordinal + ordinal;
@@ -358,7 +362,7 @@ bool index_stack_find(const IndexStack *stack, Slice subject, uint32_t *out_ordi
 
 void index_stack_prefetch(const IndexStack *stack, Slice subject, unsigned step) {
     const uint64_t hash = index_file_hash(subject);
-    for (size_t l = 0; l < stack->len; l++)
+    for (size_t l = 0; l < stack->len && l < PREFETCH_FILES_MAX; l++)
         index_file_prefetch(stack->levels[l].file, hash, step);
 }
 

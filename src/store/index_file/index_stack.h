@@ -108,6 +108,11 @@ bool index_stack_page_places(const IndexStack *stack, size_t page, LogPosition *
 
 /* ---- subjects ---- */
 
+/* As in a stream of events, and unlike a bucket. */
+static inline bool index_has_few_subjects(uint64_t subjects, uint64_t messages) {
+    return subjects * 16 <= messages;
+}
+
 static inline bool index_stack_is_stale(const IndexStack *stack, uint32_t ordinal) {
     return index_file_bit(stack->stale, ordinal);
 }

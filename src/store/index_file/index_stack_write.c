@@ -55,13 +55,22 @@ static uint64_t weigh_new(const IndexInput *in) {
     return weight;
 }
 
+/* A long merge delays the next checkpoint, while the heap and the log that a start reads grow. Only
+ * a stream with many subjects gains enough from it, as it has fewer files to ask. */
+static bool is_full(const IndexInput *in, const IndexFile *file) {
+    const uint64_t messages = index_file_message_count(file);
+    return in->full_count && messages >= in->full_count && in->base->len < INDEX_FILES_MAX &&
+           index_has_few_subjects(index_file_subject_count(file), messages);
+}
+
 /* A file weighs as much as it has messages and subjects. It is merged, with all later ones, when
- * these and its own changes weigh as much. So a message is written O(log n) times, and each merge
- * costs about what has changed since the last. */
+ * these and its own changes weigh as much; a full one, when the changes of all these outweigh what
+ * is left. So a message is written O(log n) times, and each merge costs about what has changed
+ * since the last. */
 static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
     const IndexStack *base = in->base;
     const uint64_t merge_from = in->merge_from < in->generation ? in->merge_from : in->generation;
-    uint64_t later = weigh_new(in);
+    uint64_t later = weigh_new(in), all_changed = 0;
     size_t kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1;
 
     for (size_t l = base->len; l-- > 0;) {
@@ -73,7 +82,10 @@ static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
         const uint64_t removed = count_removed(base, &part);
         const uint64_t changed = removed + PATCH_WEIGHT * (part.edits.len + part.moves.len);
 
-        if (later + changed >= weight || base->layout.files.at[l] >= merge_from)
+        all_changed += changed;
+        const bool is_due =
+            is_full(in, file) ? all_changed >= later + weight - removed : later + changed >= weight;
+        if (is_due || base->layout.files.at[l] >= merge_from)
             kept = l;
         later += weight - removed;
     }

@@ -24,6 +24,7 @@ typedef struct IndexInput {
     const IndexFileSegment *base_segments; /* bytes of the records that are still live */
     size_t base_segment_count;
     uint64_t merge_from; /* files of this generation and later ones are merged in any case */
+    uint64_t full_count; /* growth alone does not merge a file of so many messages; 0 = no limit */
 
     /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
      * for each subject that has got or lost messages since base and still has some. */
