@@ -454,7 +454,8 @@ static void write_checkpoint(OffloadJob *job) {
     else
         checkpoint_abandon(write->writer);
     if (write->status == OK)
-        write->index_bytes = index_dir_sweep(write->index_dir, &write->needed);
+        write->index_bytes =
+            index_dir_sweep(write->checkpointer->store->dir, write->index_dir, &write->needed);
 }
 
 static void write_free(WriteJob *write) {

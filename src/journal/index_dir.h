@@ -16,5 +16,6 @@ typedef VEC(IndexFileName) IndexFileNames;
 /* Adds the files that a state of the group needs. */
 void index_dir_note_needs(IndexFileNames *needed, const JournalGroup *group, Slice state);
 
-/* Removes every file of dir that is not needed. Returns the bytes of the others. Blocks. */
-uint64_t index_dir_sweep(const char *dir, const IndexFileNames *needed);
+/* Gives each needed file of dir a positions file in store_dir, and removes all others of both
+ * kinds. Returns the bytes of those that stay. Blocks. */
+uint64_t index_dir_sweep(const char *store_dir, const char *dir, const IndexFileNames *needed);

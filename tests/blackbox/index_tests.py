@@ -2,6 +2,8 @@
 
 import base64
 import json
+import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -18,6 +20,10 @@ def index_files(server):
     """Oldest first."""
     paths = Path(server.dir).glob("store/jetstream/idx/*.run")
     return sorted(paths, key=lambda path: int(path.name.split(".")[1]))
+
+
+def positions_files(server):
+    return list(Path(server.dir).glob("store/jetstream/positions.*"))
 
 
 def publish(server, first, count, keys=KEYS):
@@ -99,11 +105,36 @@ def a_missing_older_file_is_reported_and_rebuilt_from_a_complete_log(context):
     with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
         oldest = with_several_files(server)
         oldest.unlink()
+        for path in positions_files(server):
+            path.unlink()
         words = [context.binary, "check-store", f"{server.dir}/store"]
         done = subprocess.run(words, capture_output=True, text=True)
         assert done.returncode == 1 and f"{oldest.name}: missing" in done.stdout, done
         server.start()
         check(server, 1, 24_000)
+
+
+@test()
+def lost_index_files_cost_nothing_after_the_log_was_cleaned(context):
+    harms = Path.unlink, lambda path: os.truncate(path, 5000), lambda path: shutil.rmtree(path.parent)
+    for harm in harms:
+        with Server(context.binary, jetstream=NO_MOVES + " segment_bytes: 256KB\n", monitor=True) as server:
+            with Wire(server.port) as wire:
+                wire.api("STREAM.CREATE.PAD", {"name": "PAD"})
+                for _ in range(30):
+                    wire.request("PAD", bytes(30_000))
+                wire.api("STREAM.DELETE.PAD")
+            oldest = with_several_files(server, max_msgs=20_000)
+            server.start()
+            until(lambda: not Path(server.dir, "store/jetstream/log/1.log").exists(), "recycling")
+            server.stop()
+            assert len(positions_files(server)) == len(index_files(server))
+            harm(oldest)
+            server.start()
+            check(server, 4001, 24_000)
+            assert "places_lost=0" in server.log_text()
+            stale = Path(server.dir, f"store/jetstream/positions.{oldest.stem}")
+            until(lambda: not stale.exists(), "the positions file to go")
 
 
 @test()

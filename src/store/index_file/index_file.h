@@ -156,3 +156,7 @@ void index_file_scan_done(IndexFileScan *scan);
 uint64_t index_file_read_places(const char *path,
                                 void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                 void *cookie);
+/* The same of its positions file (index_positions.h). */
+uint64_t index_file_read_copied_places(const char *path,
+                                       void (*each)(void *cookie, uint64_t seq, LogPosition place),
+                                       void *cookie);

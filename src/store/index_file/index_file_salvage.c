@@ -59,30 +59,53 @@ static uint64_t visit_places(const char *bytes, uint64_t len,
     return visited;
 }
 
+static uint64_t visit_range(DiskFile *file, IndexFileSection range,
+                            void (*each)(void *cookie, uint64_t seq, LogPosition place),
+                            void *cookie) {
+    char *all = range.bytes ? mem_try_alloc(range.bytes) : NULL;
+    if (!all)
+        return 0;
+    /* Page by page where it cannot be read at once. */
+    if (disk_read(file, all, range.bytes, range.at))
+        for (uint64_t at = 0; at < range.bytes; at += DISK_ALIGN) {
+            uint64_t n = range.bytes - at < DISK_ALIGN ? range.bytes - at : DISK_ALIGN;
+            if (disk_read(file, all + at, n, range.at + at))
+                memset(all + at, 0, n);
+        }
+    const uint64_t visited = visit_places(all, range.bytes, each, cookie);
+    mem_free(all);
+    return visited;
+}
+
 uint64_t index_file_read_places(const char *path,
                                 void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                 void *cookie) {
     DiskFile *file;
     IndexFileHead head;
-    uint64_t bytes = 0, visited = 0;
+    uint64_t bytes = 0;
     if (disk_open(path, DISK_READ, &file))
         return UINT64_MAX;
-    Status status = index_file_head_read(file, &head, &bytes);
-    bool is_head_good = status == OK;
-    uint64_t from = is_head_good ? head.sections[INDEX_FILE_PLACES].at : 0;
-    uint64_t len = is_head_good ? head.sections[INDEX_FILE_PLACES].bytes : bytes;
-    char *all = len ? mem_try_alloc(len) : NULL;
-    if (all) {
-        /* Page by page where it cannot be read at once. */
-        if (disk_read(file, all, len, from))
-            for (uint64_t at = 0; at < len; at += DISK_ALIGN) {
-                uint64_t n = len - at < DISK_ALIGN ? len - at : DISK_ALIGN;
-                if (disk_read(file, all + at, n, from + at))
-                    memset(all + at, 0, n);
-            }
-        visited = visit_places(all, len, each, cookie);
-    }
-    mem_free(all);
+    const bool is_head_good = index_file_head_read(file, &head, &bytes) == OK;
+    const uint64_t visited = visit_range(
+        file, is_head_good ? head.sections[INDEX_FILE_PLACES] : (IndexFileSection){0, bytes}, each,
+        cookie);
     disk_close(file);
     return is_head_good ? head.message_count - visited : UINT64_MAX;
+}
+
+uint64_t index_file_read_copied_places(const char *path,
+                                       void (*each)(void *cookie, uint64_t seq, LogPosition place),
+                                       void *cookie) {
+    DiskFile *file;
+    IndexFileHead head;
+    uint64_t bytes, lost = UINT64_MAX;
+    if (disk_open(path, DISK_READ, &file))
+        return lost;
+    if (disk_size(file, &bytes) == OK && disk_read(file, &head, sizeof head, 0) == OK &&
+        index_file_head_check(&head, head.file_bytes) == OK)
+        lost =
+            head.message_count -
+            visit_range(file, (IndexFileSection){sizeof head, bytes - sizeof head}, each, cookie);
+    disk_close(file);
+    return lost;
 }

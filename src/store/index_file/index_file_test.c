@@ -63,7 +63,7 @@ static int remove_dir(void **state) {
 }
 
 static IndexFolder folder(void) {
-    return (IndexFolder){dir, 1};
+    return (IndexFolder){dir, 1, dir};
 }
 
 /* ---- the model ---- */

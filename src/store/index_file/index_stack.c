@@ -2,7 +2,9 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/format/path.h"
 #include "store/index_file/index_file_format.h"
+#include "store/index_file/index_positions.h"
 
 enum { HAS_REMOVALS = 1, HAS_EDITS = 2, HAS_MOVES = 4 }; /* page_patches */
 enum { LOOKUP_ENTRIES_MAX = 32 * 1024 };
@@ -182,14 +184,24 @@ static void on_place(void *cookie, uint64_t seq, LogPosition place) {
         places->each(places->cookie, seq, move ? move->place : place);
 }
 
+static void ignore_place(void *cookie, uint64_t seq, LogPosition place) {
+    (void)cookie;
+    (void)seq;
+    (void)place;
+}
+
 uint64_t index_stack_read_places(IndexFolder folder, const IndexLayout *layout, size_t level,
                                  void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                  void *cookie) {
     PatchedPlaces places = {&layout->patch, each, cookie};
-    char *path = index_folder_path(folder, layout->files.at[level]);
-    const uint64_t lost = index_file_read_places(path, on_place, &places);
-    mem_free(path);
-    return lost;
+    CLEANUP(path_free) char *path = index_folder_path(folder, layout->files.at[level]);
+    const uint64_t lost = folder.store_dir ? index_file_read_places(path, ignore_place, NULL) : 0;
+    CLEANUP(path_free)
+    char *copy = lost ? index_positions_path(folder, layout->files.at[level]) : NULL;
+
+    if (copy && index_file_read_copied_places(copy, ignore_place, NULL) < lost)
+        return index_file_read_copied_places(copy, on_place, &places);
+    return index_file_read_places(path, on_place, &places);
 }
 
 /* ---- messages ---- */
@@ -344,7 +356,8 @@ bool index_stack_find_below(const IndexStack *stack, size_t levels, Slice subjec
     const bool is_newest_first = index_has_few_subjects(stack->ordinal_count, stack->message_count);
     uint32_t ordinal;
 
-    /* Only one entry of a subject is not stale. Most keys of a bucket have it in the oldest file. */
+    /* Only one entry of a subject is not stale. Most keys of a bucket have it in the oldest file.
+     */
     for (size_t n = 0; n < levels; n++) {
         const IndexLevel *level = &stack->levels[is_newest_first ? levels - 1 - n : n];
         if (index_file_find(level->file, subject, hash, &ordinal) &&

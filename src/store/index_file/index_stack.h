@@ -35,6 +35,7 @@ typedef struct IndexStack {
 typedef struct IndexFolder {
     const char *dir;
     uint32_t group;
+    const char *store_dir; /* has their positions files (index_positions.h); NULL: not used */
 } IndexFolder;
 
 /* <dir>/<group>.<generation>.run. Owned. */
@@ -58,7 +59,7 @@ uint64_t index_stack_failing(const IndexStack *stack);
 const IndexFileSegment *index_stack_segments(const IndexStack *stack, size_t *out_count);
 
 /* Calls each for the messages of one file of a layout, as index_file_read_places does, but with
- * the patch applied. */
+ * the patch applied, and from the positions file if that has more of them. */
 uint64_t index_stack_read_places(IndexFolder folder, const IndexLayout *layout, size_t level,
                                  void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                  void *cookie);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "store/index_file/index_file_merge.h"
+#include "store/index_file/index_positions.h"
 
 /* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
 enum { PATCH_WEIGHT = 32 };
@@ -113,7 +114,10 @@ Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
 
     layout.files.at[kept] = input->generation;
     layout.files.len = kept + 1;
-    Status status = index_file_write(path, input, kept);
+    Status status =
+        input->folder.store_dir ? index_positions_remove(input->folder, input->generation) : OK;
+    if (status == OK)
+        status = index_file_write(path, input, kept);
     if (status == OK)
         status = index_file_open(path, input->cipher, &file);
     if (status == OK)

@@ -8,6 +8,7 @@ store_sources += files(
   'index_layout.c',
   'index_name_sort.c',
   'index_patch.c',
+  'index_positions.c',
   'index_stack.c',
   'index_stack_write.c',
   'index_table.c',

@@ -429,9 +429,9 @@ static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
     DiskFile *writer; /* so the file gets no lease, and damage reaches the mapping */
     assert_int_equal(disk_open(path, DISK_WRITE, &writer), OK);
-    assert_int_equal(
-        index_stack_open((IndexFolder){runs, 7}, &layout, log_cipher(log_), &(uint64_t){0}, &run),
-        OK);
+    assert_int_equal(index_stack_open((IndexFolder){runs, 7, NULL}, &layout, log_cipher(log_),
+                                      &(uint64_t){0}, &run),
+                     OK);
     disk_close(writer);
     assert_true(index_file_is_whole(run->levels[0].file));
     flip("idx/7.3.run", INDEX_FILE_HEAD_BYTES + 1000);

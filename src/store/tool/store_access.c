@@ -33,6 +33,8 @@ static const Part store_parts[] = {
     {"imported", PATH_READ},
     {"checkpoint.[0-9]*", PATH_READ},
     {"checkpoint.tmp", PATH_WRITE},
+    {"positions.[0-9]*", PATH_READ},
+    {"positions.tmp", PATH_WRITE},
     {"log", PATH_WRITE, log_parts},
     {"idx", PATH_WRITE, index_parts},
     {"bad", PATH_READ},

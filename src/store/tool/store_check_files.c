@@ -4,6 +4,7 @@
 
 #include "io/disk.h"
 #include "store/format/path.h"
+#include "store/index_file/index_positions.h"
 #include "store/scrub/scrub.h"
 
 typedef struct Folder {
@@ -28,7 +29,8 @@ static bool is_of_store(const char *name, bool is_dir) {
     static const char *const folders[] = {"log", "idx", "bad", NULL};
     uint64_t number;
     return is_dir ? is_one_of(name, folders)
-                  : is_one_of(name, files) || path_number_of(name, "checkpoint.", "", &number);
+                  : is_one_of(name, files) || index_positions_is_name(name) ||
+                        path_number_of(name, "checkpoint.", "", &number);
 }
 
 static bool is_of_log(const char *name, bool is_dir) {
