@@ -229,8 +229,8 @@ static void warn_without_lease(const PageGuard *guard) {
 
 void page_guard_watch(PageGuard *guard, const void *mapped) {
     warn_without_lease(guard);
-    guard->mapped = mapped;
     take();
+    guard->mapped = mapped;
     guard->next = watching;
     watching = guard;
     set_handler();
@@ -244,7 +244,7 @@ bool page_guard_has_repaired(const PageGuard *guard) {
 
 void page_guard_forget(PageGuard *guard) {
     take();
-    if (!page_guard_has_repaired(guard))
+    if (guard->mapped && !page_guard_has_repaired(guard))
         disk_map_forget(guard->mapped, guard->bytes);
     give();
 }

@@ -23,7 +23,8 @@ void page_guard_add(PageGuard *guard, const void *bytes, size_t len, uint64_t at
 void page_guard_watch(PageGuard *guard, const void *mapped);
 /* Pages were lost or the file was copied: it should be written anew. Any thread. */
 bool page_guard_has_repaired(const PageGuard *guard);
-/* disk_map_forget, unless that would drop pages which only memory has. Any thread. */
+/* disk_map_forget, unless that would drop pages which only memory has, or it does not watch yet.
+ * Any thread. */
 void page_guard_forget(PageGuard *guard);
 /* NULL-safe. Before it is unmapped. */
 void page_guard_free(PageGuard *guard);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "io/clock.h"
 #include "io/group_limits.h"
 
@@ -21,6 +22,21 @@
 void process_restart(char **argv) {
     (void)fflush(NULL);
     (void)execv((const char *)getauxval(AT_EXECFN), argv);
+}
+
+void process_restart_at_once(char **argv, const char *variable) {
+    size_t count = 0;
+    sigset_t none;
+
+    while (environ[count])
+        count++;
+    const char **variables = mem_zalloc((count + 2) * sizeof *variables);
+    variables[0] = variable;
+    memcpy((void *)(variables + 1), (const void *)environ, count * sizeof *variables);
+    (void)sigemptyset(&none);
+    (void)pthread_sigmask(SIG_SETMASK, &none, NULL); /* threads block all, and exec keeps that */
+    (void)execve((const char *)getauxval(AT_EXECFN), argv, (char *const *)(uintptr_t)variables);
+    mem_free((void *)variables);
 }
 
 int process_pid(void) {

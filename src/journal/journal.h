@@ -191,6 +191,9 @@ typedef struct JournalOptions {
     uint64_t clean_ns; /* between two looks at the log's segments; 0 = default 1 s */
     bool is_cleaned;   /* else segments are given up only when nothing in them is live */
     struct JournalProgress *progress; /* NULL: nobody asks */
+    /* With a handler, recovery checks only so many bytes of index files: see IndexCheck. */
+    uint64_t index_check_bytes;
+    IndexCorruptHandler on_index_corrupt;
 } JournalOptions;
 
 /* Set-up, before workers start: opens the store, and one Journal for each working worker of all[]
@@ -336,6 +339,8 @@ Log *journal_log(Journal *journal);
 /* For the files that a group's states need beside the checkpoint; good as long as the store. Those
  * that neither of the two newest checkpoints needs are removed. */
 IndexFolder journal_index_folder(const Journal *journal, uint32_t group);
+/* For index_stack_open. NULL after recovery. */
+IndexCheck *journal_index_check(const Journal *journal);
 /* A group with up to so many messages keeps their index in the checkpoint itself. */
 uint64_t journal_inline_max(const Journal *journal);
 /* NULL in tests. */

@@ -130,6 +130,8 @@ struct JournalStore {
     Scrubber *scrubber;
     Cleaner *cleaner;
     char *index_dir;
+    IndexCheck index_check; /* of index_check_job once the store is started */
+    OffloadJob index_check_job;
     uint64_t checkpoint_bytes;
     uint64_t retained_bytes_max; /* of log that a leader keeps for a late follower */
     Witness *witness;

@@ -1,6 +1,7 @@
 /* JournalStore: the process-wide part of the journal, from opening to closing. */
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "io/page_guard.h"
@@ -64,6 +65,9 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     buf_printf(&index_dir, "%s/idx", options->log.dir);
     (void)buf_text(&index_dir);
     store->index_dir = index_dir.ptr;
+    if (store->offload)
+        store->index_check = (IndexCheck){.bytes_left = options->index_check_bytes,
+                                          .on_corrupt = options->on_index_corrupt};
     store->retained_bytes_max = space_to_retain(store);
     store->syncs_always = options->log.sync_interval_ns == 0;
     store->witness = witness_new(store);
@@ -91,6 +95,19 @@ static void on_index_file_copied(void *cookie) {
     worker_post_now(store->all[0], &store->copied);
 }
 
+static void check_index_files(OffloadJob *job) {
+    JournalStore *store = CONTAINER_OF(job, JournalStore, index_check_job);
+    const size_t count = store->index_check.unchecked.len;
+
+    index_check_finish(&store->index_check, &store->is_hurried);
+    if (!atomic_count_get(&store->is_hurried))
+        LOG_INFO("index files checked", "count=%zu", count);
+}
+
+IndexCheck *journal_index_check(const Journal *journal) {
+    return journal->store->is_started ? NULL : &journal->store->index_check;
+}
+
 Status journal_store_start(JournalStore *store) {
     Status status = log_start(store->log);
     store->is_started = status == OK;
@@ -98,6 +115,10 @@ Status journal_store_start(JournalStore *store) {
         return status;
     scrubber_start(store->scrubber);
     page_guard_on_copied(on_index_file_copied, store);
+    if (store->index_check.unchecked.len) {
+        store->index_check_job = (OffloadJob){.run = check_index_files, .home = store->all[0]};
+        offload_submit(store->offload, &store->index_check_job);
+    }
     return OK;
 }
 
@@ -145,6 +166,7 @@ void journal_store_close(JournalStore *store) {
         log_commit_now(store->log); /* a stepped log has no thread that would take them */
     for (unsigned i = 0; i < count; i++)
         journal_done(&store->journals[i]);
+    index_check_done(&store->index_check);
     scrubber_free(store->scrubber);
     cleaner_free(store->cleaner);
     checkpointer_free(store->checkpointer);

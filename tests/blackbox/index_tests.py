@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -98,6 +99,26 @@ def a_corrupt_older_file_costs_nothing(context):
         assert f"path={oldest} places_lost=0" in server.log_text()
         check(server, 4001, 24_000)
         until(lambda: not oldest.exists(), "the file to go")
+
+
+@test()
+def a_large_index_file_is_checked_after_the_start_and_rebuilt_by_a_restart(context):
+    count = 200_000
+    with Server(context.binary, jetstream=NO_MOVES + " index_check_bytes: 1\n", monitor=True) as server:
+        oldest = fill(server, count)
+        check(server, 1, count)
+        until(lambda: "index files checked count=1" in server.log_text(), "the check")
+        server.stop()
+        with oldest.open("r+b") as file:
+            file.seek(100_000)
+            file.write(bytes(4096))
+        server.launch(server.process.args)
+        until(lambda: "is ready" in server.log_text().partition("places_lost=0")[2], "the restart")
+        assert server.log_text().count("the server restarts to rebuild it") == 1
+        server.port = int(re.findall(r"client connections on .*:(\d+)", server.log_text())[-1])
+        check(server, 1, count)
+        until(lambda: not oldest.exists(), "the file to go")
+        assert server.stop() == 0
 
 
 @test()

@@ -459,8 +459,9 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slic
     if (!read_part(from, has_moved, &part) ||
         !index_layout_parse(layout_bytes, generation, &layout))
         return ERR_CORRUPT;
-    Status status = index_stack_open(journal_index_folder(journal, stream->group.id), &layout,
-                                     journal_cipher(journal), &failed, &stack);
+    Status status =
+        index_stack_open(journal_index_folder(journal, stream->group.id), &layout,
+                         journal_cipher(journal), journal_index_check(journal), &failed, &stack);
     if (status == OK)
         status = stand_on(stream, stack, &part, from);
     else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED)

@@ -274,7 +274,7 @@ static Status parse_words(CommandLine *line, int argc, char **argv, int at, Buf 
 Status command_line_parse(int argc, char **argv, Buf *out_error, CommandLine *line) {
     int at = 1;
 
-    *line = (CommandLine){0};
+    *line = (CommandLine){.argv = argv};
     Slice program = slice_of_text(argc > 0 ? argv[0] : "holdwater"), folder;
     for (Slice rest = program; slice_cut(&rest, '/', &folder);)
         program = folder;

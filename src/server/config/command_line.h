@@ -18,6 +18,7 @@ typedef struct FlagSetting {
 
 struct CommandLine {
     char *program; /* owned: argv[0] without folders */
+    char **argv;   /* borrowed */
     bool is_nats_server;
     bool wants_version, wants_help, wants_tls_help, is_check, is_strict;
     Slice config_file, signal; /* in settings; empty = not given */

@@ -158,6 +158,7 @@ static Options *options_new(void) {
     options->jetstream.is_strict = true;
     options->jetstream.dedup = true;
     options->jetstream.clean = true;
+    options->jetstream.index_check_bytes = 128 * INT64_C(1024) * 1024;
     options->jetstream.scrub_rate = 20 * 1024 * 1024;
     return options;
 }

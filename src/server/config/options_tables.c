@@ -136,6 +136,7 @@ static const Directive jetstream_rows[] = {
     READ_FIXED("store_dir|store|storedir", read_store_dir, store_dir, "StoreDir", TEXT),
     READ_FIXED("sync_interval|sync", read_sync, sync_interval_ns, "SyncInterval", DURATION),
     ROW("checkpoint_bytes", SIZE, checkpoint_bytes, 0, 0, NULL, "CheckpointBytes"),
+    ROW("index_check_bytes", SIZE, index_check_bytes, 0, 0, NULL, NULL),
     READ_FIXED("scrub", read_scrub, scrub_interval_ns, "ScrubInterval", DURATION),
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
     ROW("min_replicas", INT, min_replicas, 1, 5, NULL, NULL),

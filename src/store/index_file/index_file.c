@@ -1,232 +1,48 @@
 #include "store/index_file/index_file.h"
 
-#include "base/hash.h"
-#include "base/mem.h"
-#include "io/atomic_count.h"
-#include "io/disk.h"
-#include "io/page_guard.h"
-#include "store/index_file/index_file_format.h"
-
-/* A check of the mapping lets go of what it has read after so many bytes. */
-enum { FORGET_BYTES = 64 * INDEX_FILE_SUM_BYTES };
-
-struct IndexFile {
-    AtomicCount refs;
-    const char *bytes; /* mapped, or in memory up to the end of the body */
-    bool is_in_memory;
-    PageGuard *guard; /* of what is mapped */
-    IndexFileHead head;
-};
+#include "store/index_file/index_file_private.h"
 
 static const void *section(const IndexFile *index_file, IndexFileSectionKind kind) {
     return index_file->bytes + index_file->head.sections[kind].at;
+}
+
+/* The bytes at that offset of the section, of which the caller reads up to len. */
+static inline const void *use(const IndexFile *index_file, IndexFileSectionKind kind,
+                              uint64_t offset, uint64_t len) {
+    const uint64_t at = index_file->head.sections[kind].at + offset;
+    if (index_file_is_unchecked(index_file))
+        index_file_check_range(index_file, at, len);
+    return index_file->bytes + at;
+}
+
+/* A block of the section, whose offsets stand in the other one. */
+static inline const char *use_block(const IndexFile *index_file, IndexFileSectionKind kind,
+                                    IndexFileSectionKind index_kind, uint32_t block) {
+    const IndexFileSection *sections = index_file->head.sections;
+    const uint64_t *offsets = section(index_file, index_kind);
+
+    if (!index_file_is_unchecked(index_file))
+        return (const char *)section(index_file, kind) + offsets[block];
+    (void)use(index_file, index_kind, block * sizeof *offsets, 2 * sizeof *offsets);
+    const bool is_last = block + 1 == sections[index_kind].bytes / sizeof *offsets;
+    const uint64_t end = is_last ? sections[kind].bytes : offsets[block + 1];
+    return use(index_file, kind, offsets[block], end - offsets[block]);
+}
+
+static const char *slots_of(const IndexFile *index_file, const IndexFilePage *page) {
+    enum { MESSAGE_BYTES_MAX = 5 * sizeof(uint64_t) };
+    return use(index_file, INDEX_FILE_SLOTS, page->at,
+               sizeof(IndexFileSlotsHead) + page->count * MESSAGE_BYTES_MAX);
+}
+
+static const IndexFileBucket *bucket_at(const IndexFile *index_file, uint64_t b) {
+    return use(index_file, INDEX_FILE_HASH, b * sizeof(IndexFileBucket), sizeof(IndexFileBucket));
 }
 
 Slice index_file_section(const IndexFile *index_file, IndexFileSectionKind kind) {
     if (index_file->is_in_memory && kind == INDEX_FILE_PLACES)
         return (Slice){0}; /* what was decrypted ends with the body */
     return slice_from(section(index_file, kind), index_file->head.sections[kind].bytes);
-}
-
-/* ---- opening ---- */
-
-uint64_t index_file_sums_bytes(const IndexFileHead *head) {
-    return (head->body_end - INDEX_FILE_HEAD_BYTES + INDEX_FILE_SUM_BYTES - 1) /
-           INDEX_FILE_SUM_BYTES * 8;
-}
-
-static uint64_t end_of(const IndexFileHead *head, unsigned kind) {
-    return kind == INDEX_FILE_PLACES ? head->file_bytes : head->body_end;
-}
-
-/* Everything that look-ups rely on is checked here, once: sections lie within the file and are as
- * long as the counts say. */
-static bool is_head_sound(const IndexFileHead *head, uint64_t file_bytes) {
-    uint64_t subjects = head->subject_count;
-    const IndexFileSection *at = head->sections;
-    if (head->file_bytes != file_bytes || head->body_end < INDEX_FILE_HEAD_BYTES ||
-        head->body_end > file_bytes || file_bytes - head->body_end < index_file_sums_bytes(head))
-        return false;
-    for (unsigned i = 0; i < INDEX_FILE_SECTIONS; i++)
-        if (at[i].at < INDEX_FILE_HEAD_BYTES || at[i].at % 8 || at[i].bytes > end_of(head, i) ||
-            at[i].at > end_of(head, i) - at[i].bytes)
-            return false;
-    return at[INDEX_FILE_TEXT_INDEX].bytes / 8 ==
-               (subjects + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK &&
-           at[INDEX_FILE_STATE_INDEX].bytes / 8 ==
-               (subjects + INDEX_FILE_STATE_BLOCK - 1) / INDEX_FILE_STATE_BLOCK &&
-           at[INDEX_FILE_HASH].bytes / sizeof(IndexFileBucket) == head->bucket_count &&
-           head->bucket_count > 0;
-}
-
-Status index_file_head_check(const IndexFileHead *head, uint64_t file_bytes) {
-    size_t summed = sizeof *head - sizeof head->head_checksum;
-    if (memcmp(head->magic, "HWRUNIDX", 8) != 0 ||
-        hash_checksum(head, summed) != head->head_checksum)
-        return ERR_CORRUPT;
-    if (head->version > INDEX_FILE_VERSION_ENCRYPTED)
-        return ERR_VERSION;
-    return is_head_sound(head, file_bytes) ? OK : ERR_CORRUPT;
-}
-
-Status index_file_head_read(DiskFile *file, IndexFileHead *out_head, uint64_t *out_bytes) {
-    Status status = disk_size(file, out_bytes);
-    if (status == OK && *out_bytes < INDEX_FILE_HEAD_BYTES)
-        return ERR_CORRUPT;
-    if (status == OK)
-        status = disk_read(file, out_head, sizeof *out_head, 0);
-    if (status)
-        return status == ERR_RANGE ? ERR_CORRUPT : status;
-    return index_file_head_check(out_head, *out_bytes);
-}
-
-/* Adds the parts without checksums to the guard: the head's page, and what lies behind the body. It
- * leaves out what it cannot read. */
-static void guard_rest(DiskFile *file, const IndexFileHead *head, char *piece, PageGuard *guard) {
-    if (disk_read(file, piece, INDEX_FILE_HEAD_BYTES, 0) == OK)
-        page_guard_add(guard, piece, INDEX_FILE_HEAD_BYTES, 0);
-    for (uint64_t at = head->body_end; at < head->file_bytes;) {
-        uint64_t left = head->file_bytes - at,
-                 len = left < INDEX_FILE_SUM_BYTES ? left : INDEX_FILE_SUM_BYTES;
-        if (disk_read(file, piece, len, at) == OK)
-            page_guard_add(guard, piece, len, at);
-        at += len;
-    }
-}
-
-/* Skips the places, which have their own checksums and serve only when this check fails. Uses read,
- * not the mapping, so that the pages do not count as this process's memory. */
-static Status check_body(DiskFile *file, const IndexFileHead *head, PageGuard *guard) {
-    uint64_t len_of_sums = index_file_sums_bytes(head);
-    uint64_t *sums = mem_try_alloc(len_of_sums + 1);
-    char *piece = mem_try_alloc(INDEX_FILE_SUM_BYTES);
-    Status status = sums && piece ? OK : ERR_MEMORY;
-    if (status == OK && len_of_sums)
-        status = disk_read(file, sums, len_of_sums, head->body_end);
-    if (status == OK && hash_checksum(sums, len_of_sums) != head->sums_checksum)
-        status = ERR_CORRUPT;
-    uint64_t at = INDEX_FILE_HEAD_BYTES;
-    for (size_t i = 0; at < head->body_end && status == OK; i++, at += INDEX_FILE_SUM_BYTES) {
-        uint64_t len =
-            head->body_end - at < INDEX_FILE_SUM_BYTES ? head->body_end - at : INDEX_FILE_SUM_BYTES;
-        status = disk_read(file, piece, len, at);
-        if (status == OK && hash_checksum(piece, len) != sums[i])
-            status = ERR_CORRUPT;
-        page_guard_add(guard, piece, len, at);
-    }
-    if (status == OK)
-        guard_rest(file, head, piece, guard);
-    mem_free(sums);
-    mem_free(piece);
-    /* A sector that cannot be read is damage like any other. */
-    return status == ERR_IO || status == ERR_RANGE ? ERR_CORRUPT : status;
-}
-
-/* A mapping cannot be decrypted: the body goes to memory of the process. */
-static Status read_encrypted(DiskFile *file, const IndexFileHead *head, const Cipher *cipher,
-                             const void **out_bytes) {
-    char at[CIPHER_HEAD_BYTES];
-    CipherHead cipher_head;
-    CipherStream *stream;
-    Status status = disk_read(file, at, sizeof at, INDEX_FILE_CIPHER_AT);
-    if (status == OK && !cipher_head_parse(at, 0, &cipher_head))
-        status = ERR_CORRUPT;
-    if (status == OK)
-        status = cipher_stream_open(cipher, CIPHER_INDEX_FILE, &cipher_head, &stream);
-    if (status != OK)
-        return status;
-    char *bytes = mem_try_alloc(head->body_end);
-    status = bytes ? OK : ERR_MEMORY;
-    for (uint64_t done = INDEX_FILE_HEAD_BYTES; done < head->body_end && status == OK;) {
-        uint64_t left = head->body_end - done;
-        size_t len = left < INDEX_FILE_SUM_BYTES ? (size_t)left : INDEX_FILE_SUM_BYTES;
-        status = disk_read(file, bytes + done, len, done);
-        if (status == OK)
-            cipher_stream_apply(stream, done, bytes + done, bytes + done, len);
-        done += len;
-    }
-    cipher_stream_free(stream);
-    if (status != OK)
-        mem_free(bytes);
-    else
-        *out_bytes = bytes;
-    return status;
-}
-
-Status index_file_open(const char *path, const Cipher *cipher, IndexFile **out_index_file) {
-    DiskFile *file;
-    IndexFileHead head;
-    uint64_t bytes;
-    const void *mapped = NULL;
-
-    Status status = disk_open(path, DISK_READ, &file);
-    if (status)
-        return status;
-    status = index_file_head_read(file, &head, &bytes);
-    PageGuard *guard = status == OK ? page_guard_new(path, bytes) : NULL;
-    if (status == OK)
-        status = check_body(file, &head, guard);
-    bool is_encrypted = status == OK && head.version == INDEX_FILE_VERSION_ENCRYPTED;
-    if (status == OK)
-        status = is_encrypted ? read_encrypted(file, &head, cipher, &mapped)
-                              : disk_map(file, bytes, &mapped);
-    disk_close(file);
-    if (status || is_encrypted) {
-        page_guard_free(guard);
-        guard = NULL;
-    }
-    if (status)
-        return status;
-    if (guard)
-        page_guard_watch(guard, mapped);
-    IndexFile *index_file = mem_alloc(sizeof *index_file);
-    *index_file =
-        (IndexFile){.bytes = mapped, .is_in_memory = is_encrypted, .guard = guard, .head = head};
-    *out_index_file = index_file_ref(index_file);
-    return OK;
-}
-
-IndexFile *index_file_ref(IndexFile *index_file) {
-    (void)atomic_count_add(&index_file->refs, 1);
-    return index_file;
-}
-
-void index_file_unref(IndexFile *index_file) {
-    if (atomic_count_sub(&index_file->refs, 1))
-        return;
-    page_guard_free(index_file->guard);
-    if (index_file->is_in_memory)
-        mem_free((void *)(uintptr_t)index_file->bytes);
-    else
-        disk_unmap(index_file->bytes, index_file->head.file_bytes);
-    mem_free(index_file);
-}
-
-bool index_file_is_failing(const IndexFile *index_file) {
-    return index_file->guard && page_guard_has_repaired(index_file->guard);
-}
-
-bool index_file_is_whole(const IndexFile *index_file) {
-    if (index_file->is_in_memory)
-        return true; /* what was checked when it was read */
-    const char *sums = index_file->bytes + index_file->head.body_end;
-    for (uint64_t at = INDEX_FILE_HEAD_BYTES; at < index_file->head.body_end;
-         at += INDEX_FILE_SUM_BYTES) {
-        uint64_t left = index_file->head.body_end - at, want;
-        memcpy(&want, sums + (at - INDEX_FILE_HEAD_BYTES) / INDEX_FILE_SUM_BYTES * sizeof want,
-               sizeof want);
-        if (hash_checksum(index_file->bytes + at,
-                          left < INDEX_FILE_SUM_BYTES ? left : INDEX_FILE_SUM_BYTES) != want)
-            return false;
-        if (at > INDEX_FILE_HEAD_BYTES && (at - INDEX_FILE_HEAD_BYTES) % FORGET_BYTES == 0)
-            index_file_forget(index_file);
-    }
-    return true;
-}
-
-void index_file_forget(const IndexFile *index_file) {
-    if (index_file->guard)
-        page_guard_forget(index_file->guard);
 }
 
 const IndexFilePage *index_file_pages(const IndexFile *index_file, size_t *out_count) {
@@ -256,7 +72,7 @@ const IndexFileDue *index_file_dues(const IndexFile *index_file, size_t *out_cou
 
 bool index_file_page_places(const IndexFile *index_file, const IndexFilePage *page,
                             LogPosition *out_least, LogPosition *out_greatest) {
-    const char *at = (const char *)section(index_file, INDEX_FILE_SLOTS) + page->at;
+    const char *at = slots_of(index_file, page);
     uint64_t least = UINT64_MAX, greatest = 0;
     IndexFileSlotsHead head;
     memcpy(&head, at, sizeof head);
@@ -276,7 +92,7 @@ bool index_file_page_places(const IndexFile *index_file, const IndexFilePage *pa
 
 void index_file_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                         IndexFileMessage *out_message) {
-    const char *at = (const char *)section(index_file, INDEX_FILE_SLOTS) + page->at;
+    const char *at = slots_of(index_file, page);
     size_t rank = index_file_rank(page->has, i), count = page->count;
     IndexFileSlotsHead head;
     memcpy(&head, at, sizeof head);
@@ -301,7 +117,7 @@ void index_file_message(const IndexFile *index_file, const IndexFilePage *page, 
 
 void index_file_prefetch_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                                  unsigned step) {
-    const char *at = (const char *)section(index_file, INDEX_FILE_SLOTS) + page->at;
+    const char *at = slots_of(index_file, page);
     if (step == 0) {
         __builtin_prefetch(at);
         return;
@@ -321,13 +137,11 @@ void index_file_prefetch_message(const IndexFile *index_file, const IndexFilePag
 /* ---- subjects ---- */
 
 static const char *state_block(const IndexFile *index_file, uint32_t block) {
-    const uint64_t *index = section(index_file, INDEX_FILE_STATE_INDEX);
-    return (const char *)section(index_file, INDEX_FILE_STATES) + index[block];
+    return use_block(index_file, INDEX_FILE_STATES, INDEX_FILE_STATE_INDEX, block);
 }
 
 static const char *text_block(const IndexFile *index_file, uint32_t block) {
-    const uint64_t *index = section(index_file, INDEX_FILE_TEXT_INDEX);
-    return (const char *)section(index_file, INDEX_FILE_TEXTS) + index[block];
+    return use_block(index_file, INDEX_FILE_TEXTS, INDEX_FILE_TEXT_INDEX, block);
 }
 
 /* Reads a varint without bounds: the checksum has covered it. */
@@ -380,10 +194,9 @@ bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
                      uint32_t *out_ordinal) {
     uint64_t count = index_file->head.bucket_count;
     uint8_t tag = index_file_tag_of(hash);
-    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
     uint64_t b = index_file_bucket_of(hash, count);
     for (uint64_t n = 0; n < count; n++, b = b + 1 == count ? 0 : b + 1) {
-        const IndexFileBucket *bucket = &buckets[b];
+        const IndexFileBucket *bucket = bucket_at(index_file, b);
         for (unsigned i = 0; i < INDEX_FILE_BUCKET_IDS; i++)
             if (bucket->tags[i] == tag && is_text(index_file, bucket->ids[i], subject)) {
                 *out_ordinal = bucket->ids[i];
@@ -396,9 +209,8 @@ bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
 }
 
 void index_file_prefetch(const IndexFile *index_file, uint64_t hash, unsigned step) {
-    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
     const IndexFileBucket *bucket =
-        &buckets[index_file_bucket_of(hash, index_file->head.bucket_count)];
+        bucket_at(index_file, index_file_bucket_of(hash, index_file->head.bucket_count));
     if (step == 0) {
         __builtin_prefetch(bucket);
         return;

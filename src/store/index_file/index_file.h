@@ -3,7 +3,7 @@
  * memory of the process but what is touched, and that can be dropped again. A stream reads its
  * files through an IndexStack.
  *
- * Every byte is checked when it is opened; a PageGuard keeps it unchanged from then on.
+ * Every byte is checked before it is used; a PageGuard then keeps it unchanged.
  * docs/internals/format.md draws the format. */
 #pragma once
 
@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/slice.h"
 #include "base/status.h"
+#include "base/vec.h"
 #include "store/format/cipher.h"
 #include "store/format/record.h"
 
@@ -76,11 +77,30 @@ typedef struct IndexFileDue {
     int64_t due_ns;
 } IndexFileDue;
 
+/* Called on any thread, in the middle of a look-up that has no way to fail. It must not return. */
+typedef struct IndexCorruptHandler {
+    void (*run)(void *cookie, const char *path);
+    void *cookie;
+} IndexCorruptHandler;
+
+/* Bounds what a start reads. Beyond bytes_left, each part of a file is checked when it is first
+ * used, and all of it by index_check_finish. Without a handler there is no bound. */
+typedef struct IndexCheck {
+    uint64_t bytes_left;
+    IndexCorruptHandler on_corrupt;
+    VEC(IndexFile *) unchecked; /* references */
+} IndexCheck;
+
+struct AtomicCount;
+/* Checks the rest, until *is_hurried is not 0, and calls index_check_done. Blocking. */
+void index_check_finish(IndexCheck *check, const struct AtomicCount *is_hurried);
+void index_check_done(IndexCheck *check);
+
 /* OK; ERR_NOT_FOUND, ERR_IO, ERR_VERSION; ERR_CORRUPT: it is not what was written: use
  * index_file_read_places; ERR_DENIED: it is encrypted, and cipher (may be NULL) is not its.
- * Blocking: reads all of it, without keeping it in the memory of the process, unless it is
- * encrypted: then it is decrypted into that. */
-MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher,
+ * Blocking: reads all of it unless check (may be NULL) says otherwise, without keeping it in the
+ * memory of the process. An encrypted one is always read, and decrypted into that. */
+MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher, IndexCheck *check,
                                   IndexFile **out_index_file);
 /* Any thread. */
 IndexFile *index_file_ref(IndexFile *file);

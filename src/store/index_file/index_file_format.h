@@ -86,7 +86,7 @@ typedef struct IndexFilePlacesHead {
     uint64_t checksum; /* of what follows, and of the fields before as seed of it */
 } IndexFilePlacesHead;
 
-/* index_file.c */
+/* index_file.c, index_file_open.c */
 /* An encrypted file has no places: that section is empty. */
 Slice index_file_section(const IndexFile *file, IndexFileSectionKind kind);
 uint64_t index_file_sums_bytes(const IndexFileHead *head);

@@ -267,7 +267,7 @@ static Status reopen(const Model *model, const Cipher *key, IndexStack **out_sta
     uint64_t failed;
     assert_true(
         index_layout_parse(buf_slice(&model->stack->layout_bytes), model->generation, &layout));
-    const Status status = index_stack_open(folder(), &layout, key, &failed, out_stack);
+    const Status status = index_stack_open(folder(), &layout, key, NULL, &failed, out_stack);
     index_layout_done(&layout);
     return status;
 }
@@ -645,6 +645,100 @@ static void no_bad_sector_takes_both_copies_of_a_place(void **state) {
     model_done(&model);
 }
 
+static jmp_buf corruption_found;
+
+static void jump_back(void *cookie, const char *path) {
+    longjmp(corruption_found, 1);
+}
+
+static void compare_messages(const IndexFile *good, const IndexFile *file) {
+    size_t count;
+    const IndexFilePage *pages = index_file_pages(good, &count);
+    for (size_t p = 0; p < count; p++)
+        for (unsigned i = 0; i < SLOTS; i++) {
+            IndexFileMessage want, got;
+            if (!index_file_bit(pages[p].has, i))
+                continue;
+            index_file_message(good, &pages[p], i, &want);
+            index_file_message(file, &pages[p], i, &got);
+            assert_true(want.place == got.place && want.time_ns == got.time_ns &&
+                        want.subject == got.subject && want.size == got.size);
+        }
+}
+
+static void compare_subjects(const IndexFile *good, const IndexFile *file, Buf *text) {
+    for (uint32_t ordinal = 0, found; ordinal < index_file_subject_count(good); ordinal++) {
+        IndexFileSubject want, got;
+        index_file_subject_text(good, ordinal, text);
+        const uint64_t hash = index_file_hash(buf_slice(text));
+        index_file_prefetch(file, hash, 1);
+        assert_true(index_file_find(file, buf_slice(text), hash, &found) && found == ordinal);
+        index_file_subject(good, ordinal, &want);
+        index_file_subject(file, ordinal, &got);
+        assert_memory_equal(&want, &got, sizeof want);
+    }
+}
+
+typedef enum Finder { FINDER_NONE, FINDER_OPEN, FINDER_USE, FINDER_FINISH } Finder;
+
+static Finder find_corruption(const IndexFile *good, const char *path, bool is_used) {
+    static IndexCheck check; /* these keep their values over longjmp */
+    static IndexFile *file;
+    static Buf text;
+    static Finder finder;
+
+    check = (IndexCheck){.on_corrupt.run = jump_back};
+    if (index_file_open(path, NULL, &check, &file) != OK)
+        return FINDER_OPEN;
+    assert_int_equal(check.unchecked.len, 1);
+    if (setjmp(corruption_found) == 0) {
+        finder = FINDER_USE;
+        if (is_used) {
+            compare_messages(good, file);
+            compare_subjects(good, file, &text);
+        }
+        finder = FINDER_FINISH;
+        index_check_finish(&check, NULL);
+        finder = FINDER_NONE;
+    }
+    index_check_done(&check);
+    index_file_unref(file);
+    buf_done(&text);
+    return finder;
+}
+
+static void a_file_that_is_checked_late_gives_out_nothing_corrupt(void **state) {
+    if (cipher != NULL)
+        return; /* it is checked at once */
+    Model model = model_new(5, 100000);
+    Buf bytes = {0};
+    char *path = index_folder_path(folder(), 1), *other = index_folder_path(folder(), 2);
+    unsigned found_by_use = 0;
+    IndexFileHead head;
+    add_many(&model, 100000);
+    write_stack(&model);
+    const IndexFile *good = model.stack->levels[0].file;
+    assert_int_equal(find_corruption(good, path, true), FINDER_NONE);
+    for (size_t at = INDEX_FILE_HEAD_BYTES;; at += INDEX_FILE_SUM_BYTES) {
+        assert_int_equal(disk_read_file(path, 1 << 24, &bytes.ptr, &bytes.len), OK);
+        memcpy(&head, bytes.ptr, sizeof head);
+        if (at + INDEX_FILE_SUM_BYTES > head.body_end)
+            break;
+        memset(bytes.ptr + at, 0x5a, INDEX_FILE_SUM_BYTES);
+        assert_int_equal(disk_write_file(other, buf_slice(&bytes), 0600), OK);
+        mem_free(bytes.ptr);
+        const Finder finder = find_corruption(good, other, true);
+        assert_true(finder == FINDER_OPEN || finder == FINDER_USE);
+        assert_true(finder == FINDER_OPEN || find_corruption(good, other, false) == FINDER_FINISH);
+        found_by_use += finder == FINDER_USE;
+    }
+    assert_true(found_by_use >= 6);
+    mem_free(bytes.ptr);
+    mem_free(other);
+    mem_free(path);
+    model_done(&model);
+}
+
 static void files_that_do_not_belong_together_are_refused(void **state) {
     Model model = model_new(1, 5);
     IndexStack *stack;
@@ -655,8 +749,10 @@ static void files_that_do_not_belong_together_are_refused(void **state) {
     write_stack(&model);
     IndexLayout reversed = {.files = {{2, 1}, 2}}, foreign = {.files = {{1, 2}, 2}};
     vec_push(&foreign.patch.moves, ((IndexMove){model.last_seq + SLOTS, 8}));
-    assert_int_equal(index_stack_open(folder(), &reversed, cipher, &failed, &stack), ERR_CORRUPT);
-    assert_int_equal(index_stack_open(folder(), &foreign, cipher, &failed, &stack), ERR_CORRUPT);
+    assert_int_equal(index_stack_open(folder(), &reversed, cipher, NULL, &failed, &stack),
+                     ERR_CORRUPT);
+    assert_int_equal(index_stack_open(folder(), &foreign, cipher, NULL, &failed, &stack),
+                     ERR_CORRUPT);
     index_layout_done(&foreign);
     model_done(&model);
 }
@@ -680,7 +776,8 @@ static void damage_during_a_merge_gets_no_good_checksum(void **state) {
     index_stack_free(model.stack);
     harmed = fopen(path, "r+b"); /* so the base gets no lease */
     IndexLayout layout = {.files = {{1}, 1}};
-    assert_int_equal(index_stack_open(folder(), &layout, NULL, &(uint64_t){0}, &model.stack), OK);
+    assert_int_equal(index_stack_open(folder(), &layout, NULL, NULL, &(uint64_t){0}, &model.stack),
+                     OK);
     add_many(&model, 20);
     assert_int_equal(write_with(&model, harm_and_give_text), ERR_CORRUPT);
     assert_int_equal(fclose(harmed), 0);
@@ -717,6 +814,7 @@ int main(void) {
         TEST(a_file_has_the_dues_of_its_own_messages),
         TEST(damage_is_found_and_the_places_survive),
         TEST(no_bad_sector_takes_both_copies_of_a_place),
+        TEST(a_file_that_is_checked_late_gives_out_nothing_corrupt),
         TEST(files_that_do_not_belong_together_are_refused),
         TEST(damage_during_a_merge_gets_no_good_checksum),
         TEST(an_encrypted_index_file_needs_its_key),

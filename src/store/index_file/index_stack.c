@@ -112,12 +112,12 @@ static Status complete(IndexStack *stack, const IndexStack *lower, IndexLayout *
 }
 
 Status index_stack_open(IndexFolder folder, IndexLayout *layout, const Cipher *cipher,
-                        uint64_t *out_failed, IndexStack **out_stack) {
+                        IndexCheck *check, uint64_t *out_failed, IndexStack **out_stack) {
     IndexStack *stack = mem_zalloc(sizeof *stack);
     for (size_t l = 0; l < layout->files.len; l++) {
         IndexFile *file;
         char *path = index_folder_path(folder, layout->files.at[l]);
-        Status status = index_file_open(path, cipher, &file);
+        Status status = index_file_open(path, cipher, check, &file);
         mem_free(path);
         if (status == OK && !add_file(stack, file))
             status = ERR_CORRUPT;

@@ -45,7 +45,7 @@ char *index_folder_path(IndexFolder folder, uint64_t generation);
  * if the files and the patch do not fit together; *out_failed is then the file's generation.
  * Blocking. */
 MUST_CHECK Status index_stack_open(IndexFolder folder, IndexLayout *layout, const Cipher *cipher,
-                                   uint64_t *out_failed, IndexStack **out_stack);
+                                   IndexCheck *check, uint64_t *out_failed, IndexStack **out_stack);
 /* The same for files that were opened: the first ones of lower, and newest, which it takes. */
 MUST_CHECK Status index_stack_on(const IndexStack *lower, IndexFile *newest, IndexLayout *layout,
                                  IndexStack **out_stack);

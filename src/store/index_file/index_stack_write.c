@@ -119,7 +119,7 @@ Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     if (status == OK)
         status = index_file_write(path, input, kept);
     if (status == OK)
-        status = index_file_open(path, input->cipher, &file);
+        status = index_file_open(path, input->cipher, NULL, &file);
     if (status == OK)
         status = index_stack_on(input->base, file, &layout, out_stack);
     index_layout_done(&layout);

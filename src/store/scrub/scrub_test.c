@@ -429,7 +429,7 @@ static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
     DiskFile *writer; /* so the file gets no lease, and damage reaches the mapping */
     assert_int_equal(disk_open(path, DISK_WRITE, &writer), OK);
-    assert_int_equal(index_stack_open((IndexFolder){runs, 7, NULL}, &layout, log_cipher(log_),
+    assert_int_equal(index_stack_open((IndexFolder){runs, 7, NULL}, &layout, log_cipher(log_), NULL,
                                       &(uint64_t){0}, &run),
                      OK);
     disk_close(writer);
