@@ -211,7 +211,11 @@ static void failed_leader_refuses_nothing_that_its_successor_stores(void) {
             send_one(a);
         world_run(1);
     }
+    const uint64_t failed_writes = server_stream(a, book->name)->failed_writes;
     world_run(2 * RETRY_MS);
+    if (state_on(a) == HANDOFF_RESUMING &&
+        server_stream(a, book->name)->failed_writes != failed_writes)
+        seed_fail("the leader's tries to void its seal count as failed writes");
     world.servers[successor].is_disk_stalled = false;
     world_run(4 * RETRY_MS);
     fault_heal_all();

@@ -419,7 +419,8 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
     if (why == ERR_CLOSED && stream->is_leaving && context->pointer &&
         (context->kind == PROPOSED_CALL || context->kind == PROPOSED_CONSUMER))
         why = ERR_LEAD_LOST; /* the caller must not hear that the stream is gone */
-    stream->failed_writes += is_told(why);
+    /* An expiry is nobody's write, and is tried again and again. */
+    stream->failed_writes += is_told(why) && context->kind != PROPOSED_EXPIRE;
     switch (context->kind) {
     case PROPOSED_PUBLISH:
         stream_blob_refused(stream, record);
