@@ -336,6 +336,7 @@ void account_add_tap(Account *account, InterestTap *tap) {
     ASSERT_HOME(account->bus);
     tap->next = account->taps;
     account->taps = tap;
+    watches_count(account->bus, 1);
 }
 
 void account_remove_tap(Account *account, InterestTap *tap) {
@@ -344,6 +345,7 @@ void account_remove_tap(Account *account, InterestTap *tap) {
     while (*at != tap)
         at = &(*at)->next;
     *at = tap->next;
+    watches_count(account->bus, -1);
 }
 
 uint64_t account_interest(Account *account, Slice subject, Slice queue) {

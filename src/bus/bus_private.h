@@ -45,6 +45,7 @@ struct Bus {
     Congestion congestion;
     List due_watches;
     Task watch_task;
+    size_t watches_and_taps;    /* of all accounts */
     Buf mapped;                 /* what account_map_subject returned last */
     uint64_t last_broadcast_id; /* Message.broadcast_id */
     unsigned leaving_ports;     /* see port_begin_leaving */
@@ -71,6 +72,9 @@ void watches_tell_of_stream(Account *account);
 /* The queue of groups of other servers, in room. */
 Slice queue_with_mark(char mark, Slice name, Buf *room);
 void watches_init(Bus *bus);
+/* A watch or a tap comes (1) or goes (-1). Only these act on a change of interest, so a worker
+ * without any sleeps through the changes of other workers. */
+void watches_count(Bus *bus, int delta);
 
 /* subject: the one that the message is judged by. */
 static inline bool message_is_denied(const Message *message, Shared *denials, Slice subject,

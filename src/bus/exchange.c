@@ -7,6 +7,7 @@
 #include "bus/mail_credit.h"
 #include "bus/trace.h"
 #include "bus/unheard.h"
+#include "io/wake.h"
 
 /* An item lies in a part, aligned to 8: its struct, then its texts. Sender and receiver are
  * threads of one process. */
@@ -135,6 +136,15 @@ static size_t clamp(size_t size, size_t low, size_t high) {
     return size < low ? low : size > high ? high : size;
 }
 
+/* A loss always wakes, since the receiver notes its time (account_lost_ns). */
+static WakeReason reason_for_interest(const Bus *bus, Peer *peer, size_t size) {
+    peer->slept_through_bytes += size;
+    if (peer->slept_through_bytes < EXCHANGE_SLEPT_THROUGH_BYTES && !bus->is_losing)
+        return WAKE_INTEREST;
+    peer->slept_through_bytes = 0;
+    return WAKE_ALWAYS;
+}
+
 /* Room for an item of size bytes, aligned and counted; the caller fills it. */
 static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const Account *account) {
     Exchange *exchange = &bus->exchange;
@@ -148,12 +158,16 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
         worker_fence_now(bus->home);
     if (exchange->has_open && exchange->opened_in != worker_mailings(bus->home))
         close_all(bus);
+    const WakeReason reason =
+        kind == ITEM_INTEREST ? reason_for_interest(bus, peer, size) : WAKE_ALWAYS;
     ExchangeMail *mail = peer->open;
-    if (mail == NULL) {
+    if (mail != NULL) {
+        worker_add_wake_reason(bus->home, bus->home->all[to], reason);
+    } else {
         size_t guess = clamp(peer->last_size, PART_MIN, PART_MAX);
         bool stays_open = bus->home->now_ns != exchange->closed_ns;
         mail = mail_new(bus->home->index, !stays_open || guess < size ? size : guess);
-        worker_post(bus->home, bus->home->all[to], &mail->mail);
+        worker_post_for(bus->home, bus->home->all[to], &mail->mail, reason);
         if (stays_open) {
             peer->open = mail;
             if (!exchange->has_open) {
@@ -343,7 +357,7 @@ bool exchange_is_behind(Bus *bus, unsigned worker) {
     Peer *peer = &bus->exchange.peers[worker];
     const Load *load = &peer->unprocessed;
     bool is_paced = peer->paced_bytes && load->bytes >= load->messages * LIMIT_LARGE_MESSAGE_BYTES;
-    if (load->bytes <= (is_paced ? EXCHANGE_CREDIT_BYTES : EXCHANGE_BEHIND_BYTES) &&
+    if (load->bytes <= (is_paced ? EXCHANGE_UNCREDITED_BYTES : EXCHANGE_BEHIND_BYTES) &&
         load->messages <= EXCHANGE_BEHIND_MESSAGES)
         return false;
     peer->was_behind = true;

@@ -41,6 +41,11 @@ enum {
        would wait for ever. */
     EXCHANGE_CREDIT_BYTES = 256 * 1024,
     EXCHANGE_CREDIT_DELIVERIES = EXCHANGE_BEHIND_DELIVERIES / 4,
+    /* A worker without watches and taps sleeps through fewer bytes of changes of interest from each
+     * other worker. More wake it, or they would delay its next input. */
+    EXCHANGE_SLEPT_THROUGH_BYTES = 1024,
+    /* For so much no credit may ever come, so nobody must wait for it. */
+    EXCHANGE_UNCREDITED_BYTES = EXCHANGE_CREDIT_BYTES + EXCHANGE_SLEPT_THROUGH_BYTES,
 };
 
 typedef struct ExchangeMail ExchangeMail;
@@ -61,7 +66,8 @@ typedef struct Peer {
     ExchangeMail *open; /* posted, but still here: items may be added until the end of the turn */
     size_t last_size;   /* of the mail before, a guess at the next one */
     Load unprocessed, uncredited;
-    uint64_t paced_bytes; /* what is left of EXCHANGE_PACED_BYTES */
+    uint64_t paced_bytes;       /* what is left of EXCHANGE_PACED_BYTES */
+    size_t slept_through_bytes; /* at most; see EXCHANGE_SLEPT_THROUGH_BYTES */
     bool was_congested, was_behind;
     bool holds_input;       /* until its next credit */
     bool has_leaving_ports; /* see port_begin_leaving */

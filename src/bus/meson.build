@@ -9,8 +9,8 @@ bus_lib = static_library('bus', bus_sources, include_directories: inc, dependenc
 bus_dep = declare_dependency(link_with: bus_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])
 
 bus_tests = [
-  'bus_far_test', 'bus_test', 'bus_threads_test', 'denials_test', 'interest_test', 'mapping_test',
-  'ref_table_test', 'request_test',
+  'bus_far_test', 'bus_test', 'bus_threads_test', 'denials_test', 'exchange_test', 'interest_test',
+  'mapping_test', 'ref_table_test', 'request_test',
 ]
 foreach name : bus_tests
   test(name, executable(name, name + '.c', dependencies: [bus_dep, cmocka]), suite: ['unit', 'threads'])

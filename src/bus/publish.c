@@ -12,6 +12,7 @@
 #include "bus/shadow.h"
 #include "bus/trace.h"
 #include "bus/unheard.h"
+#include "io/wake.h"
 
 enum { PICKS_INLINE = 8 };
 
@@ -319,7 +320,7 @@ static void mail_workers(Fanout *fanout, Slice to) {
             exchange_send_message(fanout->account, i, to, fanout->message, fanout->picks,
                                   fanout->pick_count, units, requester);
     if (++fanout->account->bus->exchange.messages % EXCHANGE_MESSAGES_PER_POST == 0)
-        worker_fence(home);
+        worker_post_early(home);
 }
 
 /* Takes matched, which is not empty. */

@@ -2,6 +2,7 @@
  * nothing of theirs runs in the middle of a subscription's coming or going. */
 #include "base/assert.h"
 #include "bus/bus_private.h"
+#include "io/wake.h"
 
 static void tell_due(Task *task) {
     Bus *bus = CONTAINER_OF(task, Bus, watch_task);
@@ -20,6 +21,13 @@ static void tell_due(Task *task) {
 void watches_init(Bus *bus) {
     list_init(&bus->due_watches);
     task_init(&bus->watch_task, tell_due);
+    watches_count(bus, 0);
+}
+
+void watches_count(Bus *bus, int delta) {
+    bus->watches_and_taps += (size_t)delta;
+    if (bus->watches_and_taps <= 1)
+        worker_sleep_through(bus->home, WAKE_INTEREST, bus->watches_and_taps == 0);
 }
 
 bool account_is_losing(const Account *account) {
@@ -102,6 +110,7 @@ void watches_tell_of_stream(Account *account) {
 
 void interest_watch_add(Account *account, InterestWatch *watch) {
     ASSERT_HOME(account->bus);
+    watches_count(account->bus, 1);
     watch->account = account;
     watch->lost = 0;
     watch->count = interest_count(&account->interest, watch->subject, watch->queue);
@@ -132,6 +141,7 @@ void interest_watch_add(Account *account, InterestWatch *watch) {
 void interest_watch_remove(Account *account, InterestWatch *watch) {
     ASSERT_HOME(account->bus);
     ASSERT(watch->account == account);
+    watches_count(account->bus, -1);
     list_remove(&watch->due);
     if (watch->next)
         watch->next->previous = watch->previous;

@@ -1,6 +1,7 @@
 /* Batches frames that are not urgent. While they are few they go at once. Under steady load they
  * stay in their outboxes, and a timer flushes all links of the worker together. */
 #include "cluster/cluster_private.h"
+#include "io/wake.h"
 
 #define PACE_INTERVAL_NS ((uint64_t)5 * NS_PER_MS)
 enum {
@@ -11,6 +12,7 @@ enum {
 
 static void on_timer(Timer *timer) {
     const Cluster *cluster = CONTAINER_OF(timer, Cluster, pace.timer);
+    worker_sleep_through(cluster->home, WAKE_PACED_FRAME, false);
     for (size_t i = 0; i < cluster->links.len; i++)
         conn_release_output(&cluster->links.at[i]->conn);
 }
@@ -33,6 +35,8 @@ static bool must_hold(Cluster *cluster) {
     }
     timer_init(&pace->timer, on_timer);
     timer_set(cluster->home, &pace->timer, pace->paid_ns);
+    /* Further frames would only wait for this timer, and its turn takes the mail first. */
+    worker_sleep_through(cluster->home, WAKE_PACED_FRAME, true);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "cluster/cluster_private.h"
+#include "io/wake_rig.h"
 
 enum { TYPE = FRAME_BUS_FIRST, ROUNDS = 300 };
 
@@ -187,6 +188,19 @@ static ssize_t send_paced_at(Rig *rig, uint64_t now_ns) {
     return recv(rig->peer, got, sizeof got, 0);
 }
 
+static void on_mail(Worker *here, Mail *mail) {
+}
+
+static bool does_paced_frame_wake(const Rig *rig) {
+    Mail mail = {.arrive = on_mail};
+    wake_rig_sleep(rig->all[0]);
+    (void)wake_rig_was_woken(rig->all[0]);
+    worker_post_for(rig->all[1], rig->all[0], &mail, WAKE_PACED_FRAME);
+    worker_post_early(rig->all[1]);
+    worker_turn(rig->all[0], false);
+    return wake_rig_was_woken(rig->all[0]);
+}
+
 static void frames_that_can_wait_are_held_only_under_load(void **state) {
     /* So far ahead that the timer of held frames is never due by itself. */
     uint64_t now_ns = clock_mono_ns() + (uint64_t)24 * 3600 * NS_PER_S;
@@ -197,10 +211,12 @@ static void frames_that_can_wait_are_held_only_under_load(void **state) {
     assert_true(send_paced_at(&rig, now_ns) > 0);
     for (int i = 0; i < 1000; i++)
         assert_int_equal(send_paced_at(&rig, now_ns += 10 * NS_PER_MS), 6);
+    assert_true(does_paced_frame_wake(&rig));
     int at_once = 0;
     while (at_once < 1000 && send_paced_at(&rig, ++now_ns) > 0)
         at_once++;
     assert_in_range(at_once, 100, 999);
+    assert_false(does_paced_frame_wake(&rig)); /* the timer will */
 
     link_send(rig.link, TYPE, &LIT("u"), 1, NULL);
     assert_int_equal(send_paced_at(&rig, ++now_ns), 18); /* the urgent one takes both along */
@@ -208,6 +224,7 @@ static void frames_that_can_wait_are_held_only_under_load(void **state) {
     timer_set(rig.all[0], &rig.all[0]->cluster->pace.timer, 0);
     turn(&rig);
     assert_int_equal(recv(rig.peer, got, sizeof got, 0), 6);
+    assert_true(does_paced_frame_wake(&rig));
     close_rig(&rig);
 }
 

@@ -8,6 +8,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "io/wake.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/meta/members.h"
 #include "jetstream/message/stream_read.h"
@@ -170,7 +171,8 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
     FrameMail *mail = new_mail(frame.parts, frame.count);
     mail->mail.arrive = mail_arrived;
     mail->way = way;
-    worker_post(here, here->all[lane % here->count], &mail->mail);
+    worker_post_for(here, here->all[lane % here->count], &mail->mail,
+                    is_notice && !is_urgent ? WAKE_PACED_FRAME : WAKE_ALWAYS);
     if (is_notice)
         worker_fence(here);
 }

@@ -1,6 +1,7 @@
 /* WorkerLoop: what io/ keeps per worker. Private to io/. */
 #pragma once
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -35,6 +36,7 @@ enum {
 
 typedef struct MailBatch {
     Mail *newest, *oldest; /* next leads from the newest to the oldest */
+    unsigned reasons;      /* WakeReason, of all mail of this turn; not 0 while it is in dirty */
 } MailBatch;
 
 /* See crowd.h. */
@@ -59,11 +61,12 @@ struct WorkerLoop {
     Mailbox *box;
     Watch wake;
     Mail quit_mail;
-    bool is_fence_due;
+    _Atomic(unsigned) ignored_reasons; /* WakeReason; other workers read it */
+    bool has_kept_mail, is_fence_due;
     uint64_t mailings;
     uint64_t longest_ns; /* of the turns since somebody asked */
     MailBatch *batches;  /* [count + 1], by destination */
-    unsigned *dirty;     /* destinations with something in their batch */
+    unsigned *dirty;     /* destinations that get mail in this turn, and are yet to be woken */
     unsigned dirty_count;
 
     TimerHeap timers;

@@ -12,6 +12,7 @@
 #include "io/conn_private.h"
 #include "io/loop.h"
 #include "io/process.h"
+#include "io/wake.h"
 
 /* Whether workers run: then each thread may touch its own worker only. */
 static atomic_bool is_running;
@@ -176,25 +177,64 @@ bool worker_is_current(const Worker *worker) {
 /* Mail. */
 
 void worker_post(Worker *from, Worker *to, Mail *mail) {
+    worker_post_for(from, to, mail, WAKE_ALWAYS);
+}
+
+void worker_post_for(Worker *from, Worker *to, Mail *mail, WakeReason reason) {
     ASSERT(worker_is_current(from));
     WorkerLoop *loop = from->loop;
     worker_fence_now(from);
     MailBatch *batch = &loop->batches[to->index];
-    if (batch->newest == NULL) {
-        batch->oldest = mail;
+    if (batch->reasons == 0)
         loop->dirty[loop->dirty_count++] = to->index;
-    }
+    batch->reasons |= reason;
+    if (batch->newest == NULL)
+        batch->oldest = mail;
     mail->next = batch->newest;
     batch->newest = mail;
+    loop->has_kept_mail = true;
+}
+
+void worker_add_wake_reason(Worker *from, const Worker *to, WakeReason reason) {
+    MailBatch *batch = &from->loop->batches[to->index];
+    ASSERT(batch->newest != NULL);
+    batch->reasons |= reason;
+}
+
+/* Sequentially consistent, as is the mailbox: a sender reads the reasons after its push, and this
+ * worker looks for mail after the change, in mailbox_sleep at the latest. */
+void worker_sleep_through(Worker *worker, WakeReason reason, bool sleeps) {
+    ASSERT(worker_is_current(worker) && reason != WAKE_ALWAYS);
+    if (sleeps)
+        (void)atomic_fetch_or(&worker->loop->ignored_reasons, reason);
+    else
+        (void)atomic_fetch_and(&worker->loop->ignored_reasons, ~(unsigned)reason);
+}
+
+static void push_mail(WorkerLoop *loop) {
+    Worker **all = loop->worker->all;
+    for (unsigned i = 0; i < loop->dirty_count; i++) {
+        MailBatch *batch = &loop->batches[loop->dirty[i]];
+        if (batch->newest != NULL)
+            mailbox_push(all[loop->dirty[i]]->loop->box, batch->newest, batch->oldest);
+        batch->newest = batch->oldest = NULL;
+    }
+    loop->mailings += loop->has_kept_mail;
+    loop->has_kept_mail = loop->is_fence_due = false;
+}
+
+void worker_post_early(Worker *from) {
+    ASSERT(worker_is_current(from));
+    loop_post_mail(from->loop);
 }
 
 void worker_fence(Worker *from) {
-    from->loop->is_fence_due = from->loop->dirty_count != 0;
+    from->loop->is_fence_due = from->loop->has_kept_mail;
 }
 
 void worker_fence_now(Worker *from) {
     if (__builtin_expect(from->loop->is_fence_due, 0))
-        loop_post_mail(from->loop);
+        push_mail(from->loop);
 }
 
 uint64_t worker_mailings(const Worker *worker) {
@@ -223,18 +263,15 @@ void worker_wake(Worker *worker) {
 /* The wakes come last, since the kernel may give this processor to the first worker that wakes. Its
  * client could then answer a message while earlier ones for other workers still lay here. */
 void loop_post_mail(WorkerLoop *loop) {
-    Worker **all = loop->worker->all;
+    push_mail(loop);
     for (unsigned i = 0; i < loop->dirty_count; i++) {
-        unsigned to = loop->dirty[i];
-        MailBatch batch = loop->batches[to];
-        loop->batches[to] = (MailBatch){0};
-        mailbox_push(all[to]->loop->box, batch.newest, batch.oldest);
+        MailBatch *batch = &loop->batches[loop->dirty[i]];
+        WorkerLoop *to = loop->worker->all[loop->dirty[i]]->loop;
+        if (batch->reasons & ~atomic_load(&to->ignored_reasons))
+            mailbox_wake(to->box);
+        batch->reasons = 0;
     }
-    for (unsigned i = 0; i < loop->dirty_count; i++)
-        mailbox_wake(all[loop->dirty[i]]->loop->box);
-    loop->mailings += loop->dirty_count != 0;
     loop->dirty_count = 0;
-    loop->is_fence_due = false;
 }
 
 bool loop_take_mail(WorkerLoop *loop) {

@@ -18,6 +18,7 @@
 #include "io/clock.h"
 #include "io/conn.h"
 #include "io/loop.h"
+#include "io/wake_rig.h"
 
 static Worker **all;
 static char story[256]; /* what happened, a letter each */
@@ -135,6 +136,44 @@ static void all_mail_is_posted_before_the_first_worker_is_woken(void **state) {
     worker_turn(all[0], false);
     does_wake_preempt = false;
     assert_string_equal(story, "abww");
+}
+
+static void a_fence_delivers_mail_and_the_posting_step_wakes(void **state) {
+    (void)state;
+    Step a = step_named('a'), b = step_named('b');
+    wake_rig_sleep(all[1]);
+    worker_post(all[0], all[1], &a.mail);
+    worker_fence(all[0]);
+    worker_post(all[0], all[2], &b.mail);
+    assert_false(wake_rig_was_woken(all[1]));
+    worker_turn(all[1], false);
+    worker_turn(all[2], false);
+    assert_string_equal(story, "a");
+    worker_turn(all[0], true); /* does not sleep */
+    assert_true(wake_rig_was_woken(all[1]));
+    worker_turn(all[2], false);
+    assert_string_equal(story, "ab");
+}
+
+static void a_worker_sleeps_only_through_the_mail_that_it_has_named(void **state) {
+    (void)state;
+    Step a = step_named('a'), b = step_named('b'), c = step_named('c');
+    worker_sleep_through(all[1], WAKE_INTEREST, true);
+    wake_rig_sleep(all[1]);
+    worker_post_for(all[0], all[1], &a.mail, WAKE_INTEREST);
+    worker_post_early(all[0]);
+    assert_false(wake_rig_was_woken(all[1]));
+    worker_post_for(all[0], all[1], &b.mail, WAKE_PACED_FRAME);
+    worker_post_for(all[0], all[1], &c.mail, WAKE_INTEREST);
+    worker_post_early(all[0]);
+    assert_true(wake_rig_was_woken(all[1]));
+
+    wake_rig_sleep(all[1]);
+    assert_string_equal(story, "abc");
+    worker_sleep_through(all[1], WAKE_INTEREST, false);
+    worker_post_for(all[0], all[1], &a.mail, WAKE_INTEREST);
+    worker_post_early(all[0]);
+    assert_true(wake_rig_was_woken(all[1]));
 }
 
 /* A connection, a timer, tasks and a hook on one worker; each tells its letter. */
@@ -362,6 +401,10 @@ int main(void) {
                                         tear_down),
         cmocka_unit_test_setup_teardown(all_mail_is_posted_before_the_first_worker_is_woken, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_fence_delivers_mail_and_the_posting_step_wakes, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_worker_sleeps_only_through_the_mail_that_it_has_named,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_turn_has_its_order, set_up, tear_down),
         cmocka_unit_test_setup_teardown(mail_is_taken_before_each_input_is_acted_on, set_up,
                                         tear_down),
