@@ -2,14 +2,12 @@
 """What short runs on one core do not show. Servers and load share all cores."""
 
 import argparse
-import contextlib
 import mmap
 import os
 import shutil
 import signal
 import subprocess
 import time
-from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,6 +15,7 @@ from pathlib import Path
 from expiring import STREAM, Sessions
 from harness import Figures, Generator, Server, Wire, add_generator_options, started, until
 from reading import GROUPS, api, measure, requests
+from workers import compare_workers
 
 MIB = 2**20
 START_S_MAX = 3600
@@ -315,44 +314,10 @@ def orphan(bench: Bench) -> None:
         show(f"{bench.seconds(30):.0f} s later: disk {disk_mib(leader)} MiB")
 
 
-def thread_ns(server: Server) -> Counter[Path]:
-    spent: Counter[Path] = Counter()
-    for path in Path(f"/proc/{server.process.pid}/task").glob("*/schedstat"):
-        with contextlib.suppress(OSError):  # the thread has ended
-            spent[path] = int(path.read_text().split()[0])
-    return spent
-
-
-def cpu_of_threads(bench: Bench, count: int, workers: int, loads: list[str]) -> tuple[float, float]:
-    """µs for each operation, and the busiest thread's share of its server."""
-    more = f" --time {bench.seconds(3)}" + (" --spread" if count > 1 else "")
-    with started(bench.binary, count, "", f"workers: {workers}\n") as servers:
-        before = [thread_ns(server) for server in servers]
-        with ThreadPoolExecutor(len(loads)) as pool:
-            runs = list(pool.map(lambda load: bench.load(servers, load + more), loads))
-        spent = [thread_ns(server) - old for server, old in zip(servers, before, strict=True)]
-    busiest = max(spent, key=lambda threads: max(threads.values()))
-    total_us = sum(threads.total() for threads in spent) / 1000
-    return total_us / sum(run["ops"] for run in runs), max(busiest.values()) / busiest.total()
-
-
 def cores(bench: Bench) -> None:
-    """CPU with one worker and eight; the busiest thread's share bounds what more cores give"""
-    workloads = {
-        "request-reply, 16 clients": ["reqrep --conns 16 --responders 16 --window 16"],
-        "gets of one bucket, 16 clients": ["kvget --keys 10000 --conns 16 --window 16"],
-        "puts to 16 buckets": [
-            f"kvput --name b{i} --keys 10000 --conns 3 --window 32" for i in range(16)
-        ],
-    }
-    for name, loads in workloads.items():
-        for count in 1, 3:
-            one, _ = cpu_of_threads(bench, count, 1, loads)
-            eight, share = cpu_of_threads(bench, count, 8, loads)
-            show(
-                f"{name}, {count} server(s): {one:.2f} µs of CPU with one worker, {eight:.2f} with "
-                f"eight ({eight / one:.1f} times), of which one thread has {share:.0%}"
-            )
+    """CPU, wake-ups and system calls with one worker and eight; the busiest thread's share"""
+    for line in compare_workers(bench.binary, bench.load, bench.seconds(3)):
+        show(line)
 
 
 def bare_syncs(folder: str, seconds: float) -> Figures:
