@@ -12,6 +12,7 @@ logged-killed (a consumer came into the log when its stream got interest retenti
 sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
 transferred-killed (behind the checkpoint, the streams went from another account to $G),
 stacked-killed (a bucket has several index files, and the checkpoint has removals and edits of the older ones),
+mirrored-stacked-killed (the same with positions files, so that it opens without its index files too; a mirror keeps a lease),
 erasing-stopped (only the checkpoint tells of a pending erasure),
 reset-keeps-killed, reset-removes-killed (a reset skipped messages of an interest stream, before and since its entry removes them),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
@@ -243,6 +244,19 @@ def restore_ends(wire):
     assert "error" not in archive.restore(wire, "BACK", whole, response["config"])
 
 
+def mirror_lease(wire):
+    """Only the flag of its entry 11 tells that the copy is a lease."""
+    create(wire, "HELD", ["held.>"])
+    ask(wire, "held.key", b"x", {"HW-Lease": "1h"})
+    assert "error" not in wire.api("STREAM.CREATE.HELD_COPY", {"name": "HELD_COPY", "mirror": {"name": "HELD"}})
+    until(lambda: count_mirrored_leases(wire) == 1, "the copy of the lease")
+    wire.api("STREAM.DELETE.HELD")  # which would end it
+
+
+def count_mirrored_leases(wire):
+    return wire.api("STREAM.INFO.HELD_COPY", {"hw_chunks": True})["hw_leases"]
+
+
 def pass_sources(wire, numbers):
     """The first source of MANY stays while others come and go. Without the flag 0x40 of their entries it loses its position."""
     def source(subject):
@@ -400,6 +414,8 @@ def make(binary, name):
                     get_interest(wire)
                 if "-restored-" in name:
                     restore_ends(wire)
+                if "-mirrored-" in name:
+                    mirror_lease(wire)
                 if "-reset-" in name:
                     skip_by_reset(wire)
                 for seconds in (30 * 86400, 0) if is_clock_wrong else ():
@@ -508,7 +524,17 @@ def check(binary, name):
             tar.extractall(folder)
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)
+        if glob.glob(f"{folder}/store/**/positions.*", recursive=True):
+            yield from check_without_index_files(binary, name, folder, want)
         yield from (check_target if name.endswith("-target") else check_store)(binary, name, folder, want)
+
+
+def check_without_index_files(binary, name, folder, want):
+    shutil.copytree(f"{folder}/store", f"{folder}/bare/store", ignore=shutil.ignore_patterns("idx"))
+    with Server(binary, jetstream=lines_of(name), directory=f"{folder}/bare") as server, Wire(server.port) as wire:
+        yield from (f"without index files: {line}" for line in differences(want, json.loads(json.dumps(look(wire)))))
+        if "places_lost=0" not in server.log_text() or "places_lost=-1" in server.log_text():
+            yield "the positions files were not used"
 
 
 def check_target(binary, name, folder, want):
@@ -535,6 +561,8 @@ def check_store(binary, name, folder, want):
                 have = json.loads(json.dumps(look(wire)))
                 for line in list(differences(want, have))[:10]:
                     yield f"{when}: {line}"
+                if "-mirrored-" in name and count_mirrored_leases(wire) != 1:
+                    yield f"{when}: the mirror has lost its lease"
                 if end == "more" and "-erasing-" in name:
                     until_erased(server)
                     yield from (f"{file} has an erased message" for file in files_with(server, SECRET))
