@@ -94,20 +94,35 @@ uint64_t msg_base_moved(const MsgBase *base, size_t page, unsigned i) {
     return at->has_moves ? moved_place(base, at->number * MSG_PAGE_SLOTS + i) : 0;
 }
 
+static MsgSlot slot_of(const MsgBase *base, size_t page, unsigned i,
+                       const IndexFileMessage *message) {
+    const uint64_t moved = msg_base_moved(base, page, i);
+    return (MsgSlot){.place = moved ? moved : message->place,
+                     .time_ns = message->time_ns,
+                     .size = message->size,
+                     .next = message->next & MSG_NEXT_FAR,
+                     .is_tombstone = message->is_marked,
+                     .subject = message->subject == INDEX_FILE_NO_SUBJECT
+                                    ? 0
+                                    : message->subject | SUBJECT_OF_BASE};
+}
+
 static void read_slot(MsgBase *base, size_t page, unsigned i, MsgSlot *out_slot) {
     IndexFileMessage message;
     index_stack_message(base->stack, &base->lookup, page, i, &message);
-    uint64_t moved = msg_base_moved(base, page, i);
-    if (moved)
-        message.place = moved;
-    *out_slot = (MsgSlot){.place = message.place,
-                          .time_ns = message.time_ns,
-                          .size = message.size,
-                          .next = message.next & MSG_NEXT_FAR,
-                          .is_tombstone = message.is_marked,
-                          .subject = message.subject == INDEX_FILE_NO_SUBJECT
-                                         ? 0
-                                         : subject_id(base, message.subject)};
+    *out_slot = slot_of(base, page, i, &message);
+    if (out_slot->subject)
+        out_slot->subject = subject_id(base, message.subject);
+}
+
+MsgSlot *msg_base_slot_as_stored(MsgBase *base, size_t page, unsigned i) {
+    IndexFileMessage message;
+    if (find_edit(base, page, i))
+        return msg_base_slot(base, page, i);
+    MsgSlot *copy = &base->copies[base->copy_at++ % MSG_BASE_COPIES];
+    index_stack_stored(base->stack, page, i, &message);
+    *copy = slot_of(base, page, i, &message);
+    return copy;
 }
 
 MsgSlot *msg_base_slot(MsgBase *base, size_t page, unsigned i) {

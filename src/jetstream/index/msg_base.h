@@ -55,6 +55,8 @@ void msg_base_soon(const MsgBase *base, uint64_t seq, unsigned step);
 MsgSlot *msg_base_slot(MsgBase *base, size_t page, unsigned i);
 /* The same, to be changed. */
 MsgSlot *msg_base_edit(MsgBase *base, size_t page, unsigned i);
+/* For msg_index_get_as_stored. */
+MsgSlot *msg_base_slot_as_stored(MsgBase *base, size_t page, unsigned i);
 void msg_base_remove(MsgBase *base, size_t page, unsigned i);
 /* Adds the pages that have lost messages to patch, in any order. */
 void msg_base_list_removals(const MsgBase *base, IndexPatch *patch);

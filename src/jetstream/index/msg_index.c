@@ -312,6 +312,13 @@ void msg_index_remove(MsgIndex *index, uint64_t seq) {
     }
 }
 
+const MsgSlot *msg_index_get_as_stored(const MsgIndex *index, uint64_t seq) {
+    size_t at;
+    return is_in_base(index, seq, &at)
+               ? msg_base_slot_as_stored(index->base, at, seq % MSG_PAGE_SLOTS)
+               : msg_index_get(index, seq);
+}
+
 MsgSlot *msg_index_get(const MsgIndex *index, uint64_t seq) {
     size_t at;
     unsigned i = seq % MSG_PAGE_SLOTS;
@@ -502,7 +509,8 @@ static MsgSlot *scan_slot(const MsgScan *scan, unsigned bit, uint64_t *out_seq) 
     unsigned i = scan->word * 64 + bit;
     *out_seq = number_at(scan->index, scan->at) * MSG_PAGE_SLOTS + i;
     if (in_base(scan->index, scan->at, &at))
-        return msg_base_slot(scan->index->base, at, i);
+        return scan->is_as_stored ? msg_base_slot_as_stored(scan->index->base, at, i)
+                                  : msg_base_slot(scan->index->base, at, i);
     MsgPage *page = scan->index->pages[at].page;
     if (!page_is_packed(page))
         return settled(scan->index, page, &page->slots[i]);

@@ -91,6 +91,11 @@ void msg_index_remove(MsgIndex *index, uint64_t seq);
 /* NULL when it is not live. O(1) as long as most pages exist, else O(log pages). */
 MsgSlot *msg_index_get(const MsgIndex *index, uint64_t seq);
 
+/* The same for a caller that only reads the message or its subject's text. It saves a lookup in
+ * each later index file if the subject has changed since. So `next` may be wrong, and `subject` is
+ * only good for subject_index_text. */
+const MsgSlot *msg_index_get_as_stored(const MsgIndex *index, uint64_t seq);
+
 /* Its slot will be asked for: begins to bring it into the processor's caches. True: it lies in an
  * index file, and msg_index_prefetch_base is to be called some time later. */
 bool msg_index_prefetch(const MsgIndex *index, uint64_t seq);
@@ -178,6 +183,7 @@ typedef struct MsgScan {
     unsigned rank; /* packed pages: slot of the lowest bit of word that is live */
     uint64_t word_bits;
     bool is_over;
+    bool is_as_stored; /* the caller may set it: slots are as msg_index_get_as_stored gives them */
 } MsgScan;
 void msg_scan_up(MsgScan *scan, const MsgIndex *index, uint64_t from);
 MsgSlot *msg_scan_next_up(MsgScan *scan, uint64_t *out_seq);

@@ -50,14 +50,27 @@ void subject_base_found(SubjectBase *base, uint32_t ordinal, Slice text) {
     (void)subject_base_copy_as(base, ordinal, text);
 }
 
-SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal) {
+/* NULL: it was not found lately. */
+static SubjectEntry *found_copy(const SubjectBase *base, uint32_t ordinal) {
     const SubjectFound *found = &base->found[ordinal % SUBJECT_BASE_FOUND];
     /* Good for some time yet. */
     if (found->ordinal == ordinal &&
         base->copy_at - found->copy_at < SUBJECT_BASE_COPIES - SUBJECT_BASE_KEPT)
         return base->copies[found->copy_at % SUBJECT_BASE_COPIES];
+    return NULL;
+}
+
+Slice subject_base_text(SubjectBase *base, uint32_t ordinal) {
+    const SubjectEntry *copy = found_copy(base, ordinal);
+    if (copy)
+        return subject_entry_text(copy);
     index_stack_subject_text(base->stack, ordinal, &base->text);
-    return subject_base_copy_as(base, ordinal, buf_slice(&base->text));
+    return buf_slice(&base->text);
+}
+
+SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal) {
+    SubjectEntry *copy = found_copy(base, ordinal);
+    return copy ? copy : subject_base_copy_as(base, ordinal, subject_base_text(base, ordinal));
 }
 
 SubjectEntry *subject_base_copy_as(SubjectBase *base, uint32_t ordinal, Slice text) {

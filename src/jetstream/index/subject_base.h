@@ -51,3 +51,5 @@ void subject_base_found(SubjectBase *base, uint32_t ordinal, Slice text);
 SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal);
 /* The same for whoever knows its text. */
 SubjectEntry *subject_base_copy_as(SubjectBase *base, uint32_t ordinal, Slice text);
+/* Only the text; good until the next call on base. */
+Slice subject_base_text(SubjectBase *base, uint32_t ordinal);

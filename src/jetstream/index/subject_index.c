@@ -36,6 +36,11 @@ SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id) {
     return is_surely_own(index, id) ? slab_at(index, id) : entry_anywhere(index, id);
 }
 
+Slice subject_index_text(const SubjectIndex *index, SubjectId id) {
+    return id & SUBJECT_OF_BASE ? subject_base_text(index->base, id & ~SUBJECT_OF_BASE)
+                                : subject_entry_text(subject_index_entry(index, id));
+}
+
 static size_t list_bytes(uint32_t cap) {
     return cap * sizeof(uint32_t);
 }

@@ -109,6 +109,8 @@ static inline const SubjectEntry *subject_index_live(SubjectIndex *index, Slice 
     const SubjectEntry *entry = id ? subject_index_entry(index, id) : NULL;
     return entry && entry->count ? entry : NULL;
 }
+/* Also of an id of the base that a later file has replaced. Good until the next call on index. */
+Slice subject_index_text(const SubjectIndex *index, SubjectId id);
 
 /* An empty index over the subjects of stack, which outlives it. */
 void subject_index_set_base(SubjectIndex *index, const struct IndexStack *stack);

@@ -153,14 +153,18 @@ static bool cache_matches(FilterCache *cache, SubjectId id) {
         matches = *known & 1;
     } else {
         const SubjectIndex *subjects = &cache->stream->subjects;
-        matches =
-            filters_match(cache->filters, subject_entry_text(subject_index_entry(subjects, id)));
+        matches = filters_match(cache->filters, subject_index_text(subjects, id));
         if (known)
             *known = (uint64_t)id << 1 | matches;
     }
     cache->last = id;
     cache->last_matches = matches;
     return matches;
+}
+
+static void scan_for_filters(MsgScan *scan, const Stream *stream, uint64_t from) {
+    msg_scan_up(scan, stream->index, from);
+    scan->is_as_stored = true;
 }
 
 /* ---- next ---- */
@@ -236,7 +240,7 @@ static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, 
     size_t left = look > filters->count ? look : filters->count;
 
     cache_init(&cache, stream, filters);
-    msg_scan_up(&scan, stream->index, from);
+    scan_for_filters(&scan, stream, from);
     while ((slot = msg_scan_next_up(&scan, &seq))) {
         if (slot->subject && cache_matches(&cache, slot->subject))
             break;
@@ -252,7 +256,7 @@ static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, 
         if (look >= look_max)
             return false;
         if (bound > seq + 1)
-            msg_scan_up(&scan, stream->index, bound);
+            scan_for_filters(&scan, stream, bound);
         look = look < LOOK_MOST ? look * 4 : look;
         left = look > filters->count ? look : filters->count;
     }
@@ -382,7 +386,7 @@ static uint64_t count_by_slots(Stream *stream, const Filters *filters, uint64_t 
     const MsgSlot *slot;
     uint64_t seq, count = 0;
     cache_init(&cache, stream, filters);
-    msg_scan_up(&scan, stream->index, from);
+    scan_for_filters(&scan, stream, from);
     while ((slot = msg_scan_next_up(&scan, &seq)))
         count += slot->subject && cache_matches(&cache, slot->subject);
     return count;

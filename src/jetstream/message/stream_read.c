@@ -201,11 +201,13 @@ static BlobPart record_part(const Stream *stream, const MsgSlot *slot) {
                           stream_record_bytes(stream_slot_subject(stream, slot).len, slot->size)};
 }
 
+/* slot may be as stored. */
 static Status read_record(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
                           Shared **out_owner) {
     if (read_of_base(stream, seq, slot, out_record, out_owner) == OK)
         return OK;
-    Slice subject = stream_slot_subject(stream, slot);
+    Slice subject =
+        slot->subject ? subject_index_text(&stream->subjects, slot->subject) : (Slice){0};
     Status status =
         stream_peek_record(stream, seq, slot->place, stream_record_bytes(subject.len, slot->size),
                            out_record, out_owner);
@@ -261,7 +263,7 @@ static Status read_ref(Stream *stream, uint64_t seq, const MsgSlot *slot, Stored
 }
 
 Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
-    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    const MsgSlot *slot = msg_index_get_as_stored(stream->index, seq);
     if (!slot)
         return ERR_NOT_FOUND;
     if (slot->place & MSG_IN_HEAP) {
@@ -273,7 +275,8 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     if (stream->messages->unreadable_count && is_unreadable(stream, seq))
         return slot->size & MSG_DAMAGED && !stream->may_be_repaired ? ERR_CORRUPT : ERR_IO;
     if (slot->place & MSG_REF)
-        return unless_repairing(stream, read_ref(stream, seq, slot, out_msg, &(BlobPart){0}));
+        return unless_repairing(stream, read_ref(stream, seq, msg_index_get(stream->index, seq),
+                                                 out_msg, &(BlobPart){0}));
     if (slot->size & (MSG_DAMAGED | MSG_UNSEEN))
         return unless_repairing(stream, ERR_CORRUPT);
 

@@ -248,13 +248,14 @@ static bool walk_slots(Search *search) {
     uint64_t seq;
     unsigned left = SLOTS_PER_STEP;
     (is_down ? msg_scan_down : msg_scan_up)(&scan, stream->index, progress->slot_at);
+    scan.is_as_stored = true;
     while ((slot = is_down ? msg_scan_next_down(&scan, &seq) : msg_scan_next_up(&scan, &seq))) {
         if (left-- == 0) {
             progress->slot_at = seq;
             return false;
         }
-        if (!slot->subject ||
-            !filters_match(&search->wanted.filters, stream_slot_subject(stream, slot)))
+        if (!slot->subject || !filters_match(&search->wanted.filters,
+                                             subject_index_text(&stream->subjects, slot->subject)))
             continue;
         if (progress->slot_count++ == 0)
             search->found.first = seq;

@@ -10,6 +10,7 @@
 
 #include "base/rand.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_order.h"
 #include "rig/world_index_file.h"
 #include "sim/disk_sim.h"
@@ -143,6 +144,10 @@ static void check(Stream *stream) {
         assert_int_equal(subject_chain_next(stream->index, seq, slot), state->first);
         assert_int_equal(slot->subject,
                          subject_index_find(&stream->subjects, text_of(model.key_of[seq], text)));
+        const MsgSlot *stored = msg_index_get_as_stored(stream->index, seq);
+        assert_true(stored->place == slot->place && stored->size == slot->size);
+        assert_true(slice_equal(subject_index_text(&stream->subjects, stored->subject),
+                                slice_of_text(text)));
         state->first = seq;
         if (state->count++ == 0)
             state->last = seq;
@@ -255,12 +260,36 @@ static void a_pinned_level_keeps_the_format_of_one_file(void **state) {
     end_stream(stream);
 }
 
+static void a_read_does_not_look_for_the_newest_entry_of_a_subject(void **state) {
+    const Filters filters = {&LIT("s.*.*"), 1};
+    Stream *stream = begin_stream(1, 30);
+    char text[TEXT_BYTES];
+    publish(stream, 300);
+    world_freeze(stream, 2);
+    buf_done(&world_frozen);
+    assert_int_equal(subject_index_stack(&stream->subjects)->len, 2);
+    IndexLookup *lookup = &stream->index->base->lookup;
+    index_lookup_done(lookup);
+    *lookup = (IndexLookup){0};
+    for (uint64_t seq = 1; seq <= 2000; seq++) {
+        StoredMsg msg;
+        assert_int_equal(stream_next(stream, &filters, seq) == seq, model.key_of[seq] % 3 != 0);
+        assert_int_equal(stream_read(stream, seq, &msg), OK);
+        assert_true(slice_equal(msg.subject, text_of(model.key_of[seq], text)));
+        stored_msg_done(&msg);
+    }
+    assert_null(lookup->known);
+    end_stream(stream);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_stream_on_several_files_is_as_the_model, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(a_pinned_level_keeps_the_format_of_one_file, script_setup,
                                         script_teardown),
+        cmocka_unit_test_setup_teardown(a_read_does_not_look_for_the_newest_entry_of_a_subject,
+                                        script_setup, script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
