@@ -143,7 +143,10 @@ def an_idle_server_is_small(context):
     with Server(context.binary) as server:
         with Wire(server.port) as wire:
             wire.flush()
-        assert rss_bytes(server.process.pid) < 10 << 20, rss_bytes(server.process.pid)
+        with open(f"/proc/{server.process.pid}/statm") as file:
+            resident, of_files = (int(pages) * os.sysconf("SC_PAGE_SIZE") for pages in file.read().split()[1:3])
+        # How much code the kernel maps around each fault depends on its page cache.
+        assert resident - of_files < 3 << 20 and of_files < 12 << 20, (resident, of_files)
 
 
 @test()
