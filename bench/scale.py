@@ -83,10 +83,12 @@ def has_stream(server: Server, stream: str) -> bool:
     return isinstance(info, dict) and "state" in info
 
 
-def restart(server: Server, stream: str, *, wipe: bool = False) -> str:
+def restart(server: Server, stream: str, after: str = "kill") -> str:
     """A member of a cluster is back when it is healthy, a single server when it has the stream."""
+    if after == "shutdown":
+        server.stop()
     server.kill()
-    if wipe:
+    if after == "wipe":
         shutil.rmtree(f"{server.dir}/store")
     began = time.monotonic()
     server.start()
@@ -95,7 +97,7 @@ def restart(server: Server, stream: str, *, wipe: bool = False) -> str:
     else:
         until(lambda: has_stream(server, stream), "the stream", START_S_MAX)
     seconds, read = time.monotonic() - began, proc_field(server, "io", "rchar") // MIB
-    return f"back {seconds:.1f} s after a {'wipe' if wipe else 'kill'}, {read} MiB read"
+    return f"back {seconds:.1f} s after a {after}, {read} MiB read"
 
 
 def make_leader(server: Server, stream: str) -> Server:
@@ -126,8 +128,8 @@ def check(bench: Bench, server: Server, scan: str, count: int, digest: float) ->
 
 
 def kill_and_wipe(servers: list[Server], stream: str, check: Callable[[Server], str]) -> None:
-    for server, wipe in (servers[1], False), (servers[2], True):
-        show(f"{restart(server, stream, wipe=wipe)}, {memory(server)}")
+    for server, after in (servers[1], "kill"), (servers[2], "wipe"):
+        show(f"{restart(server, stream, after)}, {memory(server)}")
         show(check(make_leader(server, stream)))
 
 
@@ -179,6 +181,7 @@ def keys(bench: Bench) -> None:
             scan = f"--name KV_b --size 32 --after {after}"
             show(check(bench, server, scan, count, figures["digest"]))
             after += puts
+        show(f"{restart(server, 'KV_b', 'shutdown')}, {memory(server)}")
 
 
 def reads(bench: Bench) -> None:
