@@ -228,6 +228,8 @@ typedef struct JournalRecovery {
  * whole store of a cluster's member was; or replay has believed a false header. Close, open anew,
  * and pass the same recovery. */
 MUST_CHECK Status journal_store_recover(JournalStore *store, JournalRecovery *recovery);
+/* On all[0]: recovery could not tell which records are live, so the log only grows. */
+bool journal_store_needs_repair(const JournalStore *store);
 /* From ops->load: an index file that the checkpoint needs is lost, or a part of it that cannot be
  * had from the log. An older checkpoint stands on another one; without that, a replica is filled
  * anew. */

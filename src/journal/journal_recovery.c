@@ -469,6 +469,30 @@ static void end_placing(Journal *journal) {
     }
 }
 
+static bool lacks_index_file(const JournalStore *store) {
+    for (unsigned i = 0; i < store->all[0]->count; i++)
+        LIST_FOR_EACH(link, &store->journals[i].groups) {
+            if (CONTAINER_OF(link, JournalGroup, link)->is_index_file_lost)
+                return true;
+        }
+    return false;
+}
+
+/* The file's records look dead now. As long as the log and the checkpoint stay, putting the file
+ * back restores them. A cluster's member goes on, as its replicas need checkpoints. */
+static void keep_log_for_lost_index(JournalStore *store) {
+    if (store->journals[0].wire != NULL || !lacks_index_file(store))
+        return;
+    LOG_ERR("an index file is lost: log segments are kept until the store is repaired", "dir=%s",
+            store->dir);
+    log_keep_all(store->log);
+    checkpointer_disable(store->checkpointer);
+}
+
+bool journal_store_needs_repair(const JournalStore *store) {
+    return checkpointer_is_disabled(store->checkpointer);
+}
+
 Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     Replay replay = {.store = store, .recovery = recovery};
     uint8_t store_id[STORE_ID_BYTES];
@@ -498,6 +522,8 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
         replicas_check(&store->journals[i], replay.has_damage);
         end_placing(&store->journals[i]);
     }
+    if (status == OK)
+        keep_log_for_lost_index(store);
     if (status == OK)
         witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);

@@ -36,6 +36,7 @@ typedef struct Healthz {
     bool has_stream, has_consumer;
     Status journal;
     uint64_t damaged_bytes; /* that the scrubber knows of */
+    bool needs_repair;
     int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
 } Healthz;
@@ -72,6 +73,7 @@ static void visit(Gather *gather, Worker *here) {
         ScrubStatus scrub;
         journal_scrub_status(js->store, &scrub);
         all->damaged_bytes = scrub.damaged_bytes;
+        all->needs_repair = journal_store_needs_repair(js->store);
         all->clock_skew_ns = cluster_clock_skew_ns(js->clock);
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
@@ -197,6 +199,9 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);
+    if (all && all->needs_repair)
+        buf_printf(&warning, "%sJetStream store lacks a checkpoint or an index file: see the log",
+                   warning.len ? "; " : "");
     if (all && clock_skew_is_large(all->clock_skew_ns))
         buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",
                    warning.len ? "; " : "", (double)all->clock_skew_ns / NS_PER_S);

@@ -81,6 +81,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
  * time checks all files first. */
 static void restart_for_corrupt_index(void *cookie, const char *path) {
     const Server *server = cookie;
+    char reason[128];
 
     if (atomic_count_get(&server->is_ending)) {
         LOG_ERR("index file is corrupt: the next start rebuilds it",
@@ -90,8 +91,7 @@ static void restart_for_corrupt_index(void *cookie, const char *path) {
     LOG_ERR("index file is corrupt: the server restarts to rebuild it",
             "path=%s next=\"check the disk\"", path);
     process_restart_at_once(server->line->argv, CHECK_WHOLE_INDEX "=1");
-    FATAL("Can't restart:", "%s",
-          "start the server with " CHECK_WHOLE_INDEX "=1 in its environment");
+    FATAL("Can't restart:", "%s. Start the server again", server_os_error(reason));
     _exit(1);
 }
 

@@ -14,6 +14,7 @@ from wire import Wire
 
 OFTEN = " checkpoint_bytes: 256KB\n"  # a checkpoint for each 1,024 messages
 NO_MOVES = " clean: false\n"  # which would make a file due for a merge
+SMALL_SEGMENTS = " segment_bytes: 256KB\n"
 KEYS = 100
 
 
@@ -135,20 +136,43 @@ def a_missing_older_file_is_reported_and_rebuilt_from_a_complete_log(context):
         check(server, 1, 24_000)
 
 
+def with_recycled_log(server):
+    with Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.PAD", {"name": "PAD"})
+        for _ in range(30):
+            wire.request("PAD", bytes(30_000))
+        wire.api("STREAM.DELETE.PAD")
+    oldest = with_several_files(server, max_msgs=20_000)
+    server.start()
+    until(lambda: not Path(server.dir, "store/jetstream/log/1.log").exists(), "recycling")
+    server.stop()
+    return oldest
+
+
+@test()
+def a_loss_of_both_files_is_reported_and_ends_when_one_is_put_back(context):
+    with Server(context.binary, jetstream=NO_MOVES + SMALL_SEGMENTS, monitor=True) as server:
+        oldest = with_recycled_log(server)
+        for path in positions_files(server):
+            path.unlink()
+        saved = oldest.rename(f"{server.dir}/saved")
+        server.start()
+        assert re.search("messages are missing.* stream=S ", server.log_text())
+        assert "lacks a checkpoint or an index file" in str(server.get("/healthz"))
+        publish(server, 24_001, 4000)
+        server.stop()
+        saved.rename(oldest)
+        server.start()
+        check(server, 8001, 28_000)
+        assert server.get("/healthz") == {"status": "ok"}
+
+
 @test()
 def lost_index_files_cost_nothing_after_the_log_was_cleaned(context):
     harms = Path.unlink, lambda path: os.truncate(path, 5000), lambda path: shutil.rmtree(path.parent)
     for harm in harms:
-        with Server(context.binary, jetstream=NO_MOVES + " segment_bytes: 256KB\n", monitor=True) as server:
-            with Wire(server.port) as wire:
-                wire.api("STREAM.CREATE.PAD", {"name": "PAD"})
-                for _ in range(30):
-                    wire.request("PAD", bytes(30_000))
-                wire.api("STREAM.DELETE.PAD")
-            oldest = with_several_files(server, max_msgs=20_000)
-            server.start()
-            until(lambda: not Path(server.dir, "store/jetstream/log/1.log").exists(), "recycling")
-            server.stop()
+        with Server(context.binary, jetstream=NO_MOVES + SMALL_SEGMENTS, monitor=True) as server:
+            oldest = with_recycled_log(server)
             assert len(positions_files(server)) == len(index_files(server))
             harm(oldest)
             server.start()
@@ -169,6 +193,7 @@ def a_backup_has_all_files(context):
             store.rename(f"{target}.before")
             words = [context.binary, "restore", target, store / "jetstream"]
             subprocess.run(words, check=True, capture_output=True)
+            assert len(positions_files(server)) == len(index_files(server))
             server.start()
             check(server, 4001, 24_000)
             assert "corrupt" not in server.log_text()

@@ -97,6 +97,14 @@ static void mark_lost(const Recovery *recovery) {
                 damage_mark_lost(stream, recovery->lost.at, recovery->lost.len);
 }
 
+static void log_lost_index_file(const Stream *stream) {
+    LOG_ERR("messages are missing: an index file and its positions file are lost",
+            "account=%.*s stream=%.*s messages_left=%llu next=\"other replicas repair the stream; "
+            "without any, put the file back and restart, or restore a backup\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+            (unsigned long long)stream->state.messages);
+}
+
 static void log_report(const JetStreamOptions *options, Worker **all, const LogReport *report) {
     size_t streams = 0;
     uint64_t messages = 0, unapplied = 0, damaged = 0, group;
@@ -110,6 +118,8 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
             unapplied +=
                 stream->group.replica ? stream->group.index_last - stream->group.index_applied : 0;
             damaged += stream->state.damaged;
+            if (stream->group.is_index_file_lost)
+                log_lost_index_file(stream);
         }
     LOG_INFO("store recovered",
              "dir=%s streams=%zu messages=%llu blocks=%llu records=%llu segments=%llu",

@@ -12,7 +12,9 @@
 #include "store/format/restore_mark.h"
 #include "store/format/restored_file.h"
 #include "store/format/witness_file.h"
+#include "store/index_file/index_positions.h"
 #include "store/tool/backup.h"
+#include "store/tool/kept_file.h"
 #include "store/tool/store_scan.h"
 
 /* Where the log is cut: everything from here on is left out. */
@@ -510,6 +512,22 @@ static Status write_point(const Restoring *restoring) {
     return restored_file_write(restoring->dir, &file);
 }
 
+/* A backup has no positions files. A corrupt index file gets none, and is reported later. */
+static Status write_positions(const char *dir) {
+    CLEANUP(path_free) char *index_dir = path_join(dir, "idx");
+    KeptFiles files = {0};
+    Status status = kept_files_list(dir, &files);
+    for (size_t i = 0; i < files.len && status == OK; i++) {
+        const KeptFile *file = &files.at[i];
+        if (file->kind == KEPT_INDEX_FILE)
+            status = index_positions_keep((IndexFolder){index_dir, (uint32_t)file->group, dir},
+                                          file->number);
+        status = status == ERR_CORRUPT || status == ERR_VERSION ? OK : status;
+    }
+    vec_done(&files);
+    return status;
+}
+
 static Status run(Restoring *restoring) {
     Status status = check_dirs(restoring);
     if (status == OK)
@@ -537,6 +555,8 @@ static Status run(Restoring *restoring) {
     uint64_t bytes = 0;
     if (status == OK && restoring->checkpoint)
         status = store_scan_copy_folder(&restoring->scan, "idx", restoring->dir, &bytes);
+    if (status == OK)
+        status = write_positions(restoring->dir);
     if (status == OK)
         status = copy_checkpoint(restoring);
     if (status == OK)
