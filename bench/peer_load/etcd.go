@@ -5,6 +5,7 @@ import (
 	"log"
 	"slices"
 	"strings"
+	"time"
 
 	etcd "go.etcd.io/etcd/client/v3"
 )
@@ -35,13 +36,15 @@ func get(client *etcd.Client, key int) (counter int, revision int64) {
 	return counterOf(key, found[0].Value), found[0].ModRevision
 }
 
+// filledEtcd takes its time: a burst enlarges a buffer for good, which etcd 3.4 copies for every get.
 func filledEtcd() *etcd.Client {
 	client, puts := dialLeader(), []etcd.Op{}
 	for key := range *keys {
 		puts = append(puts, put(key, 0))
 	}
-	for some := range slices.Chunk(puts, 100) {
+	for some := range slices.Chunk(puts, 40) {
 		must(client.Txn(background).Then(some...).Commit())
+		time.Sleep(10 * time.Millisecond)
 	}
 	return client
 }
