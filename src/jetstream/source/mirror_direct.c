@@ -19,13 +19,6 @@ enum { CURRENT_LAG_MAX = 1024 };
 
 static const Slice api_prefix = LIT("$JS.API.DIRECT.GET.");
 
-/* The catalog knows it before the mirror's next request for a consumer does. */
-static bool is_origin_deleted(const Stream *mirror) {
-    const SourceConfig *source = &mirror->config->mirror;
-    return !(source->has_external && source->external_api.len) &&
-           !jetstream_find(mirror->js, mirror->account, source->name);
-}
-
 static void on_deliver(Port *port, Sub *sub, const Message *message) {
     MirrorDirect *direct = CONTAINER_OF(port, MirrorDirect, port);
     Stream *stream = direct->stream;
@@ -33,10 +26,6 @@ static void on_deliver(Port *port, Sub *sub, const Message *message) {
     (void)sub;
     if (!api || !slice_starts_with(message->subject, api_prefix))
         return;
-    if (is_origin_deleted(stream)) {
-        api_send_no_responders(api, stream->account, message);
-        return;
-    }
     Slice names = slice_from_at(message->subject, api_prefix.len);
     Slice rest = slice_from_at(names, slice_find(names, '.') + 1);
     api->direct_get(api, stream, rest, message);
@@ -81,12 +70,11 @@ void mirror_direct_note_lag(Stream *mirror, uint64_t lag) {
     }
 }
 
-/* Its origin went back or is gone, so it has messages that the origin has lost or replaced. */
+/* Its origin went back, so it has messages that the origin has lost or replaced. */
 static bool has_stopped(const Stream *mirror) {
     const Sources *sources = mirror->sources;
     return sources && sources->len &&
-           (sources->at[0]->is_ahead || sources->at[0]->lacks_origin ||
-            source_has_diverged(sources->at[0]));
+           (sources->at[0]->is_ahead || source_has_diverged(sources->at[0]));
 }
 
 void mirror_direct_configure(Stream *stream) {

@@ -10,8 +10,8 @@
 
 typedef struct MirrorDirect MirrorDirect;
 
-/* Listens or stops listening, as the started stream's config says. A mirror that has stopped,
- * or was told that its origin does not exist, does not listen. */
+/* Listens or stops listening, as the started stream's config says. A mirror that has stopped
+ * does not listen. */
 void mirror_direct_configure(Stream *stream);
 /* NULL-safe; its subscription goes with the bus. */
 void mirror_direct_free(MirrorDirect *direct);

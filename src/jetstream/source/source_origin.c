@@ -6,7 +6,6 @@
 #include "io/clock.h"
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/source/mirror_direct.h"
 #include "jetstream/stream/stream_group.h"
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
@@ -49,8 +48,6 @@ static void watch_lead(SourceOrigin *source) {
 static void on_origin_led(Wait *wait, WaitEnd end) {
     SourceOrigin *source = CONTAINER_OF(wait, SourceOrigin, lead_wait);
 
-    if (end == WAIT_GONE) /* the next stream of that name is another one */
-        mirror_direct_note_lag(source_stream(source), UINT64_MAX);
     if (end == WAIT_GONE && source->state != SOURCE_WAITING)
         source_origin_restart(source);
     if (end != WAIT_READY)

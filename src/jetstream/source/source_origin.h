@@ -80,7 +80,6 @@ struct SourceOrigin {
     bool has_missed;    /* a message came before the answer */
     bool has_forgotten; /* the origin is another incarnation: from its beginning */
     bool is_ahead;      /* the origin's last answer was that it lacks what was copied */
-    bool lacks_origin;  /* since its last consumer it was told that there is no such stream */
     uint64_t tried_ns;  /* mono; 0 = never */
     uint64_t retry_ns;  /* mono; while it waits, it does not ask earlier */
     unsigned failures;  /* in a row */

@@ -346,8 +346,6 @@ static void on_error(SourceOrigin *source, const Answer *answer) {
         source->has_forgotten = true;
     else
         source_note_error(source, (uint16_t)answer->http, (uint16_t)answer->code, answer->text);
-    source->lacks_origin |= answer->code == JSStreamNotFoundErr;
-    mirror_direct_configure(source_stream(source));
     LOG_DEBUG("source consumer refused", "account=%.*s stream=%.*s origin=%.*s error=%.*s",
               SLICE_ARG(account_name(source_stream(source)->account)),
               SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
@@ -424,7 +422,7 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
         identity.len == SOURCE_IDENTITY_LEN)
         memcpy(source->identity, identity.ptr, SOURCE_IDENTITY_LEN);
     source_adopt_identity(source);
-    source->is_ahead = source->lacks_origin = false;
+    source->is_ahead = false;
     mirror_direct_configure(source_stream(source));
     mirror_direct_offer(source_stream(source));
     buf_clear(&source->consumer);

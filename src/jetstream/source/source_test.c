@@ -126,13 +126,15 @@ static void the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads(void 
     }
 }
 
-static void a_mirror_answers_no_get_of_a_deleted_origin(void **state) {
+static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
     three_messages();
-    make("M", DIRECT ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
+    make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
     await("M", "\"last_seq\":3");
     (void)world_ask(API "STREAM.DELETE.O", "");
-    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 503"));
-    assert_non_null(strstr(world_ask(API "DIRECT.GET.M.o.a", ""), "|three"));
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 10);
+    const char *got =
+        world_ask_with(API "DIRECT.GET.O.o.a", "NATS/1.0\r\nHW-Linearizable: 1\r\n\r\n", "");
+    assert_non_null(strstr(got, "NATS/1.0 503"));
 }
 
 static void a_mirror_has_sequence_time_and_bytes_of_its_origin(void **state) {
@@ -225,6 +227,16 @@ static void a_work_queue_is_emptied_by_its_mirror(void **state) {
     make("M", ",\"mirror\":{\"name\":\"W\"}");
     await("M", "\"messages\":2");
     assert_non_null(strstr(world_ask(API "CONSUMER.NAMES.W", ""), "JS_MIRROR_"));
+}
+
+static void a_mirror_answers_for_an_origin_that_is_gone(void **state) {
+    (void)state;
+    three_messages();
+    make("M", ",\"mirror\":{\"name\":\"O\"}");
+    await("M", "\"messages\":3");
+    world_ask(API "STREAM.DELETE.O", "");
+    assert_string_equal(get("O", 2), "NATS/1.0|Nats-Stream: M|Nats-Subject: o.b|Nats-Sequence: 2|"
+                                     "Nats-Time-Stamp: T||two");
 }
 
 static void a_full_stream_takes_up_where_it_stopped(void **state) {
@@ -530,27 +542,6 @@ static void a_mirror_asks_again_when_its_link_is_back_at_once(void **state) {
                          ",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}");
 }
 
-#define FAR_DIRECT_MIRROR                                                                          \
-    ",\"mirror_direct\":true,\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}"
-
-static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
-    make("M", FAR_DIRECT_MIRROR);
-    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 404"));
-    const char *got =
-        world_ask_with(API "DIRECT.GET.O.o.a", "NATS/1.0\r\nHW-Linearizable: 1\r\n\r\n", "");
-    assert_non_null(strstr(got, "NATS/1.0 503"));
-}
-
-static void a_mirror_answers_no_get_while_the_hub_lacks_its_origin(void **state) {
-    make("M", FAR_DIRECT_MIRROR);
-    (void)link_up(DIRECTLY);
-    answer_create(DIRECTLY, "{\"error\":{\"code\":404,\"err_code\":10059}}");
-    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 503"));
-    world_step(1500);
-    answer_create(DIRECTLY, "{\"name\":\"C\"}");
-    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 404"));
-}
-
 static void a_source_sees_its_link_come_back_beside_a_subscriber_of_more(void **state) {
     (void)world_subscribe("$JS.hub.>");
     make("M", ",\"sources\":[{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}]");
@@ -578,6 +569,7 @@ int main(void) {
         WORLD_TEST(a_restart_copies_nothing_twice_and_leaves_nothing_out),
         WORLD_TEST(a_promoted_mirror_goes_on_by_itself),
         WORLD_TEST(a_work_queue_is_emptied_by_its_mirror),
+        WORLD_TEST(a_mirror_answers_for_an_origin_that_is_gone),
         WORLD_TEST(what_an_origin_says_is_no_other_subject),
         WORLD_TEST(what_a_config_calls_an_origin_is_no_other_subject),
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
@@ -597,8 +589,6 @@ int main(void) {
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_on_disk),
         WORLD_TEST(the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads),
-        WORLD_TEST(a_mirror_answers_no_get_of_a_deleted_origin),
-        WORLD_TEST(a_mirror_answers_no_get_while_the_hub_lacks_its_origin),
         WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
