@@ -86,6 +86,12 @@ def replicas_keep_their_large_index_files_over_checkpoints(context):
     def index_files(member):
         return set(store_of(member).glob("idx/*.run"))
 
+    def size_of(path):
+        try:
+            return path.stat().st_size
+        except FileNotFoundError:  # a checkpoint has replaced it
+            return 0
+
     def publish_numbers(first, end):
         publish_many(wire, [(f"S.{n % 50}", b"%d" % n) for n in range(first, end)])
         outrun_logs(cluster)
@@ -96,7 +102,7 @@ def replicas_keep_their_large_index_files_over_checkpoints(context):
         publish_numbers(0, 3000)
         have_kept = set()
         for first in 3000, 3300:  # a merge of all files may be due in one round, but not in both
-            largest = {member: max(index_files(member), key=lambda path: path.stat().st_size) for member in cluster}
+            largest = {member: max(index_files(member), key=size_of) for member in cluster}
             publish_numbers(first, first + 300)
             have_kept |= {member.name for member, path in largest.items() if index_files(member) > {path}}
         assert have_kept == {"n1", "n2", "n3"}, have_kept

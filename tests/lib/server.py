@@ -1,5 +1,5 @@
 """Starts a server binary for a test: own directory, any free port, ended by its pid."""
-import collections, json, os, random, shutil, signal, socket, subprocess, tempfile, time, urllib.request
+import collections, contextlib, glob, json, os, random, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
 import processes
 
@@ -34,6 +34,14 @@ def until(condition, what="", seconds=HANG_S):
         assert waited < seconds, f"waited in vain: {what() if callable(what) else what}"
         time.sleep(0.02 if waited < 0.5 else 0.05)
     return result
+
+
+def has_stopped(pid):
+    for path in glob.glob(f"/proc/{pid}/task/*/stat"):
+        with contextlib.suppress(OSError), open(path) as file:  # a thread may end meanwhile
+            if file.read().rpartition(") ")[2][:1] in ("T", "t"):
+                return True
+    return False
 
 
 class Server:
@@ -120,6 +128,8 @@ class Server:
 
     def signal(self, number):
         self.process.send_signal(number)
+        if number == signal.SIGSTOP:  # its threads work on until one of them has taken the signal
+            until(lambda: self.process.poll() is not None or has_stopped(self.process.pid), "the stop")
 
     def kill(self):
         if self.process and self.process.poll() is None:
