@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import signal
 
 from clocks import give_clock
@@ -135,7 +136,7 @@ def delay_syncs(member, ms):
         os.pwrite(file.fileno(), RULE.pack(SYNC, WAIT, ms, 0, 0, FOREVER, 0, b""), HEAD.size)
 
 
-def check_server_gives_up_all_leads(context, sync_ms):
+def check_server_gives_up_all_leads(context, sync_ms, behind):
     if not context.layer:
         raise Skip("needs --layer")
     cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS)
@@ -158,15 +159,16 @@ def check_server_gives_up_all_leads(context, sync_ms):
         for member in cluster:
             until(lambda member=member: member.get("/clusterz")["cluster"]["servers"][0]["state"] == "disk")
             until(lambda member=member: "n1 has a full, failed, slow or hanging disk" in str(member.health("?details=true")))
-        until(lambda: wire.pub("BUSY", "x") or "disk is slow or hangs" in str(slow.health("?details=true")))
+        until(lambda: wire.pub("BUSY", "x") or re.search(behind, str(slow.health("?details=true"))))
         slow.kill()
 
 
 @test(only_ours=True)
 def a_server_with_a_slow_disk_gives_up_all_leads_and_says_why(context):
-    check_server_gives_up_all_leads(context, 1000)
+    check_server_gives_up_all_leads(context, 1000, "disk is slow or hangs")
 
 
 @test(only_ours=True)
 def a_server_whose_disk_hangs_gives_up_all_leads_and_says_why(context):
-    check_server_gives_up_all_leads(context, 3_600_000)
+    # Once its meta group is behind too, and that is for good here, /healthz names only that.
+    check_server_gives_up_all_leads(context, 3_600_000, "disk is slow or hangs|not current with the meta leader")
