@@ -33,9 +33,10 @@ static void write_folder_setup(Buf *out, Slice path, Slice usual, const char *na
                SLICE_ARG(path), name, SLICE_ARG(path));
 }
 
-static bool is_hidden_from_service(Slice path) {
-    return slice_starts_with(path, LIT("/home/")) || slice_starts_with(path, LIT("/root/")) ||
-           slice_starts_with(path, LIT("/tmp/")) || slice_starts_with(path, LIT("/var/tmp/"));
+static bool has_chosen_folder(const InitSettings *settings) {
+    return !slice_equal(settings->store_dir, LIT(INIT_STORE_DIR)) ||
+           (!init_backs_up_to_s3(settings) &&
+            !slice_equal(settings->backup_to, LIT(INIT_BACKUP_DIR)));
 }
 
 static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_t from) {
@@ -58,10 +59,10 @@ static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_
     if (!init_backs_up_to_s3(settings))
         write_folder_setup(out, settings->backup_to, LIT(INIT_BACKUP_DIR), "backup");
     end_loop_with_copy(out, dir, ".", "restart");
-    if (is_hidden_from_service(settings->store_dir) || is_hidden_from_service(settings->backup_to))
-        buf_append_lit(out, "Warning: the systemd unit hides home and temporary folders from the "
-                            "server. Choose other\n"
-                            "folders, or turn off its ProtectHome and PrivateTmp.\n\n");
+    if (has_chosen_folder(settings))
+        buf_append_lit(out, "The systemd unit hides home and temporary folders from the server. If "
+                            "yours are among them,\n"
+                            "choose others, or turn off its ProtectHome and PrivateTmp.\n\n");
 }
 
 static void write_update(Buf *out, const InitSettings *settings, Slice dir, size_t count,
