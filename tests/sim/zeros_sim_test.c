@@ -145,6 +145,22 @@ static void small_commits_get_their_zeros_soon_after_an_upload(void **state) {
     end(open_log());
 }
 
+static void a_single_put_waits_for_few_zeros(void **state) {
+    enum { WHOLE_SEGMENT_BYTES = 64 * 1024 * 1024, COMMITS = 600 };
+    log_close(new_log(1, 0));
+    options.segment_bytes = WHOLE_SEGMENT_BYTES;
+    Log *log = open_log();
+    (void)commit(log, 4 * SEGMENT_BYTES / LAP_BYTES, LAP_BYTES, FAST_MS);
+    uint64_t with_zeros = 0;
+    for (unsigned i = 0; i < COMMITS; i++) {
+        uint64_t bytes = commit(log, 1, SMALL_BYTES, FAST_MS).bytes;
+        assert_in_range(bytes, PAGE_BYTES, PAGE_BYTES + 128 * 1024);
+        with_zeros += bytes > PAGE_BYTES;
+    }
+    assert_in_range(with_zeros, 1, COMMITS / 30);
+    end(log);
+}
+
 static void small_commits_get_their_zeros_after_a_restart_too(void **state) {
     Log *log = new_log(1, 0);
     (void)commit(log, LARGE_PER_SEGMENT, LARGE_BYTES, FAST_MS);
@@ -186,6 +202,7 @@ int main(void) {
         cmocka_unit_test(the_first_upload_into_a_store_waits_for_no_segment_of_zeros),
         cmocka_unit_test(an_upload_is_written_once_with_small_blocks_between),
         cmocka_unit_test(small_commits_get_their_zeros_soon_after_an_upload),
+        cmocka_unit_test(a_single_put_waits_for_few_zeros),
         cmocka_unit_test(small_commits_get_their_zeros_after_a_restart_too),
         cmocka_unit_test(with_sync_interval_a_fast_log_writes_no_zeros),
         cmocka_unit_test(zeros_cost_no_block_in_a_power_cut),

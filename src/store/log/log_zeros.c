@@ -4,9 +4,11 @@
 #include "store/log/log_private.h"
 
 enum {
-    /* Parts of a whole segment of 64 MiB: a large block has 128 KiB, and zeros come by 1 MiB. */
+    /* Parts of a whole segment of 64 MiB: a large block has 128 KiB, and zeros at most 1 MiB. */
     LARGE_BLOCK_PARTS = 512,
     ZEROS_PARTS = 64,
+    /* A commit zeroes room for so many blocks of its own size. It is the slowest of them. */
+    ZEROED_BLOCKS = 32,
     /* The second lap of a burst tells its pace. It ends before a new store's first segment does. */
     LAP_PARTS = 64,
     /* From about this pace on, the helper's burst delays more commits than zeros by 1 MiB do. */
@@ -52,6 +54,8 @@ uint64_t log_zeros_for_block(Log *log, uint64_t bytes) {
         return 0;
     uint64_t room = log_head_segment(log)->bytes - end;
     uint64_t ahead = log->options.segment_bytes / ZEROS_PARTS & ~(uint64_t)(BLOCK_ALIGN - 1);
+    if (ahead > ZEROED_BLOCKS * bytes)
+        ahead = ZEROED_BLOCKS * bytes;
     zeros->written_to = end + (ahead < room ? ahead : room);
     return zeros->written_to - end;
 }
