@@ -8,6 +8,7 @@
 
 #include "base/vec.h"
 #include "cluster_followers.h"
+#include "cluster_regions.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "io/clock.h"
@@ -16,7 +17,7 @@
 #include "proto/archive.h"
 #include "proto/s2.h"
 
-enum { REQUESTS_MAX = 16384, WAIT_MS = 5000, TEXT_BYTES = 512 };
+enum { REQUESTS_MAX = 16384, WAIT_MS = 5000, TEXT_BYTES = 640 };
 
 typedef struct Answer {
     const char *headers, *payload;
@@ -155,6 +156,7 @@ Book *client_new_book(BookKind kind, unsigned replicas) {
     book->storage = pick(3) ? "\"storage\":\"file\"" : "\"compression\":\"s2\"";
     if (replicas > 1 && pick(6) == 0) /* its replicas go through the log */
         book->storage = "\"storage\":\"memory\"";
+    book->read_replicas = regions_any_read_replicas();
     book->replicas = replicas;
     return book;
 }
@@ -181,6 +183,12 @@ static const char *any_limits(void) {
                 ANY_OF("limits", "limits", "interest"));
 }
 
+static const char *settings_of(const Book *book) {
+    return book->read_replicas ? text("%s,\"metadata\":{\"holdwater.read_replicas\":\"%s\"}",
+                                      book->storage, book->read_replicas)
+                               : book->storage;
+}
+
 static const char *config_of(const Book *book, unsigned replicas) {
     static const char *const kinds[BOOK_KINDS] = {
         [BOOK_LOG] =
@@ -195,11 +203,11 @@ static const char *config_of(const Book *book, unsigned replicas) {
                                     : "{\"sources\":[{\"name\":\"%s\"}]%s",
                     book->origin->name,
                     text(",\"num_replicas\":%u,%s,\"name\":\"%s\",\"description\":\"%u\"}",
-                         replicas, book->storage, book->name, book->number));
+                         replicas, settings_of(book), book->name, book->number));
     return text("{\"num_replicas\":%u,%s,%s,\"name\":\"%s\",\"description\":\"%u\","
                 "\"subjects\":[\"s%u.*\"],\"allow_direct\":true}",
                 replicas, book->kind == BOOK_MIXED ? any_limits() : kinds[book->kind],
-                book->storage, book->name, book->number, book->number);
+                settings_of(book), book->name, book->number, book->number);
 }
 
 Request *client_create(unsigned via, Book *book) {

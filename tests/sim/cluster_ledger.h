@@ -58,9 +58,10 @@ typedef struct Book {
     char name[16];
     unsigned number; /* its subjects are "s<number>.<key>" */
     BookKind kind;
-    const char *storage; /* a member of its config */
-    unsigned replicas;   /* when it is created */
-    struct Book *origin; /* it mirrors or sources that one, and takes no publishes; or NULL */
+    const char *storage;       /* a member of its config */
+    const char *read_replicas; /* for its metadata; NULL: none */
+    unsigned replicas;         /* when it is created */
+    struct Book *origin;       /* it mirrors or sources that one, and takes no publishes; or NULL */
     bool is_mirror, is_origin, is_restored;
     bool is_written_off; /* a majority has lost it, and what it answered counts for nothing */
     Certainty created, deleted, has_consumer;

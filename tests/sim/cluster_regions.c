@@ -7,6 +7,7 @@
 #include "cluster_clients.h"
 #include "cluster_watch.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "link_sim.h"
 #include "machine_sim.h"
 
@@ -19,7 +20,7 @@ static struct {
     RemoteOps ops[LIMIT_WORKERS];
     JetStreamLinks links[LIMIT_WORKERS];
 } servers[SERVERS_MAX];
-static bool is_used;
+static bool is_used, is_random;
 
 void regions_lay_out(const char *layout) {
     unsigned all = 0;
@@ -41,6 +42,7 @@ void regions_choose(void) {
 
     seed_tell("the clusters are %s, %u ms apart\n", layout, round_trip_ms);
     regions_lay_out(layout);
+    is_random = true;
     for (unsigned n = 0; n < SERVERS_MAX; n++)
         for (unsigned other = 0; other < n; other++)
             if (servers[n].region != servers[other].region)
@@ -145,7 +147,10 @@ void regions_do_anything(Book *book) {
         return;
     }
     const unsigned replicas = (unsigned)server_stream(leader, book->name)->config->num_replicas;
-    regions_place(book, servers[pick(world.count)].region);
+    if (pick(3))
+        regions_place(book, servers[pick(world.count)].region);
+    if (pick(2))
+        book->read_replicas = regions_any_read_replicas();
     (void)client_scale(pick(world.count), book, replicas);
 }
 
@@ -160,12 +165,55 @@ CatalogFacts regions_catalog_on(unsigned n) {
                           members_have_clusters(catalog->members)};
 }
 
+const char *regions_any_read_replicas(void) {
+    static const char *const lists[] = {"none", "west", "east,west", "east,west,south"};
+    return is_random ? lists[pick(servers[SERVERS_MAX - 1].region == SOUTH ? 4 : 3)] : NULL;
+}
+
+static bool has_read_replica(unsigned n, const Book *book) {
+    const Stream *stream = server_stream(n, book->name);
+    return stream && ledger_book_of(stream) == book && stream_is_read_replica(stream);
+}
+
+unsigned regions_read_server(const Book *book, unsigned region) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (servers[n].region == region && has_read_replica(n, book))
+            return n;
+    return NOBODY;
+}
+
+bool regions_has_read_replicas(const Book *book, const Stream *led) {
+    const ReadClusters named = read_clusters_of(led->config);
+
+    for (unsigned region = 0; is_used && region < REGIONS; region++) {
+        const bool is_wanted = read_clusters_have(&named, names[region]) &&
+                               !slice_equal(names[region], led->js->options->cluster_name);
+        unsigned count = 0;
+        for (unsigned n = 0; n < world.count; n++)
+            count += servers[n].region == region && has_read_replica(n, book);
+        if (count != is_wanted)
+            return false;
+    }
+    return true;
+}
+
+/* The leader's own catalog may not yet know of a promotion by its predecessor. */
+void regions_check_votes(const Stream *led) {
+    ConsensusMember members[2 * ASSIGNED_MAX];
+
+    if (!is_used || !led->assigned || led->assigned->confirmed_term != journal_term(&led->group))
+        return;
+    for (size_t i = journal_members(&led->group, members, (size_t)2 * ASSIGNED_MAX); i-- > 0;)
+        if (!members[i].is_learner && stream_has_read_replica(led, members[i].replica))
+            seed_fail("a read replica of group %u has a vote", led->group.id);
+}
+
 unsigned regions_cluster_of(const Book *book) {
     unsigned region = REGIONS;
 
     for (unsigned n = 0; n < world.count; n++) {
         const Stream *stream = server_stream(n, book->name);
-        if (!stream || ledger_book_of(stream) != book)
+        if (!stream || ledger_book_of(stream) != book || stream_is_read_replica(stream))
             continue;
         if (region != REGIONS && region != servers[n].region)
             seed_fail("%s has replicas in two clusters", book->name);

@@ -39,7 +39,16 @@ typedef struct CatalogFacts {
 } CatalogFacts;
 CatalogFacts regions_catalog_on(unsigned n);
 
-/* The cluster of all its replicas; the seed fails if they have none in common. */
+/* For a new or updated stream of a random run: a value for Book.read_replicas. */
+const char *regions_any_read_replicas(void);
+/* The server of that cluster with a read replica of book, or NOBODY. */
+unsigned regions_read_server(const Book *book, unsigned region);
+/* Each other cluster that its leader's config names has one, and no further cluster has. */
+bool regions_has_read_replicas(const Book *book, const Stream *led);
+/* Fails the seed if a read replica has a vote. */
+void regions_check_votes(const Stream *led);
+
+/* The cluster of all its voters; the seed fails if they have none in common. */
 unsigned regions_cluster_of(const Book *book);
 /* After the last fault: each stream is in one cluster, and in the one that its config names. */
 void regions_audit(void);

@@ -34,6 +34,7 @@ extern const ClusterScenario cluster_dedup_scenarios[], cluster_object_scenarios
 extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_scenarios[],
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];
+extern const ClusterScenario cluster_read_replica_scenarios[];
 extern const ClusterScenario cluster_restart_scenarios[];
 extern const ClusterScenario cluster_txn_scenarios[];
 extern const ClusterScenario cluster_wide_scenarios[];

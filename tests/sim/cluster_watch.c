@@ -135,6 +135,8 @@ static void watch_replica(unsigned n, const Replica *replica) {
     Seen *last = &seen->on[n];
     Stream *stream = group->id ? CONTAINER_OF(replica->group, Stream, group) : NULL;
     watch_entries(replica, last);
+    if (stream && replica->is_leading)
+        regions_check_votes(stream);
     if (replica->is_leading)
         agree(LEADER_OF_TERM, group->id, 0, replica->term, replica->id);
     if (replica->leads && replica->term != last->led_term) {
@@ -235,7 +237,7 @@ static const char *trouble_of(const Book *book) {
         const Stream *stream = replica_on(n, book);
         if (!stream)
             continue;
-        count++;
+        count += !stream_is_read_replica(stream);
         if (book->deleted == YES)
             return "was deleted and is there";
         if (!led)
@@ -252,6 +254,8 @@ static const char *trouble_of(const Book *book) {
     /* Behind a pause, the lock of a transaction, or a handoff that has failed. */
     if (led->group.held || handoff_state(led) == HANDOFF_RESUMING)
         return "has writes that wait";
+    if (!regions_has_read_replicas(book, led))
+        return "has other read replicas";
     return count == led->config->num_replicas ? NULL : "has another number of replicas";
 }
 

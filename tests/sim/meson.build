@@ -71,6 +71,7 @@ if has_clusters
     'cluster_consumer_scenarios.c',
     'cluster_dedup_scenarios.c',
     'cluster_disk_scenarios.c',
+    'cluster_read_replica_scenarios.c',
     'cluster_read_scenarios.c',
     'cluster_region_scenarios.c',
     'cluster_regions.c',

@@ -131,8 +131,8 @@ static void answer(ApiCall *call) {
 
     if (!read_request(call, &request))
         return;
-    if (!group_view_take(call->js, group_of(call), &view) || view.count == 1)
-        api_reply_success(call); /* an only replica stays the leader */
+    if (!group_view_take(call->js, group_of(call), &view) || view.count == 1 || view.voters == 1)
+        api_reply_success(call); /* an only voter stays the leader */
     else if (request.preferred.len)
         step_down_by_name(call, &view, request.preferred);
     else if (request.tag_count || (request.cluster.len && jetstream_is_super_cluster(call->js)))

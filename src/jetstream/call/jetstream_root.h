@@ -38,6 +38,8 @@ typedef struct JetStreamUsage {
 typedef struct StreamReplication {
     uint32_t replicas;     /* in its config */
     uint32_t rescue_epoch; /* of its Assignment */
+    uint32_t
+        read_server; /* the server of this cluster with a read replica, maybe this one; 0: none */
 } StreamReplication;
 
 typedef struct StreamRef { /* directory entry; owned by the directory of its worker */

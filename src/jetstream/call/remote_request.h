@@ -22,6 +22,7 @@ enum {
     RECOVERY_LEVEL = 10,       /* S3 writes outlast a leader */
     INDEX_STACK_LEVEL = 10,    /* a stream may have several index files */
     MIRROR_LEASES_LEVEL = 10,  /* streams apply SOURCE_LEASED */
+    READ_REPLICAS_LEVEL = 10,  /* assignments have MARK_READ */
     OWN_LEVEL = RECOVERY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,

@@ -37,13 +37,15 @@ static const JsonSchema schema = JSON_SCHEMA("Asset", rows);
 void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *config) {
     const Assignment *assignment = &facts->assignment;
     int64_t replicas[ASSIGNED_MAX], marks[ASSIGNED_MAX], origin[STREAM_REPLICAS_MAX];
+    const bool has_marks =
+        assignment->change != CHANGE_NONE || assignment_voters(assignment) < assignment->count;
     Stored stored = {
         .facts = *facts,
         .replicas = replicas,
         .marks = marks,
         .origin = origin,
         .count = assignment->count,
-        .mark_count = assignment->change == CHANGE_NONE ? 0 : assignment->count,
+        .mark_count = has_marks ? assignment->count : 0,
         .origin_count = assignment->origin_count,
         .epoch = assignment->epoch,
         .change = assignment->change,
@@ -70,7 +72,7 @@ void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *co
 
 static bool read_assignment(const Stored *stored, Assignment *assignment) {
     if (stored->count > ASSIGNED_MAX || stored->mark_count > stored->count ||
-        stored->origin_count > STREAM_REPLICAS_MAX || stored->change > CHANGE_REPLACE ||
+        stored->origin_count > STREAM_REPLICAS_MAX || stored->change > CHANGE_READ_REPLICAS ||
         stored->rescue > RESCUE_SEEDED || (stored->epoch > 0 && stored->count == 0) ||
         (stored->epoch | stored->rescue_epoch | stored->rescue_term | stored->evacuated |
          stored->cluster_of) >>

@@ -4,6 +4,7 @@
 #include "base/sort.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/stream_list.h"
@@ -184,7 +185,8 @@ void catalog_insert(Catalog *catalog, Asset *asset) {
     index_subjects(catalog, asset);
     count_config(catalog, asset, 1);
     if (catalog->members &&
-        (asset->assignment.change != CHANGE_NONE || repair_is_due(catalog, asset)))
+        (asset->assignment.change != CHANGE_NONE || repair_is_due(catalog, asset) ||
+         read_placement_is_due(catalog, asset)))
         reconciler_wake(catalog, asset);
     if (!catalog->is_started && asset->account && asset->config->storage == STORAGE_FILE)
         journal_progress_expect(catalog->js->options->journal.progress, asset_key(asset));
@@ -222,6 +224,8 @@ void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config)
     if (has_new_subjects)
         index_subjects(catalog, asset);
     count_config(catalog, asset, 1);
+    if (catalog->members && read_placement_is_due(catalog, asset))
+        reconciler_wake(catalog, asset);
 }
 
 void catalog_free_accounts(Catalog *catalog) {

@@ -57,7 +57,7 @@ typedef struct Broadcast {
 
 static void broadcast_arrived(Worker *here, Mail *mail);
 
-static Broadcast *new_broadcast(BroadcastKind kind, const Asset *asset) {
+static Broadcast *new_broadcast(const Catalog *catalog, BroadcastKind kind, const Asset *asset) {
     Slice name = asset->config->name;
     Broadcast *broadcast = mem_zalloc(sizeof *broadcast + name.len);
 
@@ -67,7 +67,7 @@ static Broadcast *new_broadcast(BroadcastKind kind, const Asset *asset) {
         asset->account ? (uint32_t)account_index(asset->account) : JETSTREAM_SYSTEM_ACCOUNT;
     broadcast->group = asset->group;
     broadcast->created_ns = asset->created_ns;
-    broadcast->replication = asset_replication(asset);
+    broadcast->replication = catalog_replication_of(catalog, asset);
     broadcast->name_len = name.len;
     memcpy(broadcast->name, name.ptr, name.len);
     return broadcast;
@@ -90,7 +90,7 @@ static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset
     for (unsigned i = 0; i < first->count; i++) {
         if (first->all[i] == home)
             continue;
-        Broadcast *broadcast = new_broadcast(kind, asset);
+        Broadcast *broadcast = new_broadcast(catalog, kind, asset);
         broadcast->remote = catalog_remote_of(catalog, asset);
         broadcast->is_led = catalog_is_led(catalog, asset);
         worker_post(first, first->all[i], &broadcast->mail);
@@ -167,7 +167,7 @@ static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset,
 
     tell_others(catalog, kind, asset, is_here);
     if (is_here) {
-        Broadcast *broadcast = new_broadcast(kind, asset);
+        Broadcast *broadcast = new_broadcast(catalog, kind, asset);
         broadcast->config = kind == BROADCAST_ADDED ? stream_config_copy(asset->config) : NULL;
         broadcast->remote = catalog_remote_of(catalog, asset);
         broadcast->is_led = catalog_is_led(catalog, asset);
@@ -190,7 +190,7 @@ void catalog_tell_removed(Catalog *catalog, const Asset *asset, const Removal *r
     bool has_barrier = call && jetstream_is_clustered(catalog->js);
 
     if (!asset->account) {
-        Broadcast *broadcast = new_broadcast(BROADCAST_DISCARDED, asset);
+        Broadcast *broadcast = new_broadcast(catalog, BROADCAST_DISCARDED, asset);
         broadcast->removal = *removal;
         tell_home(catalog, broadcast, NULL);
     }
@@ -231,7 +231,7 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
             catalog_hold(catalog, call);
         return;
     }
-    Broadcast *broadcast = new_broadcast(BROADCAST_CONFIG, asset);
+    Broadcast *broadcast = new_broadcast(catalog, BROADCAST_CONFIG, asset);
     broadcast->term = is_replicated ? leads_term(&catalog->leads, asset->group) : 0;
     broadcast->config = stream_config_copy(asset->config);
     tell_home(catalog, broadcast, call);
@@ -243,7 +243,7 @@ void catalog_tell_shown(Catalog *catalog, const Asset *asset, ApiCall *call) {
     else if (!asset->account)
         api_reply_error(call, api_error(JSStreamOfflineErr));
     else
-        tell_home(catalog, new_broadcast(BROADCAST_SHOWN, asset), call);
+        tell_home(catalog, new_broadcast(catalog, BROADCAST_SHOWN, asset), call);
 }
 
 void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config, ApiCall *call) {
@@ -265,13 +265,13 @@ void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config
         api_reply_error(call, api_error(JSStreamOfflineErr));
         return;
     }
-    Broadcast *broadcast = new_broadcast(BROADCAST_ASKED, asset);
+    Broadcast *broadcast = new_broadcast(catalog, BROADCAST_ASKED, asset);
     broadcast->config = config;
     tell_home(catalog, broadcast, call);
 }
 
 void catalog_tell_hidden(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    Broadcast *broadcast = new_broadcast(BROADCAST_HIDDEN, asset);
+    Broadcast *broadcast = new_broadcast(catalog, BROADCAST_HIDDEN, asset);
 
     if (!call && catalog->takeover)
         broadcast->archive =
@@ -282,12 +282,12 @@ void catalog_tell_hidden(Catalog *catalog, const Asset *asset, ApiCall *call) {
 
 void catalog_tell_revealed(Catalog *catalog, const Asset *asset, ApiCall *call) {
     tell_others(catalog, BROADCAST_ADDED, asset, true);
-    tell_home(catalog, new_broadcast(BROADCAST_REVEALED, asset), call);
+    tell_home(catalog, new_broadcast(catalog, BROADCAST_REVEALED, asset), call);
 }
 
 void catalog_tell_dropped(Catalog *catalog, const Asset *asset, unsigned code, ApiCall *call) {
     Broadcast *broadcast =
-        new_broadcast(asset->account ? BROADCAST_DROPPED : BROADCAST_DISCARDED, asset);
+        new_broadcast(catalog, asset->account ? BROADCAST_DROPPED : BROADCAST_DISCARDED, asset);
 
     broadcast->code = code;
     tell_home(catalog, broadcast, call);

@@ -8,6 +8,7 @@
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/min_replicas.h"
+#include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tiers.h"
@@ -223,7 +224,8 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
     if (existing)
         return stream_config_equal(existing->config, config) ? API_OK
                                                              : api_error(JSStreamNameExistErr);
-    if (api_failed(error = catalog_check_limits(call, config, NULL)))
+    if (api_failed(error = read_request_check(call, NULL, config)) ||
+        api_failed(error = catalog_check_limits(call, config, NULL)))
         return error;
     return catalog_overlaps(call->js->catalog, account_name(call->account), config)
                ? api_error(JSStreamSubjectOverlapErr)
@@ -251,6 +253,7 @@ void catalog_on_stream_create(ApiCall *call) {
     Asset *existing = find_asset(call);
     s3_metadata_inherit(config, existing ? existing->config : NULL);
     min_replicas_apply(call, existing, config);
+    read_request_complete(call, existing, config);
     error = check_create(call, config, is_pedantic, existing);
     if (api_failed(error)) {
         catalog_refuse(call, error);
@@ -281,6 +284,8 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     if (!asset)
         return api_error(slice_equal(config->name, call->stream) ? JSStreamNotFoundErr
                                                                  : JSStreamMismatchErr);
+    if (api_failed(error = read_request_check(call, asset, config)))
+        return error;
     s3_metadata_note_lifted_limits(config, asset->config, jetstream_now_ns(call->js));
     /* A replica that is born later numbers the first messages of the log by it. */
     if (assignment_is_replicated(&asset->assignment))
@@ -339,6 +344,7 @@ void catalog_on_stream_update(ApiCall *call) {
     Assignment next = {0};
     s3_metadata_inherit(config, asset ? asset->config : NULL);
     min_replicas_apply(call, asset, config);
+    read_request_complete(call, asset, config);
     error = check_update(call, config, is_pedantic, asset);
     if (!api_failed(error))
         error = replicas_for_update(call->js->catalog, asset, config, &next);

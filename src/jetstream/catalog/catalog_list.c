@@ -72,8 +72,9 @@ static void write_offline(Buf *out, const JetStream *js, const Asset *asset) {
                   jetstream_cluster_of(js, assignment_cluster_server(&asset->assignment)));
     GroupView view = {0};
     for (size_t i = 0; i < asset->assignment.count; i++)
-        view.peers[view.count++] = (PeerView){
-            .name = replica_server_name(js, asset->assignment.replicas[i]), .is_offline = true};
+        if (!assignment_is_read(&asset->assignment, i))
+            view.peers[view.count++] = (PeerView){
+                .name = replica_server_name(js, asset->assignment.replicas[i]), .is_offline = true};
     group_view_write_peers(out, &view, false);
     buf_append_char(out, '}');
     json_add_time(out, "ts", clock_wall_ns());

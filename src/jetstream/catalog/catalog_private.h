@@ -13,6 +13,7 @@
 #include "jetstream/catalog/meta/members.h"
 #include "jetstream/catalog/route/leads.h"
 #include "jetstream/catalog/stream_buckets.h"
+#include "jetstream/config/read_replicas.h"
 #include "jetstream/index/filter_index.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/lifecycle/stream_discard.h"
@@ -46,7 +47,7 @@ typedef struct Reserves {
 /* What a stream reserves of its account's limit: each replica counts. */
 static inline int64_t reserved_by_replicas(const StreamConfig *config) {
     int64_t bytes = (int64_t)stream_config_reserves(config);
-    if (config->num_replicas > 1 && __builtin_mul_overflow(bytes, config->num_replicas, &bytes))
+    if (bytes && __builtin_mul_overflow(bytes, stream_config_copies(config), &bytes))
         return INT64_MAX;
     return bytes;
 }
@@ -89,10 +90,6 @@ static inline Slice asset_key(const Asset *asset) {
 }
 static inline Slice asset_account(const Asset *asset) {
     return slice_from(asset->key, asset->account_len);
-}
-static inline StreamReplication asset_replication(const Asset *asset) {
-    return (StreamReplication){(uint32_t)asset->config->num_replicas,
-                               asset->assignment.rescue_epoch};
 }
 
 /* The state of this server's replica of the meta group (meta_members.h). */
@@ -350,12 +347,15 @@ void catalog_tell_own_leads(const Catalog *catalog, Slice server);
 
 /* catalog_remote.c. This server has a replica of it. */
 bool catalog_is_here(const Catalog *catalog, const Asset *asset);
-/* Its id; 0: there is none here, or the stream is not replicated. */
+/* And that is no read replica. For a member. */
+bool catalog_has_voter_here(const Catalog *catalog, const Asset *asset);
+/* The replica's id; 0: there is none here, or the stream is not replicated. */
 uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset);
+StreamReplication catalog_replication_of(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
 const RemoteServer *catalog_remote_of(const Catalog *catalog, const Asset *asset);
 bool catalog_is_online(const Catalog *catalog, uint32_t server);
-/* In a cluster: the number of an online server that has a replica; 0: the stream is offline. */
+/* In a cluster: the number of an online server that has a voter; 0: the stream is offline. */
 uint32_t catalog_online_holder(const Catalog *catalog, const Asset *asset);
 /* Whether this server decides changes: it is alone, or the meta leader. */
 bool catalog_is_leading(const Catalog *catalog);

@@ -10,6 +10,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/meta/min_replicas.h"
+#include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
 #include "jetstream/catalog/tombstones.h"
@@ -149,6 +150,7 @@ void catalog_on_stream_restore(ApiCall *call) {
     }
     AssetFacts placed = {0};
     min_replicas_apply(call, NULL, config);
+    read_request_complete(call, NULL, config);
     error = check(call, config, request.first_seq, &placed);
     if (api_failed(error)) {
         catalog_refuse(call, error);

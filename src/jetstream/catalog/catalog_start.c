@@ -26,7 +26,7 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
         StreamRef *ref = jetstream_find(
             js, bus_account(js->home->bus, account_index(asset->account)), asset->config->name);
         ref->is_unled = !catalog_is_led(catalog, asset);
-        ref->replication = asset_replication(asset);
+        ref->replication = catalog_replication_of(catalog, asset);
     }
     if (!catalog_is_here(catalog, asset))
         return;

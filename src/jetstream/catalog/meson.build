@@ -67,6 +67,8 @@ jetstream_sources += files(
   'meta/meta_view.c',
   'meta/min_replicas.c',
   'meta/placement.c',
+  'meta/read_placement.c',
+  'meta/read_request.c',
   'meta/reassign.c',
   'meta/reconciler.c',
   'meta/repair.c',

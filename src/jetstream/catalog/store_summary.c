@@ -339,7 +339,7 @@ void store_summary_write_json(Buf *out, const StoreSummary *summary, bool with_s
         buf_append(out, count++ ? LIT(",{") : LIT("{"));
         json_add_text(out, "account", stream->account);
         json_add_text(out, "name", stream->name);
-        json_add_u64(out, "replicas", stream->assignment.count);
+        json_add_u64(out, "replicas", assignment_voters(&stream->assignment));
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');

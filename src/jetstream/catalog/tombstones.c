@@ -34,13 +34,15 @@ static const Member *awaited_server(const Catalog *catalog, const Tombstone *tom
     for (size_t i = 0; i < assignment->count; i++) {
         const Member *member =
             members_find(catalog->members, replica_server(assignment->replicas[i]));
-        if (may_serve(catalog, member, tombstone->index)) {
+        if (!assignment_is_read(assignment, i) && may_serve(catalog, member, tombstone->index)) {
             awaited = member;
             count++;
         }
     }
     /* During a change the catalog does not know which replicas vote. */
-    return assignment->change != CHANGE_NONE || 2 * count > assignment->count ? awaited : NULL;
+    return assignment_changes_voters(assignment) || 2 * count > assignment_voters(assignment)
+               ? awaited
+               : NULL;
 }
 
 /* ---- the list ---- */

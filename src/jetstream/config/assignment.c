@@ -27,12 +27,35 @@ unsigned assignment_marks(const Assignment *assignment, uint64_t replica) {
     return MARK_LEAVING | MARK_LOST;
 }
 
-size_t assignment_wanted(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]) {
+/* kind: MARK_READ, or 0. */
+static size_t list_staying(const Assignment *assignment, unsigned kind, uint32_t *out_servers) {
     size_t count = 0;
     for (size_t i = 0; i < assignment->count; i++)
-        if (!(assignment->marks[i] & MARK_LEAVING))
+        if ((assignment->marks[i] & (MARK_LEAVING | MARK_READ)) == kind)
             out_servers[count++] = replica_server(assignment->replicas[i]);
     return count;
+}
+
+size_t assignment_wanted(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]) {
+    return list_staying(assignment, 0, out_servers);
+}
+
+size_t assignment_read_servers(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]) {
+    return list_staying(assignment, MARK_READ, out_servers);
+}
+
+size_t assignment_voters(const Assignment *assignment) {
+    size_t count = 0;
+    for (size_t i = 0; i < assignment->count; i++)
+        count += !assignment_is_read(assignment, i);
+    return count;
+}
+
+bool assignment_only_reads_on(const Assignment *assignment, uint32_t server) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (replica_server(assignment->replicas[i]) == server && !assignment_is_read(assignment, i))
+            return false;
+    return assignment_find(assignment, server) >= 0;
 }
 
 Assignment assignment_next(const Assignment *assignment, AssignmentChange change, int64_t now_ns) {
@@ -42,11 +65,12 @@ Assignment assignment_next(const Assignment *assignment, AssignmentChange change
     next.epoch++;
     if (!assignment_is_replicated(assignment))
         next.marks[0] |= MARK_SEED;
-    if (next.change == CHANGE_SCALE || next.change == CHANGE_MOVE || next.change == change)
+    if (next.change == CHANGE_SCALE || next.change == CHANGE_MOVE || next.change == change ||
+        (next.change == CHANGE_REPLACE && change == CHANGE_READ_REPLICAS))
         return next;
     next.change = change;
     next.since_ns = now_ns;
-    if (change == CHANGE_REPLACE)
+    if (change == CHANGE_REPLACE || change == CHANGE_READ_REPLICAS)
         return next;
     size_t count = assignment_wanted(assignment, servers);
     next.origin_count = (uint8_t)(count < STREAM_REPLICAS_MAX ? count : STREAM_REPLICAS_MAX);
@@ -57,7 +81,8 @@ Assignment assignment_next(const Assignment *assignment, AssignmentChange change
 
 bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t count) {
     for (size_t i = 0; i < assignment->count; i++)
-        assignment->marks[i] |= MARK_LEAVING;
+        if (!assignment_is_read(assignment, i))
+            assignment->marks[i] |= MARK_LEAVING;
     for (size_t k = 0; k < count; k++) {
         size_t at = 0;
         while (at < assignment->count && (replica_server(assignment->replicas[at]) != servers[k] ||
@@ -69,8 +94,17 @@ bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t cou
             assignment->replicas[at] = replica_of(servers[k], assignment->epoch + 1);
             assignment->marks[assignment->count++] = 0;
         }
-        assignment->marks[at] &= (uint8_t)~MARK_LEAVING;
+        assignment->marks[at] &= (uint8_t) ~(MARK_LEAVING | MARK_READ);
     }
+    return true;
+}
+
+bool assignment_add_read(Assignment *assignment, uint32_t server) {
+    if (assignment->count == ASSIGNED_MAX)
+        return false;
+    assignment->cluster_of = assignment_cluster_server(assignment); /* it may come to stand first */
+    assignment->replicas[assignment->count] = replica_of(server, assignment->epoch + 1);
+    assignment->marks[assignment->count++] = MARK_READ;
     return true;
 }
 
@@ -103,7 +137,7 @@ void assignment_seed(Assignment *assignment, uint64_t seed, uint32_t term) {
         assignment->marks[i] =
             assignment->replicas[i] == seed
                 ? MARK_SEED
-                : (assignment->marks[i] & MARK_ABANDONED) | MARK_LEAVING | MARK_LOST;
+                : (assignment->marks[i] & (MARK_ABANDONED | MARK_READ)) | MARK_LEAVING | MARK_LOST;
     assignment->rescue = RESCUE_SEEDED;
     assignment->rescue_epoch = assignment->epoch;
     assignment->rescue_term = term;

@@ -12,6 +12,7 @@
 
 enum {
     STREAM_REPLICAS_MAX = 5,
+    READ_REPLICAS_MAX = 5,
     /* Old and new replicas together; a change that needs more is refused. */
     ASSIGNED_MAX = 16,
 };
@@ -34,14 +35,18 @@ typedef enum ReplicaMark {
     MARK_LOST = 2,      /* and takes part in nothing: damaged, or its store is gone */
     MARK_ABANDONED = 4, /* and a rescue does not wait for it */
     MARK_SEED = 8,      /* founds the group as its only member */
-    MARKS_ALL = 15,
+    /* A read replica: a learner in another cluster. Only a new replica gets this mark, so one that
+     * has it has never voted. */
+    MARK_READ = 16,
+    MARKS_ALL = 31,
 } ReplicaMark;
 
 typedef enum AssignmentChange {
     CHANGE_NONE, /* the group's voters are the assigned replicas */
     CHANGE_SCALE,
     CHANGE_MOVE,
-    CHANGE_REPLACE, /* of single replicas */
+    CHANGE_REPLACE,       /* of single replicas */
+    CHANGE_READ_REPLICAS, /* and no voter; any other change takes its place */
 } AssignmentChange;
 
 typedef enum RescuePhase {
@@ -75,6 +80,14 @@ static inline uint32_t assignment_cluster_server(const Assignment *assignment) {
                                   : replica_server(assignment->replicas[0]);
 }
 
+static inline bool assignment_is_read(const Assignment *assignment, size_t at) {
+    return (assignment->marks[at] & MARK_READ) != 0;
+}
+
+static inline bool assignment_changes_voters(const Assignment *assignment) {
+    return assignment->change != CHANGE_NONE && assignment->change != CHANGE_READ_REPLICAS;
+}
+
 bool assignment_equal(const Assignment *a, const Assignment *b);
 /* Where the replica is listed that server keeps now; -1: it has none. */
 int assignment_find(const Assignment *assignment, uint32_t server);
@@ -82,14 +95,23 @@ int assignment_find(const Assignment *assignment, uint32_t server);
 uint64_t assignment_replica_on(const Assignment *assignment, uint32_t server);
 /* The marks of a replica; one that is not listed is leaving and lost. */
 unsigned assignment_marks(const Assignment *assignment, uint64_t replica);
-/* The servers of the replicas that are not leaving; returns how many. */
+/* The servers of the voters that are not leaving; returns how many. */
 size_t assignment_wanted(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]);
+/* The same for the read replicas. */
+size_t assignment_read_servers(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]);
+/* How many of the listed replicas vote, or may. */
+size_t assignment_voters(const Assignment *assignment);
+/* The server is listed, and only with read replicas. */
+bool assignment_only_reads_on(const Assignment *assignment, uint32_t server);
 
 /* A copy with the next epoch, for the functions below to change. A change that is under way keeps
  * its kind and its origin. */
 Assignment assignment_next(const Assignment *assignment, AssignmentChange change, int64_t now_ns);
-/* Exactly these servers shall have a replica. False: the list has no room for them. */
+/* Exactly these servers shall have a voter. A read replica on one of them becomes it; the others
+ * stay. False: the list has no room for them. */
 bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t count);
+/* Adds a new read replica. False: the list is full. */
+bool assignment_add_read(Assignment *assignment, uint32_t server);
 /* Adds marks to all replicas of server. */
 void assignment_mark(Assignment *assignment, uint32_t server, unsigned marks);
 /* The group has removed the replicas whose positions are the bits of removed. is_done: its voters

@@ -18,6 +18,7 @@ typedef struct JetStreamAccountLimits {
     bool max_bytes_required;
     bool is_deduplicated; /* as in JetStreamOptions */
     bool is_absent;       /* of a tier: the account does not have it */
+    Slice read_replicas;  /* the default of its streams (read_replicas.h); may be empty */
     /* NULL, or in place of the limits above: those of streams with 1, 2 ... JETSTREAM_TIERS
      * replicas. */
     const struct JetStreamAccountLimits *tiers;

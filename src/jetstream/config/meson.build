@@ -8,6 +8,7 @@ jetstream_sources += files(
   'jetstream_options.c',
   'pattern_clash.c',
   'priority_groups.c',
+  'read_replicas.c',
   's3_metadata.c',
   'schedule.c',
   'source_config.c',

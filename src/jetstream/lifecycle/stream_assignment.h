@@ -29,6 +29,15 @@ typedef struct StreamAssignment {
     bool is_verifying; /* it reads or repairs its messages before other replicas go */
 } StreamAssignment;
 
+/* Of any member of the stream's group. */
+static inline bool stream_has_read_replica(const Stream *stream, uint64_t replica) {
+    return stream->assigned && assignment_marks(&stream->assigned->assignment, replica) & MARK_READ;
+}
+
+static inline bool stream_is_read_replica(const Stream *stream) {
+    return stream->assigned && stream_has_read_replica(stream, stream->assigned->own);
+}
+
 /* own: the replica of this server. Copies origin, which may be NULL. is_start: the store was just
  * read. */
 void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,

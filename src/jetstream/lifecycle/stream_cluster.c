@@ -1,5 +1,6 @@
 /* Where the replicas of a stream and its consumers are, as the API shows it. */
 #include "jetstream/call/group_view.h"
+#include "jetstream/lifecycle/read_replica_view.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/stream_read.h"
@@ -27,7 +28,8 @@ void stream_add_group_name(Buf *out, const char *member, const Stream *stream) {
 /* NULL: no change is under way. */
 static const Assignment *change_of(const Stream *stream) {
     const StreamAssignment *assigned = stream->assigned;
-    return assigned && assigned->assignment.change != CHANGE_NONE ? &assigned->assignment : NULL;
+    return assigned && assignment_changes_voters(&assigned->assignment) ? &assigned->assignment
+                                                                        : NULL;
 }
 
 static void write_origin(Buf *out, const StreamConfig *origin) {
@@ -102,9 +104,14 @@ static void write_members(Buf *out, const Stream *stream, size_t replicas) {
     const Assignment *change = change_of(stream);
     GroupView view;
 
-    if (jetstream_is_clustered(js))
+    if (stream_is_read_replica(stream))
+        json_add_text(
+            out, "name",
+            jetstream_cluster_of(js, assignment_cluster_server(&stream->assigned->assignment)));
+    else if (jetstream_is_clustered(js))
         json_add_text(out, "name", js->options->cluster_name);
-    if (!group_view_take(js, &stream->group, &view) || (view.status.peer_count == 1 && !change)) {
+    if (!stream_view_voters(stream, &view) ||
+        (view.voters == 1 && view.count == 1 && view.peers[0].is_self && !change)) {
         json_add_text(out, "leader", js->options->server_name);
         return;
     }
@@ -122,15 +129,19 @@ static void write_members(Buf *out, const Stream *stream, size_t replicas) {
     json_add_bool(out, "system_account", true);
     json_add_text(out, "traffic_account", account_name(js->system));
     for (size_t i = 0; change && i < change->count; i++)
-        if (!(change->marks[i] & MARK_LEAVING))
+        if (!(change->marks[i] & (MARK_LEAVING | MARK_READ)))
             group_view_add_pending(js, &view, change->replicas[i]);
     group_view_narrow(&view, view.leader.len ? view.leader : js->options->server_name, replicas);
+    for (size_t i = 0; stream_is_read_replica(stream) && i < view.count; i++)
+        view.peers[i].is_self =
+            view.peers[i].replica == view.status.leader; /* as the leader lists them */
     group_view_write_peers(out, &view, view.leader.len == 0);
 }
 
 void stream_cluster_write(Buf *out, const Stream *stream) {
     buf_append_char(out, '{');
     write_members(out, stream, SIZE_MAX);
+    read_replicas_write(out, stream);
     if (change_of(stream))
         write_desired(out, stream, change_of(stream));
     buf_append_char(out, '}');

@@ -117,6 +117,9 @@ typedef struct LateNote {
 typedef struct ReplicaHeard {
     uint64_t replica, at_ns;
     bool has_readers, is_reluctant;
+    /* A commit whose acknowledgement the leader is timing, and since when. */
+    uint64_t goal, goal_ns;
+    bool met_goal; /* the one before came in time */
 } ReplicaHeard;
 
 /* ConsensusMessage.hint of the reply to a heartbeat; 0 says nothing. */

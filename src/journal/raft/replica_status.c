@@ -14,6 +14,26 @@ ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer) {
     return NULL;
 }
 
+static bool is_in_time(const Replica *replica, const ReplicaHeard *heard) {
+    const uint64_t waited_ns = replica->journal->home->now_ns - heard->goal_ns;
+    return waited_ns < KEEP_UP_NS || waited_ns < KEEP_UP_NS + journal_rtt_ns(replica->journal);
+}
+
+static void note_acknowledged(const Replica *replica, ReplicaHeard *heard, uint64_t index) {
+    if (index < heard->goal)
+        return;
+    heard->met_goal = index >= replica->committed || is_in_time(replica, heard);
+    heard->goal = replica->committed;
+    heard->goal_ns = replica->journal->home->now_ns;
+}
+
+bool journal_peer_keeps_up(const JournalGroup *group, uint64_t member) {
+    const Replica *replica = group->replica;
+    const ReplicaHeard *heard =
+        replica && replica->is_leading ? replica_heard_of(replica, member) : NULL;
+    return heard && heard->met_goal && is_in_time(replica, heard);
+}
+
 static void note_heard(Replica *replica, const ConsensusMessage *message, uint64_t now_ns) {
     ReplicaContact *contact = &replica->contact;
     ReplicaHeard *heard = replica_heard_of(replica, message->from);
@@ -27,6 +47,8 @@ static void note_heard(Replica *replica, const ConsensusMessage *message, uint64
     heard->at_ns = now_ns;
     if (message->type == CONSENSUS_APPEND_REPLY)
         heard->has_readers = message->is_forced;
+    if (message->type == CONSENSUS_APPEND_REPLY && !message->is_rejected)
+        note_acknowledged(replica, heard, message->index);
     if (message->type == CONSENSUS_HEARTBEAT_REPLY && message->hint)
         heard->is_reluctant = message->hint == HINT_RELUCTANT;
 }

@@ -36,3 +36,6 @@ uint64_t journal_server_epoch(const JournalGroup *group, uint32_t server);
 
 /* Of the entries that the replica can still send; 0 with one replica. O(entries). */
 uint64_t journal_replica_log_bytes(const JournalGroup *group);
+
+/* On the leader: that member acknowledges each commit within a second and a round trip. */
+bool journal_peer_keeps_up(const JournalGroup *group, uint64_t member);

@@ -210,7 +210,8 @@ static StreamDiagnosis inspect_stream(const Inspection *all, const Asset *asset,
     for (size_t i = 0; i < assignment->count; i++) {
         const Holder *holder = holder_of(all, replica_server(assignment->replicas[i]));
         /* Nobody waits for a replica that is given up, or that a leader is replacing. */
-        if (!holder || assignment->marks[i] & (leader ? MARK_LOST : MARK_ABANDONED))
+        if (!holder || assignment_is_read(assignment, i) ||
+            assignment->marks[i] & (leader ? MARK_LOST : MARK_ABANDONED))
             continue;
         Fault fault = fault_of_replica(holder, asset, i);
         present += !is_absent(fault);

@@ -21,7 +21,7 @@ static ReplicaRole role_in_stream(const Catalog *catalog, const Assignment *assi
 static GroupChange change_of(const Assignment *assignment) {
     if (assignment->rescue != RESCUE_NONE)
         return GROUP_RESCUE;
-    if (assignment->change == CHANGE_NONE)
+    if (!assignment_changes_voters(assignment))
         return GROUP_STEADY;
     return assignment->change == CHANGE_SCALE ? GROUP_SCALING : GROUP_CHANGING;
 }
@@ -31,15 +31,16 @@ GroupFacts group_facts_of_stream(const Catalog *catalog, const Asset *asset,
     const Assignment *assignment = &asset->assignment;
     GroupFacts facts = {.change = change_of(assignment),
                         .configured = (size_t)asset->config->num_replicas,
-                        .assigned_count = assignment->count,
                         .assigned = room};
 
     for (size_t i = 0; i < assignment->count; i++) {
         const uint32_t server = replica_server(assignment->replicas[i]);
-        room[i] = (AssignedReplica){assignment->replicas[i], role_in_stream(catalog, assignment, i),
-                                    !catalog_is_online(catalog, server)};
+        if (!assignment_is_read(assignment, i))
+            room[facts.assigned_count++] =
+                (AssignedReplica){assignment->replicas[i], role_in_stream(catalog, assignment, i),
+                                  !catalog_is_online(catalog, server)};
     }
-    if (catalog_own_replica(catalog, asset))
+    if (catalog_own_replica(catalog, asset) && catalog_has_voter_here(catalog, asset))
         facts.own = asset->account ? OWN_NOT_CREATED : OWN_NO_ACCOUNT;
     return facts;
 }

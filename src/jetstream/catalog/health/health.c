@@ -87,6 +87,8 @@ static bool can_progress(const Catalog *catalog, const Assignment *assignment) {
     for (size_t i = 0; i < assignment->count; i++) {
         const uint32_t server = replica_server(assignment->replicas[i]);
         const Member *member = members_find(catalog->members, server);
+        if (assignment_is_read(assignment, i))
+            continue;
         former += member && member_is_former_store(catalog, member);
         if (!member || member_is_gone(member))
             continue;
@@ -99,7 +101,7 @@ static bool can_progress(const Catalog *catalog, const Assignment *assignment) {
 static bool is_worth_waiting_for(const Catalog *catalog, const Asset *asset) {
     return link_is_listed(&asset->unsettled) && asset->config->num_replicas > 1 &&
            can_progress(catalog, &asset->assignment) &&
-           (catalog_is_here(catalog, asset) ||
+           (catalog_has_voter_here(catalog, asset) ||
             !jetstream_is_far(catalog->js, assignment_cluster_server(&asset->assignment)));
 }
 
@@ -122,7 +124,8 @@ static GroupReasons tolerated_in_stream(const Catalog *catalog, const Asset *ass
 
     if (!is_worth_waiting_for(catalog, asset))
         return ~awaited;
-    if (catalog_is_here(catalog, asset)) /* the stream would not survive the loss of this server */
+    if (catalog_has_voter_here(catalog,
+                               asset)) /* the stream would not survive the loss of this server */
         awaited |= REASON_REMOVED_VOTER | REASON_ONLY_VOTER;
     else if (repair_is_coming(catalog, asset)) /* the meta leader may choose this server */
         awaited |= REASON_REPLICA_COUNT;

@@ -14,10 +14,14 @@ static const ReplicaReport *better_of(const ReplicaReport *best, const ReplicaRe
     return order > 0 || (order == 0 && report->damage < best->damage) ? report : best;
 }
 
-static void count_report(Census *census, const ReplicaReport *report, unsigned bit) {
+static void count_term(Census *census, const ReplicaReport *report) {
     uint64_t term = report->term > report->last_term ? report->term : report->last_term;
 
     census->term = term > census->term ? term : census->term;
+}
+
+static void count_report(Census *census, const ReplicaReport *report, unsigned bit) {
+    count_term(census, report);
     if (report->last_index == 0)
         return;
     census->best = better_of(census->best, report);
@@ -29,13 +33,37 @@ static void count_report(Census *census, const ReplicaReport *report, unsigned b
     }
 }
 
+/* NULL: there is none, or it is too old. */
+static const ReplicaReport *report_of(const ReplicaReports *reports, int at, uint64_t now_ns) {
+    return reports && reports->heard_ns[at] && now_ns - reports->heard_ns[at] < REPORT_VALID_NS
+               ? &reports->at[at]
+               : NULL;
+}
+
+/* They are in no quorum. They come last, so a voter with an equal log stays the best. */
+static void count_read_replicas(Census *census, const Assignment *assignment,
+                                const ReplicaReports *reports, uint64_t now_ns) {
+    for (int i = 0; i < assignment->count; i++) {
+        const ReplicaReport *report = report_of(reports, i, now_ns);
+        if ((assignment->marks[i] & (MARK_READ | MARK_ABANDONED)) != MARK_READ)
+            continue;
+        if (!report && !(assignment->marks[i] & MARK_LOST))
+            census->unheard_read |= 1u << i;
+        if (report && report->last_index)
+            census->best = better_of(census->best, report);
+        if (report)
+            count_term(census, report);
+    }
+}
+
 Census census_take(const Assignment *assignment, const ReplicaReports *reports, uint64_t now_ns) {
     Census census = {0};
 
     for (int i = 0; i < assignment->count; i++) {
         unsigned marks = assignment->marks[i], bit = 1u << i;
-        bool is_heard =
-            reports && reports->heard_ns[i] && now_ns - reports->heard_ns[i] < REPORT_VALID_NS;
+        bool is_heard = report_of(reports, i, now_ns) != NULL;
+        if (marks & MARK_READ)
+            continue;
         if (marks & MARK_LOST || (is_heard && reports->at[i].damage))
             census.unable |= bit;
         if (assignment_find(assignment, replica_server(assignment->replicas[i])) != i)
@@ -49,6 +77,7 @@ Census census_take(const Assignment *assignment, const ReplicaReports *reports, 
         census.has_seed |= (marks & MARK_SEED) != 0;
         census.misses_seed |= marks & MARK_SEED && census.absent & bit;
     }
+    count_read_replicas(&census, assignment, reports, now_ns);
     census.misses_seed &= !census.best || census.best->last_term < assignment->rescue_term;
     return census;
 }

@@ -31,12 +31,13 @@ typedef struct Census {
     const ReplicaReport *best;
     const ReplicaReport *best_able;  /* the same among the replicas that can vote */
     const ReplicaReport *best_whole; /* among those without damage, lost or not */
-    unsigned silent; /* how many are healthy, as far as is known, and do not report */
-    unsigned unable; /* bits: lost or damaged */
-    unsigned absent; /* bits: lost with a store that may come back */
-    unsigned whole;  /* bits: have reported a log without damage */
-    uint64_t term;   /* the highest that was reported */
-    bool has_seed;   /* one replica is to found the group */
+    unsigned silent;       /* how many are healthy, as far as is known, and do not report */
+    unsigned unable;       /* bits: lost or damaged */
+    unsigned absent;       /* bits: lost with a store that may come back */
+    unsigned whole;        /* bits: have reported a log without damage */
+    unsigned unheard_read; /* bits: read replicas that are not lost, and do not report */
+    uint64_t term;         /* the highest that was reported */
+    bool has_seed;         /* one replica is to found the group */
     /* The seed of the last rescue is absent, and no reported log goes on from it. The seed may have
      * acknowledged messages alone. */
     bool misses_seed;

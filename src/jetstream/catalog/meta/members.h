@@ -56,6 +56,7 @@ typedef struct Member {
     uint32_t seat;    /* the incarnation of its replica of the meta group */
     uint64_t seat_request; /* the request that gave it this seat */
     uint64_t awaited_ns;   /* since when this server expects its reports; 0: not yet */
+    uint64_t missed_ns;    /* since when it is offline while its cluster is not; or 0 */
     bool is_stopped;       /* its address refuses connections, so it is not merely cut off */
     /* In a super-cluster, else NULL. It lives as long as Members. */
     const char *recorded_cluster;

@@ -40,6 +40,8 @@ void replica_probe(Catalog *catalog, Asset *asset, uint64_t term);
 void replica_probe_damaged(Catalog *catalog);
 
 /* repair.c; for the meta leader. */
+/* No other change of the asset is on its way. */
+bool repair_may_propose(const Catalog *catalog, const Asset *asset);
 /* The asset lacks replicas, or has one on a server that it shall leave. */
 bool repair_is_due(const Catalog *catalog, const Asset *asset);
 /* And there are servers for one more at least. On any server. */

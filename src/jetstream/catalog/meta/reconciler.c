@@ -12,6 +12,7 @@
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_log.h"
 #include "jetstream/catalog/meta/start_wait.h"
@@ -90,11 +91,14 @@ void reconciler_note_lead(Catalog *catalog, uint32_t group, uint64_t term) {
 static bool visit(Reconciler *reconciler, Asset *asset) {
     Catalog *catalog = reconciler->catalog;
     bool needs_repair = repair_is_due(catalog, asset);
+    bool needs_read_repair = read_placement_is_due(catalog, asset);
 
     if (needs_repair && catalog_is_leading(catalog))
         repair_placement(catalog, asset);
+    if (needs_read_repair && catalog_is_leading(catalog))
+        read_placement_repair(catalog, asset);
     if (asset->assignment.change == CHANGE_NONE)
-        return needs_repair;
+        return needs_repair || needs_read_repair;
     reconciler->is_busy = true;
     if (!catalog_is_here(catalog, asset))
         return true;
@@ -142,6 +146,7 @@ static void on_timer(Timer *timer) {
         if (home->now_ns - reconciler->swept_ns >= SWEEP_NS) {
             reconciler->swept_ns = home->now_ns;
             replica_probe_damaged(catalog);
+            read_placement_sweep(catalog);
         }
     }
     timer_set(home, timer,

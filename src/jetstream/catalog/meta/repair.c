@@ -14,7 +14,7 @@
 /* An entry that is not applied by then is proposed again. */
 #define PROPOSE_AGAIN_NS ((uint64_t)2 * NS_PER_S)
 
-static bool may_propose(const Catalog *catalog, const Asset *asset) {
+bool repair_may_propose(const Catalog *catalog, const Asset *asset) {
     return (!asset->proposed_ns ||
             catalog->js->home->now_ns - asset->proposed_ns >= PROPOSE_AGAIN_NS) &&
            !members_find_outdated(catalog->members, 0);
@@ -79,7 +79,7 @@ bool repair_is_due(const Catalog *catalog, const Asset *asset) {
 
 static bool has_survivor(const Assignment *assignment) {
     for (size_t i = 0; i < assignment->count; i++)
-        if (!(assignment->marks[i] & MARK_LOST))
+        if (!(assignment->marks[i] & (MARK_LOST | MARK_READ)))
             return true;
     return false;
 }
@@ -114,7 +114,7 @@ static bool move_into_cluster(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     PlacementGoal goal;
 
-    if (asset->assignment.change != CHANGE_NONE || !is_misplaced(catalog, asset))
+    if (assignment_changes_voters(&asset->assignment) || !is_misplaced(catalog, asset))
         return false;
     (void)keep_wanted(catalog, asset, &goal);
     goal.keeps_all = false;
@@ -133,7 +133,7 @@ void repair_placement(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     PlacementGoal goal;
 
-    if (!may_propose(catalog, asset) || give_up_memory(catalog, asset) ||
+    if (!repair_may_propose(catalog, asset) || give_up_memory(catalog, asset) ||
         move_into_cluster(catalog, asset))
         return;
     if (!has_survivor(&asset->assignment)) {
@@ -146,7 +146,7 @@ void repair_placement(Catalog *catalog, Asset *asset) {
         goal.count--;
     if (goal.count == 0 && wanted == 0) /* nowhere to go: what was leaving stays */
         for (size_t i = 0; i < asset->assignment.count && goal.count == 0; i++)
-            if (!(asset->assignment.marks[i] & MARK_LOST))
+            if (!(asset->assignment.marks[i] & (MARK_LOST | MARK_READ)))
                 servers[goal.count++] = replica_server(asset->assignment.replicas[i]);
     if (goal.count == 0 || goal.count < goal.kept_count ||
         (goal.count == wanted && goal.kept_count == wanted))
@@ -199,6 +199,8 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
         (void)assignment_want(&next, &server, 1);
     }
     uint64_t seed = census->best ? census_seed(census) : next.replicas[0];
+    for (size_t i = 0; census->best && i < next.count; i++) /* so it is archived, not deleted */
+        next.marks[i] |= census->unheard_read >> i & 1 ? MARK_ABANDONED : 0;
     assignment_seed(&next, seed, (uint32_t)(term + RESCUE_TERM_GAP));
     advise_rescue(catalog, asset, seed, !census->best);
     reassign_propose(catalog, asset, &next, NULL, NULL);
@@ -211,6 +213,20 @@ static bool has_working_seed(const Assignment *assignment) {
     return false;
 }
 
+/* A read replica may have more than the surviving voters. One that is offline is worth a wait only
+ * if the stream would else begin empty. */
+static bool awaits_read_replica(const Catalog *catalog, const Asset *asset, const Census *census) {
+    for (size_t i = 0; i < asset->assignment.count; i++) {
+        const uint32_t server = replica_server(asset->assignment.replicas[i]);
+        if (census->unheard_read >> i & 1 &&
+            (!census->best ||
+             (catalog_is_online(catalog, server) &&
+              !catalog_server_lacks_account(catalog, server, asset_account(asset)))))
+            return true;
+    }
+    return false;
+}
+
 /* Three entries: all replicas report; all stand still; the one with the latest log is the seed. */
 static void consider_rescue(Catalog *catalog, Asset *asset) {
     const Assignment *assignment = &asset->assignment;
@@ -218,7 +234,7 @@ static void consider_rescue(Catalog *catalog, Asset *asset) {
     Assignment next = next_of(asset);
 
     if (assignment->rescue == RESCUE_FROZEN) {
-        if (census_is_complete(&census))
+        if (census_is_complete(&census) && !awaits_read_replica(catalog, asset, &census))
             propose_seed(catalog, asset, &census);
         return;
     }
@@ -228,7 +244,7 @@ static void consider_rescue(Catalog *catalog, Asset *asset) {
     if (census_is_complete(&census))
         next.rescue = RESCUE_FROZEN;
     else if (assignment->change != CHANGE_NONE ||
-             __builtin_popcount(census.unable) * 2 < assignment->count)
+             (size_t)__builtin_popcount(census.unable) * 2 < assignment_voters(assignment))
         return;
     reassign_propose(catalog, asset, &next, NULL, NULL);
 }
@@ -242,21 +258,25 @@ void repair_on_report(Catalog *catalog, Slice body) {
         return;
     memcpy(&report, body.ptr, sizeof report);
     Asset *asset = map64_get(&catalog->by_group, report.group);
-    if (!asset || asset->assignment.epoch != report.epoch || !may_propose(catalog, asset))
+    if (!asset || asset->assignment.epoch != report.epoch || !repair_may_propose(catalog, asset))
         return;
     int at = assignment_find(&asset->assignment, replica_server(report.replica));
     if (at < 0 || asset->assignment.replicas[at] != report.replica ||
         !members_find(catalog->members, replica_server(report.replica)))
         return;
     if (report.leads) {
-        Assignment next = next_of(asset);
+        Assignment next = assignment_next(&asset->assignment, asset->assignment.change, 0);
         assignment_advance(&next, report.removed, report.is_done);
         if (asset->assignment.change != CHANGE_NONE)
             reassign_propose(catalog, asset, &next, NULL, NULL);
         return;
     }
     if (report.damage == REPLICA_DIVERGED && !(asset->assignment.marks[at] & MARK_LOST)) {
-        Assignment next = next_of(asset);
+        Assignment next = assignment_next(&asset->assignment,
+                                          assignment_is_read(&asset->assignment, (size_t)at)
+                                              ? CHANGE_READ_REPLICAS
+                                              : CHANGE_REPLACE,
+                                          clock_wall_ns());
         next.marks[at] |= MARK_LEAVING | MARK_LOST;
         reassign_propose(catalog, asset, &next, NULL, NULL);
         return;

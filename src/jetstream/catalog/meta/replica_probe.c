@@ -54,16 +54,17 @@ static MembershipStep next_step(const StreamAssignment *assigned, const Consensu
                                 size_t count) {
     const Assignment *assignment = &assigned->assignment;
     ConsensusMember wanted[ASSIGNED_MAX], spared[ASSIGNED_MAX];
+    uint32_t voters[ASSIGNED_MAX];
     MembershipGoal goal = {{wanted, 0}, {spared, 0}, assigned->own, assigned->caught_up};
 
     for (size_t i = 0; i < assignment->count; i++) {
-        const ConsensusMember member = {.replica = assignment->replicas[i]};
+        const ConsensusMember member = {assignment->replicas[i], assignment_is_read(assignment, i)};
         if (!(assignment->marks[i] & MARK_LEAVING))
             wanted[goal.wanted.count++] = member;
         else if (!(assignment->marks[i] & MARK_LOST))
             spared[goal.spared.count++] = member;
     }
-    if (goal.wanted.count == 0) /* the meta leader has yet to choose */
+    if (assignment_wanted(assignment, voters) == 0) /* the meta leader has yet to choose */
         return (MembershipStep){.action = MEMBERSHIP_CATCH_UP};
     return membership_step(&goal, members, count);
 }

@@ -5,6 +5,7 @@
 #include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tombstones.h"
@@ -69,7 +70,7 @@ static ApiError assign(const Catalog *catalog, const StreamConfig *config,
 }
 
 static ApiError check_no_change(const Asset *asset) {
-    if (asset->assignment.change == CHANGE_NONE)
+    if (!assignment_changes_voters(&asset->assignment))
         return API_OK;
     return api_error(asset->assignment.change == CHANGE_MOVE ? JSStreamMoveInProgressErr
                                                              : JSStreamReconfigureInProgressErr);
@@ -83,11 +84,13 @@ static bool has_same_placement(const StreamConfig *a, const StreamConfig *b) {
                             b->placement_tag_count);
 }
 
-static bool is_offline(const Catalog *catalog, const Assignment *assignment) {
-    for (size_t i = 0; i < assignment->count; i++)
-        if (catalog_is_online(catalog, replica_server(assignment->replicas[i])))
-            return false;
-    return true;
+/* A stream that moves to the cluster of a read replica has its data there already. */
+static void keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
+    uint32_t servers[ASSIGNED_MAX];
+
+    for (size_t i = assignment_read_servers(&asset->assignment, servers); i-- > 0;)
+        if (catalog_is_online(catalog, servers[i]))
+            goal->kept[goal->kept_count++] = servers[i];
 }
 
 ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
@@ -99,14 +102,15 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     *out_next = *now;
     if (!catalog->members)
         return API_OK;
-    if (is_offline(catalog, now))
+    if (!catalog_online_holder(catalog, asset))
         return api_error(JSStreamOfflineErr);
     if (is_move && is_scale)
         return api_error(JSStreamMoveAndScaleErr);
-    if ((is_move && now->change != CHANGE_NONE) || (is_scale && now->change == CHANGE_MOVE))
+    if ((is_move && assignment_changes_voters(now)) || (is_scale && now->change == CHANGE_MOVE))
         return check_no_change(asset);
     if (!is_move && !is_scale) {
-        if (now->evacuated && now->change == CHANGE_NONE && now->count < config->num_replicas) {
+        if (now->evacuated && now->change == CHANGE_NONE &&
+            (int64_t)assignment_voters(now) < config->num_replicas) {
             *out_next = assignment_next(now, CHANGE_REPLACE, clock_wall_ns());
             out_next->evacuated = 0; /* the evacuated server may get its replica back */
         }
@@ -117,9 +121,11 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     goal.count = (size_t)config->num_replicas;
     goal.keeps_all = goal.takes_offline = is_scale;
     goal.may_overflow = is_move;
+    if (is_move)
+        keep_read_replicas(catalog, asset, &goal);
     ApiError error = assign(catalog, config, &goal, &next);
-    if (api_failed(error) || (is_move && next.count == now->count)) /* its servers suit */
-        return error;
+    if (api_failed(error) || (is_move && assignment_voters(&next) == assignment_voters(now)))
+        return error; /* its servers suit */
     *out_next = next;
     return catalog_check_level(catalog, 0);
 }
@@ -206,7 +212,8 @@ static const JsonSchema move_schema = JSON_SCHEMA("JSApiMetaServerStreamMoveRequ
 static ApiError plan_move(const Catalog *catalog, const Asset *asset, const MoveRequest *request,
                           Assignment *next) {
     const JetStreamOptions *options = catalog->js->options;
-    uint32_t from = replica_server(asset->assignment.replicas[0]);
+    uint32_t voters[ASSIGNED_MAX];
+    uint32_t from = assignment_wanted(&asset->assignment, voters) ? voters[0] : 0;
     StreamConfig config = *asset->config; /* borrows; with the request's tags too */
 
     if (request->server.len) {
@@ -221,7 +228,9 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
         if (assignment_find(&asset->assignment, from) < 0)
             return api_error(JSClusterPeerNotMemberErr);
     }
-    if (asset->assignment.change != CHANGE_NONE)
+    if (assignment_only_reads_on(&asset->assignment, from))
+        return read_placement_replace(catalog, asset, from, next);
+    if (assignment_changes_voters(&asset->assignment))
         return check_no_change(asset);
     ApiError error = super_cluster_check_reach(catalog, asset);
     if (api_failed(error))
@@ -333,9 +342,14 @@ static void replace_peer(ApiCall *call, bool gives_up) {
     }
     uint32_t server = member->server->number;
     Assignment next = assignment_next(&asset->assignment, CHANGE_REPLACE, clock_wall_ns());
+    if (assignment_only_reads_on(&asset->assignment, server)) {
+        conclude(call, read_placement_replace(catalog, asset, server, &next), &next, NULL);
+        return;
+    }
     PlacementGoal goal = goal_to_keep(catalog, asset, server);
     const bool is_lost = has_lost_its_store(catalog, member);
-    if (gives_up && !catalog_is_online(catalog, server) && (asset->assignment.count > 1 || is_lost))
+    if (gives_up && !catalog_is_online(catalog, server) &&
+        (assignment_voters(&asset->assignment) > 1 || is_lost))
         assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | (is_lost ? MARK_ABANDONED : 0));
     bool is_assigned = !api_failed(assign(catalog, asset->config, &goal, &next));
     conclude(call, is_assigned ? API_OK : api_error(JSPeerRemapErr), &next, NULL);

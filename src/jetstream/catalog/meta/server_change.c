@@ -19,7 +19,11 @@ void server_change_propose(Catalog *catalog, ServerChange change, ApiCall *call)
 static void change_assignment(Catalog *catalog, Asset *asset, const Member *member,
                               int64_t now_ns) {
     uint32_t server = member->server->number;
-    Assignment next = assignment_next(&asset->assignment, CHANGE_REPLACE, now_ns);
+    Assignment next =
+        assignment_next(&asset->assignment,
+                        assignment_only_reads_on(&asset->assignment, server) ? CHANGE_READ_REPLICAS
+                                                                             : CHANGE_REPLACE,
+                        now_ns);
     bool is_abandoned =
         member->state == MEMBER_REMOVED || (member->is_given_up && asset->config->num_replicas > 1);
 
@@ -143,7 +147,7 @@ static bool is_awaited(const Catalog *catalog, const Member *member) {
     LIST_FOR_EACH(link, &catalog->unsettled) {
         const Asset *asset = CONTAINER_OF(link, Asset, unsettled);
         int at = assignment_find(&asset->assignment, member->server->number);
-        if (at >= 0 && !(asset->assignment.marks[at] & MARK_ABANDONED) &&
+        if (at >= 0 && !(asset->assignment.marks[at] & (MARK_ABANDONED | MARK_READ)) &&
             asset->config->num_replicas > 1 && !catalog_is_led(catalog, asset))
             return true;
     }

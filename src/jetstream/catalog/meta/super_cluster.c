@@ -175,12 +175,17 @@ static bool has_online_server(const Catalog *catalog, const char *cluster) {
     return false;
 }
 
+bool super_cluster_is_reached(const Catalog *catalog, const Member *member) {
+    return has_online_server(catalog, member->recorded_cluster);
+}
+
 /* NULL: there is none. */
 static const char *find_unreachable(const Catalog *catalog, const Assignment *assignment) {
     for (size_t i = 0; i < assignment->count; i++) {
         const Member *member =
             members_find(catalog->members, replica_server(assignment->replicas[i]));
         if (member && member->recorded_cluster && !member_is_gone(member) &&
+            !assignment_is_read(assignment, i) &&
             !has_online_server(catalog, member->recorded_cluster))
             return member->recorded_cluster;
     }

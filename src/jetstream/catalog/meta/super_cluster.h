@@ -21,7 +21,9 @@ void super_cluster_tick(Catalog *catalog);
 /* RECORD_SERVER_CLUSTER */
 void super_cluster_apply(Catalog *catalog, const Record *record);
 
-/* Error 10118, in the turn's arena, if the stream has a replica in a cluster of which no server is
+/* A server of that member's cluster is online. */
+bool super_cluster_is_reached(const Catalog *catalog, const Member *member);
+/* Error 10118, in the turn's arena, if the stream has a voter in a cluster of which no server is
  * online. That cluster may only be cut off, and still acknowledge writes. */
 ApiError super_cluster_check_reach(const Catalog *catalog, const Asset *asset);
 /* The same for all streams of an account. */

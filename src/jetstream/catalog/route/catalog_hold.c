@@ -63,8 +63,9 @@ static bool is_long_gone(const Catalog *catalog, uint64_t replica) {
 static bool stream_has_lost_quorum(const Catalog *catalog, const Asset *asset) {
     size_t gone = 0;
     for (size_t i = 0; i < asset->assignment.count; i++)
-        gone += is_long_gone(catalog, asset->assignment.replicas[i]);
-    return 2 * gone >= asset->assignment.count;
+        gone += !assignment_is_read(&asset->assignment, i) &&
+                is_long_gone(catalog, asset->assignment.replicas[i]);
+    return 2 * gone >= assignment_voters(&asset->assignment);
 }
 
 static bool meta_has_lost_quorum(const Catalog *catalog) {

@@ -6,16 +6,35 @@
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 
 bool catalog_is_here(const Catalog *catalog, const Asset *asset) {
     return !catalog->members ||
            assignment_find(&asset->assignment, members_own_number(catalog->members)) >= 0;
 }
 
+bool catalog_has_voter_here(const Catalog *catalog, const Asset *asset) {
+    return catalog_is_here(catalog, asset) &&
+           !assignment_only_reads_on(&asset->assignment, members_own_number(catalog->members));
+}
+
 uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset) {
     if (!catalog->members || !assignment_is_replicated(&asset->assignment))
         return 0;
     return assignment_replica_on(&asset->assignment, members_own_number(catalog->members));
+}
+
+StreamReplication catalog_replication_of(const Catalog *catalog, const Asset *asset) {
+    StreamReplication replication = {.replicas = (uint32_t)asset->config->num_replicas,
+                                     .rescue_epoch = asset->assignment.rescue_epoch};
+    uint32_t servers[ASSIGNED_MAX];
+
+    for (size_t i = assignment_read_servers(&asset->assignment, servers);
+         catalog->members && i-- > 0;)
+        if (slice_equal(super_cluster_name_of(catalog, servers[i]),
+                        catalog->js->options->cluster_name))
+            replication.read_server = servers[i];
+    return replication;
 }
 
 const RemoteServer *catalog_remote_of(const Catalog *catalog, const Asset *asset) {
@@ -38,7 +57,8 @@ bool catalog_is_online(const Catalog *catalog, uint32_t server) {
 
 uint32_t catalog_online_holder(const Catalog *catalog, const Asset *asset) {
     for (size_t i = 0; i < asset->assignment.count; i++)
-        if (catalog_is_online(catalog, replica_server(asset->assignment.replicas[i])))
+        if (!assignment_is_read(&asset->assignment, i) &&
+            catalog_is_online(catalog, replica_server(asset->assignment.replicas[i])))
             return replica_server(asset->assignment.replicas[i]);
     return 0;
 }

@@ -1,0 +1,11 @@
+/* The read replicas in a request that creates or updates a stream. On the meta leader. */
+#pragma once
+
+#include "jetstream/catalog/catalog_private.h"
+
+/* Completes a config that does not mention read replicas: with those of the existing stream (may be
+ * NULL), or with the account's default. Many programs create or update their bucket at each start
+ * and know no metadata, so only an update that has metadata removes the key. */
+void read_request_complete(const ApiCall *call, const Asset *existing, StreamConfig *config);
+/* Checks the clusters that the request adds. A single server ignores them, like a placement. */
+ApiError read_request_check(const ApiCall *call, const Asset *existing, const StreamConfig *config);

@@ -1,0 +1,193 @@
+/* Read replicas: streams of the east (n0 to n2) with a learner in the west (n3, n4). */
+#include "cluster_regions.h"
+#include "cluster_stage.h"
+#include "cluster_watchers.h"
+#include "jetstream/catalog/health/health.h"
+
+enum { FIRST_OF_WEST = 3, ROUND_TRIP_MS = 80, SILENCE_MS = 7000, ABSENCE_MS = 310 * 1000 };
+
+static unsigned reader, other; /* the west's servers with and without the read replica */
+
+static void settle(void) {
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    reader = regions_read_server(book, WEST);
+    other = reader == FIRST_OF_WEST ? FIRST_OF_WEST + 1 : FIRST_OF_WEST;
+}
+
+static void begin_in_east(BookKind kind, unsigned voters) {
+    regions_lay_out("eeeww");
+    for (unsigned n = 0; n < FIRST_OF_WEST; n++)
+        for (unsigned far = FIRST_OF_WEST; far < SERVERS_MAX; far++)
+            link_sim_set_path(n, far, (LinkPath){.delay_ms = ROUND_TRIP_MS / 2});
+    world_begin(SERVERS_MAX);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book(kind, voters);
+    book->read_replicas = "east,west";
+    must(client_create(0, book), "a create");
+    publish(0, book, 6);
+    settle();
+}
+
+static unsigned one_or_three(void) {
+    return pick(2) ? 1 : 3;
+}
+
+static uint64_t replica_on(unsigned n) {
+    const Stream *stream = server_stream(n, book->name);
+    return stream ? journal_replica(&stream->group) : 0;
+}
+
+static void remove_server(unsigned via, unsigned n) {
+    char body[32];
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", n);
+    must(client_ask(via, NULL, "$JS.API.SERVER.REMOVE", body), "a removal");
+}
+
+static void expect_healthy(unsigned n) {
+    Health health = {0};
+    machine_enter(n);
+    for (unsigned i = 0; i < world.servers[n].all[0]->count; i++)
+        health_visit(&health, world.servers[n].all[i]->jetstream);
+    if (!health_is_good(&health))
+        seed_fail("n%u is not healthy", n);
+    health_done(&health);
+}
+
+/* ---- placement ---- */
+
+static void read_replica_comes_and_goes(void) {
+    begin_in_east((BookKind)pick(BOOK_QUEUE + 1), one_or_three());
+    const unsigned first = reader;
+    const uint64_t id = replica_on(first);
+    expect_healthy(reader);
+    must(client_scale(other, book, 4 - book->replicas), "scaling");
+    settle();
+    cut_all_power();
+    settle();
+    if (replica_on(first) != id)
+        seed_fail("the read replica has not outlasted scaling and a restart");
+    book->read_replicas = "none";
+    must(client_scale(other, book, 3), "an update");
+    settle();
+    if (replica_on(first))
+        seed_fail("the read replica stays");
+    cluster_finish();
+}
+
+static void read_replica_never_leads(void) {
+    begin_in_east(BOOK_LOG, 2);
+    server_end(a, END_KILL);
+    world_run(SETTLE_MS);
+    if (watch_leader_of(book) != NOBODY)
+        seed_fail("a voter and a read replica have elected a leader");
+    cluster_finish();
+}
+
+static void read_replica_delays_no_write(void) {
+    begin_in_east(BOOK_LOG, one_or_three());
+    if (pick(2))
+        world.servers[reader].is_disk_stalled = true;
+    else
+        regions_cut_off(WEST);
+    for (unsigned i = 0; i < 100; i++) {
+        const uint64_t before_ms = world.now_ms;
+        publish(a, book, 1);
+        if (world.now_ms - before_ms >= ROUND_TRIP_MS)
+            seed_fail("a publish takes %" PRIu64 " ms", world.now_ms - before_ms);
+        world_run(100);
+    }
+    expect_healthy(a);
+    cluster_finish();
+}
+
+static void stream_is_deleted_without_its_read_replica(void) {
+    begin_in_east(BOOK_LOG, one_or_three());
+    regions_cut_off(WEST);
+    world_run(SILENCE_MS);
+    must(client_delete(0, book), "a delete");
+    book = client_new_book(BOOK_LOG, 3);
+    book->read_replicas = "west";
+    must(client_create(0, book), "a create under the same name");
+    cluster_finish();
+}
+
+static void read_replica_is_replaced_in_its_cluster(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    const unsigned first = reader;
+    must(client_remove_peer(0, book, reader), "a peer's removal");
+    settle();
+    if (reader == first)
+        seed_fail("the removed peer keeps the read replica");
+    server_end(reader, END_KILL);
+    fault_wipe(reader);
+    world_run(SILENCE_MS);
+    if (pick(2))
+        remove_server(0, reader);
+    publish(a, book, 3);
+    cluster_finish();
+}
+
+static void absent_read_replica_is_replaced(void) {
+    begin_in_east(BOOK_BUCKET, 3);
+    server_end(reader, END_KILL);
+    world_run(ABSENCE_MS - SETTLE_MS);
+    if (replica_on(other))
+        seed_fail("the read replica is replaced during a reboot");
+    world_run((uint64_t)2 * SETTLE_MS);
+    if (!replica_on(other))
+        seed_fail("the read replica is not replaced");
+    cluster_finish();
+}
+
+static void stream_moves_to_its_read_replica(void) {
+    begin_in_east(BOOK_LOG, 1 + pick(2));
+    const unsigned first = reader;
+    const uint64_t id = replica_on(first);
+    regions_place(book, WEST);
+    must(client_scale(0, book, book->replicas), "a move");
+    for (unsigned i = 0; i < 20; i++)
+        publish_within(pick(world.count), book, SETTLE_MS);
+    settle();
+    if (replica_on(first) != id || reader != NOBODY || regions_read_server(book, EAST) == NOBODY)
+        seed_fail("the clusters have not changed roles");
+    cluster_finish();
+}
+
+/* Also if that is away at first. */
+static void only_voter_is_rescued_from_its_read_replica(void) {
+    begin_in_east(BOOK_LOG, 1);
+    server_end(a, END_KILL);
+    fault_wipe(a);
+    if (pick(2))
+        server_end(reader, END_STOP);
+    world_run(SILENCE_MS);
+    remove_server(other, a);
+    world_run(SILENCE_MS);
+    cluster_finish();
+    if (regions_cluster_of(book) != EAST)
+        seed_fail("%s has not returned to its cluster", book->name);
+}
+
+static void cluster_is_restored_with_read_replicas(void) {
+    begin_in_east(BOOK_LOG, one_or_three());
+    for (unsigned n = 0; n < world.count; n++) {
+        server_end(n, END_KILL);
+        fault_back_up(n);
+        fault_restore(n);
+    }
+    cluster_finish();
+}
+
+const ClusterScenario cluster_read_replica_scenarios[] = {
+    SCENARIO(read_replica_comes_and_goes),
+    SCENARIO(read_replica_never_leads),
+    SCENARIO(read_replica_delays_no_write),
+    SCENARIO(stream_is_deleted_without_its_read_replica),
+    SCENARIO(read_replica_is_replaced_in_its_cluster),
+    SCENARIO(absent_read_replica_is_replaced),
+    SCENARIO(stream_moves_to_its_read_replica),
+    SCENARIO(only_voter_is_rescued_from_its_read_replica),
+    SCENARIO(cluster_is_restored_with_read_replicas),
+    {0},
+};
