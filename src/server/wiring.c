@@ -243,7 +243,8 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->max_consumers_default =
         limits->max_consumers_default > 0 ? limits->max_consumers_default : -1;
     out->s3_port =
-        (S3PortFacts){options->s3.port != 0, options->s3.is_open, options->s3.keys_digest};
+        (S3PortFacts){options->s3.port != 0, options->s3.is_open, options->s3.keys_digest,
+                      arena_copy(arena, options->s3.public_account)};
     out->account_is_enabled = is_enabled;
     out->account_shares_api = shares_api;
     out->account_limits = account_limits_now;

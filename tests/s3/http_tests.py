@@ -416,7 +416,7 @@ def the_server_stops_with_requests_in_every_state(context):
             put("/box?cors", b"<a/>")[:-1],
         ]:
             stack.enter_context(Raw(member, sent))
-        for sent in [head("GET", "/box/a") * 2, head("PUT", "/box?policy", length=1)]:
+        for sent in [head("GET", "/box/a") * 2, head("PUT", "/box?website", length=1)]:
             stack.enter_context(Raw(member, sent)).response(has_body=False)
         assert member.stop() == 0
 
@@ -481,7 +481,7 @@ IMPLEMENTED = """AbortMultipartUpload CompleteMultipartUpload CopyObject CreateB
 DeleteBucketCors DeleteBucketTagging DeleteObject DeleteObjectTagging DeleteObjects GetBucketAcl GetBucketCors
 GetBucketLocation GetBucketPolicy GetBucketTagging GetBucketVersioning GetObject GetObjectAcl GetObjectAttributes
 GetObjectTagging HeadBucket HeadObject ListBuckets ListMultipartUploads ListObjectVersions ListObjects ListObjectsV2
-ListParts PutBucketCors PutBucketTagging PutObject PutObjectTagging UploadPart UploadPartCopy""".split()
+ListParts PutBucketCors PutBucketPolicy PutBucketTagging PutObject PutObjectTagging UploadPart UploadPartCopy""".split()
 ABSENT_FEATURES = re.compile(
     "server-side-encryption|object-lock|grant-|website-redirect|write-offset|-mfa|annotation|namespace"
     "|checksum-(md5|sha512|xxhash)"

@@ -368,7 +368,8 @@ static ObjectRequest *get(unsigned via, unsigned key, ObjectRange range) {
     static const ObjectReaderOps ops = {.on_open = on_open, .on_data = on_data, .on_end = on_read};
     ObjectRequest *request = begin_on_key(via, "get", key, ALWAYS);
 
-    request->reader = object_reader_open(&request->access, NAMES[key], range, &ops, request);
+    request->reader =
+        object_reader_open(&request->access, MAY_GET, NAMES[key], range, &ops, request);
     return request;
 }
 

@@ -43,6 +43,7 @@ typedef struct Exchange {
     Buf collected;
     ObjectPool document_pool;
     size_t document_bytes; /* of that; they stand for the parsed document too */
+    void (*on_document)(S3Request *request, Slice document);
     void (*on_xml)(S3Request *request, const struct XmlElement *root);
 
     ResponseState response;

@@ -23,6 +23,8 @@ const S3Options *s3_options_copy(const S3Options *options) {
     copy->host = arena_copy(arena, options->host);
     copy->domain = arena_copy(arena, options->domain);
     copy->no_auth_user = arena_copy(arena, options->no_auth_user);
+    copy->public_account = (Slice){0};
+    copy->cors_origins = slice_list_copy(arena, options->cors_origins, options->cors_origin_count);
     copy->keys = NULL;
     copy->key_count = 0;
     copy->hosts = slice_list_copy(arena, options->hosts, options->host_count);

@@ -14,7 +14,11 @@ typedef struct S3Options {
     Slice domain;    /* in lower case; empty = path style only */
     AccessKey *keys; /* a worker's copy has none: they are in the credentials */
     size_t key_count;
-    Slice no_auth_user;       /* of unsigned requests; empty = that of the top level, if any */
+    Slice no_auth_user; /* of unsigned requests; empty = that of the top level, if any */
+    /* As in S3PortFacts, where workers find it. ptr is NULL until it is read or has its default. */
+    Slice public_account;
+    const Slice *cors_origins; /* allowed in buckets without CORS rules */
+    size_t cors_origin_count;
     int64_t replicas;         /* of new buckets; 0 = one for each server, three at most */
     int64_t head_timeout_ns;  /* for the head of a request, with the TLS handshake before it */
     int64_t idle_timeout_ns;  /* between two requests */

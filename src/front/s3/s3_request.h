@@ -70,6 +70,10 @@ struct S3Request {
     void *state;
 };
 
+static inline bool s3_is_read(const S3Request *request) {
+    return request->method == S3_GET || request->method == S3_HEAD;
+}
+
 /* NULL: absent. */
 const Slice *s3_find_pair(ObjectPairs pairs, Slice name);
 const Slice *s3_header(const S3Request *request, Slice name);
@@ -89,6 +93,8 @@ void s3_resume_body(S3Request *request);
  * calls then; root is NULL for an empty body. It does not use request->ops. */
 struct XmlElement;
 void s3_read_xml(S3Request *request, void (*then)(S3Request *, const struct XmlElement *root));
+/* The same without parsing. document is borrowed for the call. */
+void s3_read_document(S3Request *request, void (*then)(S3Request *, Slice document));
 
 /* Adds a header to the response. A value with control characters is encoded as RFC 2047 says, as
  * is one of "x-amz-meta-" with bytes outside ASCII or a space at an end. */

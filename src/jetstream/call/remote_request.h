@@ -23,6 +23,8 @@ enum {
     INDEX_STACK_LEVEL = 10,    /* a stream may have several index files */
     MIRROR_LEASES_LEVEL = 10,  /* streams apply SOURCE_LEASED */
     READ_REPLICAS_LEVEL = 10,  /* assignments have MARK_READ */
+    /* policies, lifecycle rules, versions, and the encryption header of objects */
+    BUCKET_SETTINGS_LEVEL = 10,
     OWN_LEVEL = RECOVERY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
@@ -41,6 +43,7 @@ typedef struct RemoteServer {
     AtomicCount is_refused;     /* its last report has offered less */
     AtomicCount has_left;       /* it is removed or replaced, or about to be removed */
     AtomicCount min_replicas;   /* the option, as of its last report */
+    AtomicCount encryption;     /* of its store (catalog/keys/s3_ports.h) */
     uint16_t name_len;
     char name[];
 } RemoteServer;

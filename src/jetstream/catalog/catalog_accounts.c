@@ -3,6 +3,7 @@
 #include "base/slice_list.h"
 #include "base/sort.h"
 #include "jetstream/catalog/alternates.h"
+#include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -216,6 +217,8 @@ void catalog_note_ready(Catalog *catalog, const Asset *asset) {
 void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config) {
     bool has_new_subjects = !slice_list_equal(asset->config->subjects, asset->config->subject_count,
                                               config->subjects, config->subject_count);
+    if (catalog->is_started)
+        bucket_log_public(asset_account(asset), config, asset->config);
     if (has_new_subjects)
         unindex_subjects(catalog, asset);
     count_config(catalog, asset, -1);

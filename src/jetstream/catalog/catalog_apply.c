@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/account_transfer.h"
+#include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
@@ -68,10 +69,12 @@ static void apply_create(const Applied *applied, Asset *asset, const AssetFacts 
     }
     write_again(applied, config);
     asset = catalog_add_asset(catalog, key, facts, config);
-    if (catalog->is_started)
+    if (catalog->is_started) {
+        bucket_log_public(asset_account(asset), config, NULL);
         catalog_tell_added(catalog, asset, applied->call);
-    else
+    } else {
         (void)catalog_make_stream(catalog, asset);
+    }
 }
 
 static void apply_update(const Applied *applied, Asset *asset, const AssetFacts *facts,
@@ -106,6 +109,8 @@ static void apply_restore(const Applied *applied, const AssetFacts *facts, Strea
     }
     if (facts->is_reveal && is_known)
         write_again(applied, config);
+    if (facts->is_reveal && is_known && catalog->is_started)
+        bucket_log_public(slice_first(key, key.len - config->name.len - 1), config, NULL);
     stream_config_free(config);
     if (facts->is_reveal)
         catalog_apply_reveal(catalog, key, facts, applied->call);

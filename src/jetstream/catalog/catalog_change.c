@@ -6,6 +6,7 @@
 #include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/catalog/bucket_change.h"
+#include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_request.h"
@@ -225,6 +226,7 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
         return stream_config_equal(existing->config, config) ? API_OK
                                                              : api_error(JSStreamNameExistErr);
     if (api_failed(error = read_request_check(call, NULL, config)) ||
+        api_failed(error = bucket_settings_check(call, config, NULL)) ||
         api_failed(error = catalog_check_limits(call, config, NULL)))
         return error;
     return catalog_overlaps(call->js->catalog, account_name(call->account), config)
@@ -284,7 +286,8 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     if (!asset)
         return api_error(slice_equal(config->name, call->stream) ? JSStreamNotFoundErr
                                                                  : JSStreamMismatchErr);
-    if (api_failed(error = read_request_check(call, asset, config)))
+    if (api_failed(error = read_request_check(call, asset, config)) ||
+        api_failed(error = bucket_settings_check(call, config, asset->config)))
         return error;
     s3_metadata_note_lifted_limits(config, asset->config, jetstream_now_ns(call->js));
     /* A replica that is born later numbers the first messages of the log by it. */

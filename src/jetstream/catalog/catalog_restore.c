@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"
+#include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/meta/min_replicas.h"
@@ -116,6 +117,8 @@ static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq,
     if (catalog->hidden.len + count_coming(catalog) >= RESTORES_MAX)
         return api_error(JSInsufficientResourcesErr);
     error = catalog_check_limits(call, config, NULL);
+    if (!api_failed(error))
+        error = bucket_settings_check_restored(call, config);
     if (!api_failed(error))
         error = tombstones_check(call, config);
     return api_failed(error) ? error : catalog_assign(call, config, out_placed);

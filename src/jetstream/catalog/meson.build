@@ -11,6 +11,7 @@ jetstream_sources += files(
   'alternates.c',
   'asset_facts.c',
   'bucket_change.c',
+  'bucket_settings.c',
   'catalog.c',
   'catalog_accounts.c',
   'catalog_apply.c',

@@ -43,6 +43,7 @@ typedef struct S3PortFacts {
     bool exists;
     bool is_open; /* it serves requests without a key, which the s3 block has not asked for */
     uint64_t keys_digest; /* of the keys in the s3 block */
+    Slice public_account; /* whose buckets may have a policy for "*"; empty: none */
 } S3PortFacts;
 
 typedef struct JetStreamOptions {

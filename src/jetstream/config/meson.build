@@ -2,6 +2,7 @@
 # assigned: plain data, read from JSON and checked. No state, no clock. May include index/.
 jetstream_sources += files(
   'assignment.c',
+  'bucket_policy.c',
   'consumer_config.c',
   'consumer_config_check.c',
   'consumer_filters.c',
@@ -18,6 +19,7 @@ jetstream_sources += files(
   'zones.c',
 )
 jetstream_tests += files(
+  'bucket_policy_test.c',
   'consumer_config_test.c',
   'pattern_clash_test.c',
   'stream_config_test.c',

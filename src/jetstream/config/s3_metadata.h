@@ -9,6 +9,10 @@
 /* The bucket is being deleted (stream/object/object_closing.h). A whole config can neither set nor
  * remove this key. */
 #define S3_DELETING_KEY LIT(S3_METADATA_PREFIX "deleting")
+/* catalog/bucket_settings.h checks these. */
+#define S3_POLICY_KEY     LIT(S3_METADATA_PREFIX "policy")
+#define S3_LIFECYCLE_KEY  LIT(S3_METADATA_PREFIX "lifecycle")
+#define S3_VERSIONING_KEY LIT(S3_METADATA_PREFIX "versioning")
 
 /* Applies that rule to config. old: the stream's current config, or NULL. */
 void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old);

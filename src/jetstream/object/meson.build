@@ -3,6 +3,7 @@ jetstream_sources += files(
   'call_admission.c',
   'digests.c',
   'object.c',
+  'object_access.c',
   'object_call.c',
   'object_dispatch.c',
   'object_fence.c',

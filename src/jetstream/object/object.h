@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "bus/bus.h"
+#include "jetstream/config/bucket_policy.h"
 #include "jetstream/object/digests.h"
 
 /* Sent between servers: the values stay. */
@@ -41,6 +42,13 @@ typedef struct ObjectResult {
     Slice reason; /* for the user; may be empty. Borrowed for the callback */
 } ObjectResult;
 
+/* The settings of a bucket that decide about access (object_access.h). */
+typedef struct BucketRules {
+    Slice bucket;               /* that they belong to; empty: none were fetched */
+    const BucketPolicy *policy; /* or NULL */
+    bool allows_direct;
+} BucketRules;
+
 /* Who asks, and of which bucket. It outlives the operations that point to it. */
 typedef struct ObjectAccess {
     struct JetStream *js; /* of the caller's worker */
@@ -50,23 +58,16 @@ typedef struct ObjectAccess {
     Slice bucket; /* the stream is OBJ_<bucket> */
     /* May be empty. Writes with the same id, name, condition and content take effect once. */
     Slice request_id;
+    Principal principal;
+    bool is_anonymous; /* only a policy gives it rights */
+    BucketRules rules;
 } ObjectAccess;
 
-typedef enum ObjectRight {
-    MAY_READ, /* and list. The call also needs object_call_guard_read */
-    MAY_WRITE,
-    MAY_CREATE_BUCKET,
-    MAY_DELETE_BUCKET,
-    MAY_CONFIGURE_BUCKET,
-    MAY_LIST_BUCKETS,
-    MAY_SEE_BUCKET, /* in that list */
-} ObjectRight;
-
-/* Both the key's grants and the user's permissions must allow it. name: of the object, for
- * MAY_WRITE. */
+/* Either the key's grants and the user's permissions both allow it, or the policy in access->rules
+ * does. name: of the object, or the prefix of a listing. A missing permission is logged. */
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
-/* The user has no other way to read the bucket than DIRECT.GET. */
-bool object_read_needs_direct(const ObjectAccess *access);
+/* The same decision without the log. */
+bool object_would_be_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
 
 /* The results of these four lie in arena. */
 Slice object_new_nuid(Worker *worker, Arena *arena);
@@ -89,6 +90,7 @@ typedef struct ObjectPairs {
 typedef struct ObjectAttributes {
     ObjectPairs headers; /* Content-Type and its kin */
     ObjectPairs metadata, tags;
+    bool is_encrypted; /* the writer has asked for encryption at rest */
 } ObjectAttributes;
 
 typedef struct ObjectChecksum {

@@ -226,17 +226,6 @@ static bool is_inconclusive(ObjectStatus status) {
            status == OBJECT_READ_ONLY || status == OBJECT_UNSUPPORTED;
 }
 
-static void on_guard_answered(ObjectCalls *calls, OpenCall *open) {
-    const ObjectResult result = call_check_direct(&open->attempt.answer.message);
-
-    open->verb = open->guarded_verb;
-    open->guarded_verb = NULL;
-    if (result.status == OBJECT_OK)
-        try_soon(calls, open);
-    else
-        finish(open, result, &(ObjectMessage){0});
-}
-
 static void on_returned(Worker *here, Mail *mail) {
     OpenCall *open = CONTAINER_OF(mail, OpenCall, mail);
     const Attempt *attempt = &open->attempt;
@@ -249,8 +238,6 @@ static void on_returned(Worker *here, Mail *mail) {
         on_unanswered(here->jetstream->objects, open);
     else if (open->history.may_have_stored && is_inconclusive(attempt->status))
         give_up(here->jetstream->objects, open);
-    else if (attempt->status == OBJECT_OK && open->guarded_verb)
-        on_guard_answered(here->jetstream->objects, open);
     else
         finish(open, (ObjectResult){attempt->status, attempt->answer.text},
                &attempt->answer.message);

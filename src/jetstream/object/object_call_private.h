@@ -54,8 +54,6 @@ typedef struct OpenCall {
     unsigned missed_deadlines;
 
     /* Only the origin touches the rest. */
-    /* NULL, or the verb that follows if the bucket has allow_direct (call_admission.h). */
-    const ObjectVerb *guarded_verb;
 
     ObjectCall *waiter; /* may be NULL */
     WriteId id;         /* for history, once the cluster's level allows it */

@@ -400,8 +400,9 @@ static void each_right_needs_its_subjects(void **state) {
         {"$JS.API.STREAM.UPDATE.OBJ_b", MAY_CONFIGURE_BUCKET, false},
         {"$JS.API.STREAM.NAMES", MAY_LIST_BUCKETS, false},
     };
-    const ObjectAccess access = access_to("b", 0);
+    ObjectAccess access = access_to("b", 0);
 
+    access.rules = (BucketRules){access.bucket, .allows_direct = true};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         world.denied = cases[i].denied;
         if (object_is_permitted(&access, cases[i].right, LIT("a")) != cases[i].is_permitted)

@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "proto/bucket_grants.h"
 #include "proto/conf_password.h"
+#include "proto/nkey.h"
 #include "server/config/directive.h"
 
 enum { HEAD_TIMEOUT_S = 10, IDLE_TIMEOUT_S = 60, STALL_TIMEOUT_S = 30, REPLICAS_MAX = 5 };
@@ -11,8 +12,7 @@ enum { HEAD_TIMEOUT_S = 10, IDLE_TIMEOUT_S = 60, STALL_TIMEOUT_S = 30, REPLICAS_
 #define READ(name, handler, member, ...)                                                           \
     { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(S3Options, member), 0, 0, handler, __VA_ARGS__ }
 
-static DirectiveHandler read_listen, read_domain, read_keys, read_buckets, read_no_auth_user,
-    read_timeout;
+static DirectiveHandler read_listen, read_domain, read_keys, read_buckets, read_name, read_timeout;
 
 static const Directive rows[] = {
     READ("listen", read_listen, host, "S3.Host", DIRECTIVE_TEXT),
@@ -21,7 +21,8 @@ static const Directive rows[] = {
     READ("domain", read_domain, domain, NULL),
     READ("keys", read_keys, keys, NULL),
     READ("tls", read_tls, tls, NULL),
-    READ("no_auth_user", read_no_auth_user, no_auth_user, NULL),
+    READ("no_auth_user", read_name, no_auth_user, NULL),
+    READ("public_account", read_name, public_account, NULL),
     {"replicas", DIRECTIVE_INT, offsetof(S3Options, replicas), 1, REPLICAS_MAX, NULL, NULL, 0},
     READ("head_timeout", read_timeout, head_timeout_ns, NULL),
     READ("idle_timeout", read_timeout, idle_timeout_ns, NULL),
@@ -77,9 +78,12 @@ static void read_domain(OptionsReader *reader, const ConfValue *value, void *tar
         *(Slice *)target = domain;
 }
 
-static void read_no_auth_user(OptionsReader *reader, const ConfValue *value, void *target) {
-    if (reader_text(reader, value, target))
-        note_origin(reader, target, value);
+static void read_name(OptionsReader *reader, const ConfValue *value, void *target) {
+    Slice name;
+    if (!reader_text(reader, value, &name))
+        return;
+    *(Slice *)target = name.len ? name : LIT("");
+    note_origin(reader, target, value);
 }
 
 static void read_timeout(OptionsReader *reader, const ConfValue *value, void *target) {
@@ -198,6 +202,21 @@ static void check_user_key(OptionsReader *reader, const AccessKey *key) {
                     SLICE_ARG(key->id));
 }
 
+/* With an operator, the account may come from the resolver later. */
+static void check_public_account(OptionsReader *reader) {
+    const Options *options = reader->options;
+    const Slice *name = &options->s3.public_account;
+    const bool has_operator = operator_is_set(&options->operators);
+
+    if (name->len == 0 || (has_operator && nkey_is_public(*name, NKEY_ACCOUNT)))
+        return;
+    for (size_t i = 0; i < options->accounts.len; i++)
+        if (slice_equal(options->accounts.at[i].name, *name))
+            return;
+    reader_fail(reader, origin_of(reader, name), "s3: public_account must be %s",
+                has_operator ? "the public key of an account" : "the name of a configured account");
+}
+
 Status check_s3_logins(OptionsReader *reader) {
     const S3Options *s3 = &reader->options->s3;
     const bool has_operator = operator_is_set(&reader->options->operators);
@@ -215,6 +234,7 @@ Status check_s3_logins(OptionsReader *reader) {
             check_user_key(reader, key);
     }
     map_done(&ids);
+    check_public_account(reader);
     if (s3->no_auth_user.len > 0 && has_operator)
         reader_fail(reader, origin_of(reader, &s3->no_auth_user),
                     "s3: no_auth_user does not work with an operator");
@@ -340,7 +360,32 @@ void options_resolve_s3(Options *options) {
     s3->warning = warning_of(options);
 }
 
+/* That of the no_auth_user, else the only one with JetStream. An operator's accounts are loaded on
+ * demand, so none of them is the only one. */
+static Slice default_public_account(const Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+    const Slice user =
+        options->s3.no_auth_user.len ? options->s3.no_auth_user : options->no_auth_user;
+    Slice only = {0};
+    size_t count = 0;
+
+    if (operator_is_set(&options->operators))
+        return LIT("");
+    for (size_t i = 0; user.len && i < auth->users.len; i++)
+        if (slice_equal(auth->users.at[i].name, user))
+            return options->accounts.at[auth->users.at[i].account].name;
+    for (size_t i = 0; i < options->accounts.len; i++) {
+        if (options->accounts.at[i].has_jetstream) {
+            only = options->accounts.at[i].name;
+            count++;
+        }
+    }
+    return count == 1 ? only : LIT("");
+}
+
 void options_note_s3_logins(Options *options) {
+    if (!options->s3.public_account.ptr)
+        options->s3.public_account = default_public_account(options);
     options->s3.is_open = is_open(options);
     options->s3.keys_digest = digest_keys(&options->s3);
 }

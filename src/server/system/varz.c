@@ -103,6 +103,9 @@ static void write_s3(Buf *out, Varz *varz) {
     json_add_u64(out, "port", facts->s3_port);
     json_add_text_unless_empty(out, "domain", options->domain);
     json_add_text_unless_empty(out, "no_auth_user", options->no_auth_user);
+    json_add_text_unless_empty(out, "public_account", options->public_account);
+    if (options->cors_origin_count)
+        json_add_list(out, "cors_origins", options->cors_origins, options->cors_origin_count);
     json_add_text(out, "public_host",
                   public_host(facts->options, options->host, options->tls.is_set));
     if (varz->gather.main->clients)

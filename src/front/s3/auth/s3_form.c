@@ -156,7 +156,8 @@ static bool read_tagging(S3Request *request, ObjectPairs fields, ObjectPairs *ou
         return true;
     if (xml_parse(document, request->arena, &root) != OK)
         return s3_passes(request, s3_fault(S3_MalformedXML, NULL));
-    return s3_read_tag_set(request, root, S3_OBJECT_TAGS_MAX, out_tags);
+    return s3_read_tag_set(request, root, S3_OBJECT_TAGS_MAX, out_tags) &&
+           s3_check_may_tag(request, *out_tags);
 }
 
 /* A form has no policy only if it has no signature. */

@@ -13,6 +13,7 @@
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_service.h"
 #include "io/clock.h"
+#include "jetstream/object/object_access.h"
 #include "proto/json.h"
 #include "proto/nkey.h"
 #include "proto/url.h"
@@ -22,6 +23,13 @@
 enum { REFUSALS_LOGGED_PER_S = 20 };
 enum { LOGGED_KEY_BYTES_MAX = 128 };
 
+/* Whether the request may go on without a login, because its bucket is public. */
+typedef enum PublicAccess {
+    PUBLIC_NO,
+    PUBLIC_UNKNOWN, /* it is unsigned, and names a bucket */
+    PUBLIC_YES,     /* S3Login.rules has the policy */
+} PublicAccess;
+
 /* The login of the current request. */
 typedef struct Attempt {
     S3Request *request; /* NULL: there is none, or it is decided */
@@ -30,6 +38,7 @@ typedef struct Attempt {
     KeyKind kind;
     bool is_unprotected; /* as in KeyHolder */
     bool has_asked_for_account;
+    PublicAccess public_access;
     uint64_t began_ns; /* mono */
 } Attempt;
 
@@ -50,9 +59,12 @@ struct S3Login {
     const StoredKey *stored_key; /* referenced; NULL: the last request had none */
     Wait confirmation;           /* of the stored keys */
     KeyGuard guard;
+    RulesFetch rules;
 };
 
 typedef enum Step { STEP_DONE, STEP_WAITS, STEP_REFUSED } Step;
+
+static void pump(S3Login *login, S3Fault fault);
 
 static bool may_log_refusal(void) {
     static AtomicCount second, count;
@@ -158,6 +170,65 @@ static bool is_expired(const AuthUser *user) {
            clock_wall_ns() / NS_PER_S >= user->token->until_s;
 }
 
+/* ---- the bucket's policy ---- */
+
+static void finish(S3Login *login) {
+    S3Request *request = login->attempt.request;
+    login->attempt.request = NULL;
+    login->attempt.done(request);
+}
+
+/* NULL: there is none. */
+static Account *public_account(const S3Request *request) {
+    const JetStream *js = request->home->jetstream;
+    return jetstream_enabled_account(js, js->options->s3_port.public_account);
+}
+
+static void on_rules(RulesFetch *fetch, ObjectResult result) {
+    S3Login *login = CONTAINER_OF(fetch, S3Login, rules);
+    S3Request *request = login->attempt.request;
+
+    if (result.status != OBJECT_OK) {
+        s3_fail_with(request, result);
+        request->access.user = NULL;
+        finish(login);
+    } else if (fetch->access.is_anonymous) {
+        login->attempt.public_access =
+            bucket_policy_is_public(fetch->access.rules.policy) ? PUBLIC_YES : PUBLIC_NO;
+        pump(login, S3_NO_FAULT);
+    } else {
+        request->access.rules = fetch->access.rules;
+        finish(login);
+    }
+}
+
+/* True: the login waits to learn whether the bucket is public. */
+static bool ask_whether_public(S3Login *login) {
+    const S3Request *request = login->attempt.request;
+    ObjectAccess access = request->access;
+
+    access.account =
+        login->attempt.public_access == PUBLIC_UNKNOWN ? public_account(request) : NULL;
+    access.is_anonymous = true;
+    if (access.account)
+        object_fetch_rules(&login->rules, &access, MAY_GET, request->arena);
+    return access.account != NULL;
+}
+
+/* Operations decide without waiting, so the rules are fetched first if the user may need them. */
+static Step fetch_rules(S3Login *login) {
+    const S3Request *request = login->attempt.request;
+    const ObjectRight right = s3_is_read(request) ? MAY_READ : MAY_WRITE;
+    const bool changes_bucket =
+        request->key.len == 0 && (request->method == S3_PUT || request->method == S3_DELETE);
+
+    if (request->bucket.len == 0 || changes_bucket ||
+        !object_needs_rules(&request->access, right, request->key))
+        return STEP_DONE;
+    object_fetch_rules(&login->rules, &request->access, right, request->arena);
+    return STEP_WAITS;
+}
+
 /* ---- refusals ---- */
 
 static const Credentials *credentials_of(const S3Request *request) {
@@ -193,8 +264,10 @@ static void log_refusal(const S3Login *login, const char *why) {
     buf_done(&line);
 }
 
-/* why: for the log. */
-static Step refuse(const S3Login *login, S3Fault fault, const char *why) {
+/* Unless the request is unsigned and its bucket is public. why: for the log. */
+static Step refuse(S3Login *login, S3Fault fault, const char *why) {
+    if (ask_whether_public(login))
+        return STEP_WAITS;
     log_refusal(login, why);
     (void)s3_passes(login->attempt.request, fault);
     return STEP_REFUSED;
@@ -239,7 +312,7 @@ static Step find_stored_key(S3Login *login, KeyHolder *out_holder) {
 
 /* With verify_and_map the certificate names the user. One that has a password must sign too. A
  * stored key needs the certificate of any user of its account. */
-static Step find_certified(const S3Login *login, KeyHolder *holder) {
+static Step find_certified(S3Login *login, KeyHolder *holder) {
     const S3Request *request = login->attempt.request;
     const AuthUser *user = NULL;
     TlsNames names = {0};
@@ -274,9 +347,11 @@ static Step find_holder(S3Login *login, KeyHolder *out_holder) {
         set_stored_key(login, NULL);
         *out_holder = find_key(credentials, signature);
     }
-    if (request->options->tls.map && auth_goes_by_name(credentials, &(AuthClaim){0}) &&
-        find_certified(login, out_holder) == STEP_REFUSED)
-        return STEP_REFUSED;
+    if (request->options->tls.map && auth_goes_by_name(credentials, &(AuthClaim){0})) {
+        const Step step = find_certified(login, out_holder);
+        if (step != STEP_DONE)
+            return step;
+    }
     if (request->options->refuses_client_logins && !out_holder->is_of_s3)
         return refuse(
             login,
@@ -304,7 +379,7 @@ static bool is_in_domain(const S3Request *request) {
 }
 
 /* Without a secret, only the browser's own headers tell a web page from the developer's tools. */
-static Step check_host(const S3Login *login) {
+static Step check_host(S3Login *login) {
     const S3Request *request = login->attempt.request;
     const S3Options *options = request->options;
     if (is_in_domain(request) ||
@@ -403,6 +478,13 @@ static Step take_user(S3Login *login, const KeyHolder *holder) {
     return step;
 }
 
+/* A configured key that is limited to some buckets does not get what a policy gives to its user. */
+static Principal principal_of(const S3Login *login, const KeyHolder *holder) {
+    return (Principal){.user = login->stored_key || holder->buckets.len == 0 ? login->user->name
+                                                                             : (Slice){0},
+                       .key_id = holder->is_of_s3 ? login->attempt.signature.key_id : (Slice){0}};
+}
+
 static Step join_account(S3Login *login, const KeyHolder *holder) {
     S3Request *request = login->attempt.request;
     const S3Admission admission = s3_service_admit(request->connection, login->user);
@@ -411,12 +493,13 @@ static Step join_account(S3Login *login, const KeyHolder *holder) {
     if (admission == S3_ADMITTED) {
         request->access.account = bus_account(request->home->bus, login->user->account);
         request->access.user = &login->port;
+        request->access.principal = principal_of(login, holder);
         request->owner = account_name(request->access.account);
         if (holder->buckets.len)
             request->access.grants = arena_copy(request->arena, holder->buckets);
         if (login->stored_key)
             key_guard_start(&login->guard, request, login->stored_key->id);
-        return STEP_DONE;
+        return fetch_rules(login);
     }
     s3_connection_close_when_idle(request->connection);
     if (admission == S3_ACCOUNT_IS_FULL)
@@ -424,6 +507,35 @@ static Step join_account(S3Login *login, const KeyHolder *holder) {
     else
         s3_fail(request, S3_AccessDenied, "The server no longer accepts this connection's TLS.");
     return STEP_REFUSED;
+}
+
+static Step admit_anonymous(S3Login *login) {
+    S3Request *request = login->attempt.request;
+    const Account *account = login->rules.access.account;
+    Buf why = {0};
+    Step step = STEP_REFUSED;
+
+    if (access_key_admit_account(credentials_of(request), account_name(account), &why) !=
+        AUTH_GRANTED) {
+        step = refuse(login, s3_fault(S3_AccessDenied, NULL), buf_text(&why));
+    } else if (s3_admit(request, false)) {
+        forget_user(login);
+        login->user =
+            copy_user(login, &(AuthUser){.name = LIT(""), .account = account_index(account)});
+        login->attempt.is_unprotected = false;
+        request->access.is_anonymous = true;
+        request->access.rules = login->rules.access.rules;
+        step = join_account(login, &(KeyHolder){0});
+    }
+    buf_done(&why);
+    return step;
+}
+
+/* A public bucket comes before one of the same name in the account of the no_auth_user. */
+static bool prefers_public_account(const S3Login *login, const KeyHolder *holder) {
+    const S3Request *request = login->attempt.request;
+    return login->attempt.public_access == PUBLIC_UNKNOWN && holder->kind == KEY_SIGNS &&
+           bus_account(request->home->bus, holder->user->account) != public_account(request);
 }
 
 /* After a wait it begins again, because the credentials may have changed. */
@@ -436,7 +548,11 @@ static Step decide(S3Login *login) {
         login->secret_source = NULL;
         login->credentials_id = id;
     }
+    if (login->attempt.public_access == PUBLIC_YES)
+        return admit_anonymous(login);
     Step step = find_holder(login, &holder);
+    if (step == STEP_DONE && prefers_public_account(login, &holder) && ask_whether_public(login))
+        return STEP_WAITS;
     login->attempt.kind = holder.kind;
     login->attempt.is_unprotected = holder.is_unprotected;
     if (step == STEP_DONE && holder.kind == KEY_SIGNS)
@@ -454,7 +570,7 @@ static Step decide(S3Login *login) {
 }
 
 /* fault: of the signature's syntax or time. A link that has expired is no news for the operator. */
-static Step refuse_unchecked(const S3Login *login, S3Fault fault) {
+static Step refuse_unchecked(S3Login *login, S3Fault fault) {
     if (fault.error == S3_AccessDenied && login->attempt.signature.place == SIGNED_IN_URL) {
         (void)s3_passes(login->attempt.request, fault);
         return STEP_REFUSED;
@@ -466,11 +582,8 @@ static Step refuse_unchecked(const S3Login *login, S3Fault fault) {
 }
 
 static void pump(S3Login *login, S3Fault fault) {
-    S3Request *request = login->attempt.request;
-    if ((fault.error ? refuse_unchecked(login, fault) : decide(login)) == STEP_WAITS)
-        return;
-    login->attempt.request = NULL;
-    login->attempt.done(request);
+    if ((fault.error ? refuse_unchecked(login, fault) : decide(login)) != STEP_WAITS)
+        finish(login);
 }
 
 /* A server that is starting or cut off calls a stored key neither valid nor unknown. */
@@ -485,8 +598,7 @@ static void on_confirmation(Wait *wait, WaitEnd end) {
     s3_fail(request, S3_ServiceUnavailable,
             "The server cannot check the access key, because it has no contact with a majority of "
             "the cluster. Try again, or use another server.");
-    login->attempt.request = NULL;
-    login->attempt.done(request);
+    finish(login);
 }
 
 static S3Login *begin(S3Request *request, S3LoginDone *done) {
@@ -496,6 +608,7 @@ static S3Login *begin(S3Request *request, S3LoginDone *done) {
         login = connection->login = mem_zalloc(sizeof *login);
         login->port = (Port){.ops = &LOGIN_PORT_OPS, .home = request->home, .id = connection->id};
         login->confirmation.done = on_confirmation;
+        login->rules.done = on_rules;
         link_init(&login->confirmation.link);
         /* Else the client has gone, and an empty address is in no network. */
         (void)(conn_peer(&connection->conn, login->ip, &login->peer_port) == OK);
@@ -504,18 +617,28 @@ static S3Login *begin(S3Request *request, S3LoginDone *done) {
     return login;
 }
 
+/* fault: from parsing the signature. A malformed one does not count as none. */
+static void start(S3Login *login, S3Fault fault) {
+    Attempt *attempt = &login->attempt;
+    if (!fault.error && attempt->signature.version == SIGNATURE_NONE &&
+        attempt->request->access.bucket.len)
+        attempt->public_access = PUBLIC_UNKNOWN;
+    pump(login, fault);
+}
+
 void s3_login_check(S3Request *request, S3LoginDone *done) {
     S3Login *login = begin(request, done);
-    pump(login, signature_parse(request, clock_wall_ns() / NS_PER_S, &login->attempt.signature));
+    start(login, signature_parse(request, clock_wall_ns() / NS_PER_S, &login->attempt.signature));
 }
 
 void s3_login_check_form(S3Request *request, ObjectPairs fields, S3LoginDone *done) {
     S3Login *login = begin(request, done);
-    pump(login, signature_parse_form(fields, &login->attempt.signature));
+    start(login, signature_parse_form(fields, &login->attempt.signature));
 }
 
 void s3_login_resume(S3Connection *connection) {
-    if (connection->login && connection->login->attempt.request)
+    if (connection->login && connection->login->attempt.request &&
+        !connection->login->rules.call.open)
         pump(connection->login, S3_NO_FAULT);
 }
 
@@ -523,6 +646,7 @@ void s3_login_end(S3Login *login) {
     if (!login)
         return;
     wait_cancel(&login->confirmation);
+    object_call_cancel(&login->rules.call);
     key_guard_stop(&login->guard);
     login->attempt = (Attempt){0};
 }

@@ -9,10 +9,10 @@
 typedef struct S3Login S3Login;
 typedef void S3LoginDone(S3Request *request);
 
-/* Checks the signature in the headers or the URL, and sets access.account, access.user and owner.
+/* Checks the signature in the headers or the URL, and fills in access and owner.
  * Makes connection->login if there is none. Calls done once: inside this call, or later if an
- * account has to be fetched or a stored key confirmed. If the login is refused, it has failed the
- * request before, and access.user is NULL. */
+ * account or a policy has to be fetched or a stored key confirmed. If the login is refused, it has
+ * failed the request before, and access.user is NULL. */
 void s3_login_check(S3Request *request, S3LoginDone *done);
 /* The same for the fields of a form, whose names are in lower case and which live as long as the
  * request. */

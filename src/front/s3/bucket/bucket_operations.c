@@ -1,5 +1,6 @@
 /* The table of the operations on buckets. */
 #include "front/s3/bucket/s3_absent_features.h"
+#include "front/s3/bucket/s3_bucket_policy.h"
 #include "front/s3/bucket/s3_bucket_settings.h"
 #include "front/s3/bucket/s3_buckets.h"
 #include "front/s3/bucket/s3_cors.h"
@@ -38,6 +39,12 @@ const S3Operation S3_BUCKET_OPERATIONS[] = {
     {"Preflight", S3_OPTIONS, S3_BUCKET, .authenticates_itself = true, .start = s3_cors_preflight},
     {"Preflight", S3_OPTIONS, S3_OBJECT, .authenticates_itself = true, .start = s3_cors_preflight},
 
+    {"GetBucketPolicy", S3_GET, S3_BUCKET, "policy", .start = s3_get_bucket_policy},
+    {"GetBucketPolicyStatus", S3_GET, S3_BUCKET, "policyStatus",
+     .start = s3_get_bucket_policy_status},
+    {"PutBucketPolicy", S3_PUT, S3_BUCKET, "policy",
+     .headers = "x-amz-confirm-remove-self-bucket-access", .start = s3_put_bucket_policy},
+    {"DeleteBucketPolicy", S3_DELETE, S3_BUCKET, "policy", .start = s3_delete_bucket_policy},
     {"GetBucketAcl", S3_GET, S3_BUCKET, "acl", .start = s3_get_bucket_acl},
     {"PutBucketAcl", S3_PUT, S3_BUCKET, "acl", .headers = "x-amz-acl", .start = s3_put_bucket_acl},
     {"GetObjectRetention", S3_GET, S3_OBJECT, "retention", .parameters = "versionId",

@@ -3,6 +3,7 @@ s3_sources += files(
   'bucket_operations.c',
   'cors_rules.c',
   's3_absent_features.c',
+  's3_bucket_policy.c',
   's3_bucket_request.c',
   's3_bucket_settings.c',
   's3_buckets.c',

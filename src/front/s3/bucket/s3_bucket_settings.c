@@ -5,26 +5,6 @@
 #include "front/s3/write/s3_tags.h"
 #include "proto/json.h"
 
-static void on_configured(S3Request *request, const BucketOp *op, ObjectResult result) {
-    if (result.status != OBJECT_OK)
-        s3_fail_with(request, result);
-    else
-        s3_respond(request, op->wanted.settings[BUCKET_CORS].len ? 200 : 204);
-}
-
-static void configure(S3Request *request, BucketSetting setting, Slice value) {
-    BucketOp *op = s3_bucket_op(request, on_configured);
-
-    op->wanted.settings[setting] = value;
-    (void)s3_require(request, bucket_configure(op, setting));
-}
-
-static void read_setting(S3Request *request, void (*then)(S3Request *, const XmlElement *root)) {
-    if (s3_require(request,
-                   object_is_permitted(&request->access, MAY_CONFIGURE_BUCKET, (Slice){0})))
-        s3_read_xml(request, then);
-}
-
 /* CORS rules. */
 
 static void respond_cors(S3Request *request, const BucketInfo *info) {
@@ -58,16 +38,17 @@ static void put_cors(S3Request *request, const XmlElement *root) {
     if (json.len > CORS_JSON_BYTES_MAX)
         s3_fail(request, S3_MaxMessageLengthExceeded, "The CORS rules are longer than 64 KiB.");
     else
-        configure(request, BUCKET_CORS, arena_copy(request->arena, buf_slice(&json)));
+        s3_configure_bucket(request, BUCKET_CORS, arena_copy(request->arena, buf_slice(&json)),
+                            200);
     buf_done(&json);
 }
 
 void s3_put_bucket_cors(S3Request *request) {
-    read_setting(request, put_cors);
+    s3_read_setting(request, put_cors);
 }
 
 void s3_delete_bucket_cors(S3Request *request) {
-    configure(request, BUCKET_CORS, (Slice){0});
+    s3_configure_bucket(request, BUCKET_CORS, (Slice){0}, 204);
 }
 
 /* Tags. */
@@ -124,13 +105,13 @@ bool s3_read_bucket_tags(S3Request *request, const XmlElement *parent, Slice *ou
 static void put_tags(S3Request *request, const XmlElement *root) {
     Slice setting;
     if (read_tagging(request, root, &setting))
-        configure(request, BUCKET_TAGS, setting);
+        s3_configure_bucket(request, BUCKET_TAGS, setting, 204);
 }
 
 void s3_put_bucket_tagging(S3Request *request) {
-    read_setting(request, put_tags);
+    s3_read_setting(request, put_tags);
 }
 
 void s3_delete_bucket_tagging(S3Request *request) {
-    configure(request, BUCKET_TAGS, (Slice){0});
+    s3_configure_bucket(request, BUCKET_TAGS, (Slice){0}, 204);
 }

@@ -131,7 +131,10 @@ static void respond_head(S3Request *request, const BucketInfo *info) {
 }
 
 void s3_head_bucket(S3Request *request) {
-    s3_read_bucket(request, respond_head);
+    /* SDKs learn a bucket's region from the refusal of an unsigned HeadBucket. */
+    if (!object_would_be_permitted(&request->access, MAY_LIST, (Slice){0}))
+        s3_add_lasting_header(request, LIT("x-amz-bucket-region"), S3_USUAL_REGION);
+    s3_read_bucket_for(request, MAY_LIST, respond_head);
 }
 
 static void respond_location(S3Request *request, const BucketInfo *info) {
@@ -147,7 +150,7 @@ static void respond_location(S3Request *request, const BucketInfo *info) {
 }
 
 void s3_get_bucket_location(S3Request *request) {
-    s3_read_bucket(request, respond_location);
+    s3_read_bucket_for(request, MAY_GET_LOCATION, respond_location);
 }
 
 static void on_deleted(S3Request *request, const BucketOp *op, ObjectResult result) {

@@ -140,7 +140,9 @@ static void begin(S3Request *request, ListForm form, Slice after, bool shows_own
         listing->max_keys < LIST_ENTRIES_MAX ? listing->max_keys : LIST_ENTRIES_MAX;
     request->state = listing;
     request->ops = &ops;
-    listing->list = object_list_open(&request->access, &listing->query, on_page, listing);
+    listing->list =
+        object_list_open(&request->access, form == FORM_VERSIONS ? MAY_LIST_VERSIONS : MAY_LIST,
+                         &listing->query, on_page, listing);
     if (!listing->list)
         s3_fail_with(request, (ObjectResult){OBJECT_DENIED});
 }

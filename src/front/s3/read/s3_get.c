@@ -67,6 +67,8 @@ static void respond(const Get *get, const ObjectInfo *info, ObjectRange range) {
     const Slice *mode = s3_header(request, LIT("x-amz-checksum-mode"));
     const bool is_partial = get->range.kind != RANGE_NONE && range.length > 0;
     s3_add_object_headers(request, info);
+    if (info->attributes.tags.len && object_reader_may_get_tags(get->reader))
+        s3_add_number_header(request, LIT("x-amz-tagging-count"), info->attributes.tags.len);
     s3_add_header(request, LIT("Accept-Ranges"), LIT("bytes"));
     if (is_partial)
         add_content_range(request, range, info->size);
@@ -121,7 +123,8 @@ static void open_object(Get *get) {
     const ObjectRange range = request->method == S3_HEAD      ? (ObjectRange){RANGE_NONE, 0, 0}
                               : get->range.kind == RANGE_NONE ? OBJECT_WHOLE
                                                               : get->range;
-    get->reader = object_reader_open(&request->access, request->key, range, &ops, get);
+    get->reader = object_reader_open(&request->access, s3_right(request, MAY_GET), request->key,
+                                     range, &ops, get);
 }
 
 static void on_drained(S3Request *request) {

@@ -122,8 +122,6 @@ void s3_add_object_headers(S3Request *request, const ObjectInfo *info) {
         if (!KNOWN[i].is_for_caches)
             add_known(request, &KNOWN[i], info->attributes.headers);
     add_metadata(request, info->attributes.metadata);
-    if (info->attributes.tags.len)
-        s3_add_number_header(request, LIT("x-amz-tagging-count"), info->attributes.tags.len);
 }
 
 void s3_add_checksum_headers(S3Request *request, const ObjectChecksum *checksum, Slice value) {

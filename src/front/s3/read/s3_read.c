@@ -31,6 +31,10 @@ bool s3_check_version_parameter(S3Request *request) {
     return true;
 }
 
+ObjectRight s3_right(const S3Request *request, ObjectRight right) {
+    return s3_parameter(request, LIT("versionId")) ? object_right_for_version(right) : right;
+}
+
 bool s3_check_conditions(S3Request *request, const ObjectInfo *info) {
     const S3Conditions conditions = {
         .if_match = s3_header(request, LIT("if-match")),

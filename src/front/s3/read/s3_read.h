@@ -19,6 +19,8 @@ void s3_fail_condition(S3Request *request, const char *prefix, S3Verdict verdict
 bool s3_check_version(S3Request *request, Slice version);
 /* The same for the parameter, if there is one. The response then names the version. */
 bool s3_check_version_parameter(S3Request *request);
+/* right, or its form for versions if the request has that parameter. */
+ObjectRight s3_right(const S3Request *request, ObjectRight right);
 /* If-Match and its kin: 412 or 304. */
 bool s3_check_conditions(S3Request *request, const ObjectInfo *info);
 
@@ -28,7 +30,7 @@ bool s3_check_conditions(S3Request *request, const ObjectInfo *info);
 bool s3_check_overrides(S3Request *request);
 /* What a 304 has: ETag, Last-Modified, Cache-Control and Expires. */
 void s3_add_cache_headers(S3Request *request, const ObjectInfo *info);
-/* Those, Content-Type and its kin, the metadata and the number of tags. */
+/* Those, Content-Type and its kin, and the metadata. */
 void s3_add_object_headers(S3Request *request, const ObjectInfo *info);
 /* value: of the object or one of its parts. Adds nothing if it is empty. */
 void s3_add_checksum_headers(S3Request *request, const ObjectChecksum *checksum, Slice value);

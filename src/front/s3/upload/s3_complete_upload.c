@@ -167,7 +167,7 @@ static void on_document(S3Request *request, const XmlElement *root) {
 }
 
 void s3_complete_upload(S3Request *request) {
-    if (object_is_permitted(&request->access, MAY_WRITE, request->key))
+    if (object_is_permitted(&request->access, MAY_PUT, request->key))
         s3_read_xml(request, on_document);
     else
         s3_fail(request, S3_AccessDenied, NULL);

@@ -30,7 +30,7 @@ static void on_end(S3Request *request) {
 static PartRequest *begin(S3Request *request, const S3RequestOps *ops) {
     const Slice *text = s3_parameter(request, LIT("partNumber"));
     uint64_t number;
-    if (!object_is_permitted(&request->access, MAY_WRITE, request->key)) {
+    if (!object_is_permitted(&request->access, MAY_PUT, request->key)) {
         s3_fail(request, S3_AccessDenied, NULL);
         return NULL;
     }
@@ -207,6 +207,6 @@ void s3_upload_part_copy(S3Request *request) {
     static const ObjectReaderOps reader_ops = {on_open, on_data, on_read};
     PartRequest *part = begin(request, &ops);
     if (part && s3_read_copy_source(request, &part->source) && read_range(request, &part->range))
-        part->reader = object_reader_open(&part->source.access, part->source.key, part->range,
-                                          &reader_ops, part);
+        part->reader = object_reader_open(&part->source.access, MAY_GET, part->source.key,
+                                          part->range, &reader_ops, part);
 }

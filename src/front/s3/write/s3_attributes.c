@@ -124,6 +124,13 @@ static bool read_metadata(S3Request *request, ObjectPairs headers, ObjectPairs *
     return true;
 }
 
+bool s3_check_may_tag(S3Request *request, ObjectPairs tags) {
+    if (tags.len == 0 || object_is_permitted(&request->access, MAY_PUT_TAGS, request->key))
+        return true;
+    s3_fail(request, S3_AccessDenied, "The user may not write this object with tags.");
+    return false;
+}
+
 static bool read_tags(S3Request *request, ObjectPairs headers, ObjectPairs *out) {
     const Slice *header = find(headers, LIT("x-amz-tagging"));
     if (!header)
@@ -136,7 +143,7 @@ static bool read_tags(S3Request *request, ObjectPairs headers, ObjectPairs *out)
     const char *fault = tags_check(*out, S3_OBJECT_TAGS_MAX);
     if (fault)
         s3_fail(request, S3_InvalidTag, "%s", fault);
-    return !fault;
+    return !fault && s3_check_may_tag(request, *out);
 }
 
 static bool check_storage_class(S3Request *request, ObjectPairs headers) {

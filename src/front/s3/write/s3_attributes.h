@@ -17,6 +17,8 @@ enum {
 
 /* headers: the request's, or the fields of a form; their names are in lower case. */
 bool s3_read_attributes(S3Request *request, ObjectPairs headers, ObjectAttributes *out);
+/* Whether the user may give request->key these tags when it writes the object. */
+bool s3_check_may_tag(S3Request *request, ObjectPairs tags);
 /* If-Match and If-None-Match. */
 bool s3_read_condition(S3Request *request, ObjectCondition *out);
 /* Whether request->key can be the name of an object. */

@@ -21,8 +21,9 @@ static bool check_permitted(S3Request *request, bool is_permitted) {
     return is_permitted;
 }
 
-static bool may_write(S3Request *request) {
-    return check_permitted(request, object_is_permitted(&request->access, MAY_WRITE, request->key));
+static bool check_right(S3Request *request, ObjectRight right) {
+    return check_permitted(
+        request, object_is_permitted(&request->access, s3_right(request, right), request->key));
 }
 
 static void on_end(S3Request *request) {
@@ -59,12 +60,13 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
 static void on_read(void *cookie, ObjectResult result) {
 }
 
-static void find(S3Request *request, void (*on_found)(S3Request *, const ObjectInfo *)) {
+static void find(S3Request *request, ObjectRight right,
+                 void (*on_found)(S3Request *, const ObjectInfo *)) {
     static const ObjectReaderOps ops = {.on_open = on_open, .on_end = on_read};
     Change *state = begin(request, 200);
     state->on_found = on_found;
-    state->reader =
-        object_reader_open(&request->access, request->key, (ObjectRange){RANGE_NONE}, &ops, state);
+    state->reader = object_reader_open(&request->access, s3_right(request, right), request->key,
+                                       (ObjectRange){RANGE_NONE}, &ops, state);
 }
 
 void s3_delete_object(S3Request *request) {
@@ -84,28 +86,28 @@ static void respond_tags(S3Request *request, const ObjectInfo *info) {
 
 void s3_get_object_tagging(S3Request *request) {
     if (s3_check_version_parameter(request))
-        find(request, respond_tags);
+        find(request, MAY_GET_TAGS, respond_tags);
 }
 
-static void set_tags(S3Request *request, ObjectPairs tags, unsigned status) {
+static void set_tags(S3Request *request, ObjectRight right, ObjectPairs tags, unsigned status) {
     check_permitted(request, object_set_tags(&begin(request, status)->change, &request->access,
-                                             request->key, tags));
+                                             s3_right(request, right), request->key, tags));
 }
 
 static void on_tags(S3Request *request, const XmlElement *root) {
     ObjectPairs tags;
     if (s3_read_tag_set(request, root, S3_OBJECT_TAGS_MAX, &tags))
-        set_tags(request, tags, 200);
+        set_tags(request, MAY_PUT_TAGS, tags, 200);
 }
 
 void s3_put_object_tagging(S3Request *request) {
-    if (s3_check_version_parameter(request) && may_write(request))
+    if (s3_check_version_parameter(request) && check_right(request, MAY_PUT_TAGS))
         s3_read_xml(request, on_tags);
 }
 
 void s3_delete_object_tagging(S3Request *request) {
     if (s3_check_version_parameter(request))
-        set_tags(request, (ObjectPairs){0}, 204);
+        set_tags(request, MAY_DELETE_TAGS, (ObjectPairs){0}, 204);
 }
 
 /* ---- the ACL ---- */
@@ -116,7 +118,7 @@ static void respond_acl(S3Request *request, const ObjectInfo *info) {
 
 void s3_get_object_acl(S3Request *request) {
     if (s3_check_version_parameter(request))
-        find(request, respond_acl);
+        find(request, MAY_READ, respond_acl);
 }
 
 /* The only ACL that passes is the one that the object has, so it just has to exist. */
@@ -132,7 +134,7 @@ static void on_acl(S3Request *request, const XmlElement *root) {
 }
 
 void s3_put_object_acl(S3Request *request) {
-    if (s3_check_version_parameter(request) && may_write(request) &&
+    if (s3_check_version_parameter(request) && check_right(request, MAY_WRITE) &&
         s3_check_acl(request, request->headers))
         s3_read_xml(request, on_acl);
 }

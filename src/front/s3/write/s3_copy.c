@@ -151,6 +151,11 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     if (!s3_check_copy_source(request, info))
         return;
     copy->info = info;
+    if (!copy->replaces_tags && info->attributes.tags.len &&
+        !object_reader_may_get_tags(copy->reader))
+        return s3_fail(request, S3_AccessDenied, "Copying tags needs s3:GetObjectTagging.");
+    if (!s3_check_may_tag(request, new_attributes(copy).tags))
+        return;
     if (is_onto_itself(copy) && !copy->replaces_metadata && copy->asked.checksum == DIGEST_NONE &&
         !s3_header(request, LIT("x-amz-storage-class")))
         s3_fail(request, S3_InvalidRequest,
@@ -167,7 +172,8 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
 static void open_source(Copy *copy) {
     static const ObjectReaderOps ops = {on_open, on_data, on_read};
     const ObjectRange range = copy->is_in_place ? (ObjectRange){RANGE_NONE} : OBJECT_WHOLE;
-    copy->reader = object_reader_open(&copy->source.access, copy->source.key, range, &ops, copy);
+    copy->reader =
+        object_reader_open(&copy->source.access, MAY_GET, copy->source.key, range, &ops, copy);
 }
 
 static bool read_directive(S3Request *request, Slice header, bool *out_replaces) {
@@ -199,7 +205,7 @@ void s3_copy_object(S3Request *request) {
         !s3_read_condition(request, &asked->condition) ||
         !s3_read_checksum_algorithm(request, &asked->checksum))
         return;
-    if (!object_is_permitted(&request->access, MAY_WRITE, request->key)) {
+    if (!object_is_permitted(&request->access, MAY_PUT, request->key)) {
         s3_fail(request, S3_AccessDenied, NULL);
         return;
     }

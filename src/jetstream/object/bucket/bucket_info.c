@@ -4,14 +4,17 @@
 #include "proto/bucket.h"
 #include "proto/json_members.h"
 
-static const char *const KEYS[BUCKET_SETTINGS] = {
-    [BUCKET_REGION] = S3_METADATA_PREFIX "region",
-    [BUCKET_TAGS] = S3_METADATA_PREFIX "tags",
-    [BUCKET_CORS] = S3_METADATA_PREFIX "cors",
+static const Slice KEYS[BUCKET_SETTINGS] = {
+    [BUCKET_REGION] = LIT(S3_METADATA_PREFIX "region"),
+    [BUCKET_TAGS] = LIT(S3_METADATA_PREFIX "tags"),
+    [BUCKET_CORS] = LIT(S3_METADATA_PREFIX "cors"),
+    [BUCKET_POLICY] = S3_POLICY_KEY,
+    [BUCKET_LIFECYCLE] = S3_LIFECYCLE_KEY,
+    [BUCKET_VERSIONING] = S3_VERSIONING_KEY,
 };
 
 Slice bucket_setting_key(BucketSetting setting) {
-    return slice_of_text(KEYS[setting]);
+    return KEYS[setting];
 }
 
 BucketInfo bucket_info_of(const StreamConfig *config, int64_t created_ns) {
@@ -36,7 +39,7 @@ void bucket_config_write(Buf *out, Slice bucket, int64_t replicas,
     buf_append_lit(out, ",\"storage\":\"file\",\"discard\":\"new\",\"allow_rollup_hdrs\":true,"
                         "\"allow_direct\":true,\"metadata\":{");
     for (BucketSetting setting = 0; setting < BUCKET_SETTINGS; setting++)
-        json_add_text_unless_empty(out, KEYS[setting], settings[setting]);
+        json_add_text_unless_empty(out, KEYS[setting].ptr, settings[setting]);
     buf_append_lit(out, "}}");
     buf_done(&chunks);
     buf_done(&descriptions);
@@ -52,6 +55,6 @@ void bucket_update_write(Buf *out, const StreamConfig *config, BucketSetting set
     for (size_t i = 0; i < config->metadata_count; i++)
         if (!slice_starts_with(config->metadata[i].key, LIT(S3_METADATA_PREFIX)))
             pairs[changed.metadata_count++] = config->metadata[i];
-    pairs[changed.metadata_count++] = (MetaPair){slice_of_text(KEYS[setting]), value};
+    pairs[changed.metadata_count++] = (MetaPair){KEYS[setting], value};
     stream_config_write(out, &changed, false);
 }

@@ -8,6 +8,9 @@ typedef enum BucketSetting {
     BUCKET_REGION,
     BUCKET_TAGS,
     BUCKET_CORS,
+    BUCKET_POLICY,
+    BUCKET_LIFECYCLE,
+    BUCKET_VERSIONING,
     BUCKET_SETTINGS,
 } BucketSetting;
 

@@ -1,11 +1,11 @@
 #include "jetstream/object/bucket/bucket_ops.h"
 
 #include "jetstream/catalog/bucket_change.h"
+#include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "jetstream/object/bucket/list_walk.h"
-#include "jetstream/object/call_admission.h"
 #include "proto/bucket.h"
 
 enum {
@@ -99,8 +99,6 @@ bool bucket_read(BucketOp *op, ObjectRight right) {
     if (!is_permitted(op, right))
         return false;
     bucket_peek(op);
-    if (right == MAY_READ)
-        object_call_guard_read(&op->call, op->access);
     return true;
 }
 
@@ -216,9 +214,20 @@ static void on_updated(StreamRequest *request, ApiError error) {
         op->done(op, result_of(error));
 }
 
+static ObjectResult check_level(const BucketOp *op) {
+    ObjectResult result = {OBJECT_OK};
+    Buf why = {0};
+
+    if (op->wanted.settings[op->setting].len &&
+        !bucket_setting_has_level(op->access->js, bucket_setting_key(op->setting), &why))
+        result = (ObjectResult){OBJECT_UNSUPPORTED, arena_copy(op->arena, buf_slice(&why))};
+    buf_done(&why);
+    return result;
+}
+
 static void update_config(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     BucketOp *op = op_of(call);
-    StreamConfig *config = take_config(op, result, answer);
+    StreamConfig *config = take_config(op, result.status ? result : check_level(op), answer);
     Buf json = {0};
 
     if (!config)

@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "jetstream/object/bucket/list_walk.h"
-#include "jetstream/object/call_admission.h"
 #include "jetstream/object/read/object_reader.h"
 
 struct ObjectList {
@@ -49,7 +48,7 @@ static void follow_links(ObjectList *list) {
     if (list->link_at == page->count)
         list->done(list->cookie, (ObjectResult){OBJECT_OK}, page);
     else
-        list->reader = object_reader_open(list->access, page->entries[list->link_at].name,
+        list->reader = object_reader_open(list->access, MAY_GET, page->entries[list->link_at].name,
                                           (ObjectRange){RANGE_NONE}, &ops, list);
 }
 
@@ -64,11 +63,11 @@ static void on_page(ObjectCall *call, ObjectResult result, const ObjectMessage *
         follow_links(list);
 }
 
-ObjectList *object_list_open(const ObjectAccess *access, const ListQuery *query,
+ObjectList *object_list_open(const ObjectAccess *access, ObjectRight right, const ListQuery *query,
                              ObjectListDone *done, void *cookie) {
     Buf body = {0};
 
-    if (!object_is_permitted(access, MAY_READ, (Slice){0}))
+    if (!object_is_permitted(access, right, query->prefix))
         return NULL;
     ObjectList *list = mem_alloc(sizeof *list);
     *list = (ObjectList){.call.done = on_page,
@@ -78,7 +77,6 @@ ObjectList *object_list_open(const ObjectAccess *access, const ListQuery *query,
                          .arena = arena_new_small()};
     list_query_write(&body, query);
     object_call_send(&list->call, access, &LIST_VERB, &(ObjectMessage){.body = buf_slice(&body)});
-    object_call_guard_read(&list->call, access);
     buf_done(&body);
     return list;
 }

@@ -43,7 +43,7 @@ typedef struct ObjectList ObjectList;
 typedef void ObjectListDone(void *cookie, ObjectResult result, const ListPage *page);
 
 /* Copies the query. NULL: the user may not list. */
-ObjectList *object_list_open(const ObjectAccess *access, const ListQuery *query,
+ObjectList *object_list_open(const ObjectAccess *access, ObjectRight right, const ListQuery *query,
                              ObjectListDone *done, void *cookie);
 /* NULL-safe. */
 void object_list_free(ObjectList *list);

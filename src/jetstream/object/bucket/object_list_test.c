@@ -75,7 +75,7 @@ static void begin(ListQuery query) {
         (ObjectAccess){home->jetstream, bus_account(home->bus, 0), &world.port, .bucket = LIT("b")};
     costs = most_in_a_step = (Costs){0};
     status = OBJECT_STATUSES;
-    list = object_list_open(&access_to_b, &query, on_page, NULL);
+    list = object_list_open(&access_to_b, MAY_LIST, &query, on_page, NULL);
 }
 
 static void finish(ObjectStatus want) {

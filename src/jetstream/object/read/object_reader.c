@@ -6,7 +6,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "jetstream/index/packed.h"
-#include "jetstream/object/call_admission.h"
+#include "jetstream/object/object_access.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/read/read_verbs.h"
 #include "jetstream/stream/object/object_pins.h"
@@ -36,6 +36,9 @@ struct ObjectReader {
     Task task;
 
     ObjectAccess access; /* of the bucket that the links have led to */
+    Slice name;          /* in that bucket */
+    ObjectRight right;
+    RulesFetch rules;
     unsigned links;
     ObjectRange range; /* as asked */
     ObjectInfo info;
@@ -263,6 +266,9 @@ static void on_tick(Timer *timer) {
 /* ---- open ---- */
 
 static void fail_open(ObjectReader *reader, ObjectResult result) {
+    if (result.status == OBJECT_NOT_FOUND &&
+        !object_would_be_permitted(&reader->access, MAY_LIST, reader->name))
+        result = (ObjectResult){OBJECT_DENIED};
     reader->state = READER_ENDED;
     reader->is_in_callback = true;
     reader->ops->on_open(reader->cookie, result,
@@ -280,10 +286,15 @@ static void run_task(Task *task) {
 }
 
 static void send_open(ObjectReader *reader, Slice name) {
-    if (!object_is_permitted(&reader->access, MAY_READ, name)) {
+    reader->name = name;
+    if (object_needs_rules(&reader->access, reader->right, name)) {
+        object_fetch_rules(&reader->rules, &reader->access, reader->right, reader->arena);
+        return;
+    }
+    if (!object_is_permitted(&reader->access, reader->right, name)) {
         reader->result.status = OBJECT_DENIED;
         if (reader->links)
-            reader->result.reason = LIT("The object is a link to a bucket that you may not read.");
+            reader->result.reason = LIT("The object is a link to one that you may not read.");
         worker_run_next_turn(reader->home, &reader->task);
         return;
     }
@@ -295,7 +306,15 @@ static void send_open(ObjectReader *reader, Slice name) {
     packed_write_u64(&body, reader->range.length);
     ask(reader, &OBJECT_OPEN_VERB, &body,
         reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length);
-    object_call_guard_read(&reader->call, &reader->access);
+}
+
+static void on_rules(RulesFetch *fetch, ObjectResult result) {
+    ObjectReader *reader = CONTAINER_OF(fetch, ObjectReader, rules);
+    reader->access.rules = fetch->access.rules;
+    if (result.status == OBJECT_OK)
+        send_open(reader, reader->name);
+    else
+        fail_open(reader, result);
 }
 
 /* The name becomes a token of the subjects whose permissions are checked. */
@@ -373,8 +392,8 @@ static void on_opened(ObjectCall *call, ObjectResult result, const ObjectMessage
         begin_range(reader, range, body, answer);
 }
 
-ObjectReader *object_reader_open(const ObjectAccess *access, Slice name, ObjectRange range,
-                                 const ObjectReaderOps *ops, void *cookie) {
+ObjectReader *object_reader_open(const ObjectAccess *access, ObjectRight right, Slice name,
+                                 ObjectRange range, const ObjectReaderOps *ops, void *cookie) {
     Arena *arena = arena_new_small();
     Worker *home = access->js->home;
     ObjectReader *reader = arena_alloc(arena, sizeof *reader);
@@ -383,14 +402,22 @@ ObjectReader *object_reader_open(const ObjectAccess *access, Slice name, ObjectR
                              .cookie = cookie,
                              .arena = arena,
                              .access = *access,
+                             .right = right,
+                             .rules.done = on_rules,
                              .range = range,
                              .call.done = on_opened,
                              .id = rand_u64(&home->rand),
                              .pin.done = on_pinned};
     task_init(&reader->task, run_task);
     timer_init(&reader->tick, on_tick);
-    send_open(reader, name);
+    send_open(reader, arena_copy(arena, name));
     return reader;
+}
+
+bool object_reader_may_get_tags(const ObjectReader *reader) {
+    return object_would_be_permitted(
+        &reader->access, reader->right == MAY_GET_VERSION ? MAY_GET_VERSION_TAGS : MAY_GET_TAGS,
+        reader->name);
 }
 
 void object_reader_resume(ObjectReader *reader) {
@@ -409,6 +436,7 @@ void object_reader_free(ObjectReader *reader) {
     const bool may_have_pin =
         reader->state == READER_FETCHING || (reader->call.open && reader->range.kind != RANGE_NONE);
     object_call_cancel(&reader->call);
+    object_call_cancel(&reader->rules.call);
     task_cancel(&reader->task);
     if (may_have_pin)
         stop_fetching(reader, (ObjectResult){0});

@@ -43,9 +43,12 @@ typedef struct ObjectReaderOps {
     void (*on_end)(void *cookie, ObjectResult result);
 } ObjectReaderOps;
 
-/* It checks MAY_READ, also for each bucket that a link leads to. */
-ObjectReader *object_reader_open(const ObjectAccess *access, Slice name, ObjectRange range,
-                                 const ObjectReaderOps *ops, void *cookie);
+/* It checks right, also for each object that a link leads to. A missing object is OBJECT_DENIED for
+ * a user who may not list it. */
+ObjectReader *object_reader_open(const ObjectAccess *access, ObjectRight right, Slice name,
+                                 ObjectRange range, const ObjectReaderOps *ops, void *cookie);
+/* After on_open: whether the user may also see the tags of the object that was found. */
+bool object_reader_may_get_tags(const ObjectReader *reader);
 void object_reader_resume(ObjectReader *reader);
 /* NULL-safe. */
 void object_reader_free(ObjectReader *reader);

@@ -1,7 +1,6 @@
 #include "jetstream/object/upload/multipart.h"
 
 #include "base/mem.h"
-#include "jetstream/object/call_admission.h"
 #include "jetstream/object/upload/upload_call.h"
 
 /* False: the answer is not understood. Arrays go into the turn's arena. */
@@ -54,7 +53,7 @@ static bool read_created(Multipart *multipart, Slice body, MultipartAnswer *out_
 
 Multipart *multipart_create(const ObjectAccess *access, const UploadHead *head, MultipartDone *done,
                             void *cookie) {
-    if (!object_is_permitted(access, MAY_WRITE, head->key))
+    if (!object_is_permitted(access, MAY_PUT, head->key))
         return NULL;
     Multipart *multipart = multipart_new(access, read_created, done, cookie);
     upload_id_write(multipart->id, jetstream_now_ns(access->js), &access->js->home->rand);
@@ -77,7 +76,7 @@ static bool read_completed(Multipart *multipart, Slice body, MultipartAnswer *ou
 
 Multipart *multipart_complete(const ObjectAccess *access, UploadName name,
                               const Completion *completion, MultipartDone *done, void *cookie) {
-    if (!object_is_permitted(access, MAY_WRITE, name.key))
+    if (!object_is_permitted(access, MAY_PUT, name.key))
         return NULL;
     Multipart *multipart = multipart_new(access, read_completed, done, cookie);
     upload_call_begin(&multipart->call, name);
@@ -88,7 +87,7 @@ Multipart *multipart_complete(const ObjectAccess *access, UploadName name,
 
 Multipart *multipart_abort(const ObjectAccess *access, UploadName name, MultipartDone *done,
                            void *cookie) {
-    if (!object_is_permitted(access, MAY_WRITE, name.key))
+    if (!object_is_permitted(access, MAY_ABORT_UPLOAD, name.key))
         return NULL;
     Multipart *multipart = multipart_new(access, NULL, done, cookie);
     upload_call_begin(&multipart->call, name);
@@ -118,16 +117,13 @@ static bool read_parts(Multipart *multipart, Slice body, MultipartAnswer *out_an
 
 Multipart *multipart_list_parts(const ObjectAccess *access, UploadName name, uint64_t after,
                                 uint64_t max, MultipartDone *done, void *cookie) {
-    const bool may_write = object_is_permitted(access, MAY_WRITE, name.key);
-    if (!may_write && !object_is_permitted(access, MAY_READ, name.key))
+    if (!object_is_permitted(access, MAY_LIST_PARTS, name.key))
         return NULL;
     Multipart *multipart = multipart_new(access, read_parts, done, cookie);
     upload_call_begin(&multipart->call, name);
     packed_write_u64(&multipart->call.request, after);
     packed_write_u64(&multipart->call.request, max);
     upload_call_send(&multipart->call, access, &UPLOAD_PARTS_VERB);
-    if (!may_write)
-        object_call_guard_read(&multipart->call.call, access);
     return multipart;
 }
 
@@ -156,10 +152,9 @@ static bool read_uploads(Multipart *multipart, Slice body, MultipartAnswer *out_
 }
 
 Multipart *multipart_list(const ObjectAccess *access, MultipartDone *done, void *cookie) {
-    if (!object_is_permitted(access, MAY_READ, (Slice){0}))
+    if (!object_is_permitted(access, MAY_LIST_UPLOADS, (Slice){0}))
         return NULL;
     Multipart *multipart = multipart_new(access, read_uploads, done, cookie);
     ask_for_uploads(multipart, 0);
-    object_call_guard_read(&multipart->call.call, access);
     return multipart;
 }

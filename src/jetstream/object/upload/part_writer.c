@@ -285,7 +285,7 @@ static void on_claimed(UploadCall *call, ObjectResult result, UploadReply reply,
 
 PartWriter *part_writer_new(const ObjectAccess *access, const PartTarget *target,
                             const PartWriterOps *ops, void *cookie) {
-    if (!object_is_permitted(access, MAY_WRITE, target->name.key))
+    if (!object_is_permitted(access, MAY_PUT, target->name.key))
         return NULL;
     Worker *home = access->js->home;
     PartWriter *writer = mem_alloc(sizeof *writer);

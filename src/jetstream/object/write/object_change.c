@@ -10,8 +10,9 @@ static void on_answer(ObjectCall *call, ObjectResult result, const ObjectMessage
     change->done(change, result, info.time_ns);
 }
 
-static bool begin(ObjectChange *change, const ObjectAccess *access, const ObjectCommit *commit) {
-    if (!object_is_permitted(access, MAY_WRITE, commit->info->name))
+static bool begin(ObjectChange *change, const ObjectAccess *access, ObjectRight right,
+                  const ObjectCommit *commit) {
+    if (!object_is_permitted(access, right, commit->info->name))
         return false;
     change->call.done = on_answer;
     write_verb_commit(&change->call, access, commit);
@@ -21,25 +22,26 @@ static bool begin(ObjectChange *change, const ObjectAccess *access, const Object
 bool object_delete(ObjectChange *change, const ObjectAccess *access, Slice name,
                    ObjectCondition condition) {
     const ObjectInfo info = {.name = name};
-    return begin(change, access,
+    return begin(change, access, MAY_DELETE,
                  &(ObjectCommit){.kind = COMMIT_DELETE, .info = &info, .condition = condition});
 }
 
-bool object_set_tags(ObjectChange *change, const ObjectAccess *access, Slice name,
-                     ObjectPairs tags) {
+bool object_set_tags(ObjectChange *change, const ObjectAccess *access, ObjectRight right,
+                     Slice name, ObjectPairs tags) {
     const ObjectInfo info = {.name = name, .attributes.tags = tags};
-    return begin(change, access, &(ObjectCommit){.kind = COMMIT_TAGS, .info = &info});
+    return begin(change, access, right, &(ObjectCommit){.kind = COMMIT_TAGS, .info = &info});
 }
 
 bool object_set_attributes(ObjectChange *change, const ObjectAccess *access, Slice name, Slice nuid,
                            const ObjectAttributes *attributes) {
     const ObjectInfo info = {.name = name, .nuid = nuid, .attributes = *attributes};
-    return begin(change, access, &(ObjectCommit){.kind = COMMIT_ATTRIBUTES, .info = &info});
+    return begin(change, access, MAY_PUT,
+                 &(ObjectCommit){.kind = COMMIT_ATTRIBUTES, .info = &info});
 }
 
 bool object_check_exists(ObjectChange *change, const ObjectAccess *access, Slice name) {
     const ObjectInfo info = {.name = name};
-    return begin(change, access,
+    return begin(change, access, MAY_WRITE,
                  &(ObjectCommit){.kind = COMMIT_CHECK, .info = &info, .condition.etag = LIT("*")});
 }
 

@@ -18,8 +18,8 @@ struct ObjectChange {
 bool object_delete(ObjectChange *change, const ObjectAccess *access, Slice name,
                    ObjectCondition condition);
 /* The object keeps its time. OBJECT_INVALID: it is a link. */
-bool object_set_tags(ObjectChange *change, const ObjectAccess *access, Slice name,
-                     ObjectPairs tags);
+bool object_set_tags(ObjectChange *change, const ObjectAccess *access, ObjectRight right,
+                     Slice name, ObjectPairs tags);
 /* Has the effect of a copy onto itself. OBJECT_CHANGED: the caller has to copy the bytes, as the
  * object does not have that nuid, or as the bucket would expire its chunks too early. */
 bool object_set_attributes(ObjectChange *change, const ObjectAccess *access, Slice name, Slice nuid,

@@ -110,7 +110,7 @@ static void on_chunks_end(void *cookie, ObjectResult result) {
     ObjectWriter *writer = cookie;
     /* A long upload may outlast the user's permission. */
     if (result.status == OBJECT_OK &&
-        !object_is_permitted(writer->access, MAY_WRITE, writer->info.name))
+        !object_is_permitted(writer->access, MAY_PUT, writer->info.name))
         result = (ObjectResult){OBJECT_DENIED};
     if (result.status == OBJECT_OK) {
         Digests digests;
@@ -183,7 +183,7 @@ void object_writer_finish(ObjectWriter *writer) {
 
 ObjectWriter *object_writer_new(const ObjectAccess *access, const ObjectWrite *write,
                                 const ObjectWriterOps *ops, void *cookie) {
-    if (!object_is_permitted(access, MAY_WRITE, write->name))
+    if (!object_is_permitted(access, MAY_PUT, write->name))
         return NULL;
     ObjectWriter *writer = mem_alloc(sizeof *writer);
     *writer = (ObjectWriter){.access = access, .ops = ops, .cookie = cookie, .write = *write};
