@@ -5,6 +5,7 @@
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/consumer/hosting.h"
+#include "jetstream/stream/usage.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
 #include "monitor/gather.h"
@@ -37,6 +38,7 @@ typedef struct Healthz {
     Status journal;
     uint64_t damaged_bytes; /* that the scrubber knows of */
     bool needs_repair;
+    bool is_over_limit[2]; /* by Storage; only in a cluster */
     int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
 } Healthz;
@@ -75,6 +77,9 @@ static void visit(Gather *gather, Worker *here) {
         all->damaged_bytes = scrub.damaged_bytes;
         all->needs_repair = journal_store_needs_repair(js->store);
         all->clock_skew_ns = cluster_clock_skew_ns(js->clock);
+        for (Storage storage = 0; storage < sizeof all->is_over_limit; storage++)
+            all->is_over_limit[storage] =
+                jetstream_is_clustered(js) && usage_lacks_room(js, storage, false);
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
     if (all->probe == PROBE_CLUSTER)
@@ -196,6 +201,13 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
         all->facts->write_backup_warning(all->facts->cookie, &warning);
     if (all && all->journal == ERR_FULL)
         buf_printf(&warning, "%sJetStream store is out of space", warning.len ? "; " : "");
+    for (Storage storage = 0; all && storage < sizeof all->is_over_limit; storage++)
+        if (all->is_over_limit[storage])
+            buf_printf(
+                &warning,
+                "%sJetStream holds more than %s, so streams that this server leads refuse writes",
+                warning.len ? "; " : "",
+                storage == STORAGE_FILE ? "max_file_store" : "max_memory_store");
     if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);

@@ -263,7 +263,7 @@ void catalog_on_stream_create(ApiCall *call) {
         catalog_tell_shown(catalog, existing, call);
     } else {
         AssetFacts facts = {.created_ns = catalog_creation_time(call->js, config)};
-        error = catalog_assign(call, config, &facts);
+        error = catalog_assign(call, config, 0, &facts);
         if (api_failed(error)) {
             catalog_refuse(call, error);
         } else {

@@ -31,6 +31,7 @@ typedef enum CatalogMessageType {
     CATALOG_SEAT = 21,          /* meta_seat.c */
     CATALOG_USAGE = 22,         /* cluster_usage.c */
     CATALOG_RESTORE = 23,       /* restore_report.h */
+    CATALOG_SIZES = 27,         /* stream_sizes.h */
     CATALOG_SUMMARY = 30,       /* server_summary.h */
     CATALOG_ASK_SETTLED = 31,   /* settled_check.h */
     CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
@@ -72,6 +73,7 @@ typedef struct Asset {
     int64_t created_ns;
     StreamConfig *config; /* the catalog's own copy */
     Assignment assignment;
+    uint64_t bytes; /* of one replica, as its leader has last told (stream_sizes.h) */
     /* While the assignment changes (reassign.h). */
     StreamConfig *origin;           /* the config that a cancel goes back to; may be NULL */
     Link unsettled;                 /* in catalog->unsettled */
@@ -159,6 +161,7 @@ typedef struct Proposal {
     Storage storage;
     int64_t replicas;               /* of its config; 0: it has none */
     int64_t reserve;                /* bytes more, of all its replicas */
+    uint64_t replica_bytes;         /* Asset.bytes */
     int64_t replica_reserve;        /* of each new replica, */
     uint32_t servers[ASSIGNED_MAX]; /* on these servers */
     size_t server_count;
@@ -300,8 +303,10 @@ void catalog_take_transfers(Catalog *catalog, const TransferredAsset *list, size
 /* Deletes the assets whose group is not in kept. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
-/* catalog_assign.c. In a cluster: where the replicas of a new stream go. */
-ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
+/* catalog_assign.c. In a cluster: where the replicas of a new stream go. bytes: that a restore
+ * brings. */
+ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_t bytes,
+                        AssetFacts *facts);
 typedef struct PlacementGoal {
     Slice account; /* servers on which it has JetStream are preferred; empty: none are */
     size_t count;
@@ -314,6 +319,9 @@ typedef struct PlacementGoal {
      * from, 0 for this one; and whether another cluster will do if that has too few servers. */
     uint32_t cluster_of;
     bool may_overflow;
+    /* A server without room for so many bytes gets no new replica. With 0, as in a repair, one
+     * without room for the stream is a last resort. */
+    uint64_t needed_bytes;
 } PlacementGoal;
 /* goal->count servers for replicas of a stream. The error's text is in the turn's arena. */
 ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
@@ -324,7 +332,8 @@ bool catalog_want(const Catalog *catalog, Assignment *assignment, const uint32_t
 /* What the catalog has assigned to a server, and is about to. */
 typedef struct ServerLoad {
     uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */
-    uint32_t firsts; /* streams whose first replica it has: that one leads a new stream */
+    uint32_t firsts;   /* streams whose first replica it has: that one leads a new stream */
+    uint64_t taken[2]; /* by Storage: of each replica its size, or its reservation if larger */
     Reserves reserves;
 } ServerLoad;
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);

@@ -92,8 +92,8 @@ ApiError catalog_prepare_restore(Slice account, StreamConfig *config, const Conf
 }
 
 /* out_placed: where a new stream with that config would go. */
-static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq,
-                      AssetFacts *out_placed) {
+static ApiError check(ApiCall *call, const RestoreRequest *request, AssetFacts *out_placed) {
+    StreamConfig *config = request->config;
     Catalog *catalog = call->js->catalog;
     ConfigLimits limits =
         jetstream_config_limits(call->js->options, account_index(call->account), config);
@@ -109,7 +109,7 @@ static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq,
     fit_replicas(call, config);
     limits.is_clustered = catalog->members != NULL;
     ApiError error = catalog_prepare_restore(account_name(call->account), config, &limits,
-                                             first_seq, api_arena(call));
+                                             request->first_seq, api_arena(call));
     if (api_failed(error))
         return error;
     if (catalog_find(catalog, account_name(call->account), call->stream))
@@ -121,7 +121,7 @@ static ApiError check(ApiCall *call, StreamConfig *config, uint64_t first_seq,
         error = bucket_settings_check_restored(call, config);
     if (!api_failed(error))
         error = tombstones_check(call, config);
-    return api_failed(error) ? error : catalog_assign(call, config, out_placed);
+    return api_failed(error) ? error : catalog_assign(call, config, request->bytes, out_placed);
 }
 
 /* One server reads the archive. Then repair.c adds the other replicas,
@@ -154,7 +154,7 @@ void catalog_on_stream_restore(ApiCall *call) {
     AssetFacts placed = {0};
     min_replicas_apply(call, NULL, config);
     read_request_complete(call, NULL, config);
-    error = check(call, config, request.first_seq, &placed);
+    error = check(call, &request, &placed);
     if (api_failed(error)) {
         catalog_refuse(call, error);
     } else {

@@ -80,6 +80,7 @@ jetstream_sources += files(
   'meta/server_change.c',
   'meta/start_wait.c',
   'meta/step_down.c',
+  'meta/stream_sizes.c',
   'meta/super_cluster.c',
   'meta/unfit.c',
   'route/call_route.c',

@@ -10,12 +10,11 @@ static const JsonField body_rows[] = {
 };
 static const JsonSchema body_schema = JSON_SCHEMA("JSApiStreamRestoreRequest", body_rows);
 
-typedef struct Beginning {
-    uint64_t first_seq;
-} Beginning;
-
-static const JsonField beginning_rows[] = {JSON_ROW(Beginning, first_seq, "first_seq", JSON_UINT)};
-static const JsonSchema beginning_schema = JSON_SCHEMA("StreamState", beginning_rows);
+static const JsonField state_rows[] = {
+    JSON_ROW(RestoreRequest, first_seq, "first_seq", JSON_UINT),
+    JSON_ROW(RestoreRequest, bytes, "bytes", JSON_UINT),
+};
+static const JsonSchema state_schema = JSON_SCHEMA("StreamState", state_rows);
 
 /* As nats-server's decoder names the field. */
 static ApiError in_request(Arena *arena, ApiError error) {
@@ -34,13 +33,6 @@ static ApiError in_request(Arena *arena, ApiError error) {
     return error;
 }
 
-static uint64_t read_first_seq(Slice state, Arena *arena) {
-    Beginning beginning = {0};
-    Status status = json_read(state, &beginning_schema, JSON_LOOSE, arena, &beginning, NULL);
-
-    return status == OK ? beginning.first_seq : 0;
-}
-
 ApiError restore_request_read(ApiCall *call, RestoreRequest *out) {
     const ConfigLimits *limits = &call->js->options->limits;
     Arena *arena = api_arena(call);
@@ -55,7 +47,8 @@ ApiError restore_request_read(ApiCall *call, RestoreRequest *out) {
     buf_done(&why);
     if (api_failed(error))
         return error;
-    out->first_seq = read_first_seq(body.state, arena);
+    if (json_read(body.state, &state_schema, JSON_LOOSE, arena, out, NULL) != OK)
+        out->first_seq = out->bytes = 0;
     error = stream_config_parse(body.config.len ? body.config : LIT("{}"), limits, arena,
                                 &out->config, &is_pedantic);
     return api_failed(error) ? in_request(arena, error) : API_OK;

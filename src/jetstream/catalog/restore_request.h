@@ -4,8 +4,8 @@
 #include "jetstream/call/call.h"
 
 typedef struct RestoreRequest {
-    StreamConfig *config; /* owned */
-    uint64_t first_seq;   /* of the archive's state; 0: not told */
+    StreamConfig *config;      /* owned */
+    uint64_t first_seq, bytes; /* of the archive's state; 0: not told */
 } RestoreRequest;
 
 ApiError restore_request_read(ApiCall *call, RestoreRequest *out);

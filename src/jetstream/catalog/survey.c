@@ -77,8 +77,11 @@ static void visit_for_account(Survey *survey, JetStream *js) {
             const Consumer *one = stream->serving->all.at[i];
             survey->tiers[consumer_tier(one) - 1].consumers += !consumer_config(one)->direct;
         }
-        *(stream->config->storage == STORAGE_MEMORY ? &tier->memory : &tier->storage) +=
-            stream->state.bytes;
+        const bool is_memory = stream->config->storage == STORAGE_MEMORY;
+        if (stream->is_surplus)
+            *(is_memory ? &sum->memory : &sum->storage) -= stream->state.bytes;
+        else
+            *(is_memory ? &tier->memory : &tier->storage) += stream->state.bytes;
     }
 }
 

@@ -177,6 +177,32 @@ static void on_found_timer(Timer *timer) {
     stream_assignment_tick(CONTAINER_OF(timer, StreamAssignment, found_timer)->stream);
 }
 
+/* Replicas are listed by age. An account pays for the oldest, as many as the stream is to have. */
+static bool is_surplus(const Assignment *assignment, uint64_t own) {
+    size_t older = 0, staying = 0;
+
+    for (size_t i = 0; i < assignment->count && assignment->replicas[i] != own; i++)
+        older += !(assignment->marks[i] & MARK_LOST);
+    for (size_t i = 0; i < assignment->count; i++)
+        staying += !(assignment->marks[i] & MARK_LEAVING);
+    return replica_life(own) > 1 && older >= staying;
+}
+
+static void on_surplus_timer(Timer *timer) {
+    usage_set_surplus(CONTAINER_OF(timer, StreamAssignment, surplus_timer)->stream, false);
+}
+
+/* The last report of the replaced replica's server still has its bytes, so this one counts later.
+ */
+static void consider_charging(Stream *stream) {
+    StreamAssignment *assigned = stream->assigned;
+    Worker *home = stream->js->home;
+
+    if (stream->is_surplus && !is_surplus(&assigned->assignment, assigned->own) &&
+        !timer_is_set(&assigned->surplus_timer))
+        timer_set(home, &assigned->surplus_timer, home->now_ns + SERVER_SILENCE_NS);
+}
+
 void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
                    const StreamConfig *origin, bool is_start) {
     if (assignment->epoch > 0 && !stream->assigned) {
@@ -184,6 +210,8 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
         stream->assigned->stream = stream;
         link_init(&stream->assigned->read.link);
         timer_init(&stream->assigned->found_timer, on_found_timer);
+        timer_init(&stream->assigned->surplus_timer, on_surplus_timer);
+        usage_set_surplus(stream, is_surplus(assignment, own));
     }
     StreamAssignment *assigned = stream->assigned;
     if (assigned) {
@@ -193,6 +221,7 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
         assigned->origin = origin ? stream_config_copy(origin) : NULL;
         assigned->asked_term = assigned->confirmed_term = assigned->forced_ns = 0;
         list_remove(&assigned->read.link);
+        consider_charging(stream);
     }
     if (!stream->group.replica && !stream->is_started) {
         stream_replicate(stream);
@@ -219,6 +248,7 @@ void stream_assignment_free(Stream *stream) {
     if (!stream->assigned)
         return;
     timer_cancel(stream->group.home, &stream->assigned->found_timer);
+    timer_cancel(stream->group.home, &stream->assigned->surplus_timer);
     stream_config_free(stream->assigned->origin);
     list_remove(&stream->assigned->read.link);
     mem_free(stream->assigned);

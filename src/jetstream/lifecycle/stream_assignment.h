@@ -10,6 +10,7 @@
 typedef struct StreamAssignment {
     Stream *stream;
     Timer found_timer;
+    Timer surplus_timer; /* ends Stream.is_surplus */
     Assignment assignment;
     uint64_t own;
     StreamConfig *origin; /* before the change; NULL: it cannot be cancelled */

@@ -54,6 +54,7 @@ struct Stream {
     bool is_in_doubt;     /* the stream may have gone on without this copy (stream_doubt) */
     bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */
     bool is_hidden;       /* being restored: not started, in no directory, nobody sees it */
+    bool is_surplus;      /* its account is charged for the replica that this one replaces */
     bool is_repairing;    /* other replicas are asked for damaged messages: readers wait */
     bool may_be_repaired; /* the same, or one of them has yet to answer: consumers wait */
     int64_t led_ns;       /* wall: since then it leads; of replicated streams */
@@ -64,7 +65,8 @@ struct Stream {
     int64_t unled_ns;     /* of a replicated stream: since when nobody leads it, as far as is known
                              here; 0 = somebody does */
     StreamState state;    /* bytes as nats-server counts them (22 + ... per message) */
-    uint64_t failed_writes; /* entries that stream, account or store had no room for, or lost */
+    uint64_t failed_writes;  /* entries that stream, account or store had no room for, or lost */
+    uint64_t reported_bytes; /* to the catalogs (stream_sizes.h); 0: not since it leads */
     MsgIndex *index;
     SubjectIndex subjects;
     Map64 blob_uses;     /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */

@@ -75,8 +75,16 @@ void usage_count(Stream *stream, int64_t bytes) {
     *total += (uint64_t)bytes;
     usage->bytes += (uint64_t)bytes;
     add(&table->rows[OF_SERVER][kind], bytes);
+    if (stream->is_surplus)
+        return;
     add(&table->rows[row][kind], bytes);
     add(&table->rows[row + tier][kind], bytes);
+}
+
+void usage_set_surplus(Stream *stream, bool is_surplus) {
+    usage_count(stream, -(int64_t)stream->state.bytes);
+    stream->is_surplus = is_surplus;
+    usage_count(stream, (int64_t)stream->state.bytes);
 }
 
 static void note(Stream *stream, uint64_t bytes) {

@@ -20,13 +20,15 @@ uint64_t usage_of_record(const Stream *stream, const Record *record);
 
 /* A message came (bytes) or went (-bytes). */
 void usage_count(Stream *stream, int64_t bytes);
+/* A surplus replica counts against the limit of its server, but not that of its account. */
+void usage_set_surplus(Stream *stream, bool is_surplus);
 /* An entry with a message was proposed; it was applied or refused. */
 void usage_propose(Stream *stream, const Record *record);
 void usage_complete(Stream *stream, const Record *record);
 
 /* What an account holds on this server in streams with `tier` replicas; tier 0: in all. */
 uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, Storage storage);
-/* The same of all accounts. */
+/* What all accounts hold here, with surplus replicas. */
 uint64_t usage_of_server(const JetStream *js, Storage storage);
 /* On worker 0: what it holds on the other servers of the cluster. */
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,

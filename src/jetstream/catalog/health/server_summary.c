@@ -176,12 +176,9 @@ const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t grou
 static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
     const JetStream *js = catalog->js;
     Buf body = {0};
-    SummaryHead head = {0};
+    SummaryHead head = {.file_bytes = usage_of_server(js, STORAGE_FILE),
+                        .memory_bytes = usage_of_server(js, STORAGE_MEMORY)};
 
-    for (size_t i = 0; i < js->account_count; i++) {
-        head.file_bytes += usage_of_account(js, i, 0, STORAGE_FILE);
-        head.memory_bytes += usage_of_account(js, i, 0, STORAGE_MEMORY);
-    }
     const Slice parts[PARTS] = {own_identity.release, own_identity.build, own_identity.monitor_url,
                                 faults};
     for (size_t i = 0; i < PARTS; i++)

@@ -18,6 +18,11 @@ static ServerLoad *load_of(Catalog *catalog, uint32_t server) {
     return load;
 }
 
+static void count_taken(ServerLoad *load, Storage storage, uint64_t bytes, uint64_t reserved,
+                        int change) {
+    load->taken[storage] += (uint64_t)change * (bytes > reserved ? bytes : reserved);
+}
+
 void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change) {
     for (size_t i = 0; i < asset->assignment.count; i++) {
         ServerLoad *load = load_of(catalog, replica_server(asset->assignment.replicas[i]));
@@ -26,6 +31,8 @@ void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change) {
         load->ha_assets += asset->config->num_replicas > 1 ? (uint32_t)change : 0;
         *reserve_of(load, asset->config->storage) +=
             change * (int64_t)stream_config_reserves(asset->config);
+        count_taken(load, asset->config->storage, asset->bytes,
+                    stream_config_reserves(asset->config), change);
     }
 }
 
@@ -36,6 +43,8 @@ void catalog_count_proposed(Catalog *catalog, const Proposal *proposal, int chan
         load->firsts += i == 0 ? (uint32_t)change : 0;
         load->ha_assets += proposal->replicas > 1 ? (uint32_t)change : 0;
         *reserve_of(load, proposal->storage) += change * proposal->replica_reserve;
+        count_taken(load, proposal->storage, proposal->replica_bytes,
+                    (uint64_t)proposal->replica_reserve, change);
     }
 }
 
@@ -115,6 +124,25 @@ static void choose_clusters(const Catalog *catalog, const PlacementGoal *goal, P
     ask->other_clusters = others;
 }
 
+/* Most streams reserve nothing, so their sizes count too. */
+static void note_full_servers(const Catalog *catalog, Servers servers, const StreamConfig *config,
+                              const PlacementGoal *goal) {
+    const Asset *asset = catalog_find(catalog, goal->account, config->name);
+    const uint64_t bytes = asset ? asset->bytes : goal->needed_bytes;
+
+    for (size_t i = 0; i < servers.count; i++) {
+        const Member *member = members_find(catalog->members, servers.numbers[i]);
+        const uint64_t max =
+            config->storage == STORAGE_MEMORY ? member->max_memory : member->max_file;
+        const uint64_t taken = catalog_load_of(catalog, servers.numbers[i]).taken[config->storage];
+        if ((taken <= max && bytes <= max - taken) ||
+            (asset && assignment_find(&asset->assignment, servers.numbers[i]) >= 0))
+            continue;
+        servers.at[i].is_unfit = true;
+        servers.at[i].lacks_storage |= goal->needed_bytes > 0;
+    }
+}
+
 static ApiError choose_among(const Catalog *catalog, Servers servers, const StreamConfig *config,
                              const PlacementGoal *goal, uint32_t *out_servers) {
     size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_REPLICAS_MAX];
@@ -136,6 +164,7 @@ static ApiError choose_among(const Catalog *catalog, Servers servers, const Stre
     };
 
     choose_clusters(catalog, goal, &ask);
+    note_full_servers(catalog, servers, config, goal);
     for (size_t i = 0; goal->account.len && i < servers.count; i++)
         servers.at[i].lacks_account =
             catalog_server_lacks_account(catalog, servers.numbers[i], goal->account);
@@ -211,12 +240,14 @@ static void log_lack_of_room(const Servers *all, Slice account, const StreamConf
     buf_done(&free_bytes);
 }
 
-ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
+ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_t bytes,
+                        AssetFacts *facts) {
     const PlacementGoal goal = {.account = account_name(call->account),
                                 .count = min_replicas_initial_count(call, config),
                                 .takes_offline = true,
                                 .cluster_of = call->origin,
-                                .may_overflow = true};
+                                .may_overflow = true,
+                                .needed_bytes = bytes};
     uint32_t servers[STREAM_REPLICAS_MAX];
 
     if (!call->js->catalog->members)

@@ -37,6 +37,7 @@ static void on_timer(Timer *timer) {
         members_await_reports(cluster->catalog->members, home->now_ns);
         promise_check_founders(cluster);
         catalog_share_usage(cluster->catalog);
+        stream_sizes_tick(cluster->catalog, &cluster->sizes);
         server_summary_share(cluster->catalog);
         diagnosis_log_tick(cluster->catalog);
         restore_points_tick(cluster->restore_points);
@@ -80,6 +81,7 @@ void catalog_on_linked(Catalog *catalog, Slice server) {
     if (catalog->cluster && catalog->members) {
         catalog_tell_own_leads(catalog, server);
         tell_back(catalog, server);
+        catalog->cluster->sizes = (SizeReports){0};
     }
 }
 
@@ -122,6 +124,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         meta_seat_on_message(catalog, body);
     else if (kind == CATALOG_USAGE && catalog->members)
         catalog_on_usage(catalog, server, body);
+    else if (kind == CATALOG_SIZES)
+        stream_sizes_on_message(catalog, body);
     else if (kind == CATALOG_RESTORE && catalog->members)
         restore_report_on_message(catalog, server, body);
     else if (kind == CATALOG_TAKEOVER && catalog->takeover)

@@ -5,6 +5,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/founding.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/stream_sizes.h"
 #include "jetstream/catalog/meta/unfit.h"
 
 /* Without a report for so long, a server is not there. */
@@ -31,6 +32,7 @@ struct CatalogCluster {
     uint64_t alone_since_ns, newest_ns; /* when the last of them came */
     uint64_t store;
     OwnDisk disk;
+    SizeReports sizes;
     uint64_t single_id; /* JetStreamIdentity.id of a single server, and of the cluster it founds */
     StoreFate store_fate;
     Buf trouble;          /* catalog_write_join_trouble at the last tick */

@@ -22,7 +22,7 @@ typedef struct PlacementServer {
     uint32_t ha_assets;  /* its replicas of streams that have several */
     bool is_unfit;       /* its disk is full or has failed, or it is a lame duck: a last resort */
     bool lacks_account;  /* of the stream. It may come soon, so the server is a last resort */
-    bool lacks_storage;  /* its limit for the storage that is asked for is 0 */
+    bool lacks_storage;  /* its limit for the storage that is asked for is 0, or too low */
 } PlacementServer;
 
 typedef struct PlacementAsk {

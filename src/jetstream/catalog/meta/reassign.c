@@ -15,6 +15,7 @@ void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
     Buf payload = {0};
 
     proposal_reserve(proposal, config ? config : asset->config, asset->config);
+    proposal->replica_bytes = asset->bytes;
     proposal_assign(catalog, proposal, next, &asset->assignment);
     asset_facts_write(&payload, &facts, config ? config : asset->config);
     asset->proposed_ns = catalog->js->home->now_ns;

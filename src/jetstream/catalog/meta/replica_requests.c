@@ -45,6 +45,7 @@ static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, ui
     PlacementGoal goal = {.account = asset_account(asset),
                           .count = (size_t)asset->config->num_replicas,
                           .avoided = avoided,
+                          .needed_bytes = asset->bytes,
                           .keeps_all = true,
                           .cluster_of = assignment_cluster_server(&asset->assignment)};
 
@@ -347,6 +348,8 @@ static void replace_peer(ApiCall *call, bool gives_up) {
         return;
     }
     PlacementGoal goal = goal_to_keep(catalog, asset, server);
+    if (!catalog_is_online(catalog, server)) /* a replica on a full server is better than none */
+        goal.needed_bytes = 0;
     const bool is_lost = has_lost_its_store(catalog, member);
     if (gives_up && !catalog_is_online(catalog, server) &&
         (assignment_voters(&asset->assignment) > 1 || is_lost))
