@@ -239,8 +239,13 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         return;
     }
     Account *account = bus_account_by_name(calls->home->bus, name);
-    if (account && calls->home->jetstream && calls->home->jetstream->api)
-        api_on_remote_request(calls->home->jetstream, account, &request);
+    JetStream *js = calls->home->jetstream;
+    if (!js || !js->api)
+        return;
+    if (account)
+        api_on_remote_request(js, account, &request);
+    else
+        api_on_unknown_account(js, name, &request);
 }
 
 void remote_calls_send_pulse(PeerLink *link) {

@@ -16,6 +16,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/unknown_account.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/extension/txn_cluster.h"
 #include "jetstream/object/object_service.h"
@@ -481,6 +482,19 @@ static void on_api(ApiPort *port, const Message *message, const RemoteRequest *r
         direct_get_on_message(port, message);
     else
         consumer_route_pull(port, message);
+}
+
+void api_on_unknown_account(JetStream *js, Slice account, const RemoteRequest *request) {
+    Slice stream, consumer, rest;
+
+    if (slice_equal(request->subject, BARRIER_SUBJECT))
+        barrier_on_unknown_account(js, request);
+    if (!slice_starts_with(request->subject, API_PREFIX))
+        return;
+    const ApiEndpoint *endpoint = api_find_endpoint(slice_from_at(request->subject, API_PREFIX.len),
+                                                    &stream, &consumer, &rest);
+    if (endpoint)
+        unknown_account_refuse(js, account, endpoint, request);
 }
 
 void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest *request) {

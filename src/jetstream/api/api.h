@@ -18,3 +18,5 @@ void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest 
  * sends requests to all servers with JetStream, and one of them acts (shared_request.h).
  * cluster: of that member; empty: this server's. */
 void api_on_relayed(JetStream *js, Account *account, const Message *message, Slice cluster);
+/* A request that was passed on names an account that this server lacks. */
+void api_on_unknown_account(JetStream *js, Slice account, const RemoteRequest *request);

@@ -304,7 +304,7 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
         return;
     api_begin(call, &out);
     stream_info_write(&out, stream, &options);
-    if (is_create)
+    if (is_create && call->endpoint->run != catalog_on_stream_update)
         buf_append_lit(&out, ",\"did_create\":true");
     barrier_finish(call, &out);
 }

@@ -12,6 +12,7 @@
 #include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
 #include "jetstream/config/s3_metadata.h"
@@ -327,6 +328,26 @@ static void update_one_key(ApiCall *call, const Asset *asset, const StreamConfig
     stream_config_free(config);
 }
 
+/* Adds what clients leave out. asset may be NULL. */
+static void complete_update(const ApiCall *call, const Asset *asset, StreamConfig *config) {
+    s3_metadata_inherit(config, asset ? asset->config : NULL);
+    min_replicas_apply(call, asset, config);
+    read_request_complete(call, asset, config);
+}
+
+bool catalog_has_config(ApiCall *call, const Asset *asset) {
+    StreamConfig *config;
+    bool is_pedantic;
+
+    if (api_failed(read_config(call, &config, &is_pedantic)))
+        return false;
+    complete_update(call, asset, config);
+    const bool is_equal = !api_failed(check_update(call, config, is_pedantic, asset)) &&
+                          stream_config_equal(asset->config, config);
+    stream_config_free(config);
+    return is_equal;
+}
+
 void catalog_on_stream_update(ApiCall *call) {
     if (refuse_outdated(call))
         return;
@@ -345,9 +366,7 @@ void catalog_on_stream_update(ApiCall *call) {
         return;
     }
     Assignment next = {0};
-    s3_metadata_inherit(config, asset ? asset->config : NULL);
-    min_replicas_apply(call, asset, config);
-    read_request_complete(call, asset, config);
+    complete_update(call, asset, config);
     error = check_update(call, config, is_pedantic, asset);
     if (!api_failed(error))
         error = replicas_for_update(call->js->catalog, asset, config, &next);

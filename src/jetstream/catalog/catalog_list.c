@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/listings.h"
+#include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tiers.h"
 #include "proto/json_members.h"
@@ -36,6 +37,17 @@ static bool read_page(ApiCall *call, const JsonSchema *schema, size_t limit, Ass
     listing_count(call, request.subject.len ? out_page->total * LISTING_COST_OF_MATCH
                                             : out_page->count * LISTING_COST_OF_NAME);
     return true;
+}
+
+bool catalog_knows_subject(const ApiCall *call) {
+    ListRequest request = {0};
+    AssetPage page = {0};
+
+    if (json_read(call->body, &names_schema, JSON_LOOSE, api_arena(call), &request, NULL) == OK &&
+        request.subject.len)
+        catalog_page(call->js->catalog, account_name(call->account), request.subject, 0,
+                     api_arena(call), &page);
+    return page.total > 0;
 }
 
 void catalog_on_stream_names(ApiCall *call) {

@@ -32,6 +32,7 @@ typedef enum CatalogMessageType {
     CATALOG_USAGE = 22,         /* cluster_usage.c */
     CATALOG_RESTORE = 23,       /* restore_report.h */
     CATALOG_SIZES = 27,         /* stream_sizes.h */
+    CATALOG_NO_ACCOUNT = 28,    /* unknown_account.h */
     CATALOG_SUMMARY = 30,       /* server_summary.h */
     CATALOG_ASK_SETTLED = 31,   /* settled_check.h */
     CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
@@ -375,6 +376,8 @@ void catalog_let_answer(Catalog *catalog, ApiCall *call);
 
 /* catalog_hold.c. Takes call, and runs it again when there is a leader. */
 void catalog_hold(Catalog *catalog, ApiCall *call);
+/* Half of the voters or more have been silent for longer than a restart takes. */
+bool catalog_has_lost_quorum(const Catalog *catalog);
 /* The time that call may wait for leaders runs from now on, unless it runs already. */
 void catalog_limit_wait(const Catalog *catalog, ApiCall *call);
 /* A meta leader may be deposed without knowing it, so it says "stream not found" only after a

@@ -89,8 +89,10 @@ jetstream_sources += files(
   'route/catalog_remote.c',
   'route/host_route.c',
   'route/leads.c',
+  'route/local_answer.c',
   'route/remote_ask.c',
   'route/stream_route.c',
+  'route/unknown_account.c',
 )
 jetstream_tests += files(
   'health/group_health_test.c',

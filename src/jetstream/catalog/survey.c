@@ -270,6 +270,9 @@ void survey_on_question(Catalog *catalog, Slice server, Slice question) {
     const Account *account = account_len <= rest.len
                                  ? bus_account_by_name(here->bus, slice_first(rest, account_len))
                                  : NULL;
+    if (!account) /* an empty answer spares the asker its wait */
+        catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, server, CATALOG_ANSWER,
+                                      slice_first(question, NUMBER_BYTES));
     if (!account || (kind != SURVEY_STREAMS && kind != SURVEY_ACCOUNT))
         return;
     rest = slice_from_at(rest, account_len);

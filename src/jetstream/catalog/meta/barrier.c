@@ -211,3 +211,8 @@ void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *re
     call->stage = API_IN_QUESTION; /* it stays on this server */
     api_move(call, js->home->all[0]);
 }
+
+void barrier_on_unknown_account(JetStream *js, const RemoteRequest *request) {
+    if (request->reply.len)
+        confirm(js, request->reply, request->payload);
+}

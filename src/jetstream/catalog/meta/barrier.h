@@ -21,3 +21,5 @@ void barrier_pass_workers(JetStream *js, uint32_t group,
                           void (*then)(JetStream *js, uint32_t group));
 /* Another server's request, or its answer, which has no reply subject. On the account's home. */
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request);
+/* The same on a server that lacks the account, and so has nothing to wait for. */
+void barrier_on_unknown_account(JetStream *js, const RemoteRequest *request);

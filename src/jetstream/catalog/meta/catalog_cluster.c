@@ -17,6 +17,7 @@
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/restore_report.h"
+#include "jetstream/catalog/route/unknown_account.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tombstones.h"
 #include "journal/raft/replica_renew.h"
@@ -124,6 +125,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         meta_seat_on_message(catalog, body);
     else if (kind == CATALOG_USAGE && catalog->members)
         catalog_on_usage(catalog, server, body);
+    else if (kind == CATALOG_NO_ACCOUNT)
+        unknown_account_on_message(catalog->js, server, body);
     else if (kind == CATALOG_SIZES)
         stream_sizes_on_message(catalog, body);
     else if (kind == CATALOG_RESTORE && catalog->members)

@@ -5,6 +5,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "journal/raft/replica.h"
@@ -68,7 +69,7 @@ static bool stream_has_lost_quorum(const Catalog *catalog, const Asset *asset) {
     return 2 * gone >= assignment_voters(&asset->assignment);
 }
 
-static bool meta_has_lost_quorum(const Catalog *catalog) {
+bool catalog_has_lost_quorum(const Catalog *catalog) {
     ReplicaStatus status;
     size_t voters = 0, gone = 0;
 
@@ -86,7 +87,7 @@ static bool meta_has_lost_quorum(const Catalog *catalog) {
 static bool waits_in_vain(const Catalog *catalog, const ApiCall *call) {
     const Asset *asset = stream_for(catalog, call);
     return asset ? !catalog_online_holder(catalog, asset) || stream_has_lost_quorum(catalog, asset)
-                 : meta_has_lost_quorum(catalog);
+                 : catalog_has_lost_quorum(catalog);
 }
 
 static void refuse_held(const Catalog *catalog, ApiCall *call) {
@@ -231,7 +232,7 @@ void catalog_on_held_timer(Timer *timer) {
         if (call->held_until_ns > now_ns)
             continue;
         (void)end_held(held);
-        if (!answer_by_replica(catalog, call))
+        if (!answer_by_replica(catalog, call) && !local_answer_give(catalog, call))
             refuse_held(catalog, call);
     }
     set_timer(catalog);

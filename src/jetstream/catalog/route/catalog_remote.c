@@ -7,6 +7,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/route/local_answer.h"
 
 bool catalog_is_here(const Catalog *catalog, const Asset *asset) {
     return !catalog->members ||
@@ -134,7 +135,7 @@ bool catalog_route(Catalog *catalog, ApiCall *call) {
     const RemoteServer *next = way_to_leader(catalog);
     if (next)
         api_pass_on(call, next);
-    else
+    else if (!local_answer_give(catalog, call))
         catalog_hold(catalog, call);
     return true;
 }

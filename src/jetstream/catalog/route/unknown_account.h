@@ -1,0 +1,11 @@
+/* A forwarded request can reach a server that lacks its account. That server cannot publish an
+ * answer, so it has the sender give one. */
+#pragma once
+
+#include "jetstream/call/call.h"
+
+/* On any worker of the server that lacks the account. */
+void unknown_account_refuse(const JetStream *js, Slice account, const ApiEndpoint *endpoint,
+                            const RemoteRequest *request);
+/* On the sender's catalog worker: CATALOG_NO_ACCOUNT. */
+void unknown_account_on_message(JetStream *js, Slice server, Slice body);
