@@ -3,16 +3,19 @@
 #include "store/index_file/index_file_private.h"
 
 static const void *section(const IndexFile *index_file, IndexFileSectionKind kind) {
-    return index_file->bytes + index_file->head.sections[kind].at;
+    return index_file->sections[kind];
 }
 
-/* The bytes at that offset of the section, of which the caller reads up to len. */
-static inline const void *use(const IndexFile *index_file, IndexFileSectionKind kind,
-                              uint64_t offset, uint64_t len) {
-    const uint64_t at = index_file->head.sections[kind].at + offset;
-    if (index_file_is_unchecked(index_file))
-        index_file_check_range(index_file, at, len);
-    return index_file->bytes + at;
+/* Checks and decrypts that range of the section. The result is good until this thread reads the
+ * same kind of section again. */
+static const char *prepare(const IndexFile *index_file, IndexFileSectionKind kind, uint64_t offset,
+                           uint64_t end) {
+    const IndexFileSection range = {index_file->head.sections[kind].at + offset, end - offset};
+
+    index_file_check_range(index_file, range.at, range.bytes);
+    return index_file->cipher
+               ? index_cipher_read(index_file->cipher, index_file->bytes, kind, range)
+               : index_file->bytes + range.at;
 }
 
 /* A block of the section, whose offsets stand in the other one. */
@@ -21,28 +24,43 @@ static inline const char *use_block(const IndexFile *index_file, IndexFileSectio
     const IndexFileSection *sections = index_file->head.sections;
     const uint64_t *offsets = section(index_file, index_kind);
 
-    if (!index_file_is_unchecked(index_file))
-        return (const char *)section(index_file, kind) + offsets[block];
-    (void)use(index_file, index_kind, block * sizeof *offsets, 2 * sizeof *offsets);
+    if (!index_file_has_duties(index_file))
+        return index_file->sections[kind] + offsets[block];
     const bool is_last = block + 1 == sections[index_kind].bytes / sizeof *offsets;
-    const uint64_t end = is_last ? sections[kind].bytes : offsets[block + 1];
-    return use(index_file, kind, offsets[block], end - offsets[block]);
+    return prepare(index_file, kind, offsets[block],
+                   is_last ? sections[kind].bytes : offsets[block + 1]);
 }
 
-static const char *slots_of(const IndexFile *index_file, const IndexFilePage *page) {
-    enum { MESSAGE_BYTES_MAX = 5 * sizeof(uint64_t) };
-    return use(index_file, INDEX_FILE_SLOTS, page->at,
-               sizeof(IndexFileSlotsHead) + page->count * MESSAGE_BYTES_MAX);
+static inline const char *slots_of(const IndexFile *index_file, const IndexFilePage *page) {
+    size_t count;
+
+    if (!index_file_has_duties(index_file))
+        return index_file->sections[INDEX_FILE_SLOTS] + page->at;
+    const IndexFilePage *pages = index_file_pages(index_file, &count);
+    const bool is_last = page + 1 == pages + count;
+    return prepare(index_file, INDEX_FILE_SLOTS, page->at,
+                   is_last ? index_file->head.sections[INDEX_FILE_SLOTS].bytes : page[1].at);
 }
 
-static const IndexFileBucket *bucket_at(const IndexFile *index_file, uint64_t b) {
-    return use(index_file, INDEX_FILE_HASH, b * sizeof(IndexFileBucket), sizeof(IndexFileBucket));
+const char *index_file_slots(const IndexFile *index_file, const IndexFilePage *page) {
+    return slots_of(index_file, page);
+}
+
+static inline const IndexFileBucket *bucket_at(const IndexFile *index_file, uint64_t b) {
+    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
+
+    if (!index_file_has_duties(index_file))
+        return &buckets[b];
+    return (const void *)prepare(index_file, INDEX_FILE_HASH, b * sizeof *buckets,
+                                 (b + 1) * sizeof *buckets);
 }
 
 Slice index_file_section(const IndexFile *index_file, IndexFileSectionKind kind) {
-    if (index_file->is_in_memory && kind == INDEX_FILE_PLACES)
-        return (Slice){0}; /* what was decrypted ends with the body */
-    return slice_from(section(index_file, kind), index_file->head.sections[kind].bytes);
+    const uint64_t len = index_file->head.sections[kind].bytes;
+
+    if (index_file_is_list(kind) || kind == INDEX_FILE_PLACES)
+        return slice_from(section(index_file, kind), len);
+    return slice_from(prepare(index_file, kind, 0, len), len);
 }
 
 const IndexFilePage *index_file_pages(const IndexFile *index_file, size_t *out_count) {
@@ -117,6 +135,8 @@ void index_file_message(const IndexFile *index_file, const IndexFilePage *page, 
 
 void index_file_prefetch_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                                  unsigned step) {
+    if (index_file->cipher)
+        return;
     const char *at = slots_of(index_file, page);
     if (step == 0) {
         __builtin_prefetch(at);
@@ -209,12 +229,13 @@ bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
 }
 
 void index_file_prefetch(const IndexFile *index_file, uint64_t hash, unsigned step) {
-    const IndexFileBucket *bucket =
-        bucket_at(index_file, index_file_bucket_of(hash, index_file->head.bucket_count));
-    if (step == 0) {
-        __builtin_prefetch(bucket);
+    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
+    const uint64_t b = index_file_bucket_of(hash, index_file->head.bucket_count);
+    if (step == 0 || index_file->cipher) {
+        __builtin_prefetch(&buckets[b]);
         return;
     }
+    const IndexFileBucket *bucket = bucket_at(index_file, b);
     uint8_t tag = index_file_tag_of(hash);
     for (unsigned i = 0; i < INDEX_FILE_BUCKET_IDS; i++)
         if (bucket->tags[i] == tag) {
@@ -327,9 +348,9 @@ void index_file_common_prefix(const IndexFile *index_file, Buf *out) {
     buf_clear(out);
     if (index_file->head.subject_count == 0)
         return;
+    index_file_subject_text(index_file, index_file->head.subject_count - 1, out);
     Slice first = first_of_block(index_file, 0);
     size_t same = 0;
-    index_file_subject_text(index_file, index_file->head.subject_count - 1, out);
     while (same < first.len && same < out->len && first.ptr[same] == out->ptr[same])
         same++;
     out->len = same;
@@ -347,11 +368,20 @@ void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal) {
         scan->ordinal = begin;
 }
 
+/* scan->at points into the mapping, since a decrypted block does not last until the next call. */
+static void scan_text(IndexFileScan *scan) {
+    const uint32_t block = scan->ordinal / INDEX_FILE_TEXT_BLOCK;
+    const uint64_t *offsets = section(scan->file, INDEX_FILE_TEXT_INDEX);
+    const char *mapped = scan->file->sections[INDEX_FILE_TEXTS] + offsets[block];
+    const char *begin = text_block(scan->file, block);
+    const ptrdiff_t done = scan->ordinal % INDEX_FILE_TEXT_BLOCK ? scan->at - mapped : 0;
+
+    scan->at = mapped + (next_text(begin + done, &scan->text, &scan->shared) - begin);
+}
+
 bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out_text) {
     while (scan->ordinal < scan->file->head.subject_count) {
-        if (scan->ordinal % INDEX_FILE_TEXT_BLOCK == 0)
-            scan->at = text_block(scan->file, scan->ordinal / INDEX_FILE_TEXT_BLOCK);
-        scan->at = next_text(scan->at, &scan->text, &scan->shared);
+        scan_text(scan);
         uint32_t ordinal = scan->ordinal++;
         Slice text = buf_slice(&scan->text);
         if (slice_starts_with(text, scan->prefix)) {

@@ -99,7 +99,7 @@ void index_check_done(IndexCheck *check);
 /* OK; ERR_NOT_FOUND, ERR_IO, ERR_VERSION; ERR_CORRUPT: it is not what was written: use
  * index_file_read_places; ERR_DENIED: it is encrypted, and cipher (may be NULL) is not its.
  * Blocking: reads all of it unless check (may be NULL) says otherwise, without keeping it in the
- * memory of the process. An encrypted one is always read, and decrypted into that. */
+ * memory of the process. */
 MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher, IndexCheck *check,
                                   IndexFile **out_index_file);
 /* Any thread. */

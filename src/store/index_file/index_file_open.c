@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "io/lock.h"
 #include "store/index_file/index_file_private.h"
 
 enum {
@@ -21,6 +22,8 @@ typedef struct LateCheck {
     Reader reader;
     char *path;
     IndexCorruptHandler on_corrupt;
+    Lock lock;                /* for changes of what follows, and of the guard's sums */
+    unsigned users;           /* of reader, which the last one closes; index_check_finish is one */
     AtomicCount is_checked[]; /* for each checksum */
 } LateCheck;
 
@@ -80,7 +83,8 @@ Status index_file_head_read(DiskFile *file, IndexFileHead *out_head, uint64_t *o
 
 /* Adds the parts without checksums to the guard: the head's page, and what lies behind the body. It
  * leaves out what it cannot read. */
-static void guard_rest(DiskFile *file, const IndexFileHead *head, char *piece, PageGuard *guard) {
+static void guard_rest(DiskFile *file, const IndexFileHead *head, PageGuard *guard) {
+    char *piece = mem_alloc(INDEX_FILE_SUM_BYTES);
     if (disk_read(file, piece, INDEX_FILE_HEAD_BYTES, 0) == OK)
         page_guard_add(guard, piece, INDEX_FILE_HEAD_BYTES, 0);
     for (uint64_t at = head->body_end; at < head->file_bytes;) {
@@ -90,6 +94,7 @@ static void guard_rest(DiskFile *file, const IndexFileHead *head, char *piece, P
             page_guard_add(guard, piece, len, at);
         at += len;
     }
+    mem_free(piece);
 }
 
 /* A sector that cannot be read is corrupt like any other. */
@@ -116,32 +121,40 @@ static Status read_sums(Reader *reader) {
 static void reader_done(Reader *reader) {
     disk_close(reader->file);
     mem_free(reader->sums);
+    *reader = (Reader){0};
 }
 
-/* The bytes of the i-th checksum. guard: NULL, or it gets them. */
-static Status check_piece(const Reader *reader, size_t i, char *piece, PageGuard *guard) {
+/* What the i-th checksum covers. */
+static IndexFileSection piece_range(const IndexFileHead *head, size_t i) {
     const uint64_t at = INDEX_FILE_HEAD_BYTES + (uint64_t)i * INDEX_FILE_SUM_BYTES;
-    const uint64_t left = reader->head.body_end - at;
-    const size_t len = left < INDEX_FILE_SUM_BYTES ? left : INDEX_FILE_SUM_BYTES;
-    Status status = read_body(reader->file, piece, len, at);
-    if (status == OK && hash_checksum(piece, len) != reader->sums[i])
-        status = ERR_CORRUPT;
-    if (status == OK && guard)
-        page_guard_add(guard, piece, len, at);
-    return status;
+    const uint64_t left = head->body_end - at;
+    return (IndexFileSection){at, left < INDEX_FILE_SUM_BYTES ? left : INDEX_FILE_SUM_BYTES};
 }
 
-/* Skips the places, which have their own checksums and serve only when this check fails.
- * ERR_CLOSED: is_hurried (may be NULL) is not 0. */
-static Status check_body(const Reader *reader, PageGuard *guard, const AtomicCount *is_hurried) {
+static Status read_piece(const Reader *reader, size_t i, char *piece) {
+    const IndexFileSection range = piece_range(&reader->head, i);
+    const Status status = read_body(reader->file, piece, range.bytes, range.at);
+    return status == OK && hash_checksum(piece, range.bytes) != reader->sums[i] ? ERR_CORRUPT
+                                                                                : status;
+}
+
+static void guard_piece(const IndexFile *index_file, size_t i, const char *piece) {
+    const IndexFileSection range = piece_range(&index_file->head, i);
+    page_guard_add(index_file->guard, piece, range.bytes, range.at);
+}
+
+/* Skips the places, which have their own checksums and serve only when this check fails. */
+static Status check_body(const IndexFile *index_file, const Reader *reader) {
     char *piece = mem_alloc(INDEX_FILE_SUM_BYTES);
     Status status = OK;
-    for (size_t i = 0; i < sum_count(&reader->head) && status == OK; i++)
-        status = is_hurried && atomic_count_get(is_hurried) ? ERR_CLOSED
-                                                            : check_piece(reader, i, piece, guard);
-    if (status == OK)
-        guard_rest(reader->file, &reader->head, piece, guard);
+    for (size_t i = 0; i < sum_count(&reader->head) && status == OK; i++) {
+        status = read_piece(reader, i, piece);
+        if (status == OK)
+            guard_piece(index_file, i, piece);
+    }
     mem_free(piece);
+    if (status == OK)
+        guard_rest(reader->file, &reader->head, index_file->guard);
     return status;
 }
 
@@ -153,6 +166,8 @@ static LateCheck *late_check_new(Reader reader, const char *path, IndexCorruptHa
     late->reader = reader;
     late->path = slice_to_text(slice_of_text(path));
     late->on_corrupt = on_corrupt;
+    late->users = 1;
+    lock_init(&late->lock);
     return late;
 }
 
@@ -160,37 +175,63 @@ static void late_check_free(LateCheck *late) {
     if (!late)
         return;
     reader_done(&late->reader);
+    lock_done(&late->lock);
     mem_free(late->path);
     mem_free(late);
 }
 
-static Status check_range(LateCheck *late, uint64_t at, uint64_t len) {
-    const uint64_t body_end = late->reader.head.body_end;
+/* False: another thread has checked the piece meanwhile. */
+static bool take_reader(LateCheck *late, size_t i) {
+    lock_take(&late->lock);
+    const bool is_needed = !atomic_count_get(&late->is_checked[i]);
+    late->users += is_needed;
+    lock_give(&late->lock);
+    return is_needed;
+}
+
+static void release_reader(LateCheck *late) {
+    lock_take(&late->lock);
+    const bool is_last = --late->users == 0;
+    lock_give(&late->lock);
+    if (is_last)
+        reader_done(&late->reader);
+}
+
+/* Two threads may read the same piece, but the guard must get it once. */
+static Status check_piece(const IndexFile *index_file, size_t i) {
+    LateCheck *late = index_file->late;
+    if (atomic_count_observe(&late->is_checked[i]) || !take_reader(late, i))
+        return OK;
+    char *piece = mem_alloc(INDEX_FILE_SUM_BYTES);
+    const Status status = read_piece(&late->reader, i, piece);
+    lock_take(&late->lock);
+    if (status == OK && !atomic_count_get(&late->is_checked[i])) {
+        guard_piece(index_file, i, piece);
+        atomic_count_publish(&late->is_checked[i], 1);
+    }
+    lock_give(&late->lock);
+    mem_free(piece);
+    release_reader(late);
+    return status;
+}
+
+static Status check_range(const IndexFile *index_file, uint64_t at, uint64_t len) {
+    const uint64_t body_end = index_file->head.body_end;
     const uint64_t end = (at + len < body_end ? at + len : body_end) - INDEX_FILE_HEAD_BYTES;
     Status status = OK;
 
     for (uint64_t i = (at - INDEX_FILE_HEAD_BYTES) / INDEX_FILE_SUM_BYTES;
-         i * INDEX_FILE_SUM_BYTES < end && status == OK; i++) {
-        if (atomic_count_get(&late->is_checked[i]))
-            continue;
-        char *piece = mem_alloc(INDEX_FILE_SUM_BYTES);
-        status = check_piece(&late->reader, i, piece, NULL);
-        mem_free(piece);
-        if (status == OK)
-            atomic_count_set(&late->is_checked[i], 1);
-    }
+         i * INDEX_FILE_SUM_BYTES < end && status == OK; i++)
+        status = check_piece(index_file, i);
     return status;
 }
 
-/* These are handed out whole. They take two bits a message, and 16 bytes for one with a TTL. */
-static Status check_lists(LateCheck *late) {
-    static const IndexFileSectionKind kinds[] = {INDEX_FILE_PAGES, INDEX_FILE_SEGMENTS,
-                                                 INDEX_FILE_DUES};
+static Status check_lists(const IndexFile *index_file) {
+    const IndexFileSection *sections = index_file->head.sections;
     Status status = OK;
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0] && status == OK; i++) {
-        const IndexFileSection *section = &late->reader.head.sections[kinds[i]];
-        status = check_range(late, section->at, section->bytes);
-    }
+    for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS && status == OK; kind++)
+        if (index_file_is_list(kind))
+            status = check_range(index_file, sections[kind].at, sections[kind].bytes);
     return status;
 }
 
@@ -200,21 +241,27 @@ static _Noreturn void give_up(const LateCheck *late) {
 }
 
 void index_file_check_range(const IndexFile *index_file, uint64_t at, uint64_t len) {
-    if (check_range(index_file->late, at, len) != OK)
+    if (atomic_count_get(&index_file->duties) & INDEX_FILE_MUST_CHECK &&
+        check_range(index_file, at, len) != OK)
         give_up(index_file->late);
 }
 
-void index_check_finish(IndexCheck *check, const AtomicCount *is_hurried) {
-    for (size_t i = 0; i < check->unchecked.len; i++) {
-        IndexFile *index_file = check->unchecked.at[i];
-        const Status status = check_body(&index_file->late->reader, index_file->guard, is_hurried);
-        if (status == ERR_CLOSED)
-            break;
-        if (status != OK)
+static void check_rest(IndexFile *index_file, const AtomicCount *is_hurried) {
+    for (size_t i = 0; i < sum_count(&index_file->head); i++) {
+        if (is_hurried && atomic_count_get(is_hurried))
+            return;
+        if (check_piece(index_file, i) != OK)
             give_up(index_file->late);
-        page_guard_watch(index_file->guard, index_file->bytes);
-        atomic_count_set(&index_file->is_unchecked, 0);
     }
+    guard_rest(index_file->late->reader.file, &index_file->head, index_file->guard);
+    page_guard_watch(index_file->guard, index_file->bytes);
+    (void)atomic_count_sub(&index_file->duties, INDEX_FILE_MUST_CHECK);
+    release_reader(index_file->late);
+}
+
+void index_check_finish(IndexCheck *check, const AtomicCount *is_hurried) {
+    for (size_t i = 0; i < check->unchecked.len; i++)
+        check_rest(check->unchecked.at[i], is_hurried);
     index_check_done(check);
 }
 
@@ -226,43 +273,54 @@ void index_check_done(IndexCheck *check) {
 
 /* ---- opening ---- */
 
-/* A mapping cannot be decrypted: the body goes to memory of the process. */
-static Status read_encrypted(DiskFile *file, const IndexFileHead *head, const Cipher *cipher,
-                             const void **out_bytes) {
-    char at[CIPHER_HEAD_BYTES];
-    CipherHead cipher_head;
-    CipherStream *stream;
-    Status status = disk_read(file, at, sizeof at, INDEX_FILE_CIPHER_AT);
-    if (status == OK && !cipher_head_parse(at, 0, &cipher_head))
-        status = ERR_CORRUPT;
-    if (status == OK)
-        status = cipher_stream_open(cipher, CIPHER_INDEX_FILE, &cipher_head, &stream);
+static uint64_t list_bytes(const IndexFile *index_file, IndexFileSectionKind kind) {
+    return index_file_is_list(kind) ? index_file->head.sections[kind].bytes : 0;
+}
+
+static Status decrypt_lists(IndexFile *index_file, DiskFile *file) {
+    uint64_t bytes = 0;
+    for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS; kind++)
+        bytes += list_bytes(index_file, kind);
+    char *to = index_file->lists = mem_try_alloc(bytes + 1);
+    if (!to)
+        return ERR_MEMORY;
+    for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS; kind++) {
+        const IndexFileSection list = index_file->head.sections[kind];
+        if (list_bytes(index_file, kind) == 0)
+            continue;
+        const Status status = read_body(file, to, list.bytes, list.at);
+        if (status != OK)
+            return status;
+        index_cipher_decrypt(index_file->cipher, to, list);
+        index_file->sections[kind] = to;
+        to += list.bytes;
+    }
+    return OK;
+}
+
+/* Its lists are checked. */
+static Status map_file(IndexFile *index_file, DiskFile *file, const Cipher *cipher) {
+    const IndexFileHead *head = &index_file->head;
+    const void *bytes;
+
+    Status status = disk_map(file, head->file_bytes, &bytes);
     if (status != OK)
         return status;
-    char *bytes = mem_try_alloc(head->body_end);
-    status = bytes ? OK : ERR_MEMORY;
-    for (uint64_t done = INDEX_FILE_HEAD_BYTES; done < head->body_end && status == OK;) {
-        uint64_t left = head->body_end - done;
-        size_t len = left < INDEX_FILE_SUM_BYTES ? (size_t)left : INDEX_FILE_SUM_BYTES;
-        status = disk_read(file, bytes + done, len, done);
-        if (status == OK)
-            cipher_stream_apply(stream, done, bytes + done, bytes + done, len);
-        done += len;
-    }
-    cipher_stream_free(stream);
-    if (status != OK)
-        mem_free(bytes);
-    else
-        *out_bytes = bytes;
-    return status;
+    index_file->bytes = bytes;
+    for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS; kind++)
+        index_file->sections[kind] = index_file->bytes + head->sections[kind].at;
+    if (head->version != INDEX_FILE_VERSION_ENCRYPTED)
+        return OK;
+    (void)atomic_count_add(&index_file->duties, INDEX_FILE_MUST_DECRYPT);
+    status = index_cipher_open(file, cipher, &index_file->cipher);
+    return status == OK ? decrypt_lists(index_file, file) : status;
 }
 
 /* Charges check for a file that is to be checked at once. */
 static bool may_check_late(IndexCheck *check, const IndexFileHead *head) {
     if (!check || !check->on_corrupt.run)
         return false;
-    if (head->file_bytes > check->bytes_left && head->body_end >= LATE_BYTES_MIN &&
-        head->version != INDEX_FILE_VERSION_ENCRYPTED)
+    if (head->file_bytes > check->bytes_left && head->body_end >= LATE_BYTES_MIN)
         return true;
     check->bytes_left -=
         head->file_bytes < check->bytes_left ? head->file_bytes : check->bytes_left;
@@ -270,36 +328,21 @@ static bool may_check_late(IndexCheck *check, const IndexFileHead *head) {
 }
 
 static Status open_checked(IndexFile *index_file, const Reader *reader, const Cipher *cipher) {
-    const IndexFileHead *head = &reader->head;
-    const void *bytes = NULL;
-
-    Status status = check_body(reader, index_file->guard, NULL);
-    index_file->is_in_memory = head->version == INDEX_FILE_VERSION_ENCRYPTED;
+    Status status = check_body(index_file, reader);
     if (status == OK)
-        status = index_file->is_in_memory ? read_encrypted(reader->file, head, cipher, &bytes)
-                                          : disk_map(reader->file, head->file_bytes, &bytes);
-    if (status != OK)
-        return status;
-    index_file->bytes = bytes;
-    if (index_file->is_in_memory) {
-        page_guard_free(index_file->guard);
-        index_file->guard = NULL;
-    } else {
-        page_guard_watch(index_file->guard, bytes);
-    }
-    return OK;
+        status = map_file(index_file, reader->file, cipher);
+    if (status == OK)
+        page_guard_watch(index_file->guard, index_file->bytes);
+    return status;
 }
 
-static Status open_unchecked(IndexFile *index_file, IndexCheck *check) {
-    const void *bytes;
-
-    Status status = check_lists(index_file->late);
+static Status open_unchecked(IndexFile *index_file, IndexCheck *check, const Cipher *cipher) {
+    Status status = check_lists(index_file);
     if (status == OK)
-        status = disk_map(index_file->late->reader.file, index_file->head.file_bytes, &bytes);
+        status = map_file(index_file, index_file->late->reader.file, cipher);
     if (status != OK)
         return status;
-    index_file->bytes = bytes;
-    atomic_count_set(&index_file->is_unchecked, 1);
+    (void)atomic_count_add(&index_file->duties, INDEX_FILE_MUST_CHECK);
     vec_push(&check->unchecked, index_file_ref(index_file));
     return OK;
 }
@@ -321,7 +364,7 @@ Status index_file_open(const char *path, const Cipher *cipher, IndexCheck *check
     }
     if (status == OK && may_check_late(check, &reader.head)) {
         index_file->late = late_check_new(reader, path, check->on_corrupt);
-        status = open_unchecked(index_file, check);
+        status = open_unchecked(index_file, check, cipher);
     } else {
         status = status == OK ? open_checked(index_file, &reader, cipher) : status;
         reader_done(&reader);
@@ -343,22 +386,19 @@ void index_file_unref(IndexFile *index_file) {
         return;
     page_guard_free(index_file->guard);
     late_check_free(index_file->late);
-    if (index_file->is_in_memory)
-        mem_free((void *)(uintptr_t)index_file->bytes);
-    else if (index_file->bytes)
+    index_cipher_free(index_file->cipher);
+    mem_free(index_file->lists);
+    if (index_file->bytes)
         disk_unmap(index_file->bytes, index_file->head.file_bytes);
     mem_free(index_file);
 }
 
 bool index_file_is_failing(const IndexFile *index_file) {
-    return index_file->guard && page_guard_has_repaired(index_file->guard);
+    return page_guard_has_repaired(index_file->guard);
 }
 
 bool index_file_is_whole(const IndexFile *index_file) {
-    if (index_file->is_in_memory)
-        return true; /* what was checked when it was read */
-    if (index_file_is_unchecked(index_file))
-        index_file_check_range(index_file, INDEX_FILE_HEAD_BYTES, index_file->head.body_end);
+    index_file_check_range(index_file, INDEX_FILE_HEAD_BYTES, index_file->head.body_end);
     const char *sums = index_file->bytes + index_file->head.body_end;
     for (uint64_t at = INDEX_FILE_HEAD_BYTES; at < index_file->head.body_end;
          at += INDEX_FILE_SUM_BYTES) {
@@ -375,6 +415,5 @@ bool index_file_is_whole(const IndexFile *index_file) {
 }
 
 void index_file_forget(const IndexFile *index_file) {
-    if (index_file->guard)
-        page_guard_forget(index_file->guard);
+    page_guard_forget(index_file->guard);
 }

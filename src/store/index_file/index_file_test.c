@@ -660,7 +660,7 @@ static void compare_messages(const IndexFile *good, const IndexFile *file) {
             if (!index_file_bit(pages[p].has, i))
                 continue;
             index_file_message(good, &pages[p], i, &want);
-            index_file_message(file, &pages[p], i, &got);
+            index_file_message(file, &index_file_pages(file, &count)[p], i, &got);
             assert_true(want.place == got.place && want.time_ns == got.time_ns &&
                         want.subject == got.subject && want.size == got.size);
         }
@@ -688,7 +688,7 @@ static Finder find_corruption(const IndexFile *good, const char *path, bool is_u
     static Finder finder;
 
     check = (IndexCheck){.on_corrupt.run = jump_back};
-    if (index_file_open(path, NULL, &check, &file) != OK)
+    if (index_file_open(path, cipher, &check, &file) != OK)
         return FINDER_OPEN;
     assert_int_equal(check.unchecked.len, 1);
     if (setjmp(corruption_found) == 0) {
@@ -708,8 +708,6 @@ static Finder find_corruption(const IndexFile *good, const char *path, bool is_u
 }
 
 static void a_file_that_is_checked_late_gives_out_nothing_corrupt(void **state) {
-    if (cipher != NULL)
-        return; /* it is checked at once */
     Model model = model_new(5, 100000);
     Buf bytes = {0};
     char *path = index_folder_path(folder(), 1), *other = index_folder_path(folder(), 2);
@@ -762,22 +760,20 @@ static FILE *harmed;
 /* Hits the first bucket of the hash of an index file without messages. */
 static Slice harm_and_give_text(void *cookie, uint32_t name) {
     assert_int_equal(fseek(harmed, 4096, SEEK_SET), 0);
-    assert_int_equal(fputc(1, harmed), 1);
+    assert_true(fputs("damage", harmed) >= 0);
     assert_int_equal(fflush(harmed), 0);
     return text_of(cookie, name);
 }
 
 static void damage_during_a_merge_gets_no_good_checksum(void **state) {
-    if (cipher != NULL)
-        return; /* it is not mapped */
     Model model = model_new(1, 5);
     char *path = index_folder_path(folder(), 1);
     write_stack(&model);
     index_stack_free(model.stack);
     harmed = fopen(path, "r+b"); /* so the base gets no lease */
     IndexLayout layout = {.files = {{1}, 1}};
-    assert_int_equal(index_stack_open(folder(), &layout, NULL, NULL, &(uint64_t){0}, &model.stack),
-                     OK);
+    assert_int_equal(
+        index_stack_open(folder(), &layout, cipher, NULL, &(uint64_t){0}, &model.stack), OK);
     add_many(&model, 20);
     assert_int_equal(write_with(&model, harm_and_give_text), ERR_CORRUPT);
     assert_int_equal(fclose(harmed), 0);

@@ -1,6 +1,7 @@
 # Immutable, mapped index files of large streams: how they look, how they are written and merged.
 # May include the log, whose positions they hold.
 store_sources += files(
+  'index_cipher.c',
   'index_file.c',
   'index_file_open.c',
   'index_file_salvage.c',
