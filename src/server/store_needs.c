@@ -80,6 +80,11 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
         file.damage = path_file_bytes(path, &(uint64_t){0}) == ERR_NOT_FOUND ? "missing" : "places";
         vec_push(&needs->lost_index_files, file);
     }
+    if (positions.lost.len) { /* their positions files may tell which segments they need */
+        positions.folder.store_dir = needs->scan.dir;
+        positions.lost.len = 0;
+        (void)stream_saved_positions(state, &positions);
+    }
     note_lacks(needs, group);
 }
 
@@ -188,6 +193,23 @@ static Status look(Needs *needs, StoreCheck *check) {
     return status;
 }
 
+static void ignore_position(void *cookie, uint64_t seq, LogPosition place) {
+    (void)cookie;
+    (void)seq;
+    (void)place;
+}
+
+static void find_rebuildable(const char *store_dir, StoreCheck *check) {
+    CLEANUP(path_free) char *dir = path_join(store_dir, "idx");
+    for (size_t i = 0; i < check->runs.len; i++) {
+        StoreIndexFile *file = &check->runs.at[i];
+        const IndexFolder folder = {dir, (uint32_t)file->group, store_dir};
+        const IndexLayout layout = {.files = {{file->generation}, 1}};
+        file->is_rebuildable =
+            file->damage && index_stack_read_places(folder, &layout, 0, ignore_position, NULL) == 0;
+    }
+}
+
 static void needs_done(Needs *needs) {
     store_scan_done(&needs->scan);
     map64_done(&needs->reached);
@@ -208,6 +230,8 @@ Status store_needs_check(const char *dir, Slice key, const Cipher *cipher,
             needs.scan.cipher = cipher_copy(cipher);
         if (status == OK)
             status = look(&needs, check);
+        if (status == OK)
+            find_rebuildable(needs.scan.dir, check);
         needs_done(&needs);
     }
     return status;

@@ -1,6 +1,7 @@
 """A stream with several index files: what a checkpoint writes, and what the loss of a file costs."""
 
 import base64
+import contextlib
 import json
 import os
 import re
@@ -15,6 +16,8 @@ from wire import Wire
 OFTEN = " checkpoint_bytes: 256KB\n"  # a checkpoint for each 1,024 messages
 NO_MOVES = " clean: false\n"  # which would make a file due for a merge
 SMALL_SEGMENTS = " segment_bytes: 256KB\n"
+LATE_CHECK = " index_check_bytes: 1\n"
+ENCRYPTED = ' key: "a key that is long enough for any cipher"\n'
 KEYS = 100
 
 
@@ -102,16 +105,24 @@ def a_corrupt_older_file_costs_nothing(context):
         until(lambda: not oldest.exists(), "the file to go")
 
 
-@test()
-def a_large_index_file_is_checked_after_the_start_and_rebuilt_by_a_restart(context):
+def descriptors_of(server, path):
+    count = 0
+    for link in Path(f"/proc/{server.process.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            count += link.samefile(path)
+    return count
+
+
+def corrupt_a_file_that_is_checked_late(context, options):
     count = 200_000
-    with Server(context.binary, jetstream=NO_MOVES + " index_check_bytes: 1\n", monitor=True) as server:
+    with Server(context.binary, jetstream=NO_MOVES + LATE_CHECK + options, monitor=True) as server:
         oldest = fill(server, count)
         check(server, 1, count)
         until(lambda: "index files checked count=1" in server.log_text(), "the check")
+        until(lambda: descriptors_of(server, oldest) <= 1, "only the lease to keep the file open")
         server.stop()
         with oldest.open("r+b") as file:
-            file.seek(100_000)
+            file.seek(400_000)  # among the messages, of which a start reads none
             file.write(bytes(4096))
         server.launch(server.process.args)
         until(lambda: "is ready" in server.log_text().partition("places_lost=0")[2], "the restart")
@@ -120,6 +131,52 @@ def a_large_index_file_is_checked_after_the_start_and_rebuilt_by_a_restart(conte
         check(server, 1, count)
         until(lambda: not oldest.exists(), "the file to go")
         assert server.stop() == 0
+
+
+@test()
+def a_large_index_file_is_checked_after_the_start_and_rebuilt_by_a_restart(context):
+    corrupt_a_file_that_is_checked_late(context, "")
+
+
+@test()
+def an_encrypted_index_file_is_checked_late_too(context):
+    corrupt_a_file_that_is_checked_late(context, ENCRYPTED)
+
+
+def tool(context, *words):
+    done = subprocess.run([context.binary, *words], capture_output=True, text=True)
+    return done.returncode, done.stdout
+
+
+@test()
+def check_store_tells_whether_a_missing_file_can_be_rebuilt(context):
+    def verdict():
+        code, text = tool(context, "check-store", f"{server.dir}/store")
+        (found,) = json.loads(tool(context, "check-store", "--json", f"{server.dir}/store")[1])["bad_runs"]
+        return code, found["rebuildable"], "a start rebuilds it" in text, "positions are lost" in text
+
+    with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
+        with_several_files(server).unlink()
+        assert verdict() == (1, True, True, False)
+        for path in positions_files(server):
+            path.unlink()
+        assert verdict() == (1, False, False, True)
+
+
+@test()
+def a_backup_of_a_corrupt_index_file_says_so_each_time(context):
+    with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
+        oldest, store = with_several_files(server), f"{server.dir}/store"
+        assert tool(context, "backup", store, f"{server.dir}/earlier")[0] == 0
+        with oldest.open("r+b") as file:
+            file.seek(8192)
+            file.write(bytes(4096))
+        for _ in range(2):
+            code, text = tool(context, "backup", "--json", store, f"{server.dir}/copy")
+            assert (code, json.loads(text).get("damaged_index_files")) == (1, 1), text
+            assert tool(context, "backup", store, f"{server.dir}/repo", "--keep", "1d")[0] == 1
+        assert tool(context, "backup", store, f"{server.dir}/earlier")[0] == 0
+        assert tool(context, "backup", "--verify", f"{server.dir}/earlier")[0] == 0
 
 
 @test()
@@ -175,7 +232,9 @@ def lost_index_files_cost_nothing_after_the_log_was_cleaned(context):
             oldest = with_recycled_log(server)
             assert len(positions_files(server)) == len(index_files(server))
             harm(oldest)
+            finding = "corrupt" if oldest.exists() else "missing"
             server.start()
+            assert f"index file is {finding}" in server.log_text()
             check(server, 4001, 24_000)
             assert "places_lost=0" in server.log_text()
             stale = Path(server.dir, f"store/jetstream/positions.{oldest.stem}")

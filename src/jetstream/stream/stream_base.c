@@ -419,8 +419,8 @@ static Rebuild begin_rebuild(Stream *stream, const BasePart *part) {
     return rebuild;
 }
 
-static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_t corrupt,
-                              const BasePart *part, Slice *from) {
+static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_t failed,
+                              Status why, const BasePart *part, Slice *from) {
     const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
     Rebuild rebuild = begin_rebuild(stream, part);
     uint64_t lost = 0; /* UINT64_MAX: not known */
@@ -431,8 +431,9 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
             lost = UINT64_MAX;
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);
-    char *path = index_folder_path(folder, corrupt);
-    LOG_ERR("index file is corrupt: the log is read instead",
+    char *path = index_folder_path(folder, failed);
+    LOG_ERR(why == ERR_NOT_FOUND ? "index file is missing: the log is read instead"
+                                 : "index file is corrupt: the log is read instead",
             "account=%.*s stream=%.*s path=%s places_lost=%lld "
             "next=\"check the disk; lost messages, if any, are logged separately\"",
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), path,
@@ -465,7 +466,7 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slic
     if (status == OK)
         status = stand_on(stream, stack, &part, from);
     else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED)
-        status = rebuild_without(stream, &layout, failed, &part, from);
+        status = rebuild_without(stream, &layout, failed, status, &part, from);
     index_layout_done(&layout);
     return status;
 }

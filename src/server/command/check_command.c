@@ -93,6 +93,7 @@ static void write_json_runs(Buf *out, const StoreCheck *check, const Names *name
             is_first ? "" : ",", (unsigned long long)file->group,
             (unsigned long long)file->generation, file->damage, (unsigned long long)file->offset);
         json_write_string(out, buf_slice(&name));
+        json_add_bool(out, "rebuildable", file->is_rebuildable);
         buf_append_char(out, '}');
         buf_done(&name);
         is_first = false;
@@ -156,7 +157,9 @@ static void write_text_damages(Buf *out, const StoreCheck *check, const Names *n
         buf_printf(out, "damaged: idx/%llu.%llu.run: %s (", (unsigned long long)file->group,
                    (unsigned long long)file->generation, file->damage);
         write_group(out, names, file->group);
-        buf_append_lit(out, ")\n");
+        buf_append(out, file->is_rebuildable
+                            ? LIT("): a start rebuilds it without loss\n")
+                            : LIT("): its positions are lost, so messages may be too\n"));
     }
     for (size_t i = 0; i < check->damages.len; i++) {
         const StoreDamage *damage = &check->damages.at[i];

@@ -282,13 +282,14 @@ static int backup(const Words *words, const char *dir) {
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"segments_written\":%llu,"
                      "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu,"
-                     "\"damaged_checkpoints\":%llu"
+                     "\"damaged_checkpoints\":%llu,\"damaged_index_files\":%llu"
                    : "%llu segments, %llu of them changed, %llu bytes written, up to block %llu, "
-                     "%llu damaged blocks, %llu damaged checkpoints\n",
+                     "%llu damaged blocks, %llu damaged checkpoints, %llu damaged index files\n",
                (unsigned long long)report.segments, (unsigned long long)report.segments_written,
                (unsigned long long)report.bytes_written, (unsigned long long)report.last_block,
                (unsigned long long)report.damaged_blocks,
-               (unsigned long long)report.damaged_checkpoints);
+               (unsigned long long)report.damaged_checkpoints,
+               (unsigned long long)report.damaged_index_files);
     buf_append(&out, buf_slice(&about));
     buf_done(&about);
     write_destination(words, "target", "backed up", &out);
@@ -298,7 +299,8 @@ static int backup(const Words *words, const char *dir) {
     if (words->is_repair)
         write_repairs(words, &report, &out);
     return finish(words, words->words[2],
-                  report.damaged_blocks || report.damaged_checkpoints || report.is_target_damaged,
+                  report.damaged_blocks || report.damaged_checkpoints ||
+                      report.damaged_index_files || report.is_target_damaged,
                   &out);
 }
 

@@ -143,11 +143,28 @@ static Status repair_index_files(Backup *backup) {
     return status;
 }
 
+/* An earlier run may have copied the file while it was whole. */
+static Status count_damaged_index_files(Backup *backup) {
+    KeptFiles files = {0};
+    const Status status = kept_files_list(backup->target, &files);
+
+    backup->report->damaged_index_files = 0;
+    for (size_t i = 0; i < files.len; i++)
+        backup->report->damaged_index_files +=
+            files.at[i].kind == KEPT_INDEX_FILE &&
+            store_check_index_file(backup->scan.dir, &files.at[i]) == ERR_CORRUPT &&
+            store_check_index_file(backup->target, &files.at[i]) == ERR_CORRUPT;
+    vec_done(&files);
+    return status;
+}
+
 static Status copy_index_files(Backup *backup) {
     Status status = backup->options.is_repair ? repair_index_files(backup) : OK;
     if (status == OK)
         status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
                                         &backup->report->bytes_written);
+    if (status == OK)
+        status = count_damaged_index_files(backup);
     return status == OK ? OK : fail(backup, status, "index file not copied");
 }
 

@@ -30,7 +30,7 @@ enum { BACKUP_HISTORY_SHIFT = 32 };
 typedef struct BackupReport {
     int64_t time_ns; /* when the run began */
     uint64_t segments, segments_written, bytes_written, last_block;
-    uint64_t damaged_blocks, damaged_checkpoints;
+    uint64_t damaged_blocks, damaged_checkpoints, damaged_index_files;
     uint64_t repaired_files; /* this and the next: of backup_repair */
     bool is_target_damaged;  /* still, after the run */
     bool is_of_other_store;  /* with ERR_EXISTS: the target backs up another store or history */

@@ -12,8 +12,9 @@ typedef struct StoreDamage {
 
 typedef struct StoreIndexFile {
     uint64_t group, generation;
-    const char *damage; /* what is damaged; NULL: it is whole */
-    uint64_t offset;    /* of the first damage */
+    const char *damage;  /* what is damaged; NULL: it is whole */
+    uint64_t offset;     /* of the first damage */
+    bool is_rebuildable; /* set by store_needs_check: all its positions can still be read */
 } StoreIndexFile;
 
 typedef struct StoreCheck {
