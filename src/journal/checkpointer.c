@@ -44,7 +44,7 @@ struct Checkpointer {
 typedef struct State {
     uint32_t group;
     uint64_t index;
-    LogPosition floor; /* of a replica: the first entry that the state lacks; 0 = none */
+    LogPosition floor; /* of the first entry that the state lacks; 0 = none */
     Buf bytes;
 } State;
 typedef VEC(State) States;
@@ -185,6 +185,26 @@ static bool needs_space(const Checkpointer *checkpointer) {
     return grown >= log_reclaim_step(log) && grown / LOG_PER_STATE_MIN >= checkpointer->state_bytes;
 }
 
+/* A fill has thousands of messages in one record, and can outrun any checkpoint. So it stops for
+ * one after as many messages as there may be records between two. */
+static bool has_filled_much(const JournalStore *store, const AtomicCount *since) {
+    const uint64_t before = atomic_count_observe(since);
+    return atomic_count_get(&store->filled) - before >
+           store->checkpoint_bytes / JOURNAL_CHECKPOINT_RECORD_SHARE;
+}
+
+void journal_count_filled(Journal *journal, uint64_t messages) {
+    JournalStore *store = journal->store;
+    (void)atomic_count_add(&store->filled, messages);
+    journal->wants_nudge |= has_filled_much(store, &store->filled_begun);
+}
+
+/* A fill waits only for a checkpoint that is certain to come. */
+bool checkpointer_lags_behind_fills(const JournalStore *store) {
+    return has_filled_much(store, &store->filled_saved) && !is_held_back(store->checkpointer) &&
+           !store->needs_repair;
+}
+
 void checkpointer_consider(Checkpointer *checkpointer) {
     if (checkpointer->phase != PHASE_IDLE || is_held_back(checkpointer))
         return;
@@ -192,6 +212,8 @@ void checkpointer_consider(Checkpointer *checkpointer) {
     LogPosition head = log_head(log);
     checkpointer->is_due |= atomic_count_get(&checkpointer->store->checkpoint_wanted) >
                             atomic_count_get(&checkpointer->store->checkpoint_begun);
+    checkpointer->is_due |=
+        has_filled_much(checkpointer->store, &checkpointer->store->filled_begun);
     /* A position in another segment is always more than a step away. */
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
@@ -256,6 +278,7 @@ static void begin(Checkpointer *checkpointer) {
     (void)atomic_count_add(&store->checkpoint_begun, 1);
     checkpointer->requested -= checkpointer->requested > 0;
     checkpointer->is_due = checkpointer->requested > 0;
+    atomic_count_publish(&store->filled_begun, atomic_count_get(&store->filled));
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
     vec_clear(&checkpointer->index_files);
@@ -270,6 +293,16 @@ static void begin(Checkpointer *checkpointer) {
 static void on_saved(Worker *here, Mail *mail);
 static void begin_writing(Checkpointer *checkpointer, States states, Status saved);
 
+/* The next checkpoint would be due only after as much log again, and each restart before it would
+ * add to what a start reads. */
+static bool is_saved_early(const Checkpointer *checkpointer, const Replica *replica,
+                           const State *state) {
+    return state->index < replica->recovered && state->floor &&
+           log_bytes_after(checkpointer->store->log, state->floor) >=
+               checkpointer_step(checkpointer) &&
+           !checkpointer->store->needs_repair;
+}
+
 /* Saves the Raft state of a group, beside the group's own. */
 static void save_replica(Saving *saving, const JournalGroup *group, State *state) {
     if (group->replica == NULL)
@@ -279,6 +312,8 @@ static void save_replica(Saving *saving, const JournalGroup *group, State *state
     if (retained && (!saving->retained || retained < saving->retained))
         saving->retained = retained;
     state->floor = replica_floor(group->replica, state->index);
+    group->replica->fills.is_saved_early =
+        is_saved_early(saving->checkpointer, group->replica, state);
     replica_save(group->replica, state->index, &saving->replicas);
 }
 
@@ -297,6 +332,18 @@ static void save_now(Saving *saving, JournalGroup *group) {
     Buf bytes = {0};
     group->ops->save(group, &bytes);
     add_state(saving, group, index, &bytes);
+}
+
+/* False: the group has no kept state. */
+static bool save_kept(Saving *saving, const JournalGroup *group) {
+    const KeptState *kept = kept_states_find(&saving->checkpointer->store->kept_states, group);
+    Buf bytes = {0};
+    if (!kept)
+        return false;
+    buf_append(&bytes, buf_slice(&kept->bytes));
+    add_state(saving, group, group->index_loaded, &bytes);
+    saving->states.at[saving->states.len - 1].floor = kept->floor;
+    return true;
 }
 
 /* The group has applied only a part of an entry. */
@@ -368,7 +415,7 @@ static void save_some(Task *task) {
         }
         list_remove(&saving->marker);
         list_push_front(next, &saving->marker);
-        if (group->is_memory)
+        if (group->is_memory || save_kept(saving, group))
             continue;
         if (begin_freeze(saving, group))
             return; /* goes on in on_frozen */
@@ -499,6 +546,8 @@ static void write_done(Worker *here, OffloadJob *job) {
     }
     if (write->status == ERR_FULL)
         log_lend_space(checkpointer->store->log);
+    atomic_count_publish(&checkpointer->store->filled_saved,
+                         atomic_count_get(&checkpointer->store->filled_begun));
     checkpointer->write = NULL;
     write_free(write);
     end_checkpoint(checkpointer, PHASE_IDLE);

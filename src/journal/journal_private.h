@@ -6,6 +6,7 @@
 #include "io/atomic_count.h"
 #include "io/timer.h"
 #include "journal/journal.h"
+#include "journal/kept_state.h"
 #include "journal/progress.h"
 #include "journal/raft/replica_bulk.h"
 #include "journal/raft/replica_fill.h"
@@ -137,6 +138,9 @@ struct JournalStore {
     Witness *witness;
     /* Checkpoints of this run, counted from 1: see journal_want_checkpoint. */
     AtomicCount checkpoint_wanted, checkpoint_begun, checkpoint_durable;
+    /* Messages that fills have stored or removed; as of the last checkpoint's beginning; and as of
+     * the beginning of the last one that has ended, even by failing. */
+    AtomicCount filled, filled_begun, filled_saved;
     AtomicCount retired_groups; /* retire.h */
     bool syncs_always;
     AtomicCount is_hurried;
@@ -148,6 +152,8 @@ struct JournalStore {
     AtomicCount is_copied_out;
     bool is_started;
     bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */
+    bool needs_repair;       /* journal_store_needs_repair */
+    KeptStates kept_states;
 };
 
 /* At each submit step of all[0]: see journal_store_is_at_rest. */
@@ -174,6 +180,9 @@ void checkpointer_consider(Checkpointer *checkpointer);
 uint64_t checkpointer_step(const Checkpointer *checkpointer);
 /* On all[0]: see journal_store_checkpoint. */
 void checkpointer_ask(Checkpointer *checkpointer, CheckpointAsk *ask);
+
+/* On any worker: fills have to wait until a checkpoint has taken their messages off the heap. */
+bool checkpointer_lags_behind_fills(const JournalStore *store);
 
 /* The next `count` checkpoints are made as soon as may be. */
 void checkpointer_request(Checkpointer *checkpointer, unsigned count);

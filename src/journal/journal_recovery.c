@@ -10,7 +10,7 @@
 #include "store/format/block.h"
 #include "store/format/witness_file.h"
 
-enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0, OLD_SEGMENTS_MAX = 4 };
+enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
 
 /* Replay has taken a damaged record for this entry, as its header says so. */
 typedef struct Guess {
@@ -81,6 +81,8 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     group->index_loaded = group->index_last = group->index_applied = index;
     replay->is_log_needed |= group->needs_log;
     checkpointer_keep_index_files(replay->store->checkpointer, group, state);
+    if (group->is_index_file_lost)
+        kept_states_add(&replay->store->kept_states, group, state);
 }
 
 static const Record *copy_record(Replay *replay, const Record *record, Record *out_copy) {
@@ -345,16 +347,13 @@ bool journal_has_lost_records(const Journal *journal) {
     return journal->store->report->damaged_records != 0;
 }
 
-/* The log saves its floor only when it recycles a segment, so that of a log that only grows stays
- * at its beginning. Entries before the older checkpoint's floor would only spare a late follower a
- * snapshot, which is worth reading a few segments. */
-static LogPosition find_start_of_replicas(const Replay *replay, uint64_t generation) {
+/* Entries before the checkpoint's floor only spare a late follower a snapshot. That is worth
+ * reading one more segment, unless the log may have recycled it. */
+static LogPosition find_start_of_replicas(const Replay *replay) {
     const LogPosition saved = log_floor(replay->store->log);
-    const LogPosition older = checkpoint_previous_floor(replay->store->dir, generation);
-    const bool is_far_behind =
-        log_position_segment(older) > log_position_segment(saved) + OLD_SEGMENTS_MAX;
+    const uint64_t segment = log_position_segment(replay->floor);
 
-    return is_far_behind && older <= replay->floor ? older : saved;
+    return segment > log_position_segment(saved) + 1 ? log_position_of(segment - 1, 0) : saved;
 }
 
 static Status load_checkpoint(Replay *replay) {
@@ -393,17 +392,18 @@ static Status load_checkpoint(Replay *replay) {
         /* Recovery cannot tell which old records are live, so the log keeps them all. */
         LOG_ERR("no whole checkpoint: log segments are kept until the store is repaired", "dir=%s",
                 store->dir);
+        store->needs_repair = true;
         log_keep_all(store->log);
         checkpointer_disable(store->checkpointer);
     }
     if (!is_absent && is_whole) {
         replay->floor = floor;
         log_has_reached(store->log, floor);
-        replay->replicas_from =
-            replay->has_replicas ? find_start_of_replicas(replay, generation) : 0;
+        replay->replicas_from = replay->has_replicas ? find_start_of_replicas(replay) : 0;
         if (!replay->is_log_needed)
             replay->from = replay->has_replicas ? replay->replicas_from : floor;
     }
+    kept_states_on_loaded(&store->kept_states, replay->recovery, floor);
     checkpointer_resume(store->checkpointer, generation, floor, damaged > 0);
     if (replay->is_log_needed) /* until neither of the two that are kept needs the log */
         checkpointer_request(store->checkpointer, 2);
@@ -472,25 +472,24 @@ static void end_placing(Journal *journal) {
 static bool lacks_index_file(const JournalStore *store) {
     for (unsigned i = 0; i < store->all[0]->count; i++)
         LIST_FOR_EACH(link, &store->journals[i].groups) {
-            if (CONTAINER_OF(link, JournalGroup, link)->is_index_file_lost)
+            if (kept_states_find(&store->kept_states, CONTAINER_OF(link, JournalGroup, link)))
                 return true;
         }
     return false;
 }
 
-/* The file's records look dead now. As long as the log and the checkpoint stay, putting the file
- * back restores them. A cluster's member goes on, as its replicas need checkpoints. */
+/* The file's records look dead now, and a kept state still needs them. */
 static void keep_log_for_lost_index(JournalStore *store) {
-    if (store->journals[0].wire != NULL || !lacks_index_file(store))
+    if (!lacks_index_file(store))
         return;
     LOG_ERR("an index file is lost: log segments are kept until the store is repaired", "dir=%s",
             store->dir);
+    store->needs_repair = true;
     log_keep_all(store->log);
-    checkpointer_disable(store->checkpointer);
 }
 
 bool journal_store_needs_repair(const JournalStore *store) {
-    return checkpointer_is_disabled(store->checkpointer);
+    return store->needs_repair;
 }
 
 Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {

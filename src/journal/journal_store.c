@@ -170,6 +170,7 @@ void journal_store_close(JournalStore *store) {
     scrubber_free(store->scrubber);
     cleaner_free(store->cleaner);
     checkpointer_free(store->checkpointer);
+    kept_states_done(&store->kept_states);
     witness_free(store->witness);
     log_close(store->log);
     mem_free(store->journals);

@@ -8,6 +8,7 @@ journal_sources = files(
   'journal_pause.c',
   'journal_recovery.c',
   'journal_store.c',
+  'kept_state.c',
   'progress.c',
   'retire.c',
   'maintenance/clean_erase.c',

@@ -5,10 +5,10 @@ import re
 from pathlib import Path
 
 from replicas import configure, lead_from
-from replicated import call, contents, create, lead, outrun_logs, publish_many, store_of, three
+from replicated import call, contents, create, generation, lead, outrun_logs, publish, publish_many, store_of, three
 from rig import ask, healthy_cluster, store
 from run import test
-from server import Server
+from server import Server, until
 from wire import Wire
 
 PADDING = "x" * 100_000
@@ -110,3 +110,81 @@ def replicas_keep_their_large_index_files_over_checkpoints(context):
         cluster["n2"].start()
         cluster.until_healthy()
         assert contents(cluster["n2"], "S") == contents(cluster["n1"], "S")
+
+
+def grow(server, size, burst=500, data="x"):
+    """The stream S gets at least so many messages, each with a subject of its own. Returns how many."""
+    with Wire(server.port) as wire:
+        while (stored := call(wire, "STREAM.INFO.S")["state"]["messages"]) < size:
+            wire.send("".join(f"PUB S.{n:08} {len(data)}\r\n{data}\r\n" for n in range(stored, stored + burst - 1)))
+            wire.request("S.last", data, timeout=3)
+    return stored
+
+
+def memory_kib(server, name):
+    return int(re.search(rf"{name}:\s+(\d+)", Path(f"/proc/{server.process.pid}/status").read_text())[1])
+
+
+@test(only_ours=True)
+def kills_in_a_row_do_not_add_to_what_a_start_reads(context):
+    """A checkpoint right after a start lacks the entries that no leader has confirmed yet."""
+    with three(context, "checkpoint_bytes: 1MB, segment_bytes: 1MB, clean: false") as cluster:
+        create(cluster, "S")
+        member = cluster["n1"]
+        for size in 20_000, 80_000:
+            for kills in range(3):
+                grow(member, size + 500 * kills, data="x" * 64)
+                member.until_at_rest()
+                member.kill()
+                member.start()
+                lead(member, "S")
+                records = int(re.findall(r"store recovered .* records=(\d+)", member.log_text())[-1])
+                assert records < 35_000, f"it read {records} records of {size}"
+
+
+@test(only_ours=True)
+def a_snapshot_waits_for_checkpoints_and_takes_bounded_memory(context):
+    peaks = []
+    for size in 60_000, 300_000:
+        with three(context, "checkpoint_bytes: 4MB, segment_bytes: 256KB, clean: false") as cluster, cluster["n1"].wire() as wire:
+            config = {"name": "S", "subjects": ["S.>"]}
+            owner = cluster[call(wire, "STREAM.CREATE.S", config)["cluster"]["leader"]]
+            stored = grow(owner, size, 5000)
+            call(wire, "STREAM.UPDATE.S", config | {"num_replicas": 3})
+            receiver = next(member for member in cluster if member is not owner)
+            until(lambda receiver=receiver: re.search("snapshot transfer finished.*stream=S", receiver.log_text()), "the snapshot")
+            peaks.append(memory_kib(receiver, "VmHWM"))
+            assert generation(receiver) >= size // 33_000, generation(receiver)  # 16,384 messages and a window of chunks
+            lead(receiver, "S")
+            assert call(wire, "STREAM.INFO.S")["state"]["messages"] >= stored
+    assert peaks[1] < peaks[0] + 40_000, peaks  # the cache of the log takes up to 32 MiB
+
+
+@test(only_ours=True)
+def an_encrypted_index_is_not_kept_in_memory(context):
+    options = 'key: "a key that is long enough for any cipher", segment_bytes: 256KB, clean: false, index_check_bytes: 1\n'
+    heaps = []
+    with Server(context.binary, jetstream=options, monitor=True) as server:
+        with Wire(server.port) as wire:
+            call(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"]})
+        for starts, size in enumerate((50_000, 400_000), 1):
+            grow(server, size, 5000)
+            server.stop()
+            server.start()
+            with Wire(server.port) as wire:
+                for n in range(0, size, size // 100):
+                    assert call(wire, "STREAM.MSG.GET.S", {"last_by_subj": f"S.{n:08}"})["message"]["seq"] == n + 1
+            until(lambda starts=starts: server.log_text().count("index files checked") == starts, "the check")
+            heaps.append(memory_kib(server, "RssAnon"))
+    assert heaps[1] < heaps[0] + 2500, heaps  # the index grows by 7 MB
+
+
+@test(only_ours=True)
+def an_idle_replica_does_not_rewrite_its_log_for_the_padding(context):
+    with three(context, "checkpoint_bytes: 1MB, segment_bytes: 256KB") as cluster, cluster["n1"].wire() as wire:
+        create(cluster, "S")
+        for _ in range(500):
+            publish(wire, "S.x", bytes(6800))  # 84 % of its commit
+        cluster["n1"].until_at_rest()
+        space = cluster["n1"].get("/jsz")["hw_store"]
+        assert space["moved_bytes"] < space["live_bytes"] / 3, space

@@ -31,10 +31,10 @@ enum {
     CLEAN_SHRINK_LOOKS = 30,
     /* The smaller segment may take that many looks to be made. */
     CLEAN_SHRINK_TRIES = 10,
-    /* Percent that is live in a segment that is cleaned: always, in a log beyond its size goal, at
-       the most. */
+    /* Percent that is live in a segment that is cleaned: always; in an idle log or one beyond its
+       size goal; when space is low. The padding of small commits alone can take a fifth. */
     CLEAN_LIVE_PERCENT = 50,
-    CLEAN_LIVE_PERCENT_OVER_GOAL = 75,
+    CLEAN_LIVE_PERCENT_THOROUGH = 75,
     CLEAN_LIVE_PERCENT_MAX = 95,
     /* Percent of the live bytes that may be wasted: when more is, down to what. */
     CLEAN_WASTE_PERCENT = 10,
@@ -461,8 +461,7 @@ static bool erase(Cleaner *cleaner) {
 static bool has_share_requests(const Cleaner *cleaner) {
     const JournalStore *store = cleaner->store;
     return atomic_count_get(&cleaner->share_requests) != cleaner->share_requests_seen &&
-           !log_is_tight(store->log) && !log_is_failed(store->log) &&
-           !checkpointer_is_disabled(store->checkpointer);
+           !log_is_tight(store->log) && !log_is_failed(store->log) && !store->needs_repair;
 }
 
 /* A trickle of repeated payloads gets every other look, so that the cleaner tidies too. */
@@ -497,8 +496,8 @@ static bool tidy(Cleaner *cleaner, const Look *seen) {
         !was_in_vain(cleaner, seen, min / 4)) {
         cleaner->tidied_used = seen->used;
         cleaner->tidied_live = seen->live;
-        choose(cleaner, CLEAN_LIVE_PERCENT_MAX, waste - seen->live / 100 * CLEAN_WASTE_PERCENT_DONE,
-               CLEAN_ROUND_BYTES);
+        choose(cleaner, CLEAN_LIVE_PERCENT_THOROUGH,
+               waste - seen->live / 100 * CLEAN_WASTE_PERCENT_DONE, CLEAN_ROUND_BYTES);
         if (begin(cleaner))
             return true;
     }
@@ -510,7 +509,7 @@ static bool clean_emptiest(Cleaner *cleaner, const Look *seen) {
     const Log *log = cleaner->store->log;
     bool needs_space = log_needs_space(log);
     choose(cleaner,
-           seen->used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_OVER_GOAL : CLEAN_LIVE_PERCENT,
+           seen->used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_THOROUGH : CLEAN_LIVE_PERCENT,
            needs_space ? log_reclaim_step(log) : UINT64_MAX, CLEAN_ROUND_BYTES);
     cleaner->is_stepping = needs_space && cleaner->order.count;
     return begin(cleaner);
@@ -589,7 +588,7 @@ static void on_timer(Timer *timer) {
     JournalStore *store = cleaner->store;
     uint64_t now_ns = clock_mono_ns(), interval_ns = cleaner->interval_ns;
     bool is_caught_up = true, is_troubled = log_is_failed(store->log) || log_is_tight(store->log);
-    if (checkpointer_is_disabled(store->checkpointer) || log_is_failed(store->log)) {
+    if (store->needs_repair || log_is_failed(store->log)) {
         cleaner->head = log_head(store->log);
     } else {
         cleaner->has_news = cleaner->round || watch(cleaner, now_ns);

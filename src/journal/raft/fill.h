@@ -47,6 +47,9 @@ typedef struct FillOps {
     void (*told)(JournalGroup *group, uint64_t from, const Record *record);
 } FillOps;
 
+/* A fill has stored or removed so many messages, which take memory until the next checkpoint. */
+void journal_count_filled(Journal *journal, uint64_t messages);
+
 /* The log refused a note of FillOps.write: the fill resumes from the group's position. */
 void journal_fill_failed(JournalGroup *group);
 

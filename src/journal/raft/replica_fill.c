@@ -106,6 +106,10 @@ static void patrol(Replica *replica) {
     fills->patrolled_index = applied;
     if (replica->group->fill_index)
         end_stalled_fill(replica);
+    if (fills->is_saved_early && applied >= replica->recovered) {
+        fills->is_saved_early = false;
+        (void)journal_want_checkpoint(replica->journal);
+    }
     if (fills->is_retaining && !replica_retained_floor(replica)) {
         fills->is_retaining = false;
         (void)journal_want_checkpoint(replica->journal); /* it frees the segments */

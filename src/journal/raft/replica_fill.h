@@ -72,6 +72,7 @@ typedef struct ReplicaFills {
     VEC(struct FillSender *) senders;
     bool is_worthless;     /* its data: the next fill starts from nothing */
     bool is_retaining;     /* the last checkpoint kept log for one of its followers */
+    bool is_saved_early;   /* the last checkpoint lacks much that the start found in the log */
     EntryChain chain;      /* of what it has applied */
     Digest digest;         /* its own newest */
     VEC(Digest) digests;   /* the newest of each other member */

@@ -347,6 +347,11 @@ static Status begin(FillReceiver *receiver) {
     return OK;
 }
 
+static bool must_wait(const Replica *replica, const Record *chunk) {
+    return checkpointer_lags_behind_fills(replica->journal->store) ||
+           (chunk->type == RECORD_MOVED && replica_lacks_room_for_chunk(replica));
+}
+
 static Status write_chunk(FillReceiver *receiver) {
     JournalGroup *group = receiver->replica->group;
     Shared *raw = receiver->chunks[receiver->written % FILL_WINDOW_CHUNKS_MAX];
@@ -356,7 +361,7 @@ static Status write_chunk(FillReceiver *receiver) {
     ASSERT(status == OK);
     if (chunk.type == RECORD_FILL)
         buf_append(&receiver->state, chunk.payload);
-    else if (chunk.type == RECORD_MOVED && replica_lacks_room_for_chunk(receiver->replica))
+    else if (must_wait(receiver->replica, &chunk))
         status = ERR_BUSY;
     else
         status = group->ops->fill ? group->ops->fill->write(group, &chunk) : ERR_CORRUPT;

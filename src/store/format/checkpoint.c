@@ -400,11 +400,6 @@ bool checkpoint_has_older(const char *dir, uint64_t generation) {
     return has;
 }
 
-LogPosition checkpoint_previous_floor(const char *dir, uint64_t generation) {
-    LogPosition floor = 0;
-    return generation > 0 && floor_of(dir, generation - 1, &floor) == OK ? floor : 0;
-}
-
 void checkpoint_set_aside(const char *dir, uint64_t generation) {
     CLEANUP(path_free) char *bad = path_join(dir, "bad");
     CLEANUP(path_free) char *from = path_numbered(dir, "checkpoint.", generation, "");

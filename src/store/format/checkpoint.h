@@ -57,8 +57,6 @@ MUST_CHECK Status checkpoint_load(const char *dir, const Cipher *cipher,
 
 /* Whether there is one of a lower generation, whole or not. */
 bool checkpoint_has_older(const char *dir, uint64_t generation);
-/* The floor of the checkpoint before that generation; 0 if there is none that can be read. */
-LogPosition checkpoint_previous_floor(const char *dir, uint64_t generation);
 /* What a file says of itself, for whoever reads it piece by piece: `head` are its first
  * CHECKPOINT_HEAD_BYTES; the XXH3-64 of all that follows is *out_checksum. ERR_CORRUPT, also when
  * it is not as long as it says; ERR_VERSION. */

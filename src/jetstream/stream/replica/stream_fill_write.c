@@ -59,6 +59,7 @@ static Status remove_ranges(Stream *stream, const Record *chunk) {
             if (erases)
                 stream_erase_bytes(stream, seq);
             stream_drop(stream, seq, false);
+            journal_count_filled(stream->js->journal, 1);
         }
     }
     return OK;
@@ -159,6 +160,7 @@ static bool is_damaged_message(const Record *record) {
 }
 
 void stream_fill_apply(Stream *stream, const Record *note, LogPosition place) {
+    const uint64_t before = stream->state.messages;
     MovedScan scan;
     MovedMember member;
     if (!stream->group.fill_index || bytes_get_u64(note->subject.ptr) != stream->state.last_seq)
@@ -167,4 +169,6 @@ void stream_fill_apply(Stream *stream, const Record *note, LogPosition place) {
     while (moved_next(&scan, false, &member) && member.seq > stream->state.last_seq &&
            (stream_fill_is_message(stream, &member.record) || is_damaged_message(&member.record)))
         add_message(stream, &member);
+    journal_count_work(stream->js->journal, stream->state.messages - before);
+    journal_count_filled(stream->js->journal, stream->state.messages - before);
 }

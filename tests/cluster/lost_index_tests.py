@@ -1,0 +1,65 @@
+"""A member of a cluster loses an index file and its positions file."""
+
+from replicated import call, contents, create, outrun_logs, publish_many, store_of, three
+from run import test
+from server import until
+
+WARNING = "lacks a checkpoint or an index file"
+
+
+def publish_numbers(member, stream, first, end):
+    with member.wire() as wire:
+        publish_many(wire, [(f"{stream}.{n % 50}", b"%d" % n + bytes(500)) for n in range(first, end)])
+
+
+def restart(cluster, member):
+    member.kill()
+    member.start()
+    cluster.until_healthy()
+
+
+def lose_and_put_back(context, replicas_at_first):
+    with three(context) as cluster:
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "THREE")
+        config = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
+        with cluster["n1"].wire() as wire:
+            call(wire, "STREAM.CREATE.S", config | {"num_replicas": replicas_at_first})
+            call(wire, "STREAM.UPDATE.S", config | {"num_replicas": 1})
+            until(lambda: not call(wire, "STREAM.INFO.S")["cluster"].get("replicas"), "one replica")
+            owner = cluster[until(lambda: call(wire, "STREAM.INFO.S")["cluster"].get("leader"), "a leader")]
+        for stream in "S", "THREE":
+            publish_numbers(owner, stream, 0, 2000)
+        outrun_logs(cluster)
+        owner.until_at_rest()
+        owner.stop()
+        saved = {path: path.read_bytes() for path in store_of(owner).glob("idx/*.run")}
+        for path in *saved, *store_of(owner).glob("positions.*"):
+            path.unlink()
+
+        for first in 2000, 2300:
+            restart(cluster, owner)
+            assert "messages are missing" in owner.log_text()
+            publish_numbers(owner, "S", first, first + 300)
+            outrun_logs(cluster)
+            assert len(contents(owner, "THREE")[1]) == 2000
+            until(lambda: WARNING in str(owner.health()), "the warning")
+
+        owner.kill()
+        for path, data in saved.items():
+            if not path.exists():
+                path.write_bytes(data)
+        restart(cluster, owner)
+        assert [int(data.rstrip(b"\0")) for _, data in contents(owner, "S")[1]] == list(range(2600))
+        assert len(contents(owner, "THREE")[1]) == 2000
+        assert WARNING not in str(owner.health())
+
+
+@test(only_ours=True)
+def a_stream_with_one_replica_is_whole_again_when_its_index_files_are_put_back(context):
+    lose_and_put_back(context, 1)
+
+
+@test(only_ours=True)
+def a_stream_that_was_scaled_down_to_one_replica_is_too(context):
+    lose_and_put_back(context, 3)
