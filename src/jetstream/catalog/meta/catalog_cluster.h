@@ -56,6 +56,9 @@ void join_announce(const CatalogCluster *cluster);
 bool join_is_outnumbered(const CatalogCluster *cluster);
 /* Gives up a meta group without streams, in favour of the JetStream of that server. */
 void join_yield(CatalogCluster *cluster, Slice name);
+/* Some members are in a cluster that this server's gateway does not know, and another server knows
+ * more clusters: a hub, which is the better meta leader. */
+bool join_is_spoke(const CatalogCluster *cluster);
 
 /* catalog_neighbours.c */
 FoundingServer neighbours_own_facts(const CatalogCluster *cluster);

@@ -217,6 +217,38 @@ static bool write_missing(const CatalogCluster *cluster, Buf *out) {
            write_missing_clusters(cluster->catalog->js, &all, out);
 }
 
+/* ---- clusters around a hub ---- */
+
+static bool knows_cluster(const JetStream *js, Slice name) {
+    size_t count;
+    const Slice *others = js->remote_ops->other_clusters(js->remote_ops->cookie, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (slice_equal(others[i], name))
+            return true;
+    return slice_equal(name, js->options->cluster_name);
+}
+
+static bool lacks_a_cluster(const Catalog *catalog) {
+    const Member *member;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (!member_is_gone(member) && member->recorded_cluster &&
+            !knows_cluster(catalog->js, member_cluster(member)))
+            return true;
+    return false;
+}
+
+bool join_is_spoke(const CatalogCluster *cluster) {
+    const JetStream *js = cluster->catalog->js;
+
+    for (size_t i = 0; i < cluster->count && jetstream_has_gateway(js); i++)
+        if (neighbour_is_online(cluster, &cluster->all[i]) &&
+            cluster->all[i].facts.other_clusters > jetstream_other_cluster_count(js))
+            return lacks_a_cluster(cluster->catalog);
+    return false;
+}
+
 /* ---- the reason ---- */
 
 /* The others send what is meant for this store to the name under which it joined. */

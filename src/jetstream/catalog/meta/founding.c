@@ -2,10 +2,12 @@
 
 #include <string.h>
 
-/* a founds rather than b. */
+/* a founds rather than b. Of clusters that know only a hub, none could invite all servers. */
 static bool goes_before(const FoundingServer *a, const FoundingServer *b) {
     if (a->has_streams != b->has_streams)
         return a->has_streams;
+    if (a->other_clusters != b->other_clusters)
+        return a->other_clusters > b->other_clusters;
     size_t common = a->name.len < b->name.len ? a->name.len : b->name.len;
     int order = memcmp(a->name.ptr, b->name.ptr, common);
     return order != 0 ? order < 0 : a->name.len < b->name.len;

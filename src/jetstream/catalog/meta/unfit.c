@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/usage.h"
@@ -190,7 +191,8 @@ void unfit_tick(Catalog *catalog, OwnDisk *disk) {
 
     if (!catalog->members)
         return;
-    journal_set_reluctant(&catalog->group, lacks_an_account(catalog));
+    journal_set_reluctant(&catalog->group,
+                          lacks_an_account(catalog) || join_is_spoke(catalog->cluster));
     note_room(js);
     watch_disk(catalog, disk);
     bool refuses_writes = journal_health(js->journal) != OK;
