@@ -57,6 +57,15 @@ groups:
           description: Repair the network. If it is only cut off, it still serves its streams.
           runbook: docs/operations/regions.md
 
+      - alert: HoldwaterMissingLink
+        expr: holdwater_missing_links > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no link to a server that others reach"
+          description: Messages between them are lost. Its /healthz names the server and the error.
+          runbook: docs/operations/monitoring.md#missing-links
+
       - alert: HoldwaterNoMetaLeader
         expr: holdwater_cluster_has_meta_leader == 0
         for: 1m

@@ -427,3 +427,19 @@ tests:
               description: Finish the upgrade. /clusterz shows the build of each server.
               runbook: docs/operations/recovery.md
       - { alertname: HoldwaterMixedBuilds, eval_time: 128m }
+
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_missing_links{job="hw", instance="n1"}'
+        values: 0x4 1x3 0x9
+    alert_rule_test:
+      - { alertname: HoldwaterMissingLink, eval_time: 5m }
+      - alertname: HoldwaterMissingLink
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw, instance: n1 }
+            exp_annotations:
+              summary: n1 has no link to a server that others reach
+              description: Messages between them are lost. Its /healthz names the server and the error.
+              runbook: docs/operations/monitoring.md#missing-links
+      - { alertname: HoldwaterMissingLink, eval_time: 10m }

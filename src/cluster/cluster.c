@@ -5,6 +5,8 @@
 #include "base/nuid.h"
 #include "base/slice_list.h"
 #include "cluster/cluster_private.h"
+#include "cluster/missing_links.h"
+#include "cluster/tunnel.h"
 #include "proto/url.h"
 
 static void on_news_timer(Timer *timer);
@@ -18,6 +20,7 @@ Cluster *cluster_new(Worker *home, const ClusterFacts *facts) {
         cluster->main->cluster = cluster;
         cluster->main->jetstream_id = facts->has_jetstream ? JETSTREAM_ID_UNKNOWN : 0;
         timer_init(&cluster->main->news_timer, on_news_timer);
+        cluster->main->missing = missing_links_new(cluster);
         members_init(cluster);
     }
     return cluster;
@@ -35,6 +38,8 @@ static void release_options(ClusterMain *main) {
 static void free_main(Cluster *cluster) {
     ClusterMain *main = cluster->main;
     greetings_free(cluster);
+    tunnels_free(cluster);
+    missing_links_free(main->missing);
     routes_free(cluster);
     timer_cancel(cluster->home, &main->news_timer);
     for (size_t i = 0; i < main->members.len; i++)
@@ -222,6 +227,7 @@ void cluster_shut_down(Cluster *main) {
     timer_cancel(main->home, &main->main->news_timer);
     main->main->is_closed = true;
     greetings_close(main);
+    tunnels_close(main);
 }
 
 void cluster_close_session(Cluster *cluster, uint64_t session, const char *reason) {
@@ -251,13 +257,16 @@ uint16_t cluster_port(const Cluster *main, LinkKind kind) {
     return main->facts->ports[kind];
 }
 
+Slice cluster_listen_host(const Cluster *main, LinkKind kind) {
+    const Slice host = cluster_options_of(main->main, kind)->host;
+    return slice_equal(host, LIT("0.0.0.0")) || slice_equal(host, LIT("::")) ? (Slice){0} : host;
+}
+
 Slice cluster_own_address(const Cluster *cluster, LinkKind kind) {
     const ClusterOptions *options = cluster_options_of(cluster->main, kind);
     const uint16_t port = cluster->facts->ports[kind];
     Buf text = {0};
-    Slice host = options->host;
-    bool is_any =
-        host.len == 0 || slice_equal(host, LIT("0.0.0.0")) || slice_equal(host, LIT("::"));
+    const Slice host = cluster_listen_host(cluster, kind);
     if (port == 0)
         return (Slice){0};
     if (options->advertise.len) {
@@ -266,7 +275,7 @@ Slice cluster_own_address(const Cluster *cluster, LinkKind kind) {
         buf_append(&text, options->advertise);
         if (!has_port)
             buf_printf(&text, ":%u", port);
-    } else if (is_any) {
+    } else if (host.len == 0) {
         buf_printf(&text, ":%u", port);
     } else {
         url_write_address(&text, host, port);
@@ -318,6 +327,7 @@ void cluster_each_lane(const Cluster *cluster, LinkKind kind,
             .remote_id = link->peer->id,
             .remote_name = link->peer->name,
             .remote_cluster = link->peer->cluster,
+            .via = setup->via,
             .ip = setup->ip,
             .port = setup->port,
             .lane = setup->lane,

@@ -112,8 +112,14 @@ typedef struct ClusterDials {
 } ClusterDials;
 ClusterDials cluster_dials(const Cluster *main);
 /* Whether servers with JetStream may come although cluster_named_count is 1: its routes lead to
- * itself, or it has just started and may be the seed of others. */
+ * itself and no other cluster has JetStream, or it has just started and may be the seed of others.
+ */
 bool cluster_may_have_peers(const Cluster *main);
+/* Servers that members have reached for some seconds, and this one has not. */
+size_t cluster_missing_link_count(const Cluster *main);
+/* Appends a warning that names them, if there are any; after "; " unless out is empty. NULL-safe.
+ */
+void cluster_write_missing_links(const Cluster *main, Buf *out);
 /* Sets out[peer_index] for each member that says it has no JetStream. */
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]);
 /* Visits the URLs of the cluster's other servers, but for those that leave. Borrowed until the
@@ -134,6 +140,7 @@ typedef struct LinkInfo {
     uint64_t id;
     Slice remote_id, remote_name, ip;
     Slice remote_cluster; /* of a gateway */
+    Slice via;            /* the server whose tunnel it uses; empty: none */
     uint16_t port;
     unsigned lane;
     bool is_dialled;

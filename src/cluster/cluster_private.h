@@ -24,6 +24,9 @@ enum {
     LINK_PINGS_MAX = 2,
     /* The distance of a server is the shortest of so many round trips, the newest. */
     DISTANCE_PINGS = 4,
+    /* After so many lanes in a row have reached other servers, they ask those for a tunnel. A load
+     * balancer that spreads its connections rarely misses so often. */
+    LANE_MISSES_MAX = 24,
 };
 
 #define CLUSTER_AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
@@ -119,6 +122,7 @@ typedef struct LinkSetup {
     unsigned index, lane; /* lane: LANE_CONTROL for that */
     Slice peer_id, peer_name, ip;
     Slice peer_cluster; /* see link_kind_for */
+    Slice via;          /* as in Hello */
     uint64_t peer_jetstream_id;
     uint16_t port;
     bool takes_congestion, takes_reroutes, takes_withdrawals, takes_generations, takes_raft_lanes;
@@ -211,11 +215,13 @@ typedef struct Member {
     uint16_t port; /* of the socket */
     char key[65];  /* of its certificate: tls_peer_key */
     bool is_dialled, is_leaving;
+    bool is_tunnelled; /* its control link is, so ip is that of another server */
     uint64_t jetstream_id;
     bool may_have_lanes; /* its JetStream is no other than this server's */
     /* Dialled: how it was reached. */
     ClusterUrl url;
     DialAddress dialled;
+    unsigned lane_misses;           /* up to LANE_MISSES_MAX */
     unsigned open_links;            /* control, and lanes on their homes */
     uint8_t open_lanes[LINK_LANES]; /* more than one while the older one ends */
     bool is_dialling[LINK_LANES];
@@ -234,6 +240,8 @@ typedef struct KnownHash {
 
 typedef struct Route Route;
 typedef struct Greeting Greeting;
+typedef struct Tunnel Tunnel;
+typedef struct MissingLinks MissingLinks;
 
 struct ClusterMain {
     Cluster *cluster;
@@ -247,11 +255,14 @@ struct ClusterMain {
     VEC(Route *) routes;
     VEC(Member *) members; /* leaving ones too, until all their links are down */
     VEC(Greeting *) greetings;
+    VEC(Tunnel *) tunnels;
+    MissingLinks *missing;
     uint64_t last_session, last_route;
     uint64_t jetstream_id; /* this server's */
     uint64_t served_id;    /* the JetStream that its clients reach: its own, or that of members */
     uint64_t started_ns;
-    uint64_t tls_warning_ns; /* before then, no further peer that speaks TLS is logged */
+    uint64_t tls_warning_ns;    /* before then, no further peer that speaks TLS is logged */
+    uint64_t tunnel_warning_ns; /* the same for a member that a tunnel cannot reach */
     bool is_started, is_lame_duck, is_closed, has_warned_of_gateways;
     Task news; /* gossips to all members in this turn */
     Timer news_timer;
@@ -275,7 +286,8 @@ Member *member_by_name(const ClusterMain *main, Slice name);
 Member *member_by_session(const ClusterMain *main, uint64_t session);
 /* Those of that cluster (see link_kind_for) that are not leaving. */
 size_t members_count_in(const ClusterMain *main, Slice cluster);
-/* An address of its news. One without a host gets the member's, in the memory of the turn. */
+/* An address of its news. One without a host gets the member's, in the memory of the turn, or is
+ * empty if that is not known. */
 Slice member_address(const Member *member, Slice told);
 /* Makes the member of a control link whose handshake is done, and fills in the session and index of
  * setup. NULL: there are too many members. url, dialled: NULL when the peer has dialled. */
@@ -303,10 +315,14 @@ void members_init(Cluster *main);
 /* cluster.c. Adopts the peer's cluster name when ours is generated, and the peer's is configured or
  * sorts higher. False: the names differ, and stay so. */
 bool cluster_take_name(Cluster *main, Slice name, bool is_dynamic);
+/* The host at which that port listens; empty: at all addresses. */
+Slice cluster_listen_host(const Cluster *main, LinkKind kind);
 
 /* gateways.c */
 /* NULL: `gateways` does not name that cluster. */
 const GatewayRemote *gateway_find(const ClusterMain *main, Slice cluster);
+/* What the members in that cluster say of another of its servers; NULL: nothing. */
+const NewsMember *gateway_find_server(const ClusterMain *main, Slice cluster, Slice id);
 /* Whether servers of that other cluster may have a link to this one. */
 bool gateway_admits(const ClusterMain *main, Slice cluster);
 /* User and password for dialling a server of that cluster: those of its URL, else of another URL of
@@ -342,6 +358,8 @@ void routes_free(Cluster *main);
 void routes_learn(Cluster *main, Slice cluster, Slice address, Slice id);
 /* The server with that id is no longer linked: routes that lead there are dialled again. */
 void routes_on_member_gone(Cluster *main, Slice id, Slice name);
+/* A server of that cluster has no link: its routes do not wait for their next attempt or probe. */
+void routes_probe(Cluster *main, Slice cluster);
 /* By a reload, while its attempt was under way. */
 bool route_is_removed(const Cluster *main, uint64_t id);
 /* An attempt to dial has ended. id: of the server that answered, or empty. reason NULL: it has

@@ -10,6 +10,16 @@ const GatewayRemote *gateway_find(const ClusterMain *main, Slice cluster) {
     return NULL;
 }
 
+const NewsMember *gateway_find_server(const ClusterMain *main, Slice cluster, Slice id) {
+    const NewsMember *found = NULL;
+    for (size_t i = 0; i < main->members.len && !found; i++) {
+        const Member *member = main->members.at[i];
+        if (!member->is_leaving && slice_equal(member->cluster, cluster))
+            found = news_find_member(&member->news, id);
+    }
+    return found;
+}
+
 bool gateway_admits(const ClusterMain *main, Slice cluster) {
     return main->gateway.link.port != 0 && cluster.len > 0 &&
            !slice_equal(cluster, main->gateway.link.name) &&

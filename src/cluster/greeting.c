@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "cluster/missing_links.h"
+#include "cluster/tunnel.h"
 #include "io/process.h"
 #include "proto/base64.h"
 #include "tls/tls_names.h"
@@ -89,6 +91,7 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .generations = true,
         .checks_extensions = true,
         .raft_lanes = true,
+        .tunnels = greeting->kind == LINK_GATEWAY,
         .compression = compression_name(greeting->compression.mode),
         .jetstream_id = main->jetstream_id,
         .nonce = greeting->nonce,
@@ -209,13 +212,57 @@ Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
     return OK;
 }
 
+/* The wanted server's certificate need not name the server that carries the tunnel. It may have any
+ * host under which it could have been dialled. */
+static ConnCodec *connect_in_tunnel(const Greeting *greeting, const DialTarget *target) {
+    const NewsMember *wanted =
+        gateway_find_server(greeting->cluster->main, greeting->purpose.cluster, greeting->wanted);
+    ConnCodec *codec = connect_by_tls(target, &greeting->purpose.url);
+    ClusterUrl url;
+
+    for (size_t i = 0; i < target->url_count; i++)
+        tls_codec_allow_host(codec, target->urls[i].host);
+    if (wanted && dial_parse_address(wanted->gateway_address, &url.host, &url.port))
+        tls_codec_allow_host(codec, url.host);
+    return codec;
+}
+
+void greeting_enter_tunnel(Greeting *greeting, Slice early) {
+    Worker *home = greeting->cluster->home;
+    const DialTarget target = target_of(greeting->cluster->main, greeting->purpose.cluster);
+
+    if ((target.tls->context != NULL) != (greeting->conn.codec != NULL)) {
+        greeting_fail(greeting, "a reload has changed the tls block");
+        return;
+    }
+    greeting->path = PATH_IN_TUNNEL;
+    greeting->phase = AWAITS_INFO;
+    greeting->hello = (Hello){0};
+    greeting->nonce = make_nonce(greeting->arena);
+    timer_set(home, &greeting->timer,
+              home->now_ns + hello_timeout_ns(greeting_options(greeting)) +
+                  tls_timeout_ns(target.tls));
+    if (target.tls->context)
+        conn_push_codec(&greeting->conn, connect_in_tunnel(greeting, &target), early);
+}
+
+static void tell_of_failed_tunnel(const Greeting *greeting, const char *reason) {
+    Buf text = {0};
+    buf_printf(&text, "through \"%.*s\" at %.*s:%u: %s", SLICE_ARG(greeting->via),
+               SLICE_ARG(greeting->purpose.url.host), greeting->purpose.url.port, reason);
+    missing_links_on_failure(greeting->cluster->main->missing, greeting->wanted, buf_text(&text));
+    buf_done(&text);
+}
+
 /* Reports the outcome to the route or member that has dialled. reason NULL: no fault. */
 static void tell_purpose(Greeting *greeting, const char *reason) {
     Cluster *main = greeting->cluster;
     if (greeting_is_for_lane(greeting))
         member_on_link_end(main, greeting->purpose.session, greeting->purpose.lane, false, reason);
-    else if (greeting_is_dialled(greeting))
+    else if (greeting_is_dialled(greeting) && greeting->path == PATH_DIRECT)
         route_on_greeted(main, greeting->purpose.route, greeting->hello.server_id, reason);
+    if (greeting->path != PATH_DIRECT && reason)
+        tell_of_failed_tunnel(greeting, reason);
 }
 
 static void end(Greeting *greeting, const char *reason) {
@@ -279,7 +326,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
 
 static void on_timer(Timer *timer) {
     Greeting *greeting = CONTAINER_OF(timer, Greeting, timer);
-    if (greeting->conn.codec && greeting->conn.codec->is_opening) {
+    if (greeting->conn.codec && greeting->conn.codec->is_opening && greeting->path == PATH_DIRECT) {
         on_handshake(&greeting->conn,
                      greeting->kind == LINK_GATEWAY
                          ? "timeout: each gateway needs a tls block, or none"
@@ -380,7 +427,8 @@ bool greeting_is_under_way(const ClusterMain *main, Slice id) {
     for (size_t i = 0; i < main->greetings.len; i++) {
         const Greeting *other = main->greetings.at[i];
         if ((other->phase == AWAITS_ANSWER || other->phase == AWAITS_HASH) &&
-            !greeting_is_for_lane(other) && slice_equal(other->hello.server_id, id))
+            !greeting_is_for_lane(other) && other->path != PATH_ASKS_FOR_TUNNEL &&
+            slice_equal(other->hello.server_id, id))
             return true;
     }
     return false;
@@ -411,6 +459,17 @@ static void turn_down(Greeting *greeting, const char *why) {
     greeting_refuse(greeting, why);
 }
 
+void greeting_open_tunnel(Greeting *greeting, Slice reply) {
+    ConnCodec *codec;
+    if (!tls_peer_is_pinned(greeting->conn.codec, greeting_options(greeting)->tls.context)) {
+        turn_down(greeting, TLS_NOT_PINNED);
+        return;
+    }
+    end(greeting, NULL);
+    const int fd = conn_detach(&greeting->conn, &codec);
+    tunnel_open(greeting->cluster, greeting->id, fd, codec, greeting->hello.tunnel_to, reply);
+}
+
 void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice early) {
     Cluster *cluster = greeting->cluster;
     const ClusterOptions *options = greeting_options(greeting);
@@ -420,12 +479,14 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
     *setup = (LinkSetup){
         .mail.arrive = setup_arrives,
         .arena = arena,
+        .codec = greeting->conn.codec,
         .id = greeting->id,
         .lane = lane,
         .peer_id = greeting->hello.server_id,
         .peer_name = greeting->hello.server_name,
         .peer_cluster = greeting_peer_cluster(greeting),
         .peer_jetstream_id = greeting->hello.jetstream_id,
+        .via = purpose ? greeting->via : greeting->hello.via,
         .ip = greeting->ip,
         .port = greeting->port,
         .takes_congestion = greeting->hello.congestion,
@@ -467,7 +528,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
     setup->session = member->session;
     setup->index = member->index;
     timer_cancel(cluster->home, &greeting->timer);
-    if (purpose && lane == LANE_CONTROL)
+    if (purpose && lane == LANE_CONTROL && greeting->path == PATH_DIRECT)
         route_on_greeted(cluster, purpose->route, setup->peer_id, NULL);
     greeting->phase = ENDED;
     greeting->arena = NULL;
@@ -536,8 +597,13 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     }
     if (end_of_line == len && !is_binary(all) && len <= HELLO_LINE_BYTES_MAX)
         return 0;
+    const bool was_asking = greeting->path == PATH_ASKS_FOR_TUNNEL;
     bool is_line = end_of_line < len && !is_binary(all);
     on_line(greeting, is_line ? slice_trim(slice_first(all, end_of_line)) : (Slice){0},
             slice_from_at(all, end_of_line + 1));
+    if (was_asking && greeting->path == PATH_IN_TUNNEL && !conn->codec) {
+        conn_want(conn, 1); /* the wanted server's INFO may be here already */
+        return end_of_line + 1;
+    }
     return len;
 }

@@ -15,11 +15,20 @@ typedef enum GreetingPhase {
     ENDED,
 } GreetingPhase;
 
+/* Whom a dialled connection speaks to. */
+typedef enum GreetingPath {
+    PATH_DIRECT,
+    PATH_ASKS_FOR_TUNNEL, /* the server that was reached, in place of the wanted one */
+    PATH_IN_TUNNEL,       /* the wanted one */
+} GreetingPath;
+
 struct Greeting {
     Conn conn; /* first: see io/conn.h */
     Cluster *cluster;
     uint64_t id;
     GreetingPhase phase;
+    GreetingPath path;
+    Slice wanted, via; /* unless it is direct: Hello.tunnel_to and Hello.via */
     LinkKind kind;
     DialPurpose purpose;     /* dialled; route and session 0: accepted. Texts in arena */
     Arena *arena;            /* owned until it moves on */
@@ -80,6 +89,11 @@ bool greeting_is_under_way(const ClusterMain *main, Slice id);
 /* Both sides have agreed: moves socket and arena to the home of the lane. The link sends reply
  * first; early is input that was read already. */
 void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice early);
+
+/* The tunnel is agreed: the handshake begins again, TLS included. */
+void greeting_enter_tunnel(Greeting *greeting, Slice early);
+/* The accepting side of that: moves the socket to a tunnel, which sends reply first. */
+void greeting_open_tunnel(Greeting *greeting, Slice reply);
 
 /* A line with its JSON; early: what came behind it. greeting_accept.c, greeting_dial.c. */
 void greeting_on_connect(Greeting *greeting, Slice json, Slice early);

@@ -1,5 +1,6 @@
 /* The accepting side of a handshake: checks the peer's CONNECT, and answers. */
 #include "cluster/greeting.h"
+#include "cluster/tunnel.h"
 
 static void check_secret(Greeting *greeting, const Hello *hello, bool *out_fits) {
     const ClusterOptions *options = greeting_options(greeting);
@@ -90,7 +91,10 @@ static void answer_agreed(Greeting *greeting, unsigned lane, Slice early) {
         reply.proof = buf_slice(&proof);
     }
     hello_write(&line, "INFO", &reply);
-    greeting_move_on(greeting, lane, buf_slice(&line), early);
+    if (hello->tunnel_to.len)
+        greeting_open_tunnel(greeting, buf_slice(&line));
+    else
+        greeting_move_on(greeting, lane, buf_slice(&line), early);
     buf_done(&line);
     buf_done(&proof);
 }
@@ -111,6 +115,17 @@ static void on_control(Greeting *greeting, Slice early) {
     answer_agreed(greeting, LANE_CONTROL, early);
 }
 
+/* The peer reports a refusal: it is usual for a moment when a server has just left. */
+static void on_tunnel_request(Greeting *greeting, Slice early) {
+    const char *refusal = greeting->kind != LINK_GATEWAY || early.len
+                              ? "Protocol Violation"
+                              : tunnel_refusal(greeting->cluster, greeting->hello.tunnel_to);
+    if (refusal)
+        greeting_refuse(greeting, refusal);
+    else
+        answer_agreed(greeting, LANE_CONTROL, early);
+}
+
 void greeting_on_connect(Greeting *greeting, Slice json, Slice early) {
     Cluster *cluster = greeting->cluster;
     const Hello *hello = &greeting->hello;
@@ -128,6 +143,8 @@ void greeting_on_connect(Greeting *greeting, Slice json, Slice early) {
         greeting_leave(greeting); /* the dialling side sees it, too */
     } else if (!reason && greeting_is_name_taken(greeting, &text)) {
         reason = buf_text(&text);
+    } else if (!reason && hello->tunnel_to.len) {
+        on_tunnel_request(greeting, early);
     } else if (!reason && !hello->is_lane) {
         on_control(greeting, early);
     } else if (!reason) {

@@ -1,6 +1,7 @@
 /* The dialling side of a handshake: checks the peer's INFO, and sends CONNECT. */
 #include "auth/auth.h"
 #include "cluster/greeting.h"
+#include "cluster/missing_links.h"
 
 enum { COST_AT = 4, COST_MAX = 17 }; /* of bcrypt: "$2a$11$" */
 
@@ -25,6 +26,10 @@ static void send_connect(Greeting *greeting, Slice secret) {
     }
     hello.is_lane = greeting_is_for_lane(greeting);
     hello.lane = hello.is_lane ? greeting->purpose.lane : 0;
+    if (greeting->path == PATH_ASKS_FOR_TUNNEL)
+        hello.tunnel_to = greeting->wanted;
+    else
+        hello.via = greeting->via;
     greeting->secret = arena_copy(greeting->arena, secret);
     greeting->phase = AWAITS_ANSWER;
     greeting_send(greeting, "CONNECT", &hello);
@@ -174,6 +179,10 @@ static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
         return "its links have another version: update the older server";
     if (hello->server_id.len == 0 || hello->server_name.len == 0)
         return "malformed INFO";
+    if (greeting->path == PATH_ASKS_FOR_TUNNEL)
+        return hello->tunnels ? NULL : "its release cannot pass connections on: upgrade it";
+    if (greeting->path == PATH_IN_TUNNEL && !slice_equal(hello->server_id, greeting->wanted))
+        return "another server answers at the wanted one's gateway port";
     if (greeting_is_for_lane(greeting))
         return is_expected(greeting) ? NULL : LANE_OTHER_SERVER;
     return slice_equal(hello->server_id, greeting->cluster->facts->server_id) ||
@@ -182,23 +191,55 @@ static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
                : buf_text(text);
 }
 
+/* The id of the server to which the one that was reached should pass this connection on, if any. */
+static Slice choose_wanted(const Greeting *greeting) {
+    const ClusterMain *main = greeting->cluster->main;
+    if (!greeting_is_for_lane(greeting)) {
+        const Member *reached = member_by_id(main, greeting->hello.server_id);
+        return reached && slice_equal(reached->cluster, greeting->purpose.cluster)
+                   ? missing_links_take_next(main->missing, reached)
+                   : (Slice){0};
+    }
+    const Member *member = member_by_session(main, greeting->purpose.session);
+    return member && member->lane_misses == LANE_MISSES_MAX && greeting->hello.tunnels &&
+                   !is_expected(greeting)
+               ? member->id
+               : (Slice){0};
+}
+
+static void consider_tunnel(Greeting *greeting) {
+    if (greeting->kind != LINK_GATEWAY || greeting->path != PATH_DIRECT)
+        return;
+    const Slice wanted = choose_wanted(greeting);
+    if (!wanted.len)
+        return;
+    greeting->path = PATH_ASKS_FOR_TUNNEL;
+    greeting->wanted = arena_copy(greeting->arena, wanted);
+    greeting->via = greeting->hello.server_name;
+    if (!greeting_is_for_lane(greeting)) /* the route works, whatever becomes of the tunnel */
+        route_on_greeted(greeting->cluster, greeting->purpose.route, greeting->hello.server_id,
+                         NULL);
+}
+
 static void on_first_info(Greeting *greeting) {
     Cluster *cluster = greeting->cluster;
     const Hello *hello = &greeting->hello;
     Buf text = {0};
     const char *reason = reason_of_wrong_port(greeting, &text);
-    if (reason) /* the route does not lead to that server, though it may be a member */
+    if (reason) { /* the route does not lead to that server, though it may be a member */
         greeting->hello.server_id = (Slice){0};
-    else
+    } else {
+        consider_tunnel(greeting);
         reason = reason_to_leave(greeting, &text);
+    }
     if (reason) {
         greeting_fail(greeting, reason);
-    } else if (!greeting_is_for_lane(greeting) &&
+    } else if (!greeting_is_for_lane(greeting) && greeting->path != PATH_ASKS_FOR_TUNNEL &&
                (slice_equal(hello->server_id, cluster->facts->server_id) ||
                 member_by_id(cluster->main, hello->server_id) ||
                 greeting_is_under_way(cluster->main, hello->server_id))) {
         greeting_leave(greeting); /* this server itself, or one that another route has reached */
-    } else if (!greeting_is_for_lane(greeting) &&
+    } else if (!greeting_is_for_lane(greeting) && greeting->path == PATH_DIRECT &&
                route_is_removed(cluster, greeting->purpose.route)) {
         greeting_fail(greeting, "Route Removed");
     } else if (reason_to_distrust(greeting)) {
@@ -232,6 +273,8 @@ static void on_agreed(Greeting *greeting, const Hello *answer, Slice early) {
         greeting_fail(greeting, "Client Closed");
     } else if (greeting_is_impostor(greeting)) {
         greeting_fail(greeting, "another server has that id");
+    } else if (greeting->path == PATH_ASKS_FOR_TUNNEL) {
+        greeting_enter_tunnel(greeting, early);
     } else if (is_lane) {
         greeting_move_on(greeting, purpose->lane, (Slice){0}, early);
     } else if (reason_to_distrust(greeting)) { /* after a reload */

@@ -34,6 +34,9 @@ static const JsonField hello_fields[] = {
     TEXT(proof),
     FLAG(is_lane),
     FIELD(lane, JSON_INT),
+    FLAG(tunnels),
+    TEXT(tunnel_to),
+    TEXT(via),
     TEXT(lang),
     FIELD(client_id, JSON_UINT),
     FIELD(route_pool_size, JSON_INT),
@@ -80,6 +83,7 @@ static const JsonField member_fields[] = {
     JSON_ROW(NewsMember, address, "address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
     JSON_ROW(NewsMember, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
     JSON_ROW(NewsMember, cluster, "cluster", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(NewsMember, jetstream, "jetstream", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema member_schema = JSON_SCHEMA("Member", member_fields);
 static const JsonField news_fields[] = {
@@ -91,6 +95,8 @@ static const JsonField news_fields[] = {
     JSON_ROW(News, jetstream_id, "jetstream_id", JSON_UINT),
     JSON_ROW(News, address, "address", JSON_STRING),
     JSON_ROW(News, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(News, gateway_host, "gateway_host", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(News, gateway_port, "gateway_port", JSON_INT, .flags = JSON_OMIT_EMPTY),
     JSON_LIST_ROW(News, client_urls, client_url_count, "client_urls", JSON_STRINGS),
     JSON_LIST_ROW(News, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),
     JSON_LIST_ROW(News, leafnode_urls, leafnode_url_count, "leafnode_urls", JSON_STRINGS),
@@ -108,4 +114,11 @@ Status news_read(Slice json, Arena *arena, News *out) {
 
 void news_write(Buf *out, const News *news) {
     json_write(out, &news_schema, news);
+}
+
+const NewsMember *news_find_member(const News *news, Slice id) {
+    for (size_t i = 0; i < news->member_count; i++)
+        if (slice_equal(news->members[i].id, id))
+            return &news->members[i];
+    return NULL;
 }

@@ -6,6 +6,8 @@
  *     who accepts: INFO {"agreed":true, "proof"}     or -ERR 'why not'
  *
  * On the gateway port both sides also name their cluster in "gateway", as nats-server does there.
+ * A CONNECT with "tunnel_to" asks for another server: once that is agreed, all begins again with
+ * it.
  *
  * Passwords do not go over the wire: a proof is an HMAC over the other side's nonce. */
 #pragma once
@@ -42,6 +44,9 @@ typedef struct Hello {
     Slice user, proof;
     bool is_lane; /* else control */
     int64_t lane;
+    bool tunnels;    /* it understands tunnel_to */
+    Slice tunnel_to; /* the id of the server that is wanted: see tunnel.h */
+    Slice via;       /* in a tunnel: the name of the server that carries it */
     /* Fields by which other kinds of connections are recognised. */
     Slice lang;              /* a client's CONNECT */
     uint64_t client_id;      /* a client port's INFO */
@@ -63,6 +68,7 @@ typedef struct NewsMember {
     Slice id, name;
     Slice address, gateway_address; /* "host:port" of those ports; may be empty */
     Slice cluster;                  /* in News.gateways */
+    bool jetstream;                 /* it is known to have it */
 } NewsMember;
 
 /* Older releases do not tell. */
@@ -78,6 +84,9 @@ typedef struct News {
     uint64_t jetstream_id; /* as in Hello */
     Slice address;         /* where it listens for members; without a host: the one that is seen */
     Slice gateway_address; /* the same for gateways */
+    /* Where its gateway listens, whatever it advertises. No host: on all addresses. */
+    Slice gateway_host;
+    int64_t gateway_port;
     Slice *client_urls, *websocket_urls, *leafnode_urls;
     size_t client_url_count, websocket_url_count, leafnode_url_count;
     /* The servers to which it has a link: of its cluster, and of others. */
@@ -87,3 +96,5 @@ typedef struct News {
 
 MUST_CHECK Status news_read(Slice json, Arena *arena, News *out);
 void news_write(Buf *out, const News *news);
+/* Among the servers of the sender's own cluster; NULL: none has that id. */
+const NewsMember *news_find_member(const News *news, Slice id);

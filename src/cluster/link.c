@@ -228,10 +228,11 @@ static void begin(PeerLink *link) {
     link->is_up = true;
     *slot_of(link) = link;
     if (kind_of(link) == LINK_GATEWAY)
-        LINK_LOG(link, level_of(link), "%s \"%.*s\" (%.*s) registered",
+        LINK_LOG(link, level_of(link), "%s \"%.*s\" (%.*s) registered%s%.*s",
                  link->setup->is_dialled ? "Outbound gateway connection to"
                                          : "Inbound gateway connection from",
-                 SLICE_ARG(link->peer->cluster), SLICE_ARG(link->peer->name));
+                 SLICE_ARG(link->peer->cluster), SLICE_ARG(link->peer->name),
+                 link->setup->via.len ? ", through " : "", SLICE_ARG(link->setup->via));
     else
         LINK_LOG(link, level_of(link), "Route connection created - Remote: %.*s",
                  SLICE_ARG(link->peer->name));

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cluster/cluster_private.h"
+#include "cluster/missing_links.h"
 #include "tls/tls_names.h"
 
 static void on_timer(Timer *timer);
@@ -107,6 +108,8 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         .cluster = arena_copy(arena, setup->peer_cluster),
         .port = setup->port,
         .is_dialled = url != NULL,
+        .is_tunnelled = setup->via.len > 0,
+        .lane_misses = setup->via.len ? LANE_MISSES_MAX : 0,
         .jetstream_id = setup->peer_jetstream_id,
         .lane_count = setup->takes_raft_lanes ? LINK_LANES : CLUSTER_LANES,
     };
@@ -118,6 +121,7 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
     tls_peer_key(setup->codec, member->key);
     timer_init(&member->timer, on_timer);
     vec_push(&main->main->members, member);
+    missing_links_on_linked(main->main->missing, member);
     return member;
 }
 
@@ -236,6 +240,7 @@ static uint64_t choose_served_id(const ClusterMain *main) {
 static void review_lanes(Cluster *cluster) {
     ClusterMain *main = cluster->main;
 
+    missing_links_review_soon(main->missing);
     main->served_id = choose_served_id(main);
     for (size_t i = 0; i < main->members.len && !main->is_closed; i++) {
         Member *member = main->members.at[i];
@@ -287,14 +292,20 @@ void member_take_link(Member *member, LinkSetup *setup) {
     bool was_reloaded = !compression_equal(&setup->offered, &now); /* during the handshake */
     member->is_dialling[lane] = false;
     member->open_lanes[lane]++;
+    if (!setup->via.len)
+        member->lane_misses = 0;
     worker_post(cluster->home, cluster->home->all[lane % cluster->home->count], &setup->mail);
     if (was_reloaded)
         link_compression_change(cluster, member->session, now);
 }
 
-/* Behind a load balancer, a lane is dialled until the right server answers. */
+static bool is_miss(const char *reason) {
+    return reason && strcmp(reason, LANE_OTHER_SERVER) == 0;
+}
+
+/* Behind a load balancer, a lane is dialled until the right server answers or passes it on. */
 static uint64_t lane_retry_ns(Cluster *main, const char *reason) {
-    if (reason && strcmp(reason, LANE_OTHER_SERVER) == 0)
+    if (is_miss(reason))
         return CLUSTER_LANE_RETRY_NS / 20 +
                rand_below(&main->home->rand, CLUSTER_LANE_RETRY_NS / 5);
     return CLUSTER_LANE_RETRY_NS;
@@ -314,6 +325,9 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
             member->open_lanes[lane]--;
         else
             member->is_dialling[lane] = false;
+        member->lane_misses += is_miss(reason) && member->lane_misses < LANE_MISSES_MAX;
+        missing_links_on_failure(main->main->missing, member->id, reason);
+        missing_links_review_soon(main->main->missing);
         if (member->is_dialled && !member->is_leaving && main->main->is_started)
             timer_set(main->home, &member->timer, main->home->now_ns + lane_retry_ns(main, reason));
     }
@@ -329,6 +343,8 @@ Slice member_address(const Member *member, Slice told) {
         return told;
     if (told.ptr[0] != ':')
         return told;
+    if (member->is_tunnelled)
+        return (Slice){0};
     bool is_v6 = slice_find(member->ip, ':') < member->ip.len;
     buf_printf(&text, is_v6 ? "[%.*s]%.*s" : "%.*s%.*s", SLICE_ARG(member->ip), SLICE_ARG(told));
     Slice address = arena_copy(member->main->home->turn, buf_slice(&text));
@@ -350,6 +366,8 @@ static void tell_all(Task *task) {
                  .jetstream_id = main->jetstream_id,
                  .address = cluster_own_address(cluster, LINK_ROUTE),
                  .gateway_address = cluster_own_address(cluster, LINK_GATEWAY),
+                 .gateway_host = cluster_listen_host(cluster, LINK_GATEWAY),
+                 .gateway_port = cluster_port(cluster, LINK_GATEWAY),
                  .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
                  .client_url_count = main->urls.count[CLIENT_URLS],
                  .websocket_urls = (Slice *)main->urls.at[WEBSOCKET_URLS],
@@ -366,7 +384,8 @@ static void tell_all(Task *task) {
         NewsMember one = {.id = member->id,
                           .name = member->name,
                           .gateway_address = member_address(member, member->news.gateway_address),
-                          .cluster = member->cluster};
+                          .cluster = member->cluster,
+                          .jetstream = member->news.jetstream == JETSTREAM_PRESENT};
         if (member->cluster.len) {
             gateways[news.gateway_count++] = one;
         } else {
@@ -462,6 +481,7 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
     if (!member->cluster.len) /* another cluster has no say in where the cluster's password goes */
         learn_members(cluster, news);
     gateways_learn(member);
+    missing_links_review_soon(cluster->main->missing);
     if (is_first && news->counts)
         connection_counts_tell_all(cluster, link);
     if (is_same)

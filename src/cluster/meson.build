@@ -14,7 +14,9 @@ cluster_sources = files(
   'link_compression.c',
   'link_distance.c',
   'link_pace.c',
+  'lookup.c',
   'members.c',
+  'missing_links.c',
   'peer_congestion.c',
   'peer_generation.c',
   'peer_interest.c',
@@ -24,6 +26,7 @@ cluster_sources = files(
   'pulses.c',
   'replica_link.c',
   'routes.c',
+  'tunnel.c',
 )
 cluster_lib = static_library('cluster', cluster_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, compression_dep, openssl])
 cluster_dep = declare_dependency(link_with: cluster_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, compression_dep, openssl])

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "cluster/cluster_private.h"
+#include "cluster/lookup.h"
+#include "cluster/missing_links.h"
 #include "cluster/remote_calls.h"
 
 enum {
@@ -252,7 +254,22 @@ void routes_on_member_gone(Cluster *main, Slice id, Slice name) {
     }
 }
 
+void routes_probe(Cluster *main, Slice cluster) {
+    for (size_t i = 0; i < main->main->routes.len; i++) {
+        Route *route = main->main->routes.at[i];
+        if (!slice_equal(route->cluster, cluster))
+            continue;
+        route->probe_ns = 0;
+        dial_in(route, 0);
+    }
+}
+
 /* ---- an attempt ---- */
+
+/* Any server that answers there can pass the connection on to a missing one. */
+static bool seeks_tunnel(const Route *route) {
+    return missing_links_want_tunnel(route->main->main->missing, route->cluster);
+}
 
 static bool is_self(const Route *route) {
     return route->leads_to &&
@@ -266,7 +283,7 @@ static bool is_probed(const Route *route) {
     for (size_t i = 0; i < main->routes.len; i++)
         configured += main->routes.at[i]->is_configured &&
                       slice_equal(main->routes.at[i]->cluster, route->cluster);
-    return (route->is_shared && lacks_members(route)) ||
+    return seeks_tunnel(route) || (route->is_shared && lacks_members(route)) ||
            (route->is_configured && configured <= PROBED_ROUTES_MAX);
 }
 
@@ -394,24 +411,6 @@ void route_on_greeted(Cluster *main, uint64_t id, Slice server_id, const char *r
     attempt_ended(route, is_double ? NULL : reason);
 }
 
-typedef struct Lookup {
-    OffloadJob job; /* first */
-    Cluster *main;
-    uint64_t route;
-    char *host;
-    uint16_t port;
-    Status status;
-    DialAddress addresses[DIAL_ADDRESSES_MAX];
-    size_t count;
-    const char *why;
-} Lookup;
-
-static void run_lookup(OffloadJob *job) {
-    Lookup *lookup = CONTAINER_OF(job, Lookup, job);
-    lookup->status =
-        dial_resolve(lookup->host, lookup->port, lookup->addresses, &lookup->count, &lookup->why);
-}
-
 /* A name may stand for several servers: the others are dialled too. Only the addresses of one
  * family count as servers, since a host may have one of each. */
 static void learn_others(const Route *route, const Lookup *lookup, const DialAddress *used) {
@@ -494,48 +493,38 @@ static void learn_more(Route *route, const Lookup *lookup) {
     dial_in(route, LOOK_UP_AGAIN_NS);
 }
 
-static void lookup_done(Worker *here, OffloadJob *job) {
-    Lookup *lookup = CONTAINER_OF(job, Lookup, job);
-    Route *route = find_route(lookup->main, lookup->route);
-    (void)here;
+/* A route whose server has dialled first has no address yet that could be probed. */
+static bool needs_dial(const Route *route) {
+    return !has_arrived(route) || (!route->reached.len && seeks_tunnel(route));
+}
+
+static void lookup_done(const Lookup *lookup) {
+    Route *route = find_route(lookup->main, lookup->asker);
     if (route && lookup->count > 1)
         route->has_several = true;
     if (route && (route->is_gone || !lookup->main->main->is_started))
         attempt_ended(route, NULL);
-    else if (route && has_arrived(route))
+    else if (route && !needs_dial(route))
         learn_more(route, lookup);
     else if (route && lookup->status == OK)
         dial(route, lookup);
     else if (route)
-        attempt_ended(route, lookup->why ? lookup->why : "no such host");
-    mem_free(lookup->host);
-    mem_free(lookup);
+        attempt_ended(route, lookup->why);
 }
 
 static void on_timer(Timer *timer) {
     Route *route = CONTAINER_OF(timer, Route, timer);
     Cluster *main = route->main;
-    if (has_arrived(route) && !may_name_more(route)) {
+    if (!needs_dial(route) && !may_name_more(route)) {
         if (is_probed(route) && route->reached.len)
             dial_address(route, route->reached);
         return; /* else again when that member is gone */
     }
-    Lookup *lookup = mem_zalloc(sizeof *lookup);
-    lookup->job = (OffloadJob){.run = run_lookup, .done = lookup_done, .home = main->home};
-    lookup->main = main;
-    lookup->route = route->id;
-    lookup->host = slice_to_text(route->url.host);
-    lookup->port = route->url.port;
     route->is_under_way = true;
     route->attempts++;
     LOG_DEBUG("Trying to connect to route on", "%.*s:%u", SLICE_ARG(route->url.host),
               route->url.port);
-    if (tls_host_is_address(route->url.host)) { /* it must not queue behind a silent DNS server */
-        run_lookup(&lookup->job);
-        lookup_done(main->home, &lookup->job);
-    } else {
-        offload_submit(main->facts->lookups, &lookup->job);
-    }
+    lookup_start(main, &route->url, route->id, lookup_done);
 }
 
 static bool lacks_jetstream(const Route *route) {
@@ -610,5 +599,7 @@ bool cluster_may_have_peers(const Cluster *main) {
     for (size_t i = 0; i < own->routes.len; i++) /* it may be the only one with JetStream */
         if (names_a_server(own->routes.at[i]) && lacks_jetstream(own->routes.at[i]))
             return false;
-    return own->options.route_count > 0;
+    size_t other_clusters; /* it waits for these, so it does not begin a JetStream alone */
+    (void)cluster_others_with_jetstream(main, &other_clusters);
+    return own->options.route_count > 0 && other_clusters == 0;
 }

@@ -21,6 +21,8 @@ static void add_lane(void *cookie, const LinkInfo *lane) {
         if (slice_equal(servers->all.at[i].remote_id, lane->remote_id)) {
             add_up(&servers->all.at[i], lane);
             servers->lanes.at[i]++;
+            if (lane->via.len)
+                servers->all.at[i].via = arena_copy(servers->arena, lane->via);
             return;
         }
     }
@@ -30,6 +32,7 @@ static void add_lane(void *cookie, const LinkInfo *lane) {
     server.remote_id = arena_copy(servers->arena, lane->remote_id);
     server.remote_name = arena_copy(servers->arena, lane->remote_name);
     server.remote_cluster = arena_copy(servers->arena, lane->remote_cluster);
+    server.via = arena_copy(servers->arena, lane->via);
     server.ip = arena_copy(servers->arena, lane->ip);
     vec_push(&servers->all, server);
     vec_push(&servers->lanes, 1u);

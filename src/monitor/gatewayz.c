@@ -147,6 +147,8 @@ static void write_connection(Buf *out, const LinkInfo *info, bool is_outbound) {
         json_add_text(out, "tls_cipher_suite", slice_of_text(info->tls.cipher_suite));
     }
     json_add_text(out, "hw_server_name", info->remote_name);
+    if (!is_outbound)
+        json_add_text_unless_empty(out, "hw_via", info->via);
     json_add_text(out, "hw_compression", info->compression);
     buf_append_char(out, '}');
 }

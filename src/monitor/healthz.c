@@ -1,5 +1,6 @@
 /* /healthz: whether the server, an account's stream or its consumer is healthy. */
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
@@ -134,6 +135,7 @@ static void write_trouble(Healthz *all, unsigned status, const char *type, const
     Buf *out = &all->page->body;
     all->page->status = status;
     buf_printf(out, "{\"status\":\"%s\"", all->details ? "error" : state);
+    cluster_write_missing_links(all->page->home->cluster, &all->diagnosis);
     json_add_text_unless_empty(out, "warning", buf_slice(&all->diagnosis));
     if (!all->details) {
         json_add_text(out, "error", text);
@@ -217,6 +219,7 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     if (all && clock_skew_is_large(all->clock_skew_ns))
         buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",
                    warning.len ? "; " : "", (double)all->clock_skew_ns / NS_PER_S);
+    cluster_write_missing_links(page->home->cluster, &warning);
     if (all && all->diagnosis.len)
         buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
                    SLICE_ARG(buf_slice(&all->diagnosis)));

@@ -58,6 +58,9 @@ void gateway_metrics_write(const GatewayServers *servers, const Cluster *main, S
                            Buf *out) {
     if (!main)
         return;
+    metric_family(out, "holdwater_missing_links", METRIC_GAUGE,
+                  "Servers that others reach and this one does not");
+    metric_u64(out, "holdwater_missing_links", labels, cluster_missing_link_count(main));
     write_connected(servers, cluster_gateway_options(main), labels, out);
     write_links(servers, labels, out);
 }
