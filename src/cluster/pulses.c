@@ -8,6 +8,8 @@
 
 /* Silence is counted in our own pulses: a server that was paused does not blame the others. */
 enum { PULSE_MS = 200, SILENT_PULSES_MAX = 5 };
+/* Traffic between clusters is billed, and a clock reading is six times the size of a pulse. */
+enum { PULSES_PER_FAR_READING = 5 };
 
 typedef struct PulsedPeer {
     AtomicCount name; /* its hash; 0: it is away */
@@ -20,8 +22,9 @@ typedef struct PulsedPeer {
 
 struct Pulses {
     Worker *main;
-    void (*send)(PeerLink *link);
+    void (*send)(PeerLink *link, bool asks_time);
     Timer timer;
+    uint64_t rounds;
     PulsedPeer peers[CLUSTER_PEERS_MAX]; /* by peer_index */
 };
 
@@ -60,18 +63,19 @@ static void set_timer(Pulses *pulses) {
 
 static void on_timer(Timer *timer) {
     Pulses *pulses = CONTAINER_OF(timer, Pulses, timer);
+    const bool asks_all = ++pulses->rounds % PULSES_PER_FAR_READING == 0;
     for (size_t i = 0; i < CLUSTER_PEERS_MAX; i++) {
         PulsedPeer *peer = &pulses->peers[i];
         if (!peer->control)
             continue;
         if (peer->sends_pulses && ++peer->silent_pulses == SILENT_PULSES_MAX)
             set_present(pulses, peer, false);
-        pulses->send(peer->control);
+        pulses->send(peer->control, asks_all || !peer_cluster(link_peer(peer->control)).len);
         set_timer(pulses);
     }
 }
 
-Pulses *pulses_new(Worker *main, void (*send)(PeerLink *link)) {
+Pulses *pulses_new(Worker *main, void (*send)(PeerLink *link, bool asks_time)) {
     Pulses *pulses = mem_zalloc(sizeof *pulses);
     pulses->main = main;
     pulses->send = send;
@@ -97,7 +101,7 @@ void pulses_on_link(Pulses *pulses, PeerLink *link, bool is_up) {
     set_present(pulses, peer, is_up);
     if (!is_up)
         return;
-    pulses->send(link);
+    pulses->send(link, true);
     set_timer(pulses);
 }
 

@@ -10,7 +10,7 @@
 typedef struct Pulses Pulses;
 
 /* send puts one pulse on a control link. */
-Pulses *pulses_new(Worker *main, void (*send)(PeerLink *link));
+Pulses *pulses_new(Worker *main, void (*send)(PeerLink *link, bool asks_time));
 /* After workers_join. */
 void pulses_free(Pulses *pulses);
 

@@ -14,7 +14,7 @@ enum {
     FRAME_TELL, /* u8 kind, and what a catalog says; on the control link */
 };
 
-/* No catalog says these. A pulse has the sender's monotonic time (u64), and by that asks for a
+/* No catalog says these. A pulse may have the sender's monotonic time (u64), and by that asks for a
  * ClockReading. Older releases send it bare, and ignore what follows. */
 enum { TELL_PULSE = 0, TELL_CLOCK = 255 };
 
@@ -248,9 +248,9 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         api_on_unknown_account(js, name, &request);
 }
 
-void remote_calls_send_pulse(PeerLink *link) {
+void remote_calls_send_pulse(PeerLink *link, bool asks_time) {
     uint64_t now_ns = clock_mono_ns();
-    send_tell(link, TELL_PULSE, slice_from(&now_ns, sizeof now_ns));
+    send_tell(link, TELL_PULSE, slice_from(&now_ns, asks_time ? sizeof now_ns : 0));
 }
 
 static void linked(Worker *here, Mail *mail) {

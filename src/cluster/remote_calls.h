@@ -26,7 +26,7 @@ void remote_calls_free(RemoteCalls *calls); /* NULL-safe */
  * RemoteOps.other_clusters. */
 void remote_calls_set_other_clusters(RemoteCalls *calls, const Slice *names, size_t count);
 /* For pulses_new. */
-void remote_calls_send_pulse(PeerLink *link);
+void remote_calls_send_pulse(PeerLink *link, bool asks_time);
 /* For JetStream.remote_ops; lives as long as calls. */
 const RemoteOps *remote_calls_ops(const RemoteCalls *calls);
 
