@@ -208,6 +208,7 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->min_replicas = (uint8_t)js->min_replicas;
     out->max_cluster_level = (uint8_t)js->max_cluster_level;
     out->max_in_flight = limit_of(js->max_buffered_msgs);
+    out->stale_watcher_timeout_ns = js->stale_watcher_timeout_ns;
     out->upload_timeout_ns = js->upload_timeout_ns;
     out->max_in_flight_bytes = limit_of(js->max_buffered_bytes);
     out->journal.log.cipher = (CipherOptions){

@@ -170,6 +170,28 @@ static void cut_off_replica_serves_watchers(void) {
     cluster_finish();
 }
 
+static void cut_off_replica_ends_heartbeats_if_configured(void) {
+    begin(3);
+    world.servers[c].options.stale_watcher_timeout_ns = (int64_t)SETTLE_MS * NS_PER_MS;
+    const Watcher *watcher = watch(c);
+    fault_isolate(c);
+    world_run(SETTLE_MS);
+    if (watcher->consumers != 1)
+        seed_fail("heartbeats end before stale_watcher_timeout");
+    world_run(SETTLE_MS);
+    if (watcher->consumers == 1)
+        seed_fail("heartbeats go on after stale_watcher_timeout");
+    if (client_wait(create(c, "L", "\"ack_policy\":\"none\"," IN_MEMORY)))
+        seed_fail("a watcher is created after stale_watcher_timeout");
+    fault_heal(c);
+    world_run(SETTLE_MS);
+    const unsigned consumers = watcher->consumers;
+    world_run(SETTLE_MS);
+    if (watcher->consumers != consumers)
+        seed_fail("heartbeats do not return with the leader");
+    cluster_finish();
+}
+
 static void cut_off_replica_lacks_an_acknowledged_put(void) {
     begin(3);
     world.servers[c].is_disk_stalled = true;
@@ -405,6 +427,7 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(next_host_reuses_no_delivery_number),
     SCENARIO(listing_follows_a_put),
     SCENARIO(cut_off_replica_serves_watchers),
+    SCENARIO(cut_off_replica_ends_heartbeats_if_configured),
     SCENARIO(cut_off_replica_lacks_an_acknowledged_put),
     SCENARIO(replica_with_a_failed_disk_creates_nothing),
     SCENARIO(cut_off_replica_lists_nothing_expired),

@@ -57,8 +57,10 @@ typedef struct JetStreamOptions {
     bool is_deduplicated;        /* equal large payloads are stored once */
     uint64_t blob_bytes_min;     /* for tests; 0 = BLOB_PAYLOAD_MIN */
     int64_t upload_timeout_ns;   /* piece_sweep.h; 0 = 12 hours */
-    uint8_t min_replicas;        /* catalog/meta/min_replicas.h; 0 = not set */
-    uint8_t max_cluster_level;   /* catalog/meta/cluster_level.h; 0 = any */
+    /* Heartbeats end after so long without a leader; 0 = never. */
+    int64_t stale_watcher_timeout_ns;
+    uint8_t min_replicas;      /* catalog/meta/min_replicas.h; 0 = not set */
+    uint8_t max_cluster_level; /* catalog/meta/cluster_level.h; 0 = any */
     Slice domain;
     const JetStreamLinks *links; /* of each worker; NULL: this server stays alone */
     Slice cluster_name;

@@ -390,8 +390,9 @@ void delivery_send(const Delivery *delivery, const Consumer *consumer, Slice to,
 /* A message of headers only: status is "404 No Messages" and the like; extra are whole lines. */
 void consumer_send_status(const Consumer *consumer, Slice to, Slice reply, Slice status,
                           Slice extra);
-/* Nats-Last-Consumer and Nats-Last-Stream. */
-void consumer_heartbeat_lines(const Consumer *consumer, Buf *out);
+/* Nats-Last-Consumer and Nats-Last-Stream. False: stale_watcher_timeout has ended its heartbeats.
+ */
+MUST_CHECK bool consumer_heartbeat_lines(const Consumer *consumer, Buf *out);
 void consumer_send_empty(const Consumer *consumer, Slice to);
 
 /* consumer_deadline.c */

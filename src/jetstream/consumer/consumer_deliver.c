@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "jetstream/consumer/hosting.h"
 #include "proto/headers.h"
 
 enum { DECIMAL_MAX = 20 };
@@ -143,13 +144,19 @@ void consumer_send_empty(const Consumer *consumer, Slice to) {
         (void)bus_publish(consumer_stream(consumer)->account, to, &message, NULL);
 }
 
-void consumer_heartbeat_lines(const Consumer *consumer, Buf *out) {
-    uint64_t last_seq = consumer_stream(consumer)->state.last_seq;
+bool consumer_heartbeat_lines(const Consumer *consumer, Buf *out) {
+    const Stream *stream = consumer_stream(consumer);
+    const bool is_stale = stream->unled_ns && consumer_set_is_local(consumer->set);
+    if (is_stale && hosting_is_too_stale(stream))
+        return false;
+
+    uint64_t last_seq = stream->state.last_seq;
     uint64_t sseq = consumer->delivered.sseq;
     if (consumer->num_pending == 0 && last_seq > sseq) /* nothing up to the end concerns it */
         sseq = last_seq;
     header_append_u64(out, LIT("Nats-Last-Consumer"), consumer->delivered.dseq);
     header_append_u64(out, LIT("Nats-Last-Stream"), sseq);
-    if (consumer_stream(consumer)->unled_ns && consumer_set_is_local(consumer->set))
+    if (is_stale)
         header_append(out, LIT("HW-Stale"), LIT("true"));
+    return true;
 }

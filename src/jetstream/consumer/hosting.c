@@ -20,6 +20,11 @@ enum { VISITS_PER_STEP = 1024, SHORT_TICK_CONSUMERS_MAX = 4096 };
 static void on_tick(Timer *timer);
 static void on_sweep(Task *task);
 
+bool hosting_is_too_stale(const Stream *stream) {
+    const int64_t timeout_ns = stream->js->options->stale_watcher_timeout_ns;
+    return timeout_ns && stream->unled_ns && clock_wall_ns() - stream->unled_ns >= timeout_ns;
+}
+
 bool hosting_is_possible(const Stream *stream) {
     return stream->group.replica && !stream->is_hidden && stream->js->api &&
            stream->config->retention == RETENTION_LIMITS &&

@@ -13,6 +13,9 @@
 
 /* The stream is replicated and has limits retention, and all servers understand hosts. */
 bool hosting_is_possible(const Stream *stream);
+/* It has had no leader for stale_watcher_timeout: it sends no heartbeats, and creates no consumers,
+ * as some clients report only that. */
+bool hosting_is_too_stale(const Stream *stream);
 
 /* False: the consumer lives with its stream's leader. Else *out_name is that of its host, or empty
  * while none serves it. */

@@ -299,7 +299,8 @@ static void arm(PullRequest *request) {
 
 static void send_heartbeat(Consumer *consumer, const PullRequest *request) {
     Buf lines = {0};
-    consumer_heartbeat_lines(consumer, &lines);
+    if (!consumer_heartbeat_lines(consumer, &lines))
+        return;
     consumer_send_status(consumer, pull_request_inbox(request), (Slice){0},
                          LIT("100 Idle Heartbeat"), buf_slice(&lines));
     buf_done(&lines);

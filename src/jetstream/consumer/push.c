@@ -177,7 +177,8 @@ static void send_heartbeat(Consumer *consumer) {
     Push *push = consumer->push;
     char text[FLOW_SUBJECT_BYTES_MAX];
     Buf lines = {0};
-    consumer_heartbeat_lines(consumer, &lines);
+    if (!consumer_heartbeat_lines(consumer, &lines))
+        return;
     if (push->is_asking)
         header_append(&lines, LIT("Nats-Consumer-Stalled"), flow_subject(consumer, text));
     consumer_send_status(consumer, push_subject(consumer), (Slice){0}, LIT("100 Idle Heartbeat"),

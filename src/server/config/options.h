@@ -175,10 +175,11 @@ typedef struct JetStreamServerOptions {
     bool is_open;    /* a store was opened with these: some of them cannot change any more */
     Slice store_dir; /* as configured; empty = the default */
     Slice domain, unique_tag;
-    int64_t max_memory, max_file;    /* -1 = derived from the machine */
-    int64_t sync_interval_ns;        /* 0 = always */
-    int64_t checkpoint_bytes;        /* of log between two checkpoints; 0 = the store's default */
-    int64_t index_check_bytes;       /* of index files that a start checks before it serves */
+    int64_t max_memory, max_file; /* -1 = derived from the machine */
+    int64_t sync_interval_ns;     /* 0 = always */
+    int64_t checkpoint_bytes;     /* of log between two checkpoints; 0 = the store's default */
+    int64_t index_check_bytes;    /* of index files that a start checks before it serves */
+    int64_t stale_watcher_timeout_ns;
     int64_t upload_timeout_ns;       /* 0 = the default */
     int64_t scrub_interval_ns;       /* 0 = off */
     int64_t scrub_rate;              /* bytes a second */

@@ -22,9 +22,9 @@
 
 static DirectiveHandler read_listen, read_http, read_https, read_server_name, read_jetstream,
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
-    read_store_dir, read_sync, read_upload_timeout, read_js_limits, read_js_batch,
-    read_default_domain, read_scrub, read_days, read_cipher, read_key, read_extension_hint,
-    read_takeover;
+    read_store_dir, read_sync, read_upload_timeout, read_stale_timeout, read_js_limits,
+    read_js_batch, read_default_domain, read_scrub, read_days, read_cipher, read_key,
+    read_extension_hint, read_takeover;
 
 static const Directive top_rows[] = {
     READ_FIXED("server_name", read_server_name, server_name, "ServerName", TEXT),
@@ -141,6 +141,8 @@ static const Directive jetstream_rows[] = {
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
     ROW("min_replicas", INT, min_replicas, 1, 5, NULL, NULL),
     ROW("max_cluster_level", INT, max_cluster_level, 6, UINT8_MAX, NULL, NULL),
+    READ_FIXED("stale_watcher_timeout", read_stale_timeout, stale_watcher_timeout_ns,
+               "StaleWatcherTimeout", DURATION),
     READ_FIXED("upload_timeout", read_upload_timeout, upload_timeout_ns, "UploadTimeout", DURATION),
     ROW("scrub_rate", SIZE, scrub_rate, 0, 0, NULL, "ScrubRate"),
     ROW("segment_bytes", SIZE, segment_bytes, 0, 0, NULL, "SegmentBytes"),
@@ -378,6 +380,12 @@ static void read_upload_timeout(OptionsReader *reader, const ConfValue *value, v
     int64_t *field = target;
     if (reader_duration(reader, value, true, field) && *field < INT64_C(1000000000))
         reader_fail(reader, value, "upload_timeout must be at least a second");
+}
+
+static void read_stale_timeout(OptionsReader *reader, const ConfValue *value, void *target) {
+    int64_t *field = target;
+    if (reader_duration(reader, value, true, field) && *field < INT64_C(1000000000))
+        reader_fail(reader, value, "stale_watcher_timeout must be at least a second");
 }
 
 /* A duration that may be given in days. */

@@ -48,6 +48,7 @@ static const StreamRef *follower_of(ApiCall *call) {
 
 static bool may_create(const ApiCall *call, const StreamRef *ref, uint64_t index) {
     return is_create(call) && api_is_enabled(call) && ref->stream->group.index_applied >= index &&
+           !hosting_is_too_stale(ref->stream) &&
            stream_route(call->js, ref, NEED_HOST) == ROUTE_HERE;
 }
 
