@@ -384,4 +384,5 @@ def extensions_a_mirror_never_answers_with_less_than_its_origin_has(context, con
         until_now(lambda: wire.api("STREAM.INFO.M")["state"]["last_seq"] >= 300, "the mirror follows")
         assert wire.api("STREAM.DELETE.S")["success"]
         got = wire.request("$JS.API.DIRECT.GET.S.s.k")
-        assert got.data == b"299" and "Nats-Stream: M\r\n" in got.headers, got
+        assert got.headers.startswith("NATS/1.0 503"), got
+        assert wire.request("$JS.API.DIRECT.GET.M.s.k").data == b"299"

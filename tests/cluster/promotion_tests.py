@@ -1,4 +1,4 @@
-"""A mirror is promoted: the leases of its origin begin anew."""
+"""A mirror is promoted: the leases of its origin begin anew, and touched keys stay."""
 
 import base64
 
@@ -56,3 +56,21 @@ def leases_end_in_a_promoted_mirror_with_three_replicas(context):
             cluster.until_healthy()
 
         check_promotion(cluster["n1"].wire, restart, 3)
+
+
+@test(only_ours=True)
+def touches_reach_a_mirror_over_changes_of_leader(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3, subjects=["s.*"], allow_msg_ttl=True)
+        configure(wire, "CREATE", "M", 3, mirror={"name": "S"}, allow_msg_ttl=True)
+        for key in ("S", "M", "short"):
+            last = store(wire, f"s.{key}", key, {"Nats-TTL": "1h"})["seq"]
+        ask(wire, "STREAM.INFO.M", wanted=lambda info: info.get("state", {}).get("last_seq") == last)
+        for name in "SM":
+            ask(wire, f"STREAM.LEADER.STEPDOWN.{name}")
+            ask(wire, "HW.TOUCH.S", {"subject": f"s.{name}", "ttl": "never"})
+        ask(wire, "STREAM.INFO.M", {"hw_chunks": True}, wanted=lambda info: info.get("hw_touched") == 2)
+        ask(wire, "STREAM.DELETE.S")
+        configure(wire, "UPDATE", "M", 3, subjects=["s.*"], allow_msg_ttl=True, max_age=10**9)
+        ask(wire, "STREAM.INFO.M", wanted=lambda info: info.get("state", {}).get("messages") == 2)
+        assert last_of(wire, "M", "s.S")[0] < last_of(wire, "M", "s.M")[0] < last

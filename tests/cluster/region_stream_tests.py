@@ -126,6 +126,10 @@ def cut_off_cluster_serves_its_streams_and_mirrors(context):
             ask(west, "STREAM.INFO.M", wanted=lambda info: info.get("state", {}).get("messages") == 11)
             assert messages_of(east, "OWN") == [*messages, "cut off"]
 
+            ask(east, "STREAM.DELETE.S")
+            for wire in (east, west):
+                until(lambda wire=wire: wire.request("$JS.API.DIRECT.GET.S.S").headers.startswith("NATS/1.0 503"), "no responders")
+
 
 @test(only_ours=True)
 def member_without_jetstream_and_mqtt_place_streams_in_their_cluster(context):

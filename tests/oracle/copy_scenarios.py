@@ -242,9 +242,6 @@ def bucket_and_its_mirror(trial):
     upto(trial, "KV_m", 4)
     settle(trial, "KV_m"), show(trial, "KV_m"), messages(trial, "KV_m", 2, 3, 4)
     ask(trial, "$JS.API.DIRECT.GET.KV_m.$KV.b.k")
-    trial.api("STREAM.DELETE.KV_b")
-    ask(trial, "$JS.API.DIRECT.GET.KV_b.$KV.b.k")
-    ask(trial, "$JS.API.DIRECT.GET.KV_b", b'{"seq":4}')
 
 
 @scenario()

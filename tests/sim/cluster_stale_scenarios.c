@@ -194,6 +194,7 @@ static void copy_in_doubt_is_a_mirror(void) {
     finish_with_t();
 }
 
+/* It allows no direct gets, so only a mirror can answer them. */
 static void make_origin(unsigned messages) {
     must(client_ask(a, book, "$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}"), "a create");
     while (messages--)
@@ -201,7 +202,7 @@ static void make_origin(unsigned messages) {
     world_run(SETTLE_MS);
 }
 
-static bool is_answered_without_origin(void) {
+static bool is_answered_by_mirror(void) {
     return client_wait(client_ask(a, book, "$JS.API.DIRECT.GET.O.O", ""));
 }
 
@@ -210,16 +211,18 @@ static void stopped_mirror_answers_for_no_origin(void) {
     const bool is_longer = pick(2);
     begin_with_t("\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
     make_origin(2);
-    must(client_ask(a, book, "$JS.API.STREAM.DELETE.O", ""), "a delete");
-    if (!is_answered_without_origin())
+    if (!is_answered_by_mirror())
         seed_fail("a mirror does not answer for its origin");
-    make_origin(is_longer ? 3 : 0);
     must(client_ask(a, book, "$JS.API.STREAM.DELETE.O", ""), "a delete");
+    if (is_answered_by_mirror())
+        seed_fail("a mirror answers for a deleted origin");
+    make_origin(is_longer ? 3 : 0);
     if (is_longer && pick(2))
         restart(a, END_STOP);
     world_run(SETTLE_MS);
-    if (is_answered_without_origin())
+    if (is_answered_by_mirror())
         seed_fail("a stopped mirror answers with what its origin has lost");
+    must(client_ask(a, book, "$JS.API.STREAM.DELETE.O", ""), "a delete");
     finish_with_t();
 }
 

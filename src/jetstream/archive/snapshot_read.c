@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "io/clock.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/stream_write.h"
 #include "proto/archive.h"

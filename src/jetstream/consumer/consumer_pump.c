@@ -145,6 +145,8 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
         pull_served(consumer, request, delivery.bytes);
     } else {
         Slice to = push_subject(consumer);
+        if (consumer->push->touches)
+            touch_feed_send(consumer->push->touches, msg->seq);
         delivery_send(&delivery, consumer, to, NULL);
         /* The former host may have died before it reported its first deliveries. */
         if (delivery.dseq == 1 && consumer->is_adopted && !consumer->is_logged)

@@ -22,6 +22,8 @@ bool stream_roster_has(const Stream *stream, Slice name);
 bool stream_lags_behind_leader(Stream *stream, bool has_progress);
 /* Only a leader removes what max_age has left: the first sequence behind such messages. */
 uint64_t stream_first_unaged(Stream *stream);
+/* The messages that a touch has given another time to live: sequence -> due_ns. */
+const Map64 *stream_given_dues(const Stream *stream);
 
 /* A consumer has finished with seq (acked, termed, or delivered with ack none), from an applied
  * entry: on interest and work-queue streams the message goes when nobody else needs it. */

@@ -38,6 +38,7 @@ jetstream_sources += files(
   'pull_request.c',
   'push.c',
   'start_search.c',
+  'touch_feed.c',
 )
 jetstream_tests += files(
   'consumer_delta_test.c',

@@ -43,6 +43,8 @@ void push_stop(Consumer *consumer) {
         interest_watch_remove(push->watch.account, &push->watch);
     if (push->is_draining)
         bus_cancel_wait(&push->drain);
+    touch_feed_free(push->touches);
+    push->touches = NULL;
     push->is_watching = push->is_draining = push->is_active = false;
 }
 
@@ -70,6 +72,7 @@ void push_start(Consumer *consumer) {
     ASSERT(!push->is_watching);
     interest_watch_add(consumer_stream(consumer)->account, &push->watch);
     push->is_watching = true;
+    push->touches = touch_feed_new(consumer);
     push->sent_ns = consumer->home->now_ns;
     set_active(consumer);
     int64_t heartbeat_ns = consumer_config(consumer)->idle_heartbeat_ns;
@@ -179,6 +182,8 @@ static void send_heartbeat(Consumer *consumer) {
     Buf lines = {0};
     if (!consumer_heartbeat_lines(consumer, &lines))
         return;
+    if (push->touches)
+        touch_feed_write_count(push->touches, &lines);
     if (push->is_asking)
         header_append(&lines, LIT("Nats-Consumer-Stalled"), flow_subject(consumer, text));
     consumer_send_status(consumer, push_subject(consumer), (Slice){0}, LIT("100 Idle Heartbeat"),
@@ -210,5 +215,6 @@ uint64_t push_tick(Consumer *consumer, uint64_t now_ns) {
             ask(consumer);
         push->sent_ns = now_ns;
     }
-    return push->sent_ns + heartbeat_ns;
+    const uint64_t touches_ns = push->touches ? touch_feed_tick(push->touches, now_ns) : 0;
+    return touches_ns ? touches_ns : push->sent_ns + heartbeat_ns;
 }

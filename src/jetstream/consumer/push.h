@@ -3,11 +3,13 @@
 #pragma once
 
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/touch_feed.h"
 
 struct Push {
     InterestWatch watch;
     DrainWait drain;
     Consumer *consumer;
+    TouchFeed *touches;    /* NULL unless it is started, and a mirror's */
     uint64_t sent_ns;      /* mono, of the last message or heartbeat */
     uint64_t window_bytes; /* flow control: 0 = none */
     uint64_t out_bytes;    /* sent and not credited, the asked ones included */

@@ -418,6 +418,7 @@ const LeaseOps lease_ops = {
     .count = count_leases,
     .forget = forget,
     .apply_refresh = stream_apply_refresh,
+    .propose_due = stream_propose_due,
     .set_back = set_back,
     .restart = restart,
     .start = start,

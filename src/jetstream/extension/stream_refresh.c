@@ -6,11 +6,12 @@
 
 #include "base/bytes.h"
 #include "jetstream/call/call.h"
+#include "jetstream/consumer/touch_feed.h"
 #include "jetstream/extension/lease.h"
 
 enum { REFRESH_BYTES = 16 };
 
-void stream_propose_refresh(Stream *stream, const RefreshRequest *request, ApiCall *call) {
+static void propose(Stream *stream, const RefreshRequest *request, int64_t now_ns, ApiCall *call) {
     ASSERT_HOME(&stream->group);
     char numbers[REFRESH_BYTES];
     Buf payload = {0};
@@ -19,12 +20,24 @@ void stream_propose_refresh(Stream *stream, const RefreshRequest *request, ApiCa
     buf_append_bytes(&payload, numbers, sizeof numbers);
     buf_append(&payload, request->bind);
     Record draft = {.type = RECORD_REFRESH,
-                    .time_ns = stream_clock(stream),
+                    .time_ns = now_ns,
                     .subject = request->subject,
                     .payload = buf_slice(&payload)};
     ProposalContext context = {.kind = PROPOSED_CALL, .pointer = call};
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
     buf_done(&payload);
+}
+
+void stream_propose_refresh(Stream *stream, const RefreshRequest *request, ApiCall *call) {
+    propose(stream, request, stream_clock(stream), call);
+}
+
+void stream_propose_due(Stream *stream, Slice subject, uint64_t seq, int64_t due_ns) {
+    const int64_t now_ns = stream_clock(stream);
+    RefreshRequest request = {.subject = subject, .seq = seq, .ttl_ns = REFRESH_NEVER};
+    if (due_ns != INT64_MAX)
+        request.ttl_ns = due_ns > now_ns ? due_ns - now_ns : 1;
+    propose(stream, &request, now_ns, NULL);
 }
 
 static ApiError check(Stream *stream, const Record *record, Arena *texts, uint64_t *out_seq) {
@@ -90,6 +103,7 @@ void stream_apply_refresh(Stream *stream, const Record *record, ApiCall *call) {
                          ? INT64_MAX
                          : record->time_ns + ttl_ns;
     stream_set_due(stream, seq, due_ns);
+    touch_feeds_on_touch(stream, seq);
     if (call)
         answer(stream, call, seq, due_ns);
 }

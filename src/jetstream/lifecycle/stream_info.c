@@ -1,6 +1,7 @@
 /* Stream info as the API shows it. */
 #include "io/clock.h"
 #include "jetstream/blob/stream_blob.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"

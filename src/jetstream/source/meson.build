@@ -2,6 +2,7 @@
 # include stream/ and what is below it.
 jetstream_sources += files(
   'mirror_direct.c',
+  'mirror_touch.c',
   'source.c',
   'source_apply.c',
   'source_change.c',

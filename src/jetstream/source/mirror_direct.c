@@ -19,6 +19,16 @@ enum { CURRENT_LAG_MAX = 1024 };
 
 static const Slice api_prefix = LIT("$JS.API.DIRECT.GET.");
 
+/* The catalog knows it before the mirror's next request for a consumer does. The mirror goes on
+ * listening, or gets that are on their way to it would have no answer. */
+static bool is_origin_deleted(const Stream *mirror) {
+    const SourceOrigin *source =
+        mirror->sources && mirror->sources->len ? mirror->sources->at[0] : NULL;
+    return source && (source->lacks_origin ||
+                      (!source_has_own_api(source) &&
+                       !jetstream_find(mirror->js, mirror->account, mirror->config->mirror.name)));
+}
+
 static void on_deliver(Port *port, Sub *sub, const Message *message) {
     MirrorDirect *direct = CONTAINER_OF(port, MirrorDirect, port);
     Stream *stream = direct->stream;
@@ -26,6 +36,10 @@ static void on_deliver(Port *port, Sub *sub, const Message *message) {
     (void)sub;
     if (!api || !slice_starts_with(message->subject, api_prefix))
         return;
+    if (is_origin_deleted(stream)) {
+        api_send_no_responders(api, stream->account, message);
+        return;
+    }
     Slice names = slice_from_at(message->subject, api_prefix.len);
     Slice rest = slice_from_at(names, slice_find(names, '.') + 1);
     api->direct_get(api, stream, rest, message);

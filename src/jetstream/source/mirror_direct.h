@@ -11,7 +11,7 @@
 typedef struct MirrorDirect MirrorDirect;
 
 /* Listens or stops listening, as the started stream's config says. A mirror that has stopped
- * does not listen. */
+ * does not listen. One whose origin does not exist answers "no responders". */
 void mirror_direct_configure(Stream *stream);
 /* NULL-safe; its subscription goes with the bus. */
 void mirror_direct_free(MirrorDirect *direct);

@@ -1,6 +1,7 @@
 /* Handles what an origin's consumer sends: messages, heartbeats and flow control requests. */
 #include "base/hash.h"
 #include "base/log.h"
+#include "jetstream/consumer/touch_feed.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
 #include "jetstream/stream/lease_ops.h"
@@ -83,7 +84,7 @@ static Slice make_headers(SourceOrigin *source, const Message *message, uint64_t
     return buf_slice(out);
 }
 
-static Slice make_subject(SourceOrigin *source, Slice subject) {
+Slice source_make_subject(SourceOrigin *source, Slice subject) {
     Buf *out = &source->sources->subject;
     for (size_t i = 0; i < source->transform_count; i++) {
         buf_clear(out);
@@ -183,9 +184,11 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
     Record draft = {.type = RECORD_COPY,
                     .flags = source_entry_flags(source, entry.before),
                     .time_ns = stream_clock(stream),
-                    .subject = make_subject(source, message->subject),
+                    .subject = source_make_subject(source, message->subject),
                     .headers = make_headers(source, message, delivered->sseq),
                     .payload = message->payload};
+    if (source->next_touch.seq == delivered->sseq)
+        mirror_touch_rewrite_ttl(source, delivered->time_ns, &draft);
     if (rolls_up(stream, draft.headers))
         draft.flags |= SOURCE_ROLLS_UP;
     if (source->is_mirror && is_leased(stream, draft.headers))
@@ -341,12 +344,16 @@ static void on_heartbeat(SourceOrigin *source, const Message *message) {
 void source_on_message(SourceOrigin *source, const Message *message) {
     static const Slice control = LIT("NATS/1.0 100 ");
     if (slice_starts_with(message->headers, control) && message->payload.len == 0) {
+        Slice touch;
+        if (source->state == SOURCE_ASKING &&
+            header_get(message->headers, LIT(HEADER_TOUCH), &touch))
+            source->has_missed = true;
         if (source->state != SOURCE_RUNNING)
             return;
         source->heard_ns = source_home(source)->now_ns;
         if (message->reply.len)
             on_question(source, message->reply);
-        else
+        else if (!mirror_touch_on_status(source, message->headers))
             on_heartbeat(source, message);
         return;
     }

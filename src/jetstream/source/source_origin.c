@@ -48,6 +48,8 @@ static void watch_lead(SourceOrigin *source) {
 static void on_origin_led(Wait *wait, WaitEnd end) {
     SourceOrigin *source = CONTAINER_OF(wait, SourceOrigin, lead_wait);
 
+    if (end == WAIT_GONE) /* the next stream of that name is another one */
+        source->lacks_origin = true;
     if (end == WAIT_GONE && source->state != SOURCE_WAITING)
         source_origin_restart(source);
     if (end != WAIT_READY)

@@ -50,6 +50,11 @@ typedef struct SourceFlow {
     unsigned stalls;     /* how often they have */
 } SourceFlow;
 
+typedef struct MirrorTouch {
+    uint64_t seq;
+    int64_t due_ns;
+} MirrorTouch;
+
 typedef struct SourceLink SourceLink;
 
 struct SourceOrigin {
@@ -80,6 +85,7 @@ struct SourceOrigin {
     bool has_missed;    /* a message came before the answer */
     bool has_forgotten; /* the origin is another incarnation: from its beginning */
     bool is_ahead;      /* the origin's last answer was that it lacks what was copied */
+    bool lacks_origin;  /* since its last consumer it was told that there is no such stream */
     uint64_t tried_ns;  /* mono; 0 = never */
     uint64_t retry_ns;  /* mono; while it waits, it does not ask earlier */
     unsigned failures;  /* in a row */
@@ -94,6 +100,8 @@ struct SourceOrigin {
     uint64_t entry_index; /* of its last entry that was applied */
     bool was_refused;     /* that entry did not move the position */
     SourceFlow flow;
+    uint64_t touches;       /* that this consumer has sent */
+    MirrorTouch next_touch; /* of a message that is about to come */
     Wait counter_wait;
     Wait lead_wait;   /* for the next leader of an origin in this cluster */
     SourceLink *link; /* NULL: none was found so far, or it needs none */
@@ -235,7 +243,16 @@ void sources_note_mirrored(Sources *sources, Slice header);
 /* True: it has proposed to go on behind what the stream had of that source as a mirror. */
 bool source_adopt_mirrored(SourceOrigin *source);
 
+/* mirror_touch.c */
+/* True: the status was a touch, or has shown that one was lost, and the source starts again. */
+bool mirror_touch_on_status(SourceOrigin *source, Slice headers);
+/* Gives the copy of the message of next_touch a Nats-TTL that ends then, unless it would not fit.
+ */
+void mirror_touch_rewrite_ttl(const SourceOrigin *source, int64_t stored_ns, Record *draft);
+
 /* source_message.c */
+/* The subject of a copy, after all transforms. Borrowed until the next call. */
+Slice source_make_subject(SourceOrigin *source, Slice subject);
 void source_on_message(SourceOrigin *source, const Message *message);
 /* Answers the origin's question when all that came before it is applied. */
 void source_answer_flow(SourceOrigin *source);

@@ -252,6 +252,8 @@ void source_ask(SourceOrigin *source) {
     source->tried_ns = source_home(source)->now_ns;
     source->state = SOURCE_ASKING;
     source->has_missed = false;
+    source->touches = 0;
+    source->next_touch = (MirrorTouch){0};
     source->taken_seq = source_position(source);
     write_headers(source, &headers);
     source_write_question(source, buf_slice(&name), &subject);
@@ -346,6 +348,7 @@ static void on_error(SourceOrigin *source, const Answer *answer) {
         source->has_forgotten = true;
     else
         source_note_error(source, (uint16_t)answer->http, (uint16_t)answer->code, answer->text);
+    source->lacks_origin |= answer->code == JSStreamNotFoundErr;
     LOG_DEBUG("source consumer refused", "account=%.*s stream=%.*s origin=%.*s error=%.*s",
               SLICE_ARG(account_name(source_stream(source)->account)),
               SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
@@ -422,7 +425,7 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
         identity.len == SOURCE_IDENTITY_LEN)
         memcpy(source->identity, identity.ptr, SOURCE_IDENTITY_LEN);
     source_adopt_identity(source);
-    source->is_ahead = false;
+    source->is_ahead = source->lacks_origin = false;
     mirror_direct_configure(source_stream(source));
     mirror_direct_offer(source_stream(source));
     buf_clear(&source->consumer);

@@ -8,6 +8,7 @@
 
 #include "bus/import.h"
 #include "io/clock.h"
+#include "jetstream/source/source_origin.h"
 #include "jetstream/source/source_positions.h"
 #include "rig/world.h"
 #include "sim/disk_sim.h"
@@ -126,15 +127,14 @@ static void the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads(void 
     }
 }
 
-static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
+static void a_mirror_answers_no_get_of_a_deleted_origin(void **state) {
     three_messages();
-    make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
+    make("M", DIRECT ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
     await("M", "\"last_seq\":3");
     (void)world_ask(API "STREAM.DELETE.O", "");
-    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 10);
-    const char *got =
-        world_ask_with(API "DIRECT.GET.O.o.a", "NATS/1.0\r\nHW-Linearizable: 1\r\n\r\n", "");
-    assert_non_null(strstr(got, "NATS/1.0 503"));
+    for (unsigned i = 0; i < 2500; i++) /* also while the mirror asks for a new consumer */
+        assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 503"));
+    assert_non_null(strstr(world_ask(API "DIRECT.GET.M.o.a", ""), "|three"));
 }
 
 static void a_mirror_has_sequence_time_and_bytes_of_its_origin(void **state) {
@@ -227,16 +227,6 @@ static void a_work_queue_is_emptied_by_its_mirror(void **state) {
     make("M", ",\"mirror\":{\"name\":\"W\"}");
     await("M", "\"messages\":2");
     assert_non_null(strstr(world_ask(API "CONSUMER.NAMES.W", ""), "JS_MIRROR_"));
-}
-
-static void a_mirror_answers_for_an_origin_that_is_gone(void **state) {
-    (void)state;
-    three_messages();
-    make("M", ",\"mirror\":{\"name\":\"O\"}");
-    await("M", "\"messages\":3");
-    world_ask(API "STREAM.DELETE.O", "");
-    assert_string_equal(get("O", 2), "NATS/1.0|Nats-Stream: M|Nats-Subject: o.b|Nats-Sequence: 2|"
-                                     "Nats-Time-Stamp: T||two");
 }
 
 static void a_full_stream_takes_up_where_it_stopped(void **state) {
@@ -542,6 +532,102 @@ static void a_mirror_asks_again_when_its_link_is_back_at_once(void **state) {
                          ",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}");
 }
 
+#define FAR_DIRECT_MIRROR                                                                          \
+    ",\"mirror_direct\":true,\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}"
+
+static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
+    make("M", FAR_DIRECT_MIRROR);
+    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 404"));
+    const char *got =
+        world_ask_with(API "DIRECT.GET.O.o.a", "NATS/1.0\r\nHW-Linearizable: 1\r\n\r\n", "");
+    assert_non_null(strstr(got, "NATS/1.0 503"));
+}
+
+static void a_mirror_answers_no_get_while_the_hub_lacks_its_origin(void **state) {
+    make("M", FAR_DIRECT_MIRROR);
+    (void)link_up(DIRECTLY);
+    answer_create(DIRECTLY, "{\"error\":{\"code\":404,\"err_code\":10059}}");
+    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 503"));
+    world_step(1500);
+    answer_create(DIRECTLY, "{\"name\":\"C\"}");
+    assert_non_null(strstr(world_ask(API "DIRECT.GET.O.o.a", ""), "NATS/1.0 404"));
+}
+
+#define TTLS ",\"allow_msg_ttl\":true"
+
+static void put_for_2s(const char *subject) {
+    put(subject, "NATS/1.0\r\nNats-TTL: 2s\r\n\r\n", "value");
+}
+
+static void touch(const char *stream, const char *key, const char *ttl) {
+    char subject[64], body[128];
+    (void)snprintf(subject, sizeof subject, API "HW.TOUCH.%s", stream);
+    (void)snprintf(body, sizeof body, "{\"subject\":\"%s\",\"ttl\":\"%s\"}", key, ttl);
+    world_succeed(subject, body);
+}
+
+static bool has(const char *name, unsigned seq) {
+    return strstr(get(name, seq), "|value") != NULL;
+}
+
+static void mirrors_follow_touches_from_before_and_after_the_copy(void **state) {
+    make("O", ORIGIN TTLS);
+    put_for_2s("o.before");
+    touch("O", "o.before", "6s");
+    put_for_2s("o.never");
+    touch("O", "o.never", "never");
+    world_step(2500);
+    make(
+        "M", DIRECT TTLS
+        ",\"mirror\":{\"name\":\"O\",\"subject_transforms\":[{\"src\":\"o.>\",\"dest\":\"m.>\"}]}");
+    make("N", DIRECT TTLS ",\"mirror\":{\"name\":\"M\"}");
+    put_for_2s("o.after");
+    put("o.shortened", "", "value");
+    await("N", "\"last_seq\":4");
+    touch("O", "o.after", "1h");
+    touch("O", "o.shortened", "1s");
+    world_step(2500);
+    assert_true(has("N", 1) && has("N", 2) && has("N", 3) && !has("N", 4));
+    world_succeed(API "STREAM.DELETE.O", "");
+    world_close();
+    world_open();
+    world_step(2500);
+    assert_true(!has("M", 1) && has("M", 2) && has("M", 3));
+}
+
+static void a_new_consumer_repeats_the_touches_within_its_filter(void **state) {
+    make("O", ORIGIN TTLS);
+    make("M", DIRECT TTLS ",\"mirror\":{\"name\":\"O\",\"filter_subject\":\"o.a\"}");
+    put_for_2s("o.private");
+    put_for_2s("o.a");
+    touch("O", "o.private", "1h");
+    touch("O", "o.a", "1h");
+    world_step(20);
+    touch("M", "o.a", "2s"); /* as if it had missed that */
+    world_close();
+    world_open();
+    world_step(2500);
+    assert_true(has("M", 2));
+
+    (void)world_subscribe("$JS.M.>");
+    world_step(1000);
+    assert_non_null(strstr(world_next(), "HW-Touches: 1|"));
+}
+
+static void a_mirror_asks_again_when_a_touch_was_lost(void **state) {
+    make("M", TTLS FAR_DIRECT_MIRROR);
+    (void)link_up(DIRECTLY);
+    answer_create(DIRECTLY, "{\"name\":\"C\"}");
+    assert_null(next_create(2500));
+    const Message heartbeat = {
+        .subject = arena_copy(world.arena,
+                              sub_subject(world_find_stream("M")->sources->at[0]->deliver_sub)),
+        .headers = LIT("NATS/1.0 100 Idle Heartbeat\r\nHW-Touches: 1\r\n\r\n")};
+    assert_true(
+        bus_publish(bus_account(world.all[0]->bus, 0), heartbeat.subject, &heartbeat, NULL));
+    assert_non_null(next_create(100));
+}
+
 static void a_source_sees_its_link_come_back_beside_a_subscriber_of_more(void **state) {
     (void)world_subscribe("$JS.hub.>");
     make("M", ",\"sources\":[{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}]");
@@ -569,7 +655,6 @@ int main(void) {
         WORLD_TEST(a_restart_copies_nothing_twice_and_leaves_nothing_out),
         WORLD_TEST(a_promoted_mirror_goes_on_by_itself),
         WORLD_TEST(a_work_queue_is_emptied_by_its_mirror),
-        WORLD_TEST(a_mirror_answers_for_an_origin_that_is_gone),
         WORLD_TEST(what_an_origin_says_is_no_other_subject),
         WORLD_TEST(what_a_config_calls_an_origin_is_no_other_subject),
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
@@ -589,6 +674,11 @@ int main(void) {
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_on_disk),
         WORLD_TEST(the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads),
+        WORLD_TEST(a_mirror_answers_no_get_of_a_deleted_origin),
+        WORLD_TEST(mirrors_follow_touches_from_before_and_after_the_copy),
+        WORLD_TEST(a_new_consumer_repeats_the_touches_within_its_filter),
+        WORLD_TEST(a_mirror_asks_again_when_a_touch_was_lost),
+        WORLD_TEST(a_mirror_answers_no_get_while_the_hub_lacks_its_origin),
         WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,6 +18,8 @@ typedef struct LeaseOps {
     void (*forget)(Stream *stream, uint64_t seq);
     /* RECORD_REFRESH; call may be NULL, is taken. */
     void (*apply_refresh)(Stream *stream, const Record *record, ApiCall *call);
+    /* Proposes one by which seq, the subject's last message, expires then; INT64_MAX: never. */
+    void (*propose_due)(Stream *stream, Slice subject, uint64_t seq, int64_t due_ns);
     /* The clock was ahead: what was refreshed later than now_ns counts as refreshed then. */
     void (*set_back)(Stream *stream, int64_t now_ns);
     /* A mirror is promoted: its leases, which have rested, count as refreshed at now_ns. */

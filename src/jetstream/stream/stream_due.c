@@ -1,4 +1,5 @@
 /* Messages that were given another time to live after they were stored (HW.TOUCH). */
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_parts.h"
 

@@ -207,8 +207,6 @@ static inline bool stream_decides_early(const Stream *stream) {
 
 /* From now on it is due then; INT64_MAX: never. */
 void stream_set_due(Stream *stream, uint64_t seq, int64_t due_ns);
-/* All that were given one: sequence -> due_ns. */
-const Map64 *stream_given_dues(const Stream *stream);
 
 /* ---- stream_txn.c: the part of a transaction that one stream has ---- */
 
