@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, createHmac } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { freePort, until } from "./server.js";
 
 const statusOf = async (url, options) => (await fetch(url, options)).status;
@@ -13,7 +15,75 @@ async function createLink(user, life, seconds) {
   });
 }
 
+function signedLink(port, method, path, type = "") {
+  const Expires = 4102444800;
+  const Signature = createHmac("sha1", "secret")
+    .update(`${method}\n\n${type}\n${Expires}\n${path}`)
+    .digest("base64");
+  const query = new URLSearchParams({ AWSAccessKeyId: "KEY", Expires, Signature });
+  return `http://127.0.0.1:${port}${path}${path.includes("?") ? "&" : "?"}${query}`;
+}
+
+/** Runs in a page. The result is the upload's ETag, and the width of the image or 0. */
+async function uploadAndShow(link) {
+  const canvas = new OffscreenCanvas(7, 7);
+  canvas.getContext("2d");
+  const response = await fetch(link, { method: "PUT", body: await canvas.convertToBlob() });
+  const image = Object.assign(new Image(), { src: link.split("?")[0] });
+  await new Promise((resolve) => (image.onload = image.onerror = resolve));
+  return [response.headers.get("ETag"), image.naturalWidth];
+}
+
 export default {
+  async "another site uploads and shows a public image, and its bucket is marked"({ start }) {
+    const site = createServer((_, response) => response.end("An application")).unref();
+    await once(site.listen(0, "127.0.0.1"), "listening");
+    const [port, origin] = [await freePort(), `http://127.0.0.1:${site.address().port}`];
+    const { server, user } = await start({
+      conf: `console: on
+        s3 { port: ${port}, keys: [{ id: KEY, secret: secret }], cors_origins: "${origin}" }`,
+    });
+    await server.objm.create("media");
+    await server.objm.create("other");
+    const Statement = {
+      Effect: "Allow",
+      Principal: "*",
+      Action: "s3:GetObject",
+      Resource: "arn:aws:s3:::media/<img>/*",
+    };
+    const configure = (method, body) =>
+      statusOf(signedLink(port, method, "/media?policy"), { method, body });
+    assert.equal(await configure("PUT", Buffer.from(JSON.stringify({ Statement }))), 204);
+
+    const page = await user.page.context().browser().newPage();
+    await page.goto(origin);
+    for (const [key, width] of [
+      ["%3Cimg%3E/a.png", 7],
+      ["private.png", 0],
+    ]) {
+      const [etag, shown] = await page.evaluate(
+        uploadAndShow,
+        signedLink(port, "PUT", `/media/${key}`, "image/png"),
+      );
+      assert.match(etag, /^"[\da-f]{32}"$/);
+      assert.equal(shown, width);
+    }
+    await page.close();
+    site.close();
+
+    await user.visit("objects");
+    await user.the("link", "other").waitFor();
+    await user.follow("media public");
+    await user.follow("S3 access");
+    await user.sees("This bucket is public");
+    await user.seesFact("Resources", "media/<img>/*");
+    await user.sees(`allows scripts from ${origin}`);
+    await user.seesNo("refuses unsigned requests");
+    assert.equal(await configure("DELETE"), 204);
+    await user.sees("No policy");
+    await user.seesNo("public");
+  },
+
   async "a share link reads one object, with its signer's rights, until it expires"({ start }) {
     const port = await freePort();
     const conf = (rights, more = "") => `console: on

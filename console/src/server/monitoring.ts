@@ -32,6 +32,7 @@ export interface Pages {
       tls_verify?: boolean;
       unsigned_access?: "refused" | "user" | "open";
       unsigned_user?: string;
+      cors_origins?: string[];
       warning?: string;
       requests: number;
       client_errors: number;

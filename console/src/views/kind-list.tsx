@@ -22,6 +22,7 @@ import { ReadOnlyNotice } from "./access";
 import { TroubleBadge } from "./cluster/trouble";
 import type { Kind } from "./kind";
 import { Create } from "./kind-forms";
+import { PublicBadge } from "./objects/policy";
 
 /** By the limit that is nearest. */
 function fullness({ config, state }: Stream) {
@@ -137,6 +138,7 @@ export function KindList({ kind, at: { filter = "" } }: { kind: Kind; at: Route 
                     (stream) => (
                       <>
                         {labelOf(stream)} {stream.account && <Badge>{stream.account}</Badge>}{" "}
+                        {stream.info && <PublicBadge of={stream.info} />}{" "}
                         {stream.trouble && <TroubleBadge of={stream.trouble} />}
                       </>
                     ),

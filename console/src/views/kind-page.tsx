@@ -13,6 +13,7 @@ import { TroubleNotice } from "./cluster/trouble";
 import type { Kind } from "./kind";
 import { configure } from "./kind-forms";
 import { Details } from "./streams/details";
+import { PublicBadge } from "./objects/policy";
 
 function Delete({ kind, name }: { kind: Kind; name: string }) {
   async function submit({ typed }: Fields) {
@@ -58,6 +59,7 @@ export function KindPage({ kind, name, at }: { kind: Kind; name: string; at: Rou
           )
         }
       >
+        {stream && <PublicBadge of={stream} />}{" "}
         {stream && hasFigures(trouble) && kind.summary(stream)}
       </Heading>
       {trouble && <TroubleNotice of={trouble} />}

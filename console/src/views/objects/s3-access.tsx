@@ -2,6 +2,7 @@
 import { endpointOf, s3Name, type S3Port, s3Port } from "../../server/s3";
 import { Card, Facts } from "../../ui/parts";
 import type { TabProps } from "../kind";
+import { isPublic, Policy } from "./policy";
 
 const CORS_FIELDS = Object.entries({
   origins: "Origins",
@@ -25,7 +26,7 @@ export function UnsignedAccess({ s3 }: { s3: S3Port }) {
     case "refused":
       return (
         <p class="notice good">
-          This server refuses unsigned requests
+          This server refuses unsigned requests for this bucket
           {s3.tls_verify && ", unless a client certificate logs them in"}.
         </p>
       );
@@ -61,15 +62,23 @@ export function S3Access({ stream, name }: TabProps) {
                 ["Bucket", s3Name(name)],
               ]}
             />
-            <UnsignedAccess s3={s3} />
+            {(s3.unsigned_access !== "refused" || !isPublic(stream)) && <UnsignedAccess s3={s3} />}
           </>
         ) : (
           <p class="muted">This server has no S3 port.</p>
         )}
       </Card>
+      <Policy of={stream} />
       <Card title="CORS">
         {!rules && <p class="notice warn">The rules cannot be read.</p>}
-        {rules?.length === 0 && <p>No rules: scripts on other sites cannot read this bucket.</p>}
+        {rules?.length === 0 && (
+          <p>
+            No rules:{" "}
+            {s3?.cors_origins
+              ? `the server allows scripts from ${s3.cors_origins.join(", ")}.`
+              : "scripts on other sites cannot read this bucket."}
+          </p>
+        )}
         {rules?.map((facts, i) => (
           <>
             <h3>Rule {i + 1}</h3>
