@@ -6,6 +6,7 @@ import json
 from auth_tests import outcome, post
 from deployments import ACCOUNTS, USER, error_of
 from port_tests import reload
+from programs import Programs
 from run import test
 from server import until
 from stored_keys import key, until_level
@@ -94,6 +95,19 @@ def a_public_prefix_gives_its_objects_and_nothing_else(context):
         s3.delete_bucket_policy(Bucket="b12")
         assert everywhere(servers, "/b12/pub/a") == {DENIED}
         assert error_of(s3.get_bucket_policy, Bucket="b12") == "NoSuchBucketPolicy"
+
+
+@test(servers=(1,))
+def the_policy_of_mc_anonymous_set_public_on_a_prefix_works(context):
+    document = policy(
+        allow("GetBucketLocation ListBucketMultipartUploads", "b12"),
+        allow("ListBucket", "b12", Condition={"StringEquals": {"s3:prefix": ["pub/"]}}),
+        allow("AbortMultipartUpload DeleteObject GetObject ListMultipartUploadParts PutObject", "b12/pub/*", Sid=""),
+    )
+    with context.start() as servers:
+        fill(servers, "b12").put_bucket_policy(Bucket="b12", Policy=document)
+        assert [ask(servers, "/b12/pub/new", method) for method in ("PUT", "GET", "DELETE")] == [200, 200, 204]
+        assert [ask(servers, f"/b12{rest}") for rest in ("?prefix=pub/", "", "/secret")] == [200, DENIED, DENIED]
 
 
 @test(servers=(1,))
@@ -272,3 +286,32 @@ def a_policy_survives_a_full_bucket_scaling_and_a_killed_leader(context):
         servers[0].kill()
         servers[1].kill()
         assert servers.request("GET", "/b12/pub/a", at=2, key=None).code == "SlowDown"
+
+
+@test(servers=(1,))
+def a_policy_follows_its_bucket_but_not_a_copy(context):
+    with context.start(conf=TWO_ACCOUNTS, s3="public_account: A") as old, context.start() as new, Programs(old) as programs:
+        s3, of_b = fill(old, "b12"), fill(old, "team", key="other", secret="word")
+        s3.put_bucket_policy(Bucket="b12", Policy=PUBLIC)
+        of_b.put_bucket_policy(Bucket="team", Policy=policy(allow("GetObject", "team/*", to="ann")))
+        url = programs.env["NATS_URL"]
+        programs.run("nats", "stream", "backup", "OBJ_b12", "snapshot")
+        old[0].stop()
+        programs.run(context.binary, "backup", f"{old[0].dir}/store", "backup")
+        old[0].start()
+        old.until_ready()
+
+        def restore(*words):
+            return programs.run(context.binary, "restore", "backup", "--to", url, "--stream", *words)
+
+        assert "policy" in restore("OBJ_b12", "--as", "copy") and "policy" in restore("OBJ_team", "--account", "B")
+        assert ask(old, "/copy/pub/a") == ask(old, "/team/pub/a", key="ann") == DENIED
+        programs.run("nats", "stream", "restore", "snapshot", NATS_URL=f"nats://other:word@{old[0].client_url}")
+        assert error_of(of_b.get_bucket_policy, Bucket="b12") == "NoSuchBucketPolicy"
+        old[0].until_logged("restored without its policy")
+
+        programs.run("nats", "stream", "rm", "--force", "OBJ_b12")
+        assert "policy" not in restore("OBJ_b12")
+        assert ask(old, "/b12/pub/a") == 200
+        programs.run(context.binary, "move", "--from", url, "--to", url.replace(old[0].client_url, new[0].client_url), "OBJ_b12")
+        assert (ask(new, "/b12/pub/a"), ask(new, "/b12/secret")) == (200, DENIED)

@@ -116,6 +116,18 @@ static bool open_backup(Command *command) {
     return side_fail(&command->admin.side, "%s", error[0] ? error : "the backup was not read");
 }
 
+/* A policy names its bucket, and users of its account. Elsewhere those names mean others. */
+static void drop_foreign_policy(const Command *command) {
+    json_t *metadata = json_object_get(json_object_get(command->reader.head, "config"), "metadata");
+    const char *account = account_of_login(command);
+
+    if ((command->rename.is_needed || (account[0] && strcmp(account, command->account) != 0)) &&
+        json_object_del(metadata, "_holdwater.s3.policy") == 0)
+        (void)fputs(
+            "warning: under another name or account, the bucket is restored without its policy\n",
+            stderr);
+}
+
 static bool run(Command *command) {
     Side *to = &command->admin.side;
 
@@ -126,6 +138,7 @@ static bool run(Command *command) {
     if (!admin_connect(&command->admin, ADMIN_APP) || !choose_account(command) ||
         !is_name_free(command) || !open_backup(command))
         return false;
+    drop_foreign_policy(command);
     if (stream_restore_run(&command->restore))
         return true;
     if (to->code == CODE_NO_PEERS || to->code == CODE_NOT_CLUSTERED)
