@@ -1,5 +1,6 @@
 """The S3 workloads of compare.py. Each reads what those before it have stored."""
 
+import json
 import os
 import random
 import time
@@ -43,6 +44,26 @@ def measure(
     return figures, [body for body, _ in answers]
 
 
+def public_gets(server: Endpoint, count: int, cores: set[int]) -> Figures:
+    """Unsigned, from a bucket of their own, so that the other workloads have no policy."""
+    objects = {f"/public/{at:06}": random.randbytes(4096) for at in range(count)}
+    statement = {
+        "Effect": "Allow",
+        "Principal": {"AWS": ["*"]},
+        "Action": ["s3:GetObject"],
+        "Resource": ["arn:aws:s3:::public/*"],
+    }
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
+    server.send([server.sign("PUT", "/public"), server.sign("PUT", "/public?policy", policy)])
+    puts = [server.sign("PUT", target, body) for target, body in objects.items()]
+    measure(server, puts, CONNECTIONS, cores)
+    gets = [Request("GET", target, b"", {}) for target in objects]
+    figures, bodies = measure(server, gets, CONNECTIONS, cores)
+    if bodies != list(objects.values()):
+        raise RuntimeError("a public object came back changed")
+    return figures
+
+
 def run(server: Endpoint, scale: float, cores: set[int]) -> dict[str, Figures]:
     """cores: those of the client. Raises RuntimeError on a wrong answer."""
     results = {}
@@ -59,6 +80,7 @@ def run(server: Endpoint, scale: float, cores: set[int]) -> dict[str, Figures]:
         results[f"GET {name}"], bodies = measure(server, gets, connections, cores)
         if bodies != list(objects.values()):
             raise RuntimeError(f"an object of {name} came back changed")
+    results["public GET 4 KiB"] = public_gets(server, small, cores)
     listings = [server.sign("GET", "/bench?list-type=2&prefix=4096%2F")] * LISTINGS
     results["list 1,000 keys"], pages = measure(server, listings, 1, cores)
     if any(page.count(b"<Key>") != min(small, 1000) for page in pages):
