@@ -190,7 +190,7 @@ void server_on_store(Server *server) {
         leafnodes_start(server->main->leafnodes);
     account_directory_start(server->directory);
     if (server->s3 != NULL)
-        s3_port_start(server->s3);
+        s3_port_start(server->s3, server->pages);
     LOG_INFO("Listening for client connections on", "%.*s:%u", SLICE_ARG(server->options->host),
              server->facts.port);
     server_log_tls(server);

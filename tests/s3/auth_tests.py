@@ -693,7 +693,7 @@ def a_form_is_stored_if_it_meets_its_policy(context):
             ("BadDigest", signed_form(x__amz__checksum__crc32=crc32(b"other")), {}),
             ("BadDigest", signed_form(), {"headers": {"Content-MD5": b64(bytes(16))}}),
             ("MalformedXML", signed_form(tagging="<"), {}),
-            ("NotImplemented", signed_form(acl="public-read"), {}),
+            ("InvalidArgument", signed_form(acl="everybody"), {}),
             ("NotImplemented", signed_form(x__amz__server__side__encryption="AES256"), {}),
             ("MalformedPOSTRequest", signed_form(), {"cut": 4}),
             ("MalformedPOSTRequest", signed_form(), {"cut": 1000}),

@@ -71,7 +71,6 @@ async def buckets_are_those_of_nats_clients(context):
         for name in ("ab", "a" * 64, "Upper", "a_b", "-ab", "ab-", "a..b", "a.-b", "192.168.5.4"):
             assert servers.request("PUT", f"/{name}").code == "InvalidBucketName", name
         for lacking in (
-            {"ACL": "public-read"},
             {"GrantRead": "id=other"},
             {"ObjectLockEnabledForBucket": True},
             {"ObjectOwnership": "ObjectWriter"},

@@ -481,7 +481,8 @@ IMPLEMENTED = """AbortMultipartUpload CompleteMultipartUpload CopyObject CreateB
 DeleteBucketCors DeleteBucketTagging DeleteObject DeleteObjectTagging DeleteObjects GetBucketAcl GetBucketCors
 GetBucketLocation GetBucketPolicy GetBucketTagging GetBucketVersioning GetObject GetObjectAcl GetObjectAttributes
 GetObjectTagging HeadBucket HeadObject ListBuckets ListMultipartUploads ListObjectVersions ListObjects ListObjectsV2
-ListParts PutBucketCors PutBucketPolicy PutBucketTagging PutObject PutObjectTagging UploadPart UploadPartCopy""".split()
+ListParts PutBucketNotification PutBucketNotificationConfiguration
+PutBucketCors PutBucketPolicy PutBucketTagging PutObject PutObjectTagging UploadPart UploadPartCopy""".split()
 ABSENT_FEATURES = re.compile(
     "server-side-encryption|object-lock|grant-|website-redirect|write-offset|-mfa|annotation|namespace"
     "|checksum-(md5|sha512|xxhash)"
@@ -491,6 +492,7 @@ SAMPLES = {
     "x-amz-object-attributes": "ETag",
     "x-amz-bucket-object-lock-enabled": "true",
     "x-amz-acl": "public-read",
+    "x-amz-server-side-encryption": "AES256",
 }
 
 

@@ -242,7 +242,7 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
         certs, servers = Certs(folder).make("server"), context.prepare()
         server = servers[0]
         conf = conf.replace("0.0.0.0:9000", f"127.0.0.1:{server.s3_port}").replace('"server.', f'"{folder}/server.')
-        server.more = "ADMIN_PASSWORD: sys, PUBLIC_PASSWORD: other\n" + conf
+        server.more = "ADMIN_PASSWORD: sys\n" + conf
         server.s3_url = server.s3_url.replace("http", "https")
         with servers.cluster, Programs(servers) as programs:
             servers.until_ready()
@@ -256,8 +256,8 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
                 for to in photos/ photos/again/; do rclone --ca-cert $CA --retries=1 copy cat.txt hw:$to; done
                 export AWS_CA_BUNDLE=$CA
                 aws s3 cp s3://photos/again/cat.txt -
-                curl --silent --cacert $CA {server.s3_url}/photos/cat.txt {server.s3_url}/site/index.html
+                curl --silent --cacert $CA {server.s3_url}/photos/cat.txt
             """ + "\n".join(rest)
             output = programs.run("bash", "-euc", script, NATS_URL=f"nats://admin:sys@{server.client_url}", CA=certs["ca.pem"])
-            assert re.search(r"purr.*AccessDenied.*NoSuchBucket.*photos:rw.*Revoked key web", output, re.S), output
+            assert re.search(r"purr.*AccessDenied.*photos:rw.*Revoked key web", output, re.S), output
             assert "Warning" not in output, output

@@ -265,7 +265,7 @@ def bad_input_leaves_the_old_object_whole(context):
 
         for headers, code in (
             ({"x-amz-meta-a": "x" * 2048}, "MetadataTooLarge"),
-            ({"x-amz-acl": "public-read"}, "NotImplemented"),
+            ({"x-amz-grant-read": "id=B"}, "NotImplemented"),
             ({"x-amz-acl": "other"}, "InvalidArgument"),
             ({"x-amz-storage-class": "GLACIER"}, "NotImplemented"),
             ({"x-amz-storage-class": "other"}, "InvalidStorageClass"),

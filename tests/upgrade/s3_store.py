@@ -19,8 +19,8 @@ PARTS = {1: b"first" * 2**20 + b"+", 3: b"staged"}  # the first ends within a bl
 class S3Cluster(Cluster):
     """Without logins, so requests need no signature. Its uploads must not expire as the fixture ages."""
 
-    def __init__(self, binary):
-        super().__init__(binary, jetstream=True, room='max_file: 1GB, upload_timeout: "200000h"')
+    def __init__(self, binary, jetstream=""):
+        super().__init__(binary, jetstream=True, room='max_file: 1GB, upload_timeout: "200000h"' + jetstream)
         for member in self:
             member.held.append(hold_port())
             member.s3_port = member.held[-1].getsockname()[1]

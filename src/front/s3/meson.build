@@ -4,6 +4,7 @@ s3_sources = files(
   's3_connection.c',
   's3_dispatch.c',
   's3_error.c',
+  's3_minio.c',
   's3_options.c',
   's3_parser.c',
   's3_port.c',

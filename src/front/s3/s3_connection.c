@@ -14,6 +14,7 @@
 #include "front/s3/s3_service.h"
 #include "front/s3/s3_target.h"
 #include "io/clock.h"
+#include "io/conn_progress.h"
 #include "jetstream/object/object_memory.h"
 #include "proto/json.h"
 #include "tls/tls_codec.h"
@@ -32,6 +33,7 @@ enum {
      * clients read no response before they have sent everything. */
     DISCARD_BYTES_MAX = 256 * 1024,
     LINGER_NS = NS_PER_S,
+    PROGRESS_CHECKS_PER_STALL = 8,
     /* Of the worker's budget. */
     REQUEST_COST = 512,
     PIECE_COST = 16,
@@ -248,8 +250,7 @@ static void give_up_request(Connection *connection, S3Error error) {
 
 /* The state of the connection. */
 
-/* The deadline for the output that is left does not move with progress, so it grows with the size.
- */
+/* Writes do not renew the deadline for the output that is left, so it grows with the size. */
 static void close_after_output(Connection *connection) {
     Conn *conn = &connection->base.conn;
     if (!conn_is_open(conn))
@@ -310,12 +311,28 @@ static uint64_t input_deadline(const Connection *connection) {
     return since_ns + (uint64_t)options->idle_timeout_ns;
 }
 
+static void watch_output(Connection *connection) {
+    Conn *conn = &connection->base.conn;
+    const uint64_t stall_ns = (uint64_t)connection->base.service->options->stall_timeout_ns;
+    if (!timer_is_set(&connection->output_timer) &&
+        (connection->base.request || conn->pending_bytes > 0 || conn->blocked_since_ns != 0))
+        timer_set(conn->home, &connection->output_timer,
+                  conn->home->now_ns + NS_PER_MS + stall_ns / PROGRESS_CHECKS_PER_STALL);
+}
+
+static void on_output_timer(Timer *timer) {
+    Connection *connection = CONTAINER_OF(timer, Connection, output_timer);
+    conn_check_progress(&connection->base.conn, &connection->queued_bytes);
+    watch_output(connection);
+}
+
 /* Pauses or resumes reading, and sets the timer. A timer that fires early does no harm, so it is
  * not moved to a later time. */
 static void await_events(Connection *connection) {
     Conn *conn = &connection->base.conn;
     const Exchange *exchange = current_exchange(connection);
     task_cancel(&connection->task);
+    watch_output(connection);
     if (!conn_is_open(conn))
         return;
     if (wants_input(connection))
@@ -443,6 +460,7 @@ static void on_closed(Conn *conn, ConnEnd end) {
     s3_login_free(connection->base.login);
     s3_parser_done(&connection->parser);
     timer_cancel(conn->home, &connection->timer);
+    timer_cancel(conn->home, &connection->output_timer);
     task_cancel(&connection->task);
     mem_free(connection);
 }
@@ -473,6 +491,7 @@ S3Connection *s3_connection_open(S3Service *service, int fd, ConnCodec *codec) {
     link_init(&connection->base.link);
     s3_parser_init(&connection->parser);
     timer_init(&connection->timer, on_timer);
+    timer_init(&connection->output_timer, on_output_timer);
     task_init(&connection->task, on_task);
     s3_usage_enter(&connection->base, USAGE_WAITING, false);
     await_events(connection);

@@ -60,6 +60,8 @@ typedef struct Connection {
     S3Connection base;
     S3Parser parser;
     Timer timer;
+    Timer output_timer; /* while a response is being sent */
+    int queued_bytes;   /* for conn_check_progress */
     Task task;
     uint64_t since_ns; /* without a request: when it became idle, or the head began */
     S3Fault refusal;   /* of s3_connection_refuse */

@@ -4,6 +4,7 @@
 #include "front/s3/bucket/s3_bucket_request.h"
 #include "front/s3/bucket/s3_cors.h"
 #include "front/s3/s3_connection_private.h"
+#include "front/s3/s3_minio.h"
 #include "front/s3/s3_route.h"
 #include "front/s3/write/s3_request_id.h"
 
@@ -94,6 +95,9 @@ void exchange_dispatch(Exchange *exchange) {
     if (request->bucket.len == 0 &&
         (request->method == S3_POST || s3_parameter(request, LIT("Action"))))
         return refuse_other_service(exchange);
+    request->operation = s3_minio_operation(request);
+    if (request->operation)
+        return request->operation->start(request);
     const S3Route route = s3_route(request, TABLES);
     request->operation = route.operation;
     exchange->refusal = route.refusal;

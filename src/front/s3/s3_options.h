@@ -17,7 +17,7 @@ typedef struct S3Options {
     Slice no_auth_user; /* of unsigned requests; empty = that of the top level, if any */
     /* As in S3PortFacts, where workers find it. ptr is NULL until it is read or has its default. */
     Slice public_account;
-    const Slice *cors_origins; /* allowed in buckets without CORS rules */
+    Slice *cors_origins; /* allowed in buckets without CORS rules */
     size_t cors_origin_count;
     int64_t replicas;         /* of new buckets; 0 = one for each server, three at most */
     int64_t head_timeout_ns;  /* for the head of a request, with the TLS handshake before it */

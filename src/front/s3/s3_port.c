@@ -106,8 +106,10 @@ Status s3_port_open(Worker *main, const S3Options *options, S3Port **out_port) {
     return OK;
 }
 
-void s3_port_start(S3Port *port) {
+void s3_port_start(S3Port *port, struct Pages *pages) {
     ASSERT_HOME(port);
+    for (unsigned i = 0; i < port->home->count; i++) /* they have no connection yet */
+        port->services[i].pages = pages;
     port->is_started = true;
     timer_cancel(port->home, &port->wait_timer);
     for (size_t i = 0; i < port->waiting.len; i++)

@@ -7,11 +7,12 @@
 #include "io/listener.h"
 
 typedef struct S3Port S3Port;
+struct Pages;
 
 /* Before the workers start. Copies options. Fails as listener_open does. */
 MUST_CHECK Status s3_port_open(Worker *main, const S3Options *options, S3Port **out_port);
 /* The workers run. Until then a connection waits for a few seconds, and then gets 503. */
-void s3_port_start(S3Port *port);
+void s3_port_start(S3Port *port, struct Pages *pages);
 /* Copies options, for the requests and connections to come. The address stays. */
 void s3_port_configure(S3Port *port, const S3Options *options);
 /* NULL after s3_port_stop_accepting. */

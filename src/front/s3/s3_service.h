@@ -14,6 +14,7 @@ typedef struct S3Service {
     Worker *home;             /* its bus and its jetstream serve the requests */
     const S3Options *options; /* the newest; a request takes a reference */
     S3Stats stats;            /* its bytes are those of closed connections */
+    struct Pages *pages;      /* the main worker's */
     List connections;
     S3Waiting waiting, waiting_anonymous;
     uint64_t files_max; /* of the process; 0: unknown */

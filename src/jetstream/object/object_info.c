@@ -7,6 +7,7 @@
  *   tags             an object of texts
  *   parts            runs of parts of one size: "1-3:5242880,7:10"
  *   part_checksums   one for each part, with commas between them
+ *   sse              true, if the writer has asked for encryption
  *
  * All are optional, and others are ignored. */
 #include "io/clock.h"
@@ -23,6 +24,7 @@ typedef struct S3Member {
     Slice etag, checksum_kind, checksum;
     int64_t modified_ns;
     Slice tags, parts, part_checksums;
+    bool is_encrypted;
 } S3Member;
 
 static const JsonField s3_rows[] = {
@@ -33,6 +35,7 @@ static const JsonField s3_rows[] = {
     JSON_ROW(S3Member, tags, "tags", JSON_RAW),
     JSON_ROW(S3Member, parts, "parts", JSON_STRING),
     JSON_ROW(S3Member, part_checksums, "part_checksums", JSON_STRING),
+    JSON_ROW(S3Member, is_encrypted, "sse", JSON_BOOL),
 };
 static const JsonSchema s3_schema = JSON_SCHEMA("S3", s3_rows);
 static const JsonSchema s3_brief_schema = {"S3", s3_rows, 4};
@@ -182,7 +185,8 @@ static Status parse(Slice json, Arena *arena, bool is_brief, ObjectInfo *out_inf
     if (!is_brief) {
         info.attributes = (ObjectAttributes){.headers = pairs_of(meta.headers, arena),
                                              .metadata = pairs_of(meta.metadata, arena),
-                                             .tags = pairs_of(s3.tags, arena)};
+                                             .tags = pairs_of(s3.tags, arena),
+                                             .is_encrypted = s3.is_encrypted};
         parse_parts(s3.parts, s3.part_checksums, arena, &info);
     }
     *out_info = info;
@@ -250,6 +254,7 @@ static void add_s3_member(Buf *out, const ObjectInfo *info) {
         json_add_text(out, "checksum", info->checksum.text);
     }
     add_map(out, "tags", info->attributes.tags, false);
+    json_add_true_if(out, "sse", info->attributes.is_encrypted);
     if (info->part_count)
         add_parts(out, info->parts, info->part_count);
     buf_append_char(out, '}');

@@ -12,7 +12,8 @@ enum { HEAD_TIMEOUT_S = 10, IDLE_TIMEOUT_S = 60, STALL_TIMEOUT_S = 30, REPLICAS_
 #define READ(name, handler, member, ...)                                                           \
     { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(S3Options, member), 0, 0, handler, __VA_ARGS__ }
 
-static DirectiveHandler read_listen, read_domain, read_keys, read_buckets, read_name, read_timeout;
+static DirectiveHandler read_listen, read_domain, read_keys, read_buckets, read_name, read_timeout,
+    read_cors_origins;
 
 static const Directive rows[] = {
     READ("listen", read_listen, host, "S3.Host", DIRECTIVE_TEXT),
@@ -23,6 +24,7 @@ static const Directive rows[] = {
     READ("tls", read_tls, tls, NULL),
     READ("no_auth_user", read_name, no_auth_user, NULL),
     READ("public_account", read_name, public_account, NULL),
+    READ("cors_origins", read_cors_origins, cors_origins, NULL),
     {"replicas", DIRECTIVE_INT, offsetof(S3Options, replicas), 1, REPLICAS_MAX, NULL, NULL, 0},
     READ("head_timeout", read_timeout, head_timeout_ns, NULL),
     READ("idle_timeout", read_timeout, idle_timeout_ns, NULL),
@@ -84,6 +86,31 @@ static void read_name(OptionsReader *reader, const ConfValue *value, void *targe
         return;
     *(Slice *)target = name.len ? name : LIT("");
     note_origin(reader, target, value);
+}
+
+/* A browser sends a scheme and a host, never a path. A pattern has one "*" at most. */
+static bool is_origin_pattern(Slice text) {
+    const Slice host = slice_from_at(text, slice_find_slice(text, LIT("://")) + LIT("://").len);
+    const Slice after_star = slice_from_at(text, slice_find(text, '*') + 1);
+
+    return slice_equal(text, LIT("*")) ||
+           (host.len > 0 && slice_find(host, '/') == host.len &&
+            slice_find(text, ' ') == text.len && slice_find(after_star, '*') == after_star.len);
+}
+
+static void read_cors_origins(OptionsReader *reader, const ConfValue *value, void *target) {
+    TextList origins = {0};
+
+    if (!reader_texts(reader, value, &origins))
+        return;
+    for (size_t i = 0; i < origins.count; i++)
+        if (!is_origin_pattern(origins.at[i]))
+            reader_fail(reader, value,
+                        "s3: \"%.*s\" in cors_origins is no origin; expected \"*\", or one without "
+                        "a path, such as \"https://app.example.com\"",
+                        SLICE_ARG(origins.at[i]));
+    reader->options->s3.cors_origins = origins.at;
+    reader->options->s3.cors_origin_count = origins.count;
 }
 
 static void read_timeout(OptionsReader *reader, const ConfValue *value, void *target) {

@@ -5,8 +5,6 @@
 #include "base/mem.h"
 #include "jetstream/object/digests.h"
 
-#define SHA256_OF_NOTHING "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-
 typedef enum Stage { AT_LENGTH, IN_CHUNK, AFTER_CHUNK, IN_TRAILER } Stage;
 
 struct AwsChunked {

@@ -146,7 +146,7 @@ static bool check_features(S3Request *request, ObjectPairs fields) {
         }
     }
     const ObjectPair acl = {LIT("x-amz-acl"), signature_value(fields, LIT("acl"))};
-    return s3_check_acl(request, (ObjectPairs){&acl, 1});
+    return s3_accept_acl(request, (ObjectPairs){&acl, 1});
 }
 
 static bool read_tagging(S3Request *request, ObjectPairs fields, ObjectPairs *out_tags) {

@@ -137,7 +137,8 @@ static S3Fault parse_v4_header(const S3Request *request, Slice components, int64
     S3Fault fault = parse_credential(credential, S3_AuthorizationHeaderMalformed, out);
     if (fault.error)
         return fault;
-    if (!s3_find_pair(request->sent_headers, LIT("x-amz-content-sha256")))
+    if (!s3_find_pair(request->sent_headers, LIT("x-amz-content-sha256")) &&
+        (request->length > 0 || s3_find_pair(request->sent_headers, LIT("transfer-encoding"))))
         return s3_fault(S3_InvalidRequest,
                         "Missing required header for this request: x-amz-content-sha256");
     fault = check_header_time(request, now_s, &time_s);

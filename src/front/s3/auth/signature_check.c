@@ -173,7 +173,10 @@ static bool matches_v4(const S3Request *request, const Signature *signature, con
 static S3Fault check_request_v4(const S3Request *request, const Signature *signature,
                                 const SigningKey4 *key, AbsentHeaders *absent,
                                 SignedTexts *out_texts) {
+    static const Slice OF_NOTHING = LIT(SHA256_OF_NOTHING);
     const Slice *hash = signature_payload_hash(request);
+    if (!hash && signature->place == SIGNED_IN_HEADER) /* then it has no body */
+        hash = &OF_NOTHING;
     Buf headers = {0};
     S3Fault fault = write_headers(&headers, request, signature, absent);
     /* Some presigners sign the hash that the request declares, and others never sign one. */

@@ -3,6 +3,8 @@
 
 #include "base/buf.h"
 
+#define SHA256_OF_NOTHING "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
 enum { SIGNING_HASH_LEN = 32, SIGNING_HEX_LEN = 2 * SIGNING_HASH_LEN };
 
 /* Of version 4: derived from a secret for one day and region. */

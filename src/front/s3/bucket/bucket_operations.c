@@ -47,6 +47,8 @@ const S3Operation S3_BUCKET_OPERATIONS[] = {
     {"DeleteBucketPolicy", S3_DELETE, S3_BUCKET, "policy", .start = s3_delete_bucket_policy},
     {"GetBucketAcl", S3_GET, S3_BUCKET, "acl", .start = s3_get_bucket_acl},
     {"PutBucketAcl", S3_PUT, S3_BUCKET, "acl", .headers = "x-amz-acl", .start = s3_put_bucket_acl},
+    {"PutBucketNotificationConfiguration", S3_PUT, S3_BUCKET, "notification",
+     .headers = "x-amz-skip-destination-validation", .start = s3_put_bucket_notification},
     {"GetObjectRetention", S3_GET, S3_OBJECT, "retention", .parameters = "versionId",
      .start = s3_get_absent_lock},
     {"GetObjectLegalHold", S3_GET, S3_OBJECT, "legal-hold", .parameters = "versionId",

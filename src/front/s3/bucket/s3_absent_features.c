@@ -43,6 +43,21 @@ void s3_delete_absent_feature(S3Request *request) {
     s3_read_bucket(request, respond_unchanged);
 }
 
+static void put_notification(S3Request *request, const XmlElement *root) {
+    if (!root || !slice_equal(root->name, LIT("NotificationConfiguration")))
+        s3_fail(request, S3_MalformedXML, NULL);
+    else if (root->first)
+        s3_fail(request, S3_NotImplemented,
+                "PutBucketNotificationConfiguration with a target is not implemented. Use `nats "
+                "object watch`, or a consumer of the bucket's stream.");
+    else
+        s3_read_bucket(request, respond_unchanged);
+}
+
+void s3_put_bucket_notification(S3Request *request) {
+    s3_read_setting(request, put_notification);
+}
+
 static void respond_no_lock(S3Request *request, const BucketInfo *info) {
     (void)info;
     /* Clients look for this text. */

@@ -115,7 +115,7 @@ void s3_create_bucket(S3Request *request) {
         (void)s3_require(request, bucket_read(s3_bucket_op(request, on_looked_up), MAY_SEE_BUCKET));
         return;
     }
-    if (s3_require(request, may_create) && s3_check_acl(request, request->headers) &&
+    if (s3_require(request, may_create) && s3_accept_acl(request, request->headers) &&
         check_header(request, LIT("x-amz-bucket-object-lock-enabled"), LIT("false")) &&
         check_header(request, LIT("x-amz-object-ownership"), LIT("BucketOwnerEnforced")) &&
         check_header(request, LIT("x-amz-bucket-namespace"), LIT("global")))

@@ -2,6 +2,7 @@
 
 #include "front/s3/auth/s3_login.h"
 #include "front/s3/bucket/cors_rules.h"
+#include "front/s3/s3_options.h"
 #include "jetstream/object/bucket/bucket_ops.h"
 
 /* Accounts with a bucket of one name that are asked for a request without a login. */
@@ -94,14 +95,35 @@ static void ask_next(S3Cors *cors) {
     cors->then(cors->request);
 }
 
+/* The rule for buckets that have none. */
+static CorsRules configured_rules(const S3Request *request) {
+    static Slice methods[] = {LIT("GET"), LIT("HEAD"), LIT("PUT"), LIT("POST"), LIT("DELETE")};
+    static Slice any = LIT("*"), etag = LIT("ETag");
+    CorsRule *rule = arena_alloc(request->arena, sizeof *rule);
+
+    *rule =
+        (CorsRule){.origins = {request->options->cors_origins, request->options->cors_origin_count},
+                   .methods = {methods, sizeof methods / sizeof methods[0]},
+                   .headers = {&any, 1},
+                   .exposed = {&etag, 1}};
+    return (CorsRules){rule, 1};
+}
+
+/* json: the bucket's rules; empty if it has none, or does not exist. */
+static void match_rules(S3Cors *cors, Slice json) {
+    const CorsRules rules = json.len ? cors_rules_from_json(json, cors->request->arena)
+                                     : configured_rules(cors->request);
+    cors->match = cors_rules_match(rules, cors->origin, cors->method, cors->headers);
+}
+
 static void on_rules(BucketOp *op, ObjectResult result) {
     S3Cors *cors = CONTAINER_OF(op, S3Cors, op);
 
     cors->is_unsure |= result.status == OBJECT_NOT_DONE;
     if (result.status == OBJECT_OK)
-        cors->match =
-            cors_rules_match(cors_rules_from_json(op->info.settings[BUCKET_CORS], op->arena),
-                             cors->origin, cors->method, cors->headers);
+        match_rules(cors, op->info.settings[BUCKET_CORS]);
+    else if (result.status == OBJECT_NO_BUCKET)
+        match_rules(cors, (Slice){0});
     ask_next(cors);
 }
 
@@ -125,6 +147,8 @@ void s3_cors_begin(S3Request *request, void (*then)(S3Request *request)) {
     cors->headers = header_or(request, LIT("access-control-request-headers"), (Slice){0});
     cors->match = (CorsMatch){0};
     choose_accounts(cors);
+    if (cors->account_count == 0)
+        match_rules(cors, (Slice){0});
     ask_next(cors);
 }
 

@@ -2,6 +2,7 @@
  * name, so only known headers and valid names of metadata pass, up to a limit. */
 #include "base/ascii.h"
 #include "front/s3/read/s3_read.h"
+#include "front/s3/write/s3_encryption.h"
 
 enum {
     /* Of stored names and values in one response. S3 stores 8 KiB of headers at most, and HTTP
@@ -121,6 +122,7 @@ void s3_add_object_headers(S3Request *request, const ObjectInfo *info) {
     for (size_t i = 0; i < KNOWN_COUNT; i++)
         if (!KNOWN[i].is_for_caches)
             add_known(request, &KNOWN[i], info->attributes.headers);
+    s3_add_encryption_header(request, info);
     add_metadata(request, info->attributes.metadata);
 }
 

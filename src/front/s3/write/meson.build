@@ -6,6 +6,7 @@ s3_sources += files(
   's3_change.c',
   's3_copy.c',
   's3_delete_objects.c',
+  's3_encryption.c',
   's3_put.c',
   's3_request_id.c',
   's3_tags.c',

@@ -1,10 +1,13 @@
 #include "front/s3/write/s3_attributes.h"
 
+#include "base/log.h"
 #include "base/utf8.h"
 #include "front/s3/s3_route.h"
 #include "front/s3/s3_target.h"
 #include "front/s3/write/encoded_words.h"
+#include "front/s3/write/s3_encryption.h"
 #include "front/s3/write/tag_rules.h"
+#include "io/atomic_count.h"
 
 #define METADATA_PREFIX LIT("x-amz-meta-")
 
@@ -148,9 +151,9 @@ static bool read_tags(S3Request *request, ObjectPairs headers, ObjectPairs *out)
 
 static bool check_storage_class(S3Request *request, ObjectPairs headers) {
     const Slice *name = find(headers, LIT("x-amz-storage-class"));
-    if (!name || name->len == 0 || slice_equal(*name, LIT("STANDARD")))
+    if (!name || name->len == 0 || s3_list_has("STANDARD REDUCED_REDUNDANCY", *name))
         return true;
-    if (s3_list_has("REDUCED_REDUNDANCY STANDARD_IA ONEZONE_IA INTELLIGENT_TIERING GLACIER "
+    if (s3_list_has("STANDARD_IA ONEZONE_IA INTELLIGENT_TIERING GLACIER "
                     "GLACIER_IR DEEP_ARCHIVE OUTPOSTS SNOW EXPRESS_ONEZONE FSX_OPENZFS "
                     "FSX_ONTAP AWS_BACKUP_WARM AWS_BACKUP_LOW_COST_WARM",
                     *name))
@@ -160,22 +163,48 @@ static bool check_storage_class(S3Request *request, ObjectPairs headers) {
     return false;
 }
 
-bool s3_check_acl(S3Request *request, ObjectPairs headers) {
+/* *out_grant: the name of the canned ACL if it asks for access for others; else it stays. */
+static bool read_acl(S3Request *request, ObjectPairs headers, Slice *out_grant) {
     const Slice *acl = find(headers, LIT("x-amz-acl"));
     if (!acl || acl->len == 0 || s3_list_has("private bucket-owner-full-control", *acl))
         return true;
-    if (s3_list_has("public-read public-read-write authenticated-read aws-exec-read "
-                    "bucket-owner-read log-delivery-write",
-                    *acl))
-        refuse_value(request, "The ACL", *acl);
-    else
+    if (!s3_list_has("public-read public-read-write authenticated-read aws-exec-read "
+                     "bucket-owner-read log-delivery-write",
+                     *acl)) {
         s3_fail(request, S3_InvalidArgument, "x-amz-acl does not name a canned ACL.");
-    return false;
+        return false;
+    }
+    *out_grant = *acl;
+    return true;
+}
+
+bool s3_check_acl(S3Request *request, ObjectPairs headers) {
+    Slice grant = {0};
+    if (!read_acl(request, headers, &grant))
+        return false;
+    if (grant.len)
+        refuse_value(request, "The ACL", grant);
+    return grant.len == 0;
+}
+
+bool s3_accept_acl(S3Request *request, ObjectPairs headers) {
+    static AtomicCount has_logged;
+    Slice grant = {0};
+    if (!read_acl(request, headers, &grant))
+        return false;
+    if (grant.len && atomic_count_raise(&has_logged, 1))
+        LOG_WARNING(
+            "S3 ACLs grant nothing (logged once)",
+            "account=%.*s bucket=%.*s acl=%.*s next=\"to give access, set a bucket policy\"",
+            SLICE_ARG(request->owner), SLICE_ARG(request->access.bucket), SLICE_ARG(grant));
+    return true;
 }
 
 bool s3_read_attributes(S3Request *request, ObjectPairs headers, ObjectAttributes *out) {
     ObjectAttributes attributes = {0};
-    if (!s3_check_acl(request, headers) || !check_storage_class(request, headers) ||
+    if (!s3_accept_acl(request, headers) ||
+        !s3_read_encryption(request, headers, &attributes.is_encrypted) ||
+        !check_storage_class(request, headers) ||
         !read_headers(request, headers, &attributes.headers) ||
         !read_metadata(request, headers, &attributes.metadata) ||
         !read_tags(request, headers, &attributes.tags))

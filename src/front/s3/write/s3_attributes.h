@@ -7,7 +7,7 @@
 /* For S3Operation.headers: what s3_read_attributes judges. */
 #define S3_ATTRIBUTE_HEADERS                                                                       \
     "x-amz-meta-* x-amz-tagging x-amz-acl x-amz-storage-class "                                    \
-    "x-amz-bypass-governance-retention"
+    "x-amz-bypass-governance-retention x-amz-server-side-encryption"
 
 enum {
     /* Over either: MetadataTooLarge. */
@@ -26,6 +26,8 @@ bool s3_check_key(S3Request *request);
 /* The algorithm in x-amz-checksum-algorithm; DIGEST_NONE without that header. */
 bool s3_read_checksum_algorithm(S3Request *request, DigestKind *out);
 
+/* A request that creates something may name any canned ACL, which grants nothing. */
+bool s3_accept_acl(S3Request *request, ObjectPairs headers);
 /* x-amz-acl, if it is among headers, must give access to the owner alone. */
 bool s3_check_acl(S3Request *request, ObjectPairs headers);
 /* The same for an <AccessControlPolicy>. */

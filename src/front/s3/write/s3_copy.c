@@ -47,6 +47,7 @@ static ObjectAttributes new_attributes(const Copy *copy) {
     const ObjectAttributes *asked = &copy->asked.attributes, *old = &copy->info->attributes;
     ObjectAttributes attributes = copy->replaces_metadata ? *asked : *old;
     attributes.tags = copy->replaces_tags ? asked->tags : old->tags;
+    attributes.is_encrypted = asked->is_encrypted;
     return attributes;
 }
 
@@ -157,7 +158,7 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     if (!s3_check_may_tag(request, new_attributes(copy).tags))
         return;
     if (is_onto_itself(copy) && !copy->replaces_metadata && copy->asked.checksum == DIGEST_NONE &&
-        !s3_header(request, LIT("x-amz-storage-class")))
+        !copy->asked.attributes.is_encrypted && !s3_header(request, LIT("x-amz-storage-class")))
         s3_fail(request, S3_InvalidRequest,
                 "This copy request is illegal because it is trying to copy an object to itself "
                 "without changing its metadata, storage class or checksum.");
@@ -209,8 +210,10 @@ void s3_copy_object(S3Request *request) {
         s3_fail(request, S3_AccessDenied, NULL);
         return;
     }
-    copy->is_in_place = is_onto_itself(copy) && asked->checksum == DIGEST_NONE &&
-                        !asked->condition.must_be_absent && asked->condition.etag.len == 0;
+    /* Chunks from before the store had a key may still be in plain text. */
+    copy->is_in_place = is_onto_itself(copy) && !asked->attributes.is_encrypted &&
+                        asked->checksum == DIGEST_NONE && !asked->condition.must_be_absent &&
+                        asked->condition.etag.len == 0;
     request->state = copy;
     request->ops = &ops;
     open_source(copy);

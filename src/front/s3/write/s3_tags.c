@@ -1,5 +1,7 @@
 #include "front/s3/write/s3_tags.h"
 
+#include "base/sort.h"
+
 static bool read_tag(const XmlElement *tag, ObjectPair *out) {
     const XmlElement *key = xml_child(tag, "Key"), *value = xml_child(tag, "Value");
     if (!slice_equal(tag->name, LIT("Tag")) || !key || !value || key->first || value->first ||
@@ -32,13 +34,22 @@ bool s3_read_tag_set(S3Request *request, const XmlElement *root, size_t tags_max
     return true;
 }
 
+static int by_name(const void *a, const void *b) {
+    return slice_compare(((const ObjectPair *)a)->name, ((const ObjectPair *)b)->name);
+}
+
 void s3_respond_tag_set(S3Request *request, ObjectPairs tags) {
+    ObjectPair *sorted = arena_alloc(request->arena, (tags.len + 1) * sizeof *sorted);
     Buf xml = {0};
+
+    for (size_t i = 0; i < tags.len; i++)
+        sorted[i] = tags.at[i];
+    sort_array(sorted, tags.len, by_name);
     buf_append_lit(&xml, "<Tagging" S3_XMLNS "><TagSet>");
     for (size_t i = 0; i < tags.len; i++) {
         buf_append_lit(&xml, "<Tag>");
-        xml_add_text(&xml, "Key", tags.at[i].name);
-        xml_add_text(&xml, "Value", tags.at[i].value);
+        xml_add_text(&xml, "Key", sorted[i].name);
+        xml_add_text(&xml, "Value", sorted[i].value);
         buf_append_lit(&xml, "</Tag>");
     }
     buf_append_lit(&xml, "</TagSet></Tagging>");

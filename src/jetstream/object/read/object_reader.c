@@ -111,9 +111,10 @@ static void send_pin(ObjectReader *reader, ObjectCall *call, uint64_t duration_m
     buf_done(&body);
 }
 
-/* How much longer the pin lasts without progress. */
+/* How much longer the pin lasts without progress. An owner that pauses has its own timeout. */
 static uint64_t patience_ms(const ObjectReader *reader) {
-    const uint64_t idle_ms = (clock_mono_ns() - reader->progress_ns) / NS_PER_MS;
+    const uint64_t idle_ms =
+        reader->is_paused ? 0 : (clock_mono_ns() - reader->progress_ns) / NS_PER_MS;
     return idle_ms < OBJECT_PIN_MS_MAX ? OBJECT_PIN_MS_MAX - idle_ms : 0;
 }
 

@@ -2,9 +2,9 @@
  *
  * One call to the leader brings the description and the first MiB. The rest comes from a replica
  * on this server if there is one, at most 2 MiB ahead of the owner (object_memory.h). An overwrite
- * or delete through S3 and a change of leader do not end a read, unless it has made no progress for
- * a minute (object_pins.h). If the chunks go anyway it ends with OBJECT_CHANGED, after a correct
- * prefix. */
+ * or delete through S3 and a change of leader do not end a read, unless the bucket has given no
+ * bytes for a minute (object_pins.h). If the chunks go anyway it ends with OBJECT_CHANGED, after a
+ * correct prefix. */
 #pragma once
 
 #include "jetstream/object/object_call.h"

@@ -1,6 +1,7 @@
 /* Packed (index/packed.h):
  *
- *   head:  version | stage | key | checksum name | is composite | headers | metadata | tags
+ *   head:  version | stage | key | checksum name | is composite | headers | metadata | tags |
+ *          1 if it is encrypted, else nothing
  *   part:  version | number | attempt | size | chunks | first seq | last seq | MD5 |
  *          checksum name | checksum | state of the SHA-256 | follows a deletion
  *   pairs: count | of each: name | value */
@@ -131,6 +132,8 @@ void upload_head_write(Buf *out, const UploadHead *head) {
     write_pairs(out, head->attributes.headers);
     write_pairs(out, head->attributes.metadata);
     write_pairs(out, head->attributes.tags);
+    if (head->attributes.is_encrypted)
+        packed_write_u64(out, 1);
 }
 
 static bool is_possible(const UploadHead *head) {
@@ -140,7 +143,7 @@ static bool is_possible(const UploadHead *head) {
 
 Status upload_head_parse(Slice bytes, Arena *arena, UploadHead *out_head) {
     UploadHead head = {0};
-    uint64_t stage, is_composite;
+    uint64_t stage, is_composite, is_encrypted;
     if (!read_version(&bytes) || !packed_read_u64(&bytes, &stage) || stage >= UPLOAD_STAGES ||
         !packed_read_slice(&bytes, &head.key) ||
         !upload_digest_kind_read(&bytes, &head.checksum_kind) ||
@@ -149,6 +152,7 @@ Status upload_head_parse(Slice bytes, Arena *arena, UploadHead *out_head) {
         !read_pairs(&bytes, arena, &head.attributes.metadata) ||
         !read_pairs(&bytes, arena, &head.attributes.tags))
         return ERR_CORRUPT;
+    head.attributes.is_encrypted = packed_read_u64(&bytes, &is_encrypted) && is_encrypted == 1;
     head.stage = (UploadStage)stage;
     head.is_composite = is_composite != 0;
     if (!is_possible(&head))
