@@ -152,6 +152,8 @@ def streams_of_a_swapped_super_cluster_stay_in_their_clusters(context):
             with regions[region][0].wire() as wire:
                 messages = create_filled(wire, region, 2, placement={"cluster": region})
                 configure(wire, "UPDATE", region, 2)
+                configure(wire, "CREATE", f"memory-{region}", 2, storage="memory", placement={"cluster": region})
+                configure(wire, "UPDATE", f"memory-{region}", 2, storage="memory")
         swap(regions, context.binary)
         for server in regions:
             server.start()
@@ -159,6 +161,7 @@ def streams_of_a_swapped_super_cluster_stay_in_their_clusters(context):
         with regions["east"][0].wire() as wire:
             for region in ("east", "west"):
                 until_on(wire, region, f"{region}-1 {region}-2")
+                until_on(wire, f"memory-{region}", f"{region}-1 {region}-2")
                 assert messages_of(wire, region) == messages
 
 

@@ -174,8 +174,9 @@ def accounts_of_a_resolver_are_taken_over_before_a_client_comes(context):
 @test(only_ours=True)
 def a_partial_takeover_goes_on_without_a_lost_member(context):
     with healthy_cluster(genuine(context)) as cluster:
-        n1, n2, _ = cluster
+        n1, n2, n3 = cluster
         with n1.wire() as wire:
+            create(wire, "ONE", 1, "xy", placement={"tags": ["on:n3"]})
             create(wire, "ALL", 3, "abc")
         swap(cluster, context.binary)
         cluster.room += ", takeover: partial"
@@ -186,3 +187,7 @@ def a_partial_takeover_goes_on_without_a_lost_member(context):
         with n1.wire() as wire:
             assert store(wire, "ALL", "d")["seq"] == 4
             assert messages_of(wire, "ALL") == list("abcd")
+            assert error_of(wire, "STREAM.INFO.ONE") == 10118
+            n3.start()
+            until_on(wire, "ONE", "n3"), until_on(wire, "ALL", "n1 n2 n3")
+            assert messages_of(wire, "ONE") == list("xy") and messages_of(wire, "ALL") == list("abcd")

@@ -26,6 +26,7 @@ cluster-regions (as killed; a super-cluster, which a third cluster joined behind
 cluster-transactions (as killed; a checkpoint has a held stream, and the log behind it the outcome and further transactions),
 cluster-s3 (as killed, at level 9: objects and unfinished uploads of the S3 port, before the checkpoints and behind them),
 level10-cluster-s3 (the same with receipts of writes, a lifted TTL, and a bucket that is marked for deletion),
+level10-cluster-placeholders (a region of nats-server is yet to be taken over),
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
@@ -40,6 +41,7 @@ from layer import FaultyServer  # noqa: E402
 import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import keys_store  # noqa: E402
+import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
 import regions_store  # noqa: E402
 import s3_store  # noqa: E402
@@ -476,7 +478,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "placeholders": placeholders_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -587,7 +589,7 @@ def check_store(binary, name, folder, want):
 def check_fixture(binary, file):
     name = file.split(".")[0]
     if "-cluster-" in name:
-        stores = {"regions": regions_store, "s3": s3_store, "keys": keys_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        stores = {"placeholders": placeholders_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     else:
         wrong = list(check(binary, name))

@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/listings.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tiers.h"
@@ -72,6 +73,8 @@ void catalog_on_stream_names(ApiCall *call) {
 
 /* What the catalog knows of a stream whose servers are all offline. */
 static void write_offline(Buf *out, const JetStream *js, const Asset *asset) {
+    const uint32_t server = assignment_cluster_server(&asset->assignment);
+
     buf_append_lit(out, "{\"config\":");
     stream_config_write(out, asset->config, false);
     json_add_time(out, "created", asset->created_ns);
@@ -80,8 +83,7 @@ static void write_offline(Buf *out, const JetStream *js, const Asset *asset) {
     json_add_u64(out, "last_seq", 0);
     json_add_time(out, "last_ts", TIME_ZERO);
     buf_append_lit(out, ",\"consumer_count\":0},\"cluster\":{");
-    json_add_text(out, "name",
-                  jetstream_cluster_of(js, assignment_cluster_server(&asset->assignment)));
+    json_add_text(out, "name", super_cluster_name_of(js->catalog, server));
     GroupView view = {0};
     for (size_t i = 0; i < asset->assignment.count; i++)
         if (!assignment_is_read(&asset->assignment, i))

@@ -301,6 +301,8 @@ typedef struct TransferredAsset {
     Slice account;
 } TransferredAsset;
 void catalog_take_transfers(Catalog *catalog, const TransferredAsset *list, size_t count);
+/* Deletes it without a tombstone, and frees it. */
+void catalog_remove_asset(Catalog *catalog, Asset *asset);
 /* Deletes the assets whose group is not in kept. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 

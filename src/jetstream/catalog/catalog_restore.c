@@ -12,6 +12,7 @@
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_request.h"
+#include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
 #include "jetstream/catalog/tombstones.h"
@@ -180,7 +181,8 @@ void catalog_propose_hidden(Catalog *catalog, Slice account, const StreamConfig 
     void *asset;
 
     buf_printf(&key, "%.*s %.*s", SLICE_ARG(account), SLICE_ARG(config->name));
-    bool is_in_use = map_get(&catalog->assets, buf_slice(&key)) != NULL;
+    const Asset *named = map_get(&catalog->assets, buf_slice(&key));
+    bool is_in_use = named && !asset_is_placeholder(catalog, named);
     for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &asset);)
         is_in_use |= slice_equal(asset_key(asset), buf_slice(&key));
     if (!is_in_use && reader && catalog_is_leading(catalog)) {
@@ -321,7 +323,8 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
             api_reply_error(call, api_error(JSStreamNotFoundErr));
         return;
     }
-    if (map_get(&catalog->assets, key)) {
+    Asset *named = map_get(&catalog->assets, key);
+    if (named && !asset_is_placeholder(catalog, named)) {
         drop(catalog, asset, JSStreamNameExistErr, call);
         return;
     }
@@ -330,6 +333,8 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
         drop(catalog, asset, JSStreamSubjectOverlapErr, call);
         return;
     }
+    if (named)
+        catalog_remove_asset(catalog, named);
     call = end_hiding(catalog, asset, call);
     asset->created_ns = facts->created_ns;
     if (!asset->account && !catalog_is_here(catalog, asset)) /* a reload may have brought it */

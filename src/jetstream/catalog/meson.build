@@ -25,6 +25,7 @@ jetstream_sources += files(
   'catalog_start.c',
   'catalog_takeover.c',
   'listings.c',
+  'placeholder.c',
   'proposal.c',
   'restore_report.c',
   'restore_request.c',

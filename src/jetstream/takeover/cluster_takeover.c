@@ -23,7 +23,7 @@ static void list_inventories(const ClusterTakeover *takeover, Inventories *out) 
     *out = (Inventories){{takeover->inventory}, 1, takeover->status.inventory_sum};
     for (size_t i = 0; i < takeover->peers.len; i++) {
         const TakeoverPeer *peer = &takeover->peers.at[i];
-        if (!peer->inventory)
+        if (!peer->inventory || peer->status.state == TAKEOVER_FINISHED)
             continue;
         out->at[out->count++] = peer->inventory;
         out->sum += peer->status.inventory_sum;
@@ -31,17 +31,11 @@ static void list_inventories(const ClusterTakeover *takeover, Inventories *out) 
     out->sum |= 1;
 }
 
-static bool has_answered(const ClusterTakeover *takeover, Slice name_or_id) {
-    const TakeoverPeer *peer = takeover_find_peer(takeover, name_or_id);
-    return peer ? peer->inventory || peer->status.state == TAKEOVER_NO_STORE
-                : remote_server_is_called(takeover->inventory->server, name_or_id);
-}
-
 static bool awaits_member(const ClusterTakeover *takeover, Buf *why) {
     const Members *members = catalog_members(takeover->catalog);
     const Member *member;
     for (size_t i = 0; members && (member = members_at(members, i)) != NULL; i++)
-        if (!member_is_gone(member) && !has_answered(takeover, member_name(member))) {
+        if (!member_is_gone(member) && !takeover_has_answered(takeover, member_name(member))) {
             buf_printf(why, "waiting for server \"%.*s\"", SLICE_ARG(member_name(member)));
             return true;
         }
@@ -49,24 +43,30 @@ static bool awaits_member(const ClusterTakeover *takeover, Buf *why) {
 }
 
 /* Servers may have been renamed: then the number of their stores counts. */
+static size_t count_missing_members(const ClusterTakeover *takeover, const Inventories *all) {
+    const Slice ids = takeover_plan_newest(all->at, all->count)->peers;
+    return all->count >= ids.len / SERVER_ID_LEN ? 0 : takeover_count_missing(takeover, ids);
+}
+
 static bool awaits_former_member(const ClusterTakeover *takeover, const Inventories *all,
                                  Buf *why) {
-    const Slice ids = takeover_plan_newest(all->at, all->count)->peers;
-    const size_t count = ids.len / SERVER_ID_LEN;
-    size_t missing = 0;
-    if (all->count >= count || (takeover->source.is_partial &&
-                                takeover->home->now_ns - takeover->started_ns > PARTIAL_WAIT_NS))
+    const Inventory *newest = takeover_plan_newest(all->at, all->count);
+    if (takeover->source.is_partial &&
+        takeover->home->now_ns - takeover->started_ns > PARTIAL_WAIT_NS)
         return false;
-    for (size_t i = 0; i < count; i++)
-        missing += !has_answered(takeover, slice_from(ids.ptr + i * SERVER_ID_LEN, SERVER_ID_LEN));
+    if (takeover->hooks.is_late && newest->index)
+        return !takeover->status.plan_sum && takeover_late_awaits_server(takeover, newest, why);
+    const size_t count = newest->peers.len / SERVER_ID_LEN;
+    const size_t missing = count_missing_members(takeover, all);
     if (missing == 0)
         return false;
     buf_printf(why, "waiting for %zu of its %zu servers; here are \"%.*s\"", missing, count,
                SLICE_ARG(takeover->inventory->server));
     for (size_t i = 0; i < takeover->peers.len; i++)
         buf_printf(why, ", \"%.*s\"", SLICE_ARG(takeover->peers.at[i].name));
-    buf_append_lit(why, ". Start Holdwater on the others. If one is lost, start an empty server "
-                        "under its name");
+    buf_append_lit(
+        why, ". Start Holdwater on the others. If one is lost, start an empty server "
+             "under its name. With `takeover: partial` their streams stay offline until they come");
     return true;
 }
 
@@ -78,7 +78,8 @@ static bool has_plan(ClusterTakeover *takeover, Buf *why) {
         takeover->status.plan_sum = 0;
         takeover->status.state = TAKEOVER_WORKING;
     }
-    if (awaits_former_member(takeover, &all, why) || awaits_member(takeover, why))
+    if (awaits_former_member(takeover, &all, why) ||
+        (!takeover->hooks.is_late && awaits_member(takeover, why)))
         return false;
     if (takeover->status.plan_sum)
         return true;
@@ -89,6 +90,10 @@ static bool has_plan(ClusterTakeover *takeover, Buf *why) {
     takeover_drop_plan(takeover);
     takeover->plan = takeover_plan_make(all.at, all.count, takeover->inventory);
     takeover->restores = mem_zalloc((takeover->plan.len + 1) * sizeof *takeover->restores);
+    for (size_t i = 0; takeover->hooks.is_late && i < takeover->plan.len; i++)
+        if (!takeover_late_wants(takeover, &takeover->plan.at[i].choice))
+            takeover->restores[i].goal = GOAL_LEFT_OUT;
+    takeover->lacks_members = count_missing_members(takeover, &all) > 0;
     takeover->status.plan_sum = all.sum;
     return true;
 }
@@ -97,7 +102,7 @@ static bool has_plan(ClusterTakeover *takeover, Buf *why) {
 static bool have_others_reached(const ClusterTakeover *takeover, TakeoverState state, Buf *why) {
     for (size_t i = 0; i < takeover->peers.len; i++) {
         const TakeoverPeer *peer = &takeover->peers.at[i];
-        if (peer->status.state == TAKEOVER_NO_STORE ||
+        if (peer->status.state == TAKEOVER_NO_STORE || peer->status.state == TAKEOVER_FINISHED ||
             (peer->status.plan_sum == takeover->status.plan_sum && peer->status.state >= state))
             continue;
         buf_printf(why, "waiting for server \"%.*s\", whose log says more", SLICE_ARG(peer->name));
@@ -124,9 +129,17 @@ static bool has_another_finished(const ClusterTakeover *takeover) {
 /* True: the cluster has all streams. */
 static bool advance(ClusterTakeover *takeover, Buf *why) {
     takeover_tend_restores(takeover);
-    if (has_another_finished(takeover)) {
+    if (!takeover->hooks.is_late && has_another_finished(takeover)) {
         takeover->status.plan_sum = 0;
-        return has_meta_leader(takeover, why) && takeover->running == 0;
+        if (!has_meta_leader(takeover, why))
+            return false;
+        if (takeover->running || !catalog_has_caught_up(takeover->catalog)) {
+            buf_append_lit(why, "catching up with the servers that have finished");
+            return false;
+        }
+        takeover->hooks.is_late = takeover_late_begin(takeover);
+        if (!takeover->hooks.is_late)
+            return true;
     }
     if (!has_plan(takeover, why) || !has_meta_leader(takeover, why) ||
         !have_others_reached(takeover, TAKEOVER_WORKING, why))
@@ -147,7 +160,7 @@ static bool is_all_in_cluster(const ClusterTakeover *takeover) {
                     "nothing more is taken from \"%s\". To look into it, run `holdwater import` "
                     "with -sd and start that store without a cluster block",
                     takeover->source.store.dir);
-        return false;
+        is_all = false;
     }
     for (size_t i = 0; i < takeover->source.streams.len; i++) {
         const TakeoverStream *stream = &takeover->source.streams.at[i];
@@ -156,10 +169,20 @@ static bool is_all_in_cluster(const ClusterTakeover *takeover) {
         if (created_ns == stream->created_ns)
             continue;
         is_all = false;
-        if (created_ns)
+        if (catalog_has_placeholder(takeover->catalog, account, name))
+            LOG_WARNING("stream stays offline, and this server's replica was not used:",
+                        "account=%.*s stream=%.*s next=\"its files stay; start Holdwater on its "
+                        "other servers, under their old names\"",
+                        SLICE_ARG(account), SLICE_ARG(name));
+        else if (created_ns)
             LOG_INFO("this server's replica was not used, as the cluster's stream was created at "
                      "another time:",
                      "account=%.*s stream=%.*s", SLICE_ARG(account), SLICE_ARG(name));
+        else if (takeover->hooks.is_late || takeover->status.state != TAKEOVER_RESTORED)
+            LOG_WARNING("stream is not taken over, as the cluster has deleted it or never knew it:",
+                        "account=%.*s stream=%.*s next=\"its files stay; `holdwater import` with "
+                        "-sd makes a separate store of them\"",
+                        SLICE_ARG(account), SLICE_ARG(name));
     }
     return is_all;
 }
@@ -187,7 +210,7 @@ static void release(ClusterTakeover *takeover) {
 
 static void finish(ClusterTakeover *takeover) {
     LOG_INFO("Took over the cluster of nats-server:", "%zu streams, %zu of them from this server",
-             catalog_stream_count(takeover->catalog), takeover->plan.len);
+             catalog_stream_count(takeover->catalog), takeover->restored);
     takeover->status.state = TAKEOVER_FINISHED;
     takeover_tell_status(takeover, (Slice){0});
     release(takeover);

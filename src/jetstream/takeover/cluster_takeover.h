@@ -5,6 +5,9 @@
  * 3. Each restores its share of the plan (takeover_plan.h), and the meta leader adds the replicas.
  * 4. When all have done so, each marks its store as taken over, and serves.
  *
+ * A partial takeover leaves placeholders for the streams of missing servers. When those come late,
+ * they go through steps 2 to 4 among themselves (cluster_takeover_late.c).
+ *
  * Only the mark and the catalog are stored. Until the mark a restart begins at step 2, and skips
  * the streams that exist. Every server of a cluster has a ClusterTakeover, as the others must learn
  * that it has no such store, or that the takeover is over. On the catalog's worker. */

@@ -8,10 +8,12 @@ enum { PIECE_BYTES = 256 * 1024, INVENTORY_BYTES_MAX = 1 << 30 };
 
 /* The first number of a message. */
 typedef enum MessageKind {
-    TELL_STATUS,    /* TakeoverStatus */
-    ASK_FOR_PIECE,  /* offset in the inventory */
-    TELL_PIECE,     /* offset, bytes */
-    ASK_FOR_STREAM, /* length of the account's name, that name, the config */
+    TELL_STATUS,         /* TakeoverStatus */
+    ASK_FOR_PIECE,       /* offset in the inventory */
+    TELL_PIECE,          /* offset, bytes */
+    ASK_FOR_STREAM,      /* length of the account's name, that name, the config */
+    ASK_FOR_LATE_STREAM, /* the same, for a meta leader that has finished too */
+    ASK_FOR_PLACEHOLDER, /* the same, with the packed name of the cluster before the account */
 } MessageKind;
 
 static void tell(const ClusterTakeover *takeover, Slice server, MessageKind kind, uint64_t number,
@@ -37,6 +39,19 @@ TakeoverPeer *takeover_find_peer(const ClusterTakeover *takeover, Slice peer) {
 
 static bool is_under_way(const TakeoverStatus *status) {
     return status->state == TAKEOVER_WORKING || status->state == TAKEOVER_RESTORED;
+}
+
+bool takeover_has_answered(const ClusterTakeover *takeover, Slice name_or_id) {
+    const TakeoverPeer *peer = takeover_find_peer(takeover, name_or_id);
+    return peer ? peer->inventory || !is_under_way(&peer->status)
+                : remote_server_is_called(takeover->inventory->server, name_or_id);
+}
+
+size_t takeover_count_missing(const ClusterTakeover *takeover, Slice ids) {
+    size_t missing = 0;
+    for (size_t at = 0; at + SERVER_ID_LEN <= ids.len; at += SERVER_ID_LEN)
+        missing += !takeover_has_answered(takeover, slice_from(ids.ptr + at, SERVER_ID_LEN));
+    return missing;
 }
 
 /* A server without such a store waits with the others while it hears of their takeover. A cluster
@@ -99,22 +114,42 @@ static void on_piece(ClusterTakeover *takeover, Slice server, uint64_t offset, S
     buf_done(&peer->received);
 }
 
-static void on_request(Catalog *catalog, Slice server, uint64_t account_len, Slice bytes) {
+static void on_request(Catalog *catalog, Slice server, MessageKind kind, uint64_t account_len,
+                       Slice bytes) {
     StreamConfig *config;
-    if (account_len >= bytes.len ||
+    Slice cluster = {0};
+    if ((kind == ASK_FOR_PLACEHOLDER && !packed_read_slice(&bytes, &cluster)) ||
+        account_len >= bytes.len ||
         stream_config_parse_stored(slice_from_at(bytes, account_len), &config) != OK)
         return;
-    catalog_propose_hidden(catalog, slice_first(bytes, account_len), config, server);
+    if (kind == ASK_FOR_PLACEHOLDER)
+        catalog_propose_placeholder(catalog, slice_first(bytes, account_len), config, cluster);
+    else
+        catalog_propose_hidden(catalog, slice_first(bytes, account_len), config, server);
     stream_config_free(config);
 }
 
-void takeover_request_stream(ClusterTakeover *takeover, Slice account, const StreamConfig *config) {
+static void request(ClusterTakeover *takeover, MessageKind kind, Slice cluster, Slice account,
+                    const StreamConfig *config) {
     Buf bytes = {0};
+    if (kind == ASK_FOR_PLACEHOLDER)
+        packed_write_slice(&bytes, cluster);
     buf_append(&bytes, account);
     stream_config_write(&bytes, config, false);
-    tell(takeover, (Slice){0}, ASK_FOR_STREAM, account.len, buf_slice(&bytes));
-    on_request(takeover->catalog, takeover->inventory->server, account.len, buf_slice(&bytes));
+    tell(takeover, (Slice){0}, kind, account.len, buf_slice(&bytes));
+    on_request(takeover->catalog, takeover->inventory->server, kind, account.len,
+               buf_slice(&bytes));
     buf_done(&bytes);
+}
+
+void takeover_request_stream(ClusterTakeover *takeover, Slice account, const StreamConfig *config) {
+    request(takeover, takeover->hooks.is_late ? ASK_FOR_LATE_STREAM : ASK_FOR_STREAM, (Slice){0},
+            account, config);
+}
+
+void takeover_request_placeholder(ClusterTakeover *takeover, const InventoryItem *assignment,
+                                  const StreamConfig *config) {
+    request(takeover, ASK_FOR_PLACEHOLDER, assignment->cluster, assignment->account, config);
 }
 
 void takeover_on_message(CatalogTakeover *hooks, Slice server, Slice body) {
@@ -129,6 +164,7 @@ void takeover_on_message(CatalogTakeover *hooks, Slice server, Slice body) {
              slice_first(slice_from_at(takeover->encoded, number), PIECE_BYTES));
     else if (kind == TELL_PIECE)
         on_piece(takeover, server, number, body);
-    else if (kind == ASK_FOR_STREAM && takeover->status.state != TAKEOVER_FINISHED)
-        on_request(takeover->catalog, server, number, body);
+    else if (kind == ASK_FOR_LATE_STREAM || kind == ASK_FOR_PLACEHOLDER ||
+             (kind == ASK_FOR_STREAM && takeover->status.state != TAKEOVER_FINISHED))
+        on_request(takeover->catalog, server, (MessageKind)kind, number, body);
 }

@@ -32,12 +32,14 @@ typedef struct TakeoverPeer {
     const Inventory *inventory; /* NULL: it has none, or a part is missing */
 } TakeoverPeer;
 
+typedef enum RestoreGoal { GOAL_STREAM, GOAL_PLACEHOLDER, GOAL_LEFT_OUT } RestoreGoal;
+
 /* Of one stream of the plan. */
 typedef struct StreamRestore {
     PlannedArchive *archive; /* NULL: none is under way */
     uint64_t due_ns;         /* of the next request, or of the next try */
     Buf failure;             /* of the last try */
-    bool is_left_out;
+    RestoreGoal goal;
 } StreamRestore;
 
 typedef enum MarkPhase { MARK_ABSENT, MARK_WRITING, MARK_FAILED, MARK_WRITTEN } MarkPhase;
@@ -61,6 +63,9 @@ struct ClusterTakeover {
     TakeoverPlan plan;
     StreamRestore *restores; /* as in plan */
     size_t running;          /* those with an archive */
+    size_t restored;         /* by this process */
+    bool lacks_members;      /* the plan is made without some servers of nats-server */
+    int64_t left_behind_ns;  /* if it is late: when its cluster's first placeholder was made */
     uint64_t started_ns, told_ns, logged_ns;
     OffloadJob mark_job;
     AtomicCount mark; /* MarkPhase */
@@ -73,10 +78,27 @@ void takeover_on_message(CatalogTakeover *hooks, Slice server, Slice body);
 void takeover_tell_status(const ClusterTakeover *takeover, Slice server);
 /* Asks the meta leader for a hidden stream on this server. The request may be lost. */
 void takeover_request_stream(ClusterTakeover *takeover, Slice account, const StreamConfig *config);
+/* Likewise, for a placeholder. */
+void takeover_request_placeholder(ClusterTakeover *takeover, const InventoryItem *assignment,
+                                  const StreamConfig *config);
+/* That server's inventory is here, or none will come. */
+bool takeover_has_answered(const ClusterTakeover *takeover, Slice name_or_id);
+/* How many of these have not answered. ids: as NatsMeta.peers. */
+size_t takeover_count_missing(const ClusterTakeover *takeover, Slice ids);
 /* By name or peer id; NULL: it has not been heard. */
 TakeoverPeer *takeover_find_peer(const ClusterTakeover *takeover, Slice peer);
 
+/* cluster_takeover_late.c */
+/* Needs a catalog that has caught up. False: this server has nothing that the cluster waits for. */
+bool takeover_late_begin(ClusterTakeover *takeover);
+/* A server that may have the newest replica of such a stream has not answered. */
+bool takeover_late_awaits_server(const ClusterTakeover *takeover, const Inventory *newest,
+                                 Buf *why);
+bool takeover_late_wants(const ClusterTakeover *takeover, const PlanChoice *choice);
+
 /* cluster_takeover_restore.c */
+/* Of the item's stream in the catalog. 0: there is none, or only a placeholder. */
+uint32_t takeover_group_of(const ClusterTakeover *takeover, const InventoryItem *item);
 /* Goes on with the restores that are under way. */
 void takeover_tend_restores(ClusterTakeover *takeover);
 /* Begins further ones. False: the plan is not carried out yet, and why says so. */

@@ -9,15 +9,38 @@ static const InventoryItem *item_of(const ClusterTakeover *takeover, const Strea
     return plan_item(&takeover->plan.at[restore - takeover->restores].choice);
 }
 
+uint32_t takeover_group_of(const ClusterTakeover *takeover, const InventoryItem *item) {
+    return catalog_has_placeholder(takeover->catalog, item->account, item->stream)
+               ? 0
+               : catalog_group_of(takeover->catalog, item->account, item->stream);
+}
+
+/* A server that is missing may have the stream's files. One in memory has none, and waits only for
+ * a server of its cluster. */
+static bool stays_offline(const ClusterTakeover *takeover, const InventoryItem *item,
+                          const StreamConfig *config) {
+    if (item->kind == ITEM_REPLICA || (config->storage == STORAGE_MEMORY &&
+                                       inventory_nearness(takeover->inventory, item) != NEAR_NOT))
+        return false;
+    return takeover->hooks.is_late ||
+           (takeover->lacks_members && takeover_count_missing(takeover, item->peers) > 0);
+}
+
+static bool has_its_placeholder(const ClusterTakeover *takeover, const StreamRestore *restore) {
+    const InventoryItem *item = item_of(takeover, restore);
+    return restore->goal == GOAL_PLACEHOLDER &&
+           catalog_has_placeholder(takeover->catalog, item->account, item->stream);
+}
+
 /* With `takeover: partial` a stream is left out when it fails twice in the same way. */
 static void fail(ClusterTakeover *takeover, StreamRestore *restore, Slice why) {
     const InventoryItem *item = item_of(takeover, restore);
-    restore->is_left_out =
-        takeover->source.is_partial && slice_equal(why, buf_slice(&restore->failure));
+    if (takeover->source.is_partial && slice_equal(why, buf_slice(&restore->failure)))
+        restore->goal = GOAL_LEFT_OUT;
     restore->due_ns = takeover->home->now_ns + TRY_AGAIN_NS;
     buf_clear(&restore->failure);
     buf_append(&restore->failure, why);
-    if (restore->is_left_out)
+    if (restore->goal == GOAL_LEFT_OUT)
         LOG_ERR("not taken over:", "account=%.*s stream=%.*s: %.*s", SLICE_ARG(item->account),
                 SLICE_ARG(item->stream), SLICE_ARG(why));
 }
@@ -28,7 +51,9 @@ static void close_archive(ClusterTakeover *takeover, StreamRestore *restore) {
     takeover->running--;
 }
 
-static void log_restored(const InventoryItem *item, const PlannedArchive *archive) {
+static void note_restored(ClusterTakeover *takeover, const InventoryItem *item,
+                          const PlannedArchive *archive) {
+    takeover->restored++;
     if (item->kind == ITEM_ASSIGNMENT && archive->config->storage != STORAGE_MEMORY)
         LOG_ERR("stream begins empty, as no server has its files:", "account=%.*s stream=%.*s",
                 SLICE_ARG(item->account), SLICE_ARG(item->stream));
@@ -39,31 +64,56 @@ static void log_restored(const InventoryItem *item, const PlannedArchive *archiv
              (unsigned long long)archive->report.bytes, (int)archive->config->num_replicas);
 }
 
-static void request(ClusterTakeover *takeover, StreamRestore *restore) {
+/* Empty: nothing. A placeholder needs no account: its region may be the only one that has it. */
+static Slice find_obstacle(const ClusterTakeover *takeover, const StreamRestore *restore) {
     const Slice account = item_of(takeover, restore)->account;
-    StreamConfig *config = restore->archive->config;
-    ApiError error =
-        catalog_takeover_check(takeover->catalog, account, config, restore->archive->first_seq);
-    if (api_failed(error)) {
-        fail(takeover, restore, error.text);
+    const PlannedArchive *archive = restore->archive;
+    const JetStream *js = takeover->home->jetstream;
+
+    if (restore->goal == GOAL_PLACEHOLDER && !jetstream_has_level(js, PLACEHOLDER_LEVEL))
+        return LIT("its servers are missing, and it can wait for them only at cluster level 10; "
+                   "see max_cluster_level");
+    if (restore->goal == GOAL_STREAM && !jetstream_enabled_account(js, account))
+        return LIT("this server lacks the account, or JetStream for it");
+    return catalog_takeover_check(takeover->catalog, account, archive->config, archive->first_seq)
+        .text;
+}
+
+static void request(ClusterTakeover *takeover, StreamRestore *restore) {
+    const InventoryItem *item = item_of(takeover, restore);
+    const StreamConfig *config = restore->archive->config;
+
+    restore->goal = stays_offline(takeover, item, config) ? GOAL_PLACEHOLDER : GOAL_STREAM;
+    const Slice obstacle = find_obstacle(takeover, restore);
+    if (obstacle.len) {
+        fail(takeover, restore, obstacle);
         close_archive(takeover, restore);
         return;
     }
     restore->due_ns = takeover->home->now_ns + REQUEST_AGAIN_NS;
-    takeover_request_stream(takeover, account, config);
+    if (restore->goal == GOAL_PLACEHOLDER)
+        takeover_request_placeholder(takeover, item, config);
+    else
+        takeover_request_stream(takeover, item->account, config);
 }
 
 static void tend(ClusterTakeover *takeover, StreamRestore *restore) {
     const InventoryItem *item = item_of(takeover, restore);
     const PlannedArchive *archive = restore->archive;
     const uint64_t phase = atomic_count_observe(&archive->phase);
-    const bool exists = catalog_group_of(takeover->catalog, item->account, item->stream) != 0;
+    const bool exists = takeover_group_of(takeover, item) != 0;
 
     if (phase == PLANNED_ENDED) {
         if (archive->failure.len)
             fail(takeover, restore, buf_slice(&archive->failure));
         else if (exists)
-            log_restored(item, archive);
+            note_restored(takeover, item, archive);
+        close_archive(takeover, restore);
+    } else if (phase == PLANNED_OPEN && has_its_placeholder(takeover, restore)) {
+        LOG_WARNING("stream stays offline, as its servers are missing:",
+                    "account=%.*s stream=%.*s cluster=%.*s next=\"start Holdwater on them; if "
+                    "their files are lost, delete the stream\"",
+                    SLICE_ARG(item->account), SLICE_ARG(item->stream), SLICE_ARG(item->cluster));
         close_archive(takeover, restore);
     } else if (phase == PLANNED_OPEN && (exists || takeover->status.plan_sum == 0)) {
         close_archive(takeover, restore);
@@ -83,14 +133,10 @@ static void begin(ClusterTakeover *takeover, StreamRestore *restore, const Plann
     if (restore->archive || takeover->running == TAKEOVER_RESTORES_MAX ||
         takeover->home->now_ns < restore->due_ns)
         return;
-    if (jetstream_enabled_account(takeover->home->jetstream, account)) {
-        restore->archive = planned_archive_new(&takeover->source, planned, takeover->home);
-        takeover->running++;
-        return;
-    }
-    if (takeover->want_account)
+    if (takeover->want_account && !jetstream_enabled_account(takeover->home->jetstream, account))
         takeover->want_account(takeover->cookie, takeover->home, account);
-    fail(takeover, restore, LIT("this server lacks the account, or JetStream for it"));
+    restore->archive = planned_archive_new(&takeover->source, planned, takeover->home);
+    takeover->running++;
 }
 
 bool takeover_restore_plan(ClusterTakeover *takeover, Buf *why) {
@@ -100,8 +146,9 @@ bool takeover_restore_plan(ClusterTakeover *takeover, Buf *why) {
     for (size_t i = 0; i < takeover->plan.len; i++) {
         StreamRestore *restore = &takeover->restores[i];
         const InventoryItem *item = item_of(takeover, restore);
-        const uint32_t group = catalog_group_of(takeover->catalog, item->account, item->stream);
-        if (group || restore->is_left_out) {
+        const uint32_t group =
+            restore->goal == GOAL_LEFT_OUT ? 0 : takeover_group_of(takeover, item);
+        if (group || restore->goal == GOAL_LEFT_OUT || has_its_placeholder(takeover, restore)) {
             done +=
                 !restore->archive && (!group || catalog_has_replicated(takeover->catalog, group));
             continue;

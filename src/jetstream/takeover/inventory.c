@@ -4,7 +4,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/takeover/nats_meta.h"
 
-/* ---- encoding: peers, term and index, then items to the end; all packed ---- */
+/* ---- encoding: cluster, peers, term and index, then items to the end; all packed ---- */
 
 static void write_state(Buf *out, const ArchiveConsumer *state) {
     packed_write_u64(out, state->delivered_dseq);
@@ -48,6 +48,8 @@ static void write_item(Buf *out, const InventoryItem *item) {
     packed_write_slice(out, item->stream);
     packed_write_slice(out, item->consumer);
     packed_write_slice(out, item->config);
+    packed_write_slice(out, item->cluster);
+    packed_write_slice(out, item->peers);
     packed_write_i64(out, item->assigned_ns);
     for (size_t i = 0; i < PROGRESS_LEN; i++)
         packed_write_u64(out, item->progress[i]);
@@ -59,6 +61,7 @@ static bool read_item(Slice *from, Arena *arena, InventoryItem *item) {
     if (!packed_read_u64(from, &kind) || kind > ITEM_REPLICA ||
         !packed_read_slice(from, &item->account) || !packed_read_slice(from, &item->stream) ||
         !packed_read_slice(from, &item->consumer) || !packed_read_slice(from, &item->config) ||
+        !packed_read_slice(from, &item->cluster) || !packed_read_slice(from, &item->peers) ||
         !packed_read_i64(from, &item->assigned_ns))
         return false;
     item->kind = (ItemKind)kind;
@@ -72,7 +75,8 @@ const Inventory *inventory_parse(Slice server, Slice bytes, Arena *arena) {
     Inventory *inventory = arena_zalloc(arena, sizeof *inventory);
     VEC(InventoryItem) items = {0};
     Slice rest = arena_copy(arena, bytes);
-    bool is_good = packed_read_slice(&rest, &inventory->peers) &&
+    bool is_good = packed_read_slice(&rest, &inventory->cluster) &&
+                   packed_read_slice(&rest, &inventory->peers) &&
                    packed_read_u64(&rest, &inventory->term) &&
                    packed_read_u64(&rest, &inventory->index);
     while (is_good && rest.len) {
@@ -81,12 +85,21 @@ const Inventory *inventory_parse(Slice server, Slice bytes, Arena *arena) {
         vec_push(&items, item);
     }
     inventory->server = arena_copy(arena, server);
+    server_peer_id(server, inventory->id);
     inventory->count = items.len;
     inventory->items = arena_alloc(arena, (items.len + 1) * sizeof *items.at);
     for (size_t i = 0; i < items.len; i++)
         inventory->items[i] = items.at[i];
     vec_done(&items);
     return is_good ? inventory : NULL;
+}
+
+Nearness inventory_nearness(const Inventory *inventory, const InventoryItem *assignment) {
+    const Slice ids = assignment->peers;
+    for (size_t at = 0; at + SERVER_ID_LEN <= ids.len; at += SERVER_ID_LEN)
+        if (memcmp(ids.ptr + at, inventory->id, SERVER_ID_LEN) == 0)
+            return NEAR_ASSIGNED;
+    return slice_equal(assignment->cluster, inventory->cluster) ? NEAR_CLUSTER : NEAR_NOT;
 }
 
 /* ---- reading the store ---- */
@@ -136,6 +149,7 @@ void inventory_take(Takeover *takeover, Buf *out) {
         LOG_WARNING("The meta group's log of nats-server is empty or cannot be read:",
                     "streams that were deleted while this server was down may come back, path=%s",
                     takeover->store.meta);
+    packed_write_slice(out, takeover->options->cluster_name);
     packed_write_slice(out, taking.meta.peers);
     packed_write_u64(out, taking.meta.term);
     packed_write_u64(out, taking.meta.index);
@@ -146,6 +160,8 @@ void inventory_take(Takeover *takeover, Buf *out) {
                                          .stream = assignment->stream,
                                          .consumer = assignment->consumer,
                                          .config = assignment->config,
+                                         .cluster = assignment->cluster,
+                                         .peers = assignment->peers,
                                          .assigned_ns = assignment->created_ns});
     }
     takeover_read_all(takeover, on_item, &taking);

@@ -2,6 +2,7 @@
  * members exchange these to find the newest replica of each stream and consumer. */
 #pragma once
 
+#include "jetstream/call/remote_request.h"
 #include "jetstream/takeover/takeover.h"
 
 typedef struct Inventory Inventory;
@@ -20,6 +21,7 @@ typedef struct InventoryItem {
     ItemKind kind;
     Slice account, stream, consumer; /* consumer is empty for a stream */
     Slice config;                    /* JSON; empty for the replica of a stream */
+    Slice cluster, peers;            /* of the assignment of a stream, as in NatsAssignment */
     int64_t assigned_ns; /* when it was created, by this member's meta group; 0: not known */
     /* Of two replicas, the first number that differs is higher in the newer one. */
     uint64_t progress[PROGRESS_LEN];
@@ -27,8 +29,9 @@ typedef struct InventoryItem {
 } InventoryItem;
 
 struct Inventory {
-    Slice server;
-    Slice peers; /* this and the next two: as in NatsMeta */
+    Slice server, cluster;
+    char id[SERVER_ID_LEN + 1]; /* of the server */
+    Slice peers;                /* this and the next two: as in NatsMeta */
     uint64_t term, index;
     InventoryItem *items;
     size_t count;
@@ -38,3 +41,7 @@ struct Inventory {
 void inventory_take(Takeover *takeover, Buf *out);
 /* Copies everything into arena. NULL: the bytes are corrupt. */
 const Inventory *inventory_parse(Slice server, Slice bytes, Arena *arena);
+
+/* How near to an inventory's server nats-server had a stream. */
+typedef enum Nearness { NEAR_NOT, NEAR_CLUSTER, NEAR_ASSIGNED } Nearness;
+Nearness inventory_nearness(const Inventory *inventory, const InventoryItem *assignment);

@@ -2,6 +2,7 @@
 # May include all rooms.
 jetstream_sources += files(
   'cluster_takeover.c',
+  'cluster_takeover_late.c',
   'cluster_takeover_peers.c',
   'cluster_takeover_restore.c',
   'inventory.c',

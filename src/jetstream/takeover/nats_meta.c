@@ -33,6 +33,8 @@ static const Slice group_name = LIT("_meta_");
 typedef struct Parsed {
     NatsAssignment assignment;
     Slice service_account, consumers;
+    Slice *peers;
+    size_t peer_count;
     bool has_time;
 } Parsed;
 
@@ -43,7 +45,13 @@ static const JsonField client_rows[] = {
 static const JsonSchema client_schema = JSON_SCHEMA("ClientInfo", client_rows);
 static const JsonField name_rows[] = {JSON_ROW(Parsed, assignment.stream, "name", JSON_STRING)};
 static const JsonSchema name_schema = JSON_SCHEMA("StreamConfig", name_rows);
+static const JsonField group_rows[] = {
+    JSON_ROW(Parsed, assignment.cluster, "cluster", JSON_STRING),
+    JSON_LIST_ROW(Parsed, peers, peer_count, "peers", JSON_STRINGS),
+};
+static const JsonSchema group_schema = JSON_SCHEMA("raftGroup", group_rows);
 static const JsonField stream_rows[] = {
+    JSON_OBJECT_ROW("group", &group_schema, JSON_NONE),
     JSON_OBJECT_ROW("client", &client_schema, JSON_NONE),
     JSON_TIME_ROW(Parsed, assignment.created_ns, has_time, JSON_NONE, "created"),
     JSON_ROW(Parsed, assignment.config, "stream", JSON_RAW),
@@ -116,6 +124,16 @@ static void remove_stream(NatsMeta *meta, const NatsAssignment *stream) {
             map_remove(&meta->assignments, key);
 }
 
+static Slice join_peers(const NatsMeta *meta, const Parsed *parsed) {
+    Buf ids = {0};
+    for (size_t i = 0; i < parsed->peer_count; i++)
+        if (parsed->peers[i].len == SERVER_ID_LEN)
+            buf_append(&ids, parsed->peers[i]);
+    const Slice joined = arena_copy(meta->arena, buf_slice(&ids));
+    buf_done(&ids);
+    return joined;
+}
+
 static bool apply_stream(NatsMeta *meta, MetaOp op, Slice json) {
     Parsed parsed = {0};
     const NatsAssignment *stream = &parsed.assignment;
@@ -124,6 +142,7 @@ static bool apply_stream(NatsMeta *meta, MetaOp op, Slice json) {
         !parse(meta, stream->config, &name_schema, &parsed) || !stream->account.len ||
         !stream->stream.len)
         return false;
+    parsed.assignment.peers = join_peers(meta, &parsed);
     if (op == REMOVE_STREAM)
         remove_stream(meta, stream);
     else

@@ -14,6 +14,7 @@
 typedef struct NatsAssignment {
     Slice account, stream, consumer; /* consumer is empty for a stream */
     Slice config;                    /* JSON */
+    Slice cluster, peers;            /* of a stream; peers as in NatsMeta */
     int64_t created_ns;
 } NatsAssignment;
 

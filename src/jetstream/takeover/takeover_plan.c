@@ -72,12 +72,27 @@ static void consider(PlanChoice *choice, const InventoryItem *item, const Invent
     }
 }
 
-static void add(TakeoverPlan *plan, PlanChoice choice, const Inventory *own) {
+/* A stream stays in the cluster of the server that restores it, so that matters without files too.
+ */
+static const Inventory *restorer_of(const InventoryItem *stream, const Inventory *const *all,
+                                    size_t count) {
+    const Inventory *best = stream->inventory;
+    for (size_t i = 0; stream->kind == ITEM_ASSIGNMENT && i < count; i++) {
+        const Nearness its = inventory_nearness(all[i], stream),
+                       so_far = inventory_nearness(best, stream);
+        if (its > so_far || (its == so_far && has_longer_log(all[i], best)))
+            best = all[i];
+    }
+    return best;
+}
+
+static void add(TakeoverPlan *plan, PlanChoice choice, const Inventory *const *all, size_t count,
+                const Inventory *own) {
     const InventoryItem *item = plan_item(&choice);
     PlannedStream *last = plan->len ? &plan->at[plan->len - 1] : NULL;
     if (!item)
         return;
-    if (!item->consumer.len && item->inventory == own)
+    if (!item->consumer.len && restorer_of(item, all, count) == own)
         vec_push(plan, ((PlannedStream){.choice = choice}));
     else if (last && compare_streams(item, plan_item(&last->choice)) == 0)
         vec_push(&last->consumers, choice);
@@ -98,7 +113,7 @@ TakeoverPlan takeover_plan_make(const Inventory *const *all, size_t count, const
         PlanChoice choice = {0};
         for (; i < items.len && compare_names(items.at[i], first) == 0; i++)
             consider(&choice, items.at[i], own);
-        add(&plan, choice, own);
+        add(&plan, choice, all, count, own);
     }
     vec_done(&items);
     return plan;

@@ -27,6 +27,8 @@ static Fault fault_of_member(const Catalog *catalog, const Member *member) {
     const RemoteServer *server = member->server;
     Slice name = member_name(member);
 
+    if (member->store == STORE_OF_NATS_SERVER)
+        return FAULT_NOT_TAKEN_OVER;
     if (!catalog_is_online(catalog, server->number)) {
         bool is_replaced =
             member->state == MEMBER_REPLACED || slice_equal(name, js->options->server_name) ||
@@ -149,7 +151,8 @@ static void inspect_meta_group(Inspection *all) {
 /* ---- streams ---- */
 
 static bool is_absent(Fault fault) {
-    return fault == FAULT_OFFLINE || fault == FAULT_OTHER_STORE || fault == FAULT_NO_ACCOUNT;
+    return fault == FAULT_OFFLINE || fault == FAULT_OTHER_STORE || fault == FAULT_NO_ACCOUNT ||
+           fault == FAULT_NOT_TAKEN_OVER;
 }
 
 static Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {

@@ -21,6 +21,7 @@ static const struct {
                     "have full, failed, slow or hanging disks"},
     [FAULT_CATCHING_UP] = {"catching_up", "is catching up", "are catching up"},
     [FAULT_NO_LEADER] = {"no_leader", "does not hear the leader", "do not hear the leader"},
+    [FAULT_NOT_TAKEN_OVER] = {"not_taken_over", "is not taken over yet", "are not taken over yet"},
 };
 
 static const struct {
@@ -173,6 +174,9 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
 
     write_repairs(out, stream->awaited, stream->condition == CONDITION_UNDER_REPLICATED);
     write_account_remedy(out, stream);
+    if (count_with(stream->awaited, FAULT_NOT_TAKEN_OVER))
+        buf_append_lit(out, " Start Holdwater on the servers that have the files of nats-server. "
+                            "If those are lost, delete the stream.");
     if (diagnosis->meta != META_HAS_LEADER) /* no request would be answered */
         return;
     if (stream->condition == CONDITION_UNDER_REPLICATED) {

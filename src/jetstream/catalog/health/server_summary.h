@@ -15,6 +15,7 @@ typedef enum Fault {
     FAULT_DISK,
     FAULT_CATCHING_UP,
     FAULT_NO_LEADER,
+    FAULT_NOT_TAKEN_OVER, /* placeholder.h */
     FAULT_KINDS
 } Fault;
 

@@ -64,6 +64,8 @@ bool join_is_spoke(const CatalogCluster *cluster);
 FoundingServer neighbours_own_facts(const CatalogCluster *cluster);
 /* The facts of those that are online; returns how many. */
 size_t neighbours_list_online(const CatalogCluster *cluster, FoundingServer out[NEIGHBOURS_MAX]);
+/* Proposes that a server joins. Of two such entries the first counts. */
+void neighbours_propose_member(Catalog *catalog, Slice name, uint64_t store);
 void neighbour_done(Neighbour *neighbour);
 /* Sends CATALOG_REPORT to all servers. */
 void neighbours_tell_report(const CatalogCluster *cluster);

@@ -154,8 +154,7 @@ typedef struct __attribute__((packed)) MemberSaid {
     uint64_t store;
 } MemberSaid;
 
-/* Proposes that a server joins. Of two such entries the first counts. */
-static void propose_member(Catalog *catalog, Slice name, uint64_t store) {
+void neighbours_propose_member(Catalog *catalog, Slice name, uint64_t store) {
     MemberSaid said = {members_last_number(catalog->members) + 1, store};
     Record draft = {.type = RECORD_MEMBER,
                     .time_ns = clock_wall_ns(),
@@ -170,17 +169,19 @@ bool catalog_add_member(Catalog *catalog, uint32_t number, uint64_t store, Slice
         return false;
     members_add(catalog->members, number, store, name);
     reconciler_wake(catalog, NULL);
-    LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(name));
+    if (store != STORE_OF_NATS_SERVER)
+        LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(name));
     return true;
 }
 
 void catalog_apply_member(Catalog *catalog, const Record *record) {
     MemberSaid said;
-    /* In a super-cluster the server is proposed again, with its cluster. */
-    if (record->payload.len != sizeof said || !catalog->members ||
-        members_have_clusters(catalog->members))
+    if (record->payload.len != sizeof said || !catalog->members)
         return;
     memcpy(&said, record->payload.ptr, sizeof said);
+    /* In a super-cluster the server is proposed again, with its cluster. */
+    if (members_have_clusters(catalog->members) && said.store != STORE_OF_NATS_SERVER)
+        return;
     if (catalog_add_member(catalog, said.number, said.store, record->subject))
         catalog_tell_servers(catalog);
 }
@@ -220,7 +221,7 @@ static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
     if (super_cluster_concerns(catalog, &neighbour->facts)) {
         super_cluster_admit(catalog, neighbour, level);
     } else if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
-        propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
+        neighbours_propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
     } else if (!neighbour->is_refused) {
         neighbour->is_refused = true;
         LOG_ERR("server cannot join JetStream until it is upgraded", "name=%.*s",

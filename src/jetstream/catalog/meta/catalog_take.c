@@ -7,7 +7,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/reassign.h"
 
-static void remove_asset(Catalog *catalog, Asset *asset) {
+void catalog_remove_asset(Catalog *catalog, Asset *asset) {
     const Removal removal = removal_of_snapshot(asset_account(asset), &catalog->group);
 
     if (catalog->is_started) {
@@ -37,7 +37,7 @@ void catalog_take_transfers(Catalog *catalog, const TransferredAsset *list, size
     for (size_t i = 0; i < count; i++) {
         Asset *named = catalog_find(catalog, list[i].account, list[i].asset->config->name);
         if (named) /* it was deleted to make way */
-            remove_asset(catalog, named);
+            catalog_remove_asset(catalog, named);
         account_change_finish(catalog, list[i].asset, list[i].account);
     }
 }
@@ -49,9 +49,9 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
     Asset *named = facts->is_hidden ? NULL : map_get(&catalog->assets, key);
 
     if (named && named != known) /* deleted, and made anew */
-        remove_asset(catalog, named);
+        catalog_remove_asset(catalog, named);
     if (known && facts->is_hidden) { /* a rescue of the meta group has lost the restore's end */
-        remove_asset(catalog, known);
+        catalog_remove_asset(catalog, known);
         known = NULL;
     }
     Asset *hidden = map64_get(&catalog->hidden, facts->group);
@@ -105,6 +105,6 @@ void catalog_remove_others(Catalog *catalog, const Map64 *kept) {
             vec_push(&gone, asset);
     for (size_t i = 0; i < gone.len; i++)
         if (!catalog_apply_drop_hidden(catalog, gone.at[i]->group, NULL))
-            remove_asset(catalog, gone.at[i]);
+            catalog_remove_asset(catalog, gone.at[i]);
     vec_done(&gone);
 }

@@ -113,6 +113,10 @@ void members_add(Members *members, uint32_t number, uint64_t store, Slice name) 
     atomic_count_set(&member.server->required_level, members->committed_level);
     member.server->name_len = (uint16_t)name.len;
     memcpy(member.server->name, name.ptr, name.len);
+    if (store == STORE_OF_NATS_SERVER) {
+        member.state = MEMBER_REPLACED;
+        member_share_level(&member);
+    }
     vec_push(&members->all, member);
     /* A server that was renamed must not take its streams for those of another one. */
     if (store == members->own_store &&

@@ -18,6 +18,9 @@ typedef struct Members Members;
  * RECORD_SERVER. REGIONS_LEVEL adds RECORD_SERVER_CLUSTER and RECORD_LEVEL. */
 enum { CATALOG_LEVEL = 2 };
 
+/* Member.store of a member that only has placeholders (placeholder.h). It counts as replaced. */
+enum { STORE_OF_NATS_SERVER = 0 };
+
 /* The values are stored. */
 typedef enum MemberState {
     MEMBER_ACTIVE,

@@ -16,6 +16,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_log.h"
 #include "jetstream/catalog/meta/start_wait.h"
+#include "jetstream/catalog/placeholder.h"
 #include "journal/raft/replica.h"
 
 #define BUSY_NS  ((uint64_t)50 * NS_PER_MS)
@@ -157,7 +158,7 @@ static void on_timer(Timer *timer) {
 void reconciler_wake(Catalog *catalog, Asset *asset) {
     Reconciler *reconciler = catalog->reconciler;
 
-    if (asset && !link_is_listed(&asset->unsettled))
+    if (asset && !link_is_listed(&asset->unsettled) && !asset_is_placeholder(catalog, asset))
         list_push_back(&catalog->unsettled, &asset->unsettled);
     if (!reconciler || reconciler->is_busy)
         return;

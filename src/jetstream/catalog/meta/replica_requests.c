@@ -8,6 +8,7 @@
 #include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/tombstones.h"
 
 /* ACCOUNT.STREAM.MOVE and its cancel have the account before the stream. */
@@ -141,7 +142,11 @@ static Asset *requested_asset(ApiCall *call) {
         api_reply_error(call, api_error(JSNoAccountErr));
     else if (!asset)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
-    return asset;
+    else if (asset_is_placeholder(call->js->catalog, asset))
+        api_reply_error(call, api_error(JSStreamOfflineErr));
+    else
+        return asset;
+    return NULL;
 }
 
 static void conclude(ApiCall *call, ApiError error, const Assignment *next,

@@ -13,6 +13,8 @@ typedef struct __attribute__((packed)) ClusterEntry {
 } ClusterEntry;
 
 static Slice recorded_or_own(const Catalog *catalog, const Member *member) {
+    if (member && member->store == STORE_OF_NATS_SERVER) /* it is in none of ours */
+        return member_name(member);
     return member && member->recorded_cluster ? member_cluster(member)
                                               : catalog->js->options->cluster_name;
 }
@@ -132,7 +134,7 @@ static void record_all(Catalog *catalog, Slice cluster) {
     const Member *member;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
-        if (!member->recorded_cluster)
+        if (!member->recorded_cluster && member->store != STORE_OF_NATS_SERVER)
             members_record_cluster(catalog->members, member->server->number, cluster);
 }
 

@@ -112,7 +112,8 @@ static const RemoteServer *way_to_leader(const Catalog *catalog) {
 }
 
 bool catalog_route(Catalog *catalog, ApiCall *call) {
-    if (catalog_takeover_wait(catalog).len && call->account != catalog->js->system) {
+    if (catalog_takeover_wait(catalog).len && call->account != catalog->js->system &&
+        !(catalog->takeover->is_late && call->origin)) {
         catalog_hold(catalog, call);
         return true;
     }
