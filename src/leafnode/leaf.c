@@ -54,6 +54,7 @@ LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
     leaf->user_limits = leaf_user_limits(NULL);
     leaf->has_headers = !facts->no_header_support;
     timer_init(&leaf->timer, on_timer);
+    timer_init(&leaf->marker_timer, leaf_on_marker_timer);
     return leaf;
 }
 
@@ -165,6 +166,7 @@ void leaf_begin(LeafConn *leaf) {
         LEAF_LOG(leaf, LOG_WARN,
                  "JetStream is not extended over leafnodes: each side keeps its own streams. Give "
                  "them different domains to reach those of the other");
+    leaf_tell_marker(leaf);
     leaf_tell_all(leaf);
     leaf_start_pings(leaf);
     if (leaf->target)
@@ -184,6 +186,7 @@ static void end(LeafConn *leaf, const char *reason) {
     leaf->phase = LEAF_CLOSING;
     leaf->reason = reason;
     timer_cancel(leafnodes->home, &leaf->timer);
+    timer_cancel(leafnodes->home, &leaf->marker_timer);
     bus_cancel_wait(&leaf->stream_wait);
     leaf_stop_telling(leaf);
     leaf_forget_ways(leaf);
@@ -229,6 +232,7 @@ void leaf_free(LeafConn *leaf) {
 
 void leaf_discard(LeafConn *leaf) {
     timer_cancel(leaf->leafnodes->home, &leaf->timer);
+    timer_cancel(leaf->leafnodes->home, &leaf->marker_timer);
     bus_cancel_wait(&leaf->stream_wait);
     leaf_stop_telling(leaf);
     leaf_forget_ways(leaf);

@@ -48,6 +48,7 @@ enum {
 };
 
 #define LEAF_LOOP_PREFIX     LIT("$LDS.")
+#define LEAF_MARKER_PREFIX   LIT("$LDS.HW.")
 #define LEAF_FIRST_INFO_NS   ((uint64_t)2 * NS_PER_S)
 #define LEAF_DIAL_TIMEOUT_NS ((uint64_t)1 * NS_PER_S)
 #define LEAF_FINISH_NS       ((uint64_t)5 * NS_PER_S)
@@ -163,6 +164,13 @@ typedef enum LeafReach {
     LEAF_REACHED, /* an INFO has come, after the handshake if there is one */
 } LeafReach;
 
+/* The cluster name that the other side was told (leaf_shared_name.c). */
+typedef enum LeafNaming {
+    LEAF_NAME_FIXED,
+    LEAF_NAME_OF_CLUSTER, /* until a marker comes */
+    LEAF_NAME_SHARED,
+} LeafNaming;
+
 typedef struct LeafAccount LeafAccount;
 typedef struct LeafWays LeafWays;
 
@@ -195,6 +203,8 @@ struct LeafConn {
     size_t unchecked_messages, unchecked_bytes;
     int64_t start_ns; /* wall */
     LeafPhase phase;
+    LeafNaming naming;
+    Timer marker_timer;
     LeafReach reach;
     bool is_spoke, is_isolated, is_websocket, has_headers;
     bool has_traces;    /* the other side sends its own trace events */
@@ -222,6 +232,7 @@ struct LeafAccount {
     LeafLimits limits;
     LeafStats ended;         /* of closed connections */
     Buf ack_prefix;          /* "<domain>.<account>.", before the stream in long acks */
+    uint64_t shared_id;      /* not 0: its remotes use the shared name of that super-cluster */
     char loop[5 + NUID_LEN]; /* "$LDS.<nuid>", for loop detection; empty until used */
 };
 
@@ -251,6 +262,15 @@ static inline Worker *leaf_home_of(const Leafnodes *leafnodes, size_t account) {
 static inline Slice leaf_loop_subject(const LeafAccount *account) {
     return slice_from(account->loop, sizeof account->loop);
 }
+
+/* leaf_shared_name.c */
+/* Before CONNECT is sent. */
+void leaf_choose_name(LeafConn *leaf);
+/* When the connection has opened. It tries again by marker_timer. */
+void leaf_tell_marker(LeafConn *leaf);
+void leaf_on_marker_timer(Timer *timer);
+/* The other side has subscribed to subject. True: that has closed the connection. */
+bool leaf_follow_marker(LeafConn *leaf, Slice subject);
 
 /* leaf.c: a connection on its home. */
 LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account);

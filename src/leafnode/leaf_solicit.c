@@ -211,6 +211,7 @@ static void on_first_info(LeafConn *leaf, const LeafHello *hello) {
     leaf->cluster = keep(leaf, hello->cluster);
     leaf->domain = keep(leaf, hello->domain);
     leaf->has_jetstream = hello->jetstream;
+    leaf_choose_name(leaf);
     send_connect(leaf, hello->nonce);
 }
 

@@ -65,7 +65,8 @@ static LeafSub *add(LeafConn *leaf, const LeafOp *op, Slice key, bool may_match)
     sub->key_len = (uint16_t)key.len;
     memcpy(sub->key, key.ptr, key.len);
     (void)map_put(&leaf->subs, slice_from(sub->key, sub->key_len), sub);
-    leaf->loop_subjects += slice_starts_with(op->subject, LEAF_LOOP_PREFIX);
+    leaf->loop_subjects += slice_starts_with(op->subject, LEAF_LOOP_PREFIX) &&
+                           !slice_starts_with(op->subject, LEAF_MARKER_PREFIX);
     Account *account = leaf->account->account;
     if (may_match && op->queue.len)
         sub->sub =
@@ -91,7 +92,7 @@ void leaf_on_sub(LeafConn *leaf, const LeafOp *op) {
         leaf_send_error(leaf, "maximum subscriptions exceeded");
     } else if (!is_permitted(leaf, op->subject, &may_match) && !is_of_jetstream(op->subject)) {
         refuse(leaf, op->subject);
-    } else {
+    } else if (!leaf_follow_marker(leaf, op->subject)) {
         uint32_t members = op->queue.len ? op->members : 1;
         LeafSub *sub = map_get(&leaf->subs, key);
         uint32_t before = sub ? sub->members : 0;

@@ -28,7 +28,7 @@ typedef struct LeafFacts {
     Slice server_id, server_name, version, git_commit, go;
     Slice cluster; /* empty = none: it connects to nobody */
     Slice domain;  /* of JetStream; empty = none */
-    bool has_jetstream, no_header_support;
+    bool has_jetstream, has_gateway, no_header_support;
     const bool *account_has_jetstream;    /* by index; NULL: none has */
     const bool *account_shares_jetstream; /* by index: its default_js_domain is empty */
     size_t account_count, system_account;

@@ -17,6 +17,7 @@ leafnode_sources = files(
   'leaf_recompress.c',
   'leaf_remotes.c',
   'leaf_rules.c',
+  'leaf_shared_name.c',
   'leaf_solicit.c',
   'leaf_subs.c',
   'leaf_texts.c',

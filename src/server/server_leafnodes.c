@@ -83,6 +83,7 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .domain = options->jetstream.is_enabled ? arena_copy(arena, options->jetstream.domain)
                                                 : (Slice){0},
         .has_jetstream = options->jetstream.is_enabled,
+        .has_gateway = options->gateway.link.port != 0,
         .no_header_support = options->no_header_support,
         .account_has_jetstream = has_jetstream,
         .account_shares_jetstream = shares_jetstream,

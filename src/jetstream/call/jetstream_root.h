@@ -74,6 +74,7 @@ struct JetStream {
     Catalog *catalog;          /* on worker 0 */
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */
+    AtomicCount shared_id;     /* likewise: of the meta group, from SHARED_NAME_LEVEL on; else 0 */
     bool is_starting;          /* no meta leader has confirmed its catalog; for seconds at most */
     bool
         awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */

@@ -20,6 +20,7 @@ enum {
     REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
     OBJECTS_LEVEL = 9,         /* the calls of jetstream/object, and RECORD_TXN_PRIVATE */
     RECOVERY_LEVEL = 10,       /* S3 writes outlast a leader */
+    SHARED_NAME_LEVEL = 10,    /* the clusters of a super-cluster tell a hub one name */
     PLACEHOLDER_LEVEL = 10,    /* a takeover leaves the streams of missing servers offline */
     INDEX_STACK_LEVEL = 10,    /* a stream may have several index files */
     MIRROR_LEASES_LEVEL = 10,  /* streams apply SOURCE_LEASED */

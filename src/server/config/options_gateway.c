@@ -177,7 +177,8 @@ static bool is_without_effect(const Options *options) {
     return gateway->link.port == 0 && (gateway->link.name.len == 0 || is_own);
 }
 
-/* A hub passes a message on to every leafnode that is not of the sender's cluster. */
+/* A hub passes a message on to every leafnode that is not of the sender's cluster. Servers with
+ * JetStream agree on a name by themselves, unless their level is held back. */
 static void note_unnamed_remotes(Options *options) {
     for (size_t i = 0; i < options->leafnodes.remote_count; i++) {
         const LeafRemoteOptions *remote = &options->leafnodes.remotes[i];
@@ -201,7 +202,7 @@ void options_resolve_gateway(Options *options) {
         vec_push(&options->ignored, LIT("gateway: it has no port"));
     else if (link->port != 0 && options->cluster.name.len == 0)
         options->cluster.name = link->name;
-    if (link->port != 0)
+    if (link->port != 0 && (!options->jetstream.is_enabled || options->jetstream.max_cluster_level))
         note_unnamed_remotes(options);
 }
 

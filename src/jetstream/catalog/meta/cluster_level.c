@@ -67,6 +67,8 @@ void cluster_level_raise(Catalog *catalog, uint8_t level) {
     if (!catalog->members || level <= committed_level(catalog))
         return;
     members_commit_level(catalog->members, level);
+    if (level >= SHARED_NAME_LEVEL)
+        atomic_count_set(&catalog->js->shared_id, members_cluster(catalog->members));
     journal_request_share(catalog->js->journal);
     if (catalog->is_started)
         LOG_INFO("JetStream cluster has a new level", "level=%u", level);
