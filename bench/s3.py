@@ -64,6 +64,19 @@ def public_gets(server: Endpoint, count: int, cores: set[int]) -> Figures:
     return figures
 
 
+def overwrite_versioned(server: Endpoint, count: int, cores: set[int]) -> Figures:
+    """Each measured PUT makes the key's previous version noncurrent."""
+    enabled = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+    server.send([server.sign("PUT", "/kept"), server.sign("PUT", "/kept?versioning", enabled)])
+    for _round in range(2):
+        puts = [server.sign("PUT", f"/kept/{at:06}", random.randbytes(4096)) for at in range(count)]
+        figures, _ = measure(server, puts, CONNECTIONS, cores)
+    [(page, _)] = server.timed([server.sign("GET", "/kept?prefix=000000&versions")])
+    if page.count(b"<Version>") != 2:
+        raise RuntimeError("an overwritten object does not have two versions")
+    return figures
+
+
 def run(server: Endpoint, scale: float, cores: set[int]) -> dict[str, Figures]:
     """cores: those of the client. Raises RuntimeError on a wrong answer."""
     results = {}
@@ -85,4 +98,5 @@ def run(server: Endpoint, scale: float, cores: set[int]) -> dict[str, Figures]:
     results["list 1,000 keys"], pages = measure(server, listings, 1, cores)
     if any(page.count(b"<Key>") != min(small, 1000) for page in pages):
         raise RuntimeError("a listing has the wrong number of keys")
+    results["versioned PUT 4 KiB"] = overwrite_versioned(server, small, cores)
     return results

@@ -43,6 +43,7 @@ foreach name : [
   's3_form_data_fuzz',
   's3_form_policy_fuzz',
   's3_policy_fuzz',
+  's3_lifecycle_fuzz',
   's3_request_fuzz',
   's3_signature_fuzz',
   's3_xml_fuzz',

@@ -20,7 +20,7 @@ enum {
 
 bool mirror_can_copy(const json_t *config) {
     return strcmp(text_of(config, "retention"), "limits") == 0 && !config_is_derived(config) &&
-           !json_is_true(json_object_get(config, "sealed")) &&
+           !config_is_versioned(config) && !json_is_true(json_object_get(config, "sealed")) &&
            !json_is_true(json_object_get(config, "allow_msg_counter")) &&
            !json_is_true(json_object_get(config, "allow_msg_schedules"));
 }

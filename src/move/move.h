@@ -35,6 +35,8 @@ typedef struct Move {
 bool move_stream(const MoveOptions *options, const char *name);
 /* Its messages come from other streams. */
 bool config_is_derived(const json_t *config);
+/* It is an S3 bucket with versioning, enabled or suspended. */
+bool config_is_versioned(const json_t *config);
 json_t *move_info(const Move *move, Side *side);
 /* Until the stream of the new side has all its replicas. Needs only to and name. */
 bool move_await_replicas(const Move *move);

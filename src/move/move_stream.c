@@ -24,6 +24,10 @@ bool config_is_derived(const json_t *config) {
            json_array_size(json_object_get(config, "sources")) > 0;
 }
 
+bool config_is_versioned(const json_t *config) {
+    return text_of(json_object_get(config, "metadata"), "_holdwater.s3.versioning")[0] != 0;
+}
+
 json_t *move_info(const Move *move, Side *side) {
     return side_call(side, NULL, "STREAM.INFO.%s", move->name);
 }
@@ -229,6 +233,18 @@ static bool bring_over(const Move *move, bool is_mirrored, bool has_mirror) {
     return consumers_resume(move, move->to);
 }
 
+/* Versions and stored keys came with the same release. Other servers would take the snapshot, and
+ * then let the chunks of old versions go. */
+static bool can_keep_versions(const Move *move) {
+    enum { CODE_KEYS_NEED_SYSTEM_ACCOUNT = 19300 };
+
+    return succeeded(side_probe(move->to, "$JS.API.HW.S3KEY.LIST")) ||
+           move->to->code == CODE_KEYS_NEED_SYSTEM_ACCOUNT ||
+           side_fail(move->to, "the bucket has S3 versioning, and no Holdwater of release 0.3 or "
+                               "later answers $JS.API.HW.S3KEY.LIST here. Copy its current objects "
+                               "to a bucket without versioning, and move that one");
+}
+
 /* to: NULL when there is no such stream. */
 static bool go_on(const Move *move, const json_t *from, const json_t *to) {
     const MoveOptions *options = move->options;
@@ -240,6 +256,8 @@ static bool go_on(const Move *move, const json_t *from, const json_t *to) {
         (void)printf("%s: was moved before\n", move->name);
         return options->is_dry || consumers_resume(move, move->to);
     }
+    if (config_is_versioned(move->original) && !can_keep_versions(move))
+        return false;
     /* Older servers make no snapshots of streams in memory. */
     bool is_mirrored =
         options->old_domain && mirror_can_copy(move->original) &&

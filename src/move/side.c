@@ -71,6 +71,10 @@ json_t *side_call(Side *side, json_t *body, const char *format, ...) {
     return answer;
 }
 
+json_t *side_probe(Side *side, const char *subject) {
+    return request(side, subject, "");
+}
+
 /* known: the same names as keys. True: some were there already. */
 static bool add_names(json_t *all, json_t *known, const json_t *names) {
     bool has_known = false;

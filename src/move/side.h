@@ -51,6 +51,8 @@ bool side_fail(Side *side, const char *format, ...) __attribute__((format(printf
  * there was none, or it was an error. */
 json_t *side_call(Side *side, json_t *body, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* The same without a body and without repeats, for a request that some servers never answer. */
+json_t *side_probe(Side *side, const char *subject);
 /* The same of a reply that came otherwise; what: for the error's text. */
 json_t *side_read(Side *side, const char *what, natsMsg *reply);
 /* The names under member, of all pages of a listing. It has each that exists throughout. */

@@ -344,7 +344,7 @@ def absent_features_look_unconfigured(context):
         s3.put_bucket_acl(Bucket="plain", AccessControlPolicy=acl)
         s3.put_bucket_acl(Bucket="plain", ACL="private")
         assert error_of(s3.put_bucket_acl, Bucket="plain", ACL="public-read") == "NotImplemented"
-        versioning = {"VersioningConfiguration": {"Status": "Enabled"}}
+        versioning = {"VersioningConfiguration": {"Status": "Enabled", "MFADelete": "Enabled"}}
         assert error_of(s3.put_bucket_versioning, Bucket="plain", **versioning) == "NotImplemented"
 
 

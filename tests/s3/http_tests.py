@@ -481,6 +481,7 @@ IMPLEMENTED = """AbortMultipartUpload CompleteMultipartUpload CopyObject CreateB
 DeleteBucketCors DeleteBucketTagging DeleteObject DeleteObjectTagging DeleteObjects GetBucketAcl GetBucketCors
 GetBucketLocation GetBucketPolicy GetBucketTagging GetBucketVersioning GetObject GetObjectAcl GetObjectAttributes
 GetObjectTagging HeadBucket HeadObject ListBuckets ListMultipartUploads ListObjectVersions ListObjects ListObjectsV2
+PutBucketLifecycle PutBucketLifecycleConfiguration PutBucketVersioning
 ListParts PutBucketNotification PutBucketNotificationConfiguration
 PutBucketCors PutBucketPolicy PutBucketTagging PutObject PutObjectTagging UploadPart UploadPartCopy""".split()
 ABSENT_FEATURES = re.compile(

@@ -2,8 +2,10 @@
 
 #include <string.h>
 
+#include "cluster_clients.h"
 #include "cluster_object_history.h"
 #include "disk_sim.h"
+#include "jetstream/object/bucket/object_list.h"
 #include "jetstream/object/read/object_reader.h"
 #include "jetstream/object/upload/part_writer.h"
 #include "jetstream/object/write/object_change.h"
@@ -21,6 +23,8 @@ enum {
 };
 
 typedef enum Progress { OPEN = 1, ANSWERED, ORPHANED } Progress;
+
+typedef enum Removal { NOT_REMOVED, MAYBE_REMOVED, REMOVED } Removal;
 
 typedef struct Part {
     ObjectRequest *request;
@@ -49,6 +53,14 @@ struct ObjectRequest {
     Part parts[PARTS_MAX];
     ListedPart listed[PARTS_MAX];
     unsigned part_count, parts_done;
+
+    uint64_t version_id;  /* that it has made, if it was told */
+    unsigned value;       /* of that version */
+    Removal removal;      /* of that version */
+    unsigned copies;      /* of its object, that may have become versions */
+    ObjectInfo info;      /* nuid, size and chunks of its object, once a client has read that */
+    ObjectRequest *maker; /* of the version that it names; may be NULL */
+    ObjectList *list;
 };
 
 static const Slice NAMES[OBJECT_KEYS] = {LIT("a"), LIT("b/c"), LIT("\xc3\xa9")};
@@ -57,7 +69,8 @@ static ObjectRequest requests[REQUESTS_MAX];
 static unsigned request_count = NO_OBJECT + 1;
 static History histories[OBJECT_KEYS];
 static unsigned last_seen[OBJECT_KEYS];
-static bool may_lack_bucket;
+static bool may_lack_bucket, is_versioned, may_expire;
+static uint64_t needed_chunks;
 
 static unsigned number_of(const ObjectRequest *request) {
     return (unsigned)(request - requests);
@@ -126,7 +139,7 @@ static void begin_write(ObjectRequest *request, unsigned value) {
                                                                                 : NEEDS_NOTHING;
     op->needed = request->expected;
     op->effect = MAY_WRITE_IN_TIME;
-    op->written = value;
+    op->written = request->value = value;
 }
 
 static void release(ObjectRequest *request, Progress state) {
@@ -135,6 +148,7 @@ static void release(ObjectRequest *request, Progress state) {
     object_reader_free(request->reader);
     object_change_cancel(&request->change);
     bucket_op_end(&request->bucket);
+    object_list_free(request->list);
     multipart_free(request->multipart);
     for (unsigned i = 0; i < PARTS_MAX; i++)
         part_writer_free(request->parts[i].writer);
@@ -164,6 +178,14 @@ static void note_refusal(ObjectRequest *request) {
     request->op->effect = WRITES_NOTHING;
 }
 
+static void note_version(ObjectRequest *request, ObjectResult result, const ObjectReport *report) {
+    if (result.status != OBJECT_OK || !is_versioned || disk_sim_is_stopped())
+        return;
+    if (report->version_id <= VERSION_NULL || report->is_marker != (request->value == NO_OBJECT))
+        seed_fail("@%u is not told its version", number_of(request));
+    request->version_id = report->version_id;
+}
+
 static void end_write(ObjectRequest *request, ObjectResult result) {
     HistoryOp *op = request->op;
 
@@ -173,7 +195,8 @@ static void end_write(ObjectRequest *request, ObjectResult result) {
     if (result.status == OBJECT_OK)
         op->effect = WRITES;
     else if (result.status == OBJECT_CONDITION_FAILED && op->need == NEEDS_VALUE)
-        op->need = NEEDS_OTHER_OBJECT;
+        /* A conditional delete fails in this way on a delete marker too. */
+        op->need = is_versioned && op->written == NO_OBJECT ? NEEDS_OTHER : NEEDS_OTHER_OBJECT;
     else if (result.status == OBJECT_NOT_FOUND && op->needed != NO_OBJECT)
         op->needed = NO_OBJECT;
     else
@@ -198,6 +221,7 @@ static bool accept_digests(void *cookie, const Digests *digests) {
 static void on_put(void *cookie, ObjectResult result, const ObjectInfo *info) {
     if (result.status == OBJECT_OK)
         note_seen(number_of(cookie), info->etag);
+    note_version(cookie, result, info ? &info->report : NULL);
     end_write(cookie, result);
 }
 
@@ -218,6 +242,7 @@ ObjectRequest *objects_put(unsigned via, unsigned key, Precondition precondition
 }
 
 static void on_deleted(ObjectChange *change, ObjectResult result, int64_t time_ns) {
+    note_version(CONTAINER_OF(change, ObjectRequest, change), result, &change->report);
     end_write(CONTAINER_OF(change, ObjectRequest, change), result);
 }
 
@@ -235,6 +260,7 @@ ObjectRequest *objects_delete(unsigned via, unsigned key, Precondition precondit
 static void on_completed(void *cookie, ObjectResult result, const MultipartAnswer *answer) {
     if (result.status == OBJECT_OK)
         note_seen(number_of(cookie), answer->etag);
+    note_version(cookie, result, &answer->report);
     end_write(cookie, result);
 }
 
@@ -318,6 +344,22 @@ ObjectRequest *objects_upload(unsigned via, unsigned key, Precondition precondit
 
 /* ---- gets ---- */
 
+static unsigned identify(const ObjectRequest *request, const ObjectInfo *info) {
+    const unsigned value = info->size % REQUESTS_MAX;
+    ObjectRequest *put = &requests[value];
+
+    if (put->bytes.len != info->size || put->key != request->key)
+        seed_fail("@%u finds an object that nobody has put there", number_of(request));
+    seed_tell("  @%u finds @%u\n", number_of(request), value);
+    note_seen(value, info->etag);
+    put->info = (ObjectInfo){.name = NAMES[put->key],
+                             .nuid = arena_copy(put->arena, info->nuid),
+                             .etag = put->etag,
+                             .size = info->size,
+                             .chunks = info->chunks};
+    return value;
+}
+
 static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, ObjectRange range) {
     ObjectRequest *request = cookie;
 
@@ -331,11 +373,7 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
             note_refusal(request);
         return;
     }
-    const unsigned value = info->size % REQUESTS_MAX;
-    if (requests[value].bytes.len != info->size || requests[value].key != request->key)
-        seed_fail("@%u finds an object that nobody has put there", number_of(request));
-    seed_tell("  @%u finds @%u\n", number_of(request), value);
-    note_seen(value, info->etag);
+    const unsigned value = identify(request, info);
     request->op->need = NEEDS_VALUE;
     request->op->needed = value;
     request->bytes = slice_from_at(requests[value].bytes, range.offset);
@@ -406,12 +444,17 @@ ObjectRequest *objects_create_bucket(unsigned via) {
     return request;
 }
 
-ObjectRequest *objects_tag_bucket(unsigned via, const char *tags) {
-    ObjectRequest *request = begin_on_bucket(via, "tag the bucket");
+ObjectRequest *objects_configure_bucket(unsigned via, BucketSetting setting, const char *value) {
+    ObjectRequest *request = begin_on_bucket(via, "configure the bucket");
 
-    request->bucket.wanted.settings[BUCKET_TAGS] = slice_of_text(tags);
-    (void)bucket_configure(&request->bucket, BUCKET_TAGS);
+    is_versioned |= setting == BUCKET_VERSIONING;
+    request->bucket.wanted.settings[setting] = slice_of_text(value);
+    (void)bucket_configure(&request->bucket, setting);
     return request;
+}
+
+ObjectRequest *objects_tag_bucket(unsigned via, const char *tags) {
+    return objects_configure_bucket(via, BUCKET_TAGS, tags);
 }
 
 ObjectRequest *objects_read_bucket(unsigned via) {
@@ -460,11 +503,216 @@ void objects_audit(void) {
             if (objects_wait(request) != OBJECT_NOT_FOUND)
                 objects_expect(request, OBJECT_OK);
         }
-        const HistoryOp *op = history_find_violation(&histories[key]);
+        const HistoryOp *op =
+            is_versioned && key == UNDONE_KEY ? NULL : history_find_violation(&histories[key]);
         if (op)
             seed_fail("key %u is not linearizable: nothing explains the answer to @%u", key,
                       op->request);
     }
     for (unsigned n = 0; n < world.count; n++)
         objects_expect(objects_put(n, 0, ALWAYS, 0), OBJECT_OK);
+}
+
+/* ---- versions ---- */
+
+static ObjectRequest *begin_on_version(unsigned via, const char *what, unsigned key, uint64_t id) {
+    ObjectRequest *request = begin(via, what);
+
+    request->key = key;
+    request->access.version = id;
+    for (ObjectRequest *other = requests; other < request; other++)
+        if (other->version_id == id && other->key == key)
+            request->maker = other;
+    seed_tell("@%u is for key %u, version %llx\n", number_of(request), key, (unsigned long long)id);
+    return request;
+}
+
+static void on_version_read(void *cookie, ObjectResult result) {
+    ObjectRequest *request = cookie;
+    const bool is_gone = result.status == OBJECT_NOT_FOUND || result.status == OBJECT_CHANGED;
+    const bool may_be_gone =
+        request->key == PRUNED_KEY || (request->maker && request->maker->removal);
+
+    if (!end(request, result) || result.status == OBJECT_NOT_DONE || (is_gone && may_be_gone))
+        return;
+    if (result.status != OBJECT_OK || request->bytes.len)
+        seed_fail("@%u cannot read a version: status %d", number_of(request), result.status);
+}
+
+static void on_version_open(void *cookie, ObjectResult result, const ObjectInfo *info,
+                            ObjectRange range) {
+    ObjectRequest *request = cookie;
+
+    if (result.status != OBJECT_OK)
+        return on_version_read(request, result);
+    const unsigned value = identify(request, info);
+    if (request->maker && request->maker->value != value)
+        seed_fail("@%u finds another version", number_of(request));
+    request->bytes = requests[value].bytes;
+}
+
+static ObjectRequest *get_version(unsigned via, unsigned key, uint64_t id) {
+    static const ObjectReaderOps ops = {on_version_open, on_data, on_version_read};
+    ObjectRequest *request = begin_on_version(via, "get a version", key, id);
+
+    request->reader = object_reader_open(&request->access, MAY_GET_VERSION, NAMES[key],
+                                         OBJECT_WHOLE, &ops, request);
+    return request;
+}
+
+static void on_version_deleted(ObjectChange *change, ObjectResult result, int64_t time_ns) {
+    ObjectRequest *request = CONTAINER_OF(change, ObjectRequest, change);
+
+    if (end(request, result) && result.status == OBJECT_OK)
+        request->maker->removal = REMOVED;
+}
+
+static void delete_version(unsigned via, ObjectRequest *maker) {
+    ObjectRequest *request =
+        begin_on_version(via, "delete a version", maker->key, maker->version_id);
+
+    maker->removal = MAYBE_REMOVED;
+    request->change.done = on_version_deleted;
+    (void)object_delete(&request->change, &request->access, NAMES[maker->key],
+                        (ObjectCondition){0});
+}
+
+static void on_copied(ObjectChange *change, ObjectResult result, int64_t time_ns) {
+    ObjectRequest *request = CONTAINER_OF(change, ObjectRequest, change);
+
+    note_version(request, result, &change->report);
+    (void)end(request, result);
+}
+
+/* It works only while the object is current, so the key's value stays. */
+static void copy_onto_itself(unsigned via, ObjectRequest *put) {
+    ObjectRequest *request = begin(via, "copy an object onto itself");
+
+    put->copies++;
+    request->key = put->key;
+    request->value = put->value;
+    request->change.done = on_copied;
+    (void)object_set_attributes(&request->change, &request->access, NAMES[put->key], put->info.nuid,
+                                &(ObjectAttributes){0});
+}
+
+/* A NATS client purges the chunks of an object, and may describe them again, as the console does.
+ */
+static void use_as_nats_client(unsigned via, ObjectRequest *put) {
+    static Book bucket = {.name = OBJECTS_STREAM};
+    Buf json = {0};
+
+    buf_printf(&json, "{\"filter\":\"$O.b.C.%.*s\"}", SLICE_ARG(put->info.nuid));
+    (void)client_ask(via, &bucket, "$JS.API.STREAM.PURGE." OBJECTS_STREAM, buf_text(&json));
+    buf_clear(&json);
+    if (put->key == UNDONE_KEY) {
+        put->copies++;
+        object_info_write(&json, LIT("b"), &put->info);
+        (void)client_ask(via, &bucket, pick(2) ? "$O.b.M.w6k=" : "$O.b.M.6Q==", buf_text(&json));
+    }
+    buf_done(&json);
+}
+
+void objects_use_version(unsigned via, unsigned key) {
+    ObjectRequest *maker = NULL;
+    uint64_t newest = 0;
+
+    for (ObjectRequest *other = requests; other < requests + request_count; other++) {
+        if (!other->version_id || other->key != key)
+            continue;
+        if (!maker || pick(2))
+            maker = other;
+        newest = other->version_id > newest ? other->version_id : newest;
+    }
+    if (!maker)
+        return;
+    ObjectRequest *put = &requests[maker->value];
+    const bool may_delete = key == UNDONE_KEY || (key != PRUNED_KEY && maker->version_id < newest);
+    if (may_delete && maker->removal != REMOVED && pick(2))
+        delete_version(via, maker);
+    else if (put->info.nuid.len && pick(3))
+        (pick(2) ? copy_onto_itself : use_as_nats_client)(via, put);
+    else if (maker->value != NO_OBJECT)
+        (void)get_version(via, key, maker->version_id);
+}
+
+static VEC(ListEntry) listed; /* without their texts */
+static bool has_more_listed;
+
+static void on_listed(void *cookie, ObjectResult result, const ListPage *page) {
+    for (size_t i = 0; page && i < page->count; i++)
+        vec_push(&listed, page->entries[i]);
+    has_more_listed = page && page->has_more;
+    (void)end(cookie, result);
+}
+
+static void list_versions(unsigned key) {
+    ListQuery query = {.prefix = NAMES[key], .max = 8 + pick(20), .scope = LIST_VERSIONS};
+
+    vec_clear(&listed);
+    do {
+        ObjectRequest *request = begin(pick(world.count), "list versions");
+        request->list =
+            object_list_open(&request->access, MAY_LIST_VERSIONS, &query, on_listed, request);
+        objects_expect(request, OBJECT_OK);
+        query.after = NAMES[key];
+        query.after_version = listed.len ? listed.at[listed.len - 1].version : 0;
+    } while (has_more_listed);
+}
+
+static void audit_acknowledged(const ObjectRequest *maker) {
+    size_t newer = 0;
+
+    while (newer < listed.len && listed.at[newer].version > maker->version_id)
+        newer++;
+    const bool is_listed = newer < listed.len && listed.at[newer].version_id == maker->version_id;
+    const bool is_pruned = maker->key == PRUNED_KEY && newer >= OBJECT_VERSIONS_KEPT;
+    if (is_listed && (maker->removal == REMOVED || is_pruned))
+        seed_fail("the version of @%u is still there", number_of(maker));
+    if (!is_listed && !maker->removal && !is_pruned && !may_expire)
+        seed_fail("the version of @%u is lost", number_of(maker));
+}
+
+static void audit_versions_of(unsigned key) {
+    unsigned counts[REQUESTS_MAX] = {0}, deletes = 0;
+
+    list_versions(key);
+    for (const ObjectRequest *request = requests; request < requests + request_count; request++) {
+        if (request->key == key && request->version_id)
+            audit_acknowledged(request);
+        deletes += request->key == key && request->op && request->op->effect != WRITES_NOTHING &&
+                   request->value == NO_OBJECT;
+    }
+    for (size_t i = 0; i < listed.len; i++) {
+        const ListEntry *entry = &listed.at[i];
+        const unsigned value = entry->size % REQUESTS_MAX;
+        const ObjectRequest *put = &requests[value];
+        if (entry->is_noncurrent != (i > 0) || (i > 0 && entry->version >= entry[-1].version))
+            seed_fail("the versions of key %u are out of order", key);
+        if (entry->kind != LIST_MARKER)
+            objects_expect(get_version(pick(world.count), key, entry->version_id), OBJECT_OK);
+        if (++counts[value] >
+            (value ? (put->op->effect != WRITES_NOTHING) + put->copies : deletes + may_expire))
+            seed_fail("key %u has too many versions of @%u", key, value);
+        needed_chunks += counts[value] == 1 ? put->info.chunks : 0;
+    }
+}
+
+size_t objects_audit_versions(void) {
+    size_t count = 0;
+
+    needed_chunks = 0;
+    for (unsigned key = 0; key < OBJECT_KEYS; key++) {
+        audit_versions_of(key);
+        count += listed.len;
+    }
+    return count;
+}
+
+uint64_t objects_needed_chunks(void) {
+    return needed_chunks;
+}
+
+void objects_allow_expiry(void) {
+    may_expire = true;
 }

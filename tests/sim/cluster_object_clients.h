@@ -31,8 +31,9 @@ ObjectRequest *objects_get(unsigned via, unsigned key);
 ObjectRequest *objects_delete_bucket(unsigned via);
 ObjectRequest *objects_create_bucket(unsigned via);
 ObjectRequest *objects_tag_bucket(unsigned via, const char *tags);
+ObjectRequest *objects_configure_bucket(unsigned via, BucketSetting setting, const char *value);
 ObjectRequest *objects_read_bucket(unsigned via);
-/* Of one of those four. */
+/* Of one of those five. */
 const BucketOp *objects_bucket_op(const ObjectRequest *request);
 
 /* Runs the world until the answer comes; fails if none does. */
@@ -45,3 +46,20 @@ void objects_on_server_end(unsigned n);
 /* After the last fault: each request ends, each server serves each key, and the histories are
  * linearizable. */
 void objects_audit(void);
+
+/* ---- with versioning enabled ---- */
+
+/* A lifecycle rule may remove all but the newest OBJECT_VERSIONS_KEPT versions of PRUNED_KEY.
+ * Clients bring back old versions of UNDONE_KEY, so only its versions are judged, not its history.
+ */
+enum { PRUNED_KEY = 1, UNDONE_KEY = 2, OBJECT_VERSIONS_KEPT = 3 };
+
+/* Reads, deletes or copies a version that some client was told of. A copy shares its chunks. */
+void objects_use_version(unsigned via, unsigned key);
+/* Each write has made one version at most. Each acknowledged one is listed and whole, unless it
+ * may have been removed. Returns how many are listed. */
+size_t objects_audit_versions(void);
+/* Of the versions of that audit. */
+uint64_t objects_needed_chunks(void);
+/* From now on lifecycle rules may remove any version, and add delete markers. */
+void objects_allow_expiry(void);

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/object/write/object_commit.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 #include "jetstream/stream/stream_propose.h"
 
@@ -13,6 +14,8 @@ void mutant_object_commit(ObjectStep *step, ApiCall *call, Stream *stream,
 
     if (cluster_mutation == IGNORE_IF_MATCH)
         changed.condition.etag = (Slice){0};
+    if (cluster_mutation == EXPIRE_NEWER_OBJECT)
+        changed.has_expected_seq = false;
     real_object_commit(step, call, stream, &changed);
 }
 
@@ -21,6 +24,13 @@ void mutant_object_chunks_release(Stream *stream, Slice nuid) {
     real_object_chunks_release(stream, nuid);
     if (cluster_mutation == FREE_OLDER_CHUNKS)
         stream_propose_purge(stream, LIT("$O.b.C.>"), stream->state.last_seq / 2 + 1, 0, NULL);
+}
+
+WRAP(piece_sweep_release);
+void mutant_piece_sweep_release(Stream *stream, Slice nuid) {
+    real_piece_sweep_release(stream, nuid);
+    if (cluster_mutation == FREE_SHARED_CHUNKS)
+        upload_purge(stream, object_chunk_subject(stream->group.home->turn, LIT("b"), nuid), 0);
 }
 
 WRAP(bucket_change_refuse_outdated);

@@ -140,6 +140,66 @@ void cluster_run_objects(void) {
     finish();
 }
 
+static void use_versions(unsigned via) {
+    if (pick(3))
+        use_objects(via);
+    else
+        objects_use_version(via, pick(OBJECT_KEYS));
+}
+
+static void configure(BucketSetting setting, const char *value) {
+    objects_expect(objects_configure_bucket(pick(world.count), setting, value), OBJECT_OK);
+}
+
+/* That many days after the start. A new leader applies the rules and sweeps, without the hour's
+ * wait. */
+static void go_to_day(int64_t day) {
+    enum { SWEEP_MS = 25 * 1000 };
+
+    for (unsigned n = 0; n < world.count; n++)
+        fault_set_clock(n, day * 24 * 3600);
+    world_run(SWEEP_MS / 5);
+    must(client_step_down(0, &bucket), "a step-down");
+    world_run(SWEEP_MS);
+    settle();
+}
+
+static size_t audit_versions_and_chunks(void) {
+    const size_t versions = objects_audit_versions();
+
+    for (unsigned n = 0; n < world.count; n++) {
+        Stream *stream = server_stream(n, OBJECTS_STREAM);
+        const uint64_t chunks = stream_count(stream, &(Filters){&LIT("$O.b.C.>"), 1}, 0);
+        if (chunks != objects_needed_chunks())
+            seed_fail("n%u has %llu chunks, and the versions need %llu", n,
+                      (unsigned long long)chunks, (unsigned long long)objects_needed_chunks());
+    }
+    return versions;
+}
+
+void cluster_run_versions(void) {
+    begin_bucket(3);
+    objects_expect(objects_put(0, pick(OBJECT_KEYS), ALWAYS, 0), OBJECT_OK); /* a null version */
+    configure(BUCKET_VERSIONING, "Enabled");
+    configure(BUCKET_LIFECYCLE,
+              "{\"rules\":[{\"id\":\"few\",\"prefix\":\"b/\",\"newer_versions\":2},"
+              "{\"id\":\"old\",\"days\":5,\"noncurrent_days\":5,\"abort_days\":1}]}");
+    run_steps(use_versions);
+    finish();
+    go_to_day(4);
+    (void)audit_versions_and_chunks();
+
+    objects_allow_expiry();
+    go_to_day(7); /* current objects get markers, and stay for five more days */
+    const size_t left = audit_versions_and_chunks();
+    if (objects_needed_chunks() == 0 || left > 2 * OBJECT_KEYS)
+        seed_fail("%zu versions are left after a week", left);
+    go_to_day(14);
+    go_to_day(15); /* markers go once they are alone */
+    if (audit_versions_and_chunks())
+        seed_fail("versions are left after two weeks");
+}
+
 static void use_bucket(unsigned via) {
     const unsigned what = pick(12);
 
@@ -250,6 +310,53 @@ static void delete_in_a_full_bucket_loses_its_leader(void) {
             seed_fail("the object is not removed");
     server_end(b, END_KILL);
     objects_expect(delete, OBJECT_OK);
+}
+
+/* The delete of a NATS client waits at a leader that is deposed before it reads it. */
+static void deposed_leader_has_a_clients_delete(void) {
+    begin_roles();
+    configure(BUCKET_VERSIONING, "Enabled");
+    world.servers[b].is_paused = true;
+    (void)client_ask(a, &bucket, "$O.b.M.YQ==", "{\"name\":\"a\",\"nuid\":\"n\",\"deleted\":true}");
+    world_run(3000);
+    objects_expect(objects_put(a, 0, ALWAYS, 0), OBJECT_OK);
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    finish();
+}
+
+/* The bucket's time stands still after the clocks have gone back. */
+static void deleted_version_id_is_not_used_again(void) {
+    begin_roles();
+    configure(BUCKET_VERSIONING, "Enabled");
+    for (unsigned n = 0; n < world.count; n++)
+        fault_set_clock(n, -40);
+    for (unsigned round = 0; round < 20; round++) {
+        objects_expect(objects_delete(a, UNDONE_KEY, ALWAYS), OBJECT_OK);
+        objects_use_version(a, UNDONE_KEY);
+        world_run(LOOK_MS);
+    }
+    (void)objects_audit_versions();
+}
+
+/* The leader lists the old object while the put that replaces it waits for the disks. */
+static void rule_meets_a_newer_object(void) {
+    begin_roles();
+    if (pick(2))
+        configure(BUCKET_VERSIONING, "Enabled");
+    objects_expect(objects_put(a, 0, ALWAYS, 0), OBJECT_OK);
+    objects_expect(objects_put(a, 1, ALWAYS, 0), OBJECT_OK);
+    configure(
+        BUCKET_LIFECYCLE,
+        "{\"rules\":[{\"id\":\"small\",\"size_below\":1024,\"date\":\"1971-01-01T00:00:00Z\"}]}");
+    world_run(700);
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].disk_ms = 500;
+    objects_expect(objects_put(b, 0, ALWAYS, 2), OBJECT_OK);
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    objects_expect(objects_get(a, 0), OBJECT_OK);
+    objects_expect(objects_get(a, 1), OBJECT_NOT_FOUND);
 }
 
 /* Isolates C while that change of the request is on its way to the meta leader. */
@@ -383,10 +490,14 @@ static void tags_meet_an_update(void) {
 
 const ClusterScenario cluster_object_scenarios[] = {
     {"objects_meet_faults", cluster_run_objects},
+    {"versions_meet_faults", cluster_run_versions},
     SCENARIO(bucket_is_deleted_under_faults),
     SCENARIO(late_writes_meet_newer_objects),
     SCENARIO(conditional_writes_lose_their_leader),
     SCENARIO(delete_in_a_full_bucket_loses_its_leader),
+    SCENARIO(deposed_leader_has_a_clients_delete),
+    SCENARIO(deleted_version_id_is_not_used_again),
+    SCENARIO(rule_meets_a_newer_object),
     SCENARIO(closed_bucket_changes_its_leader),
     SCENARIO(bucket_takes_a_put_before_its_mark),
     SCENARIO(bucket_reopens_before_its_deletion),

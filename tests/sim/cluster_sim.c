@@ -479,6 +479,8 @@ void cluster_run_random(void) {
         cluster_run_operator();
     else if (seed_now % MAJORITY_SEEDS_ONE_IN == 0)
         cluster_run_majority_failure();
+    else if (seed_now % (3 * (uint64_t)OBJECT_SEEDS_ONE_IN) == OBJECT_SEEDS_ONE_IN)
+        cluster_run_versions();
     else if (seed_now % OBJECT_SEEDS_ONE_IN == 0)
         cluster_run_objects();
     else

@@ -18,6 +18,7 @@ from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from load import Load
 from replicas import configure, create_filled, lead_from, messages_of, until_on, writing
 from server import HANG_S
+from versions_store import check_refusal
 
 ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
@@ -139,6 +140,10 @@ def main():
     parser.add_argument("--level", required=True, type=int)
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     runner.add("a cluster is upgraded server by server", upgrade)
+    runner.add(
+        "the earlier release refuses a store with a versioned bucket",
+        lambda options: check_refusal(options.binary, options.earlier),
+    )
     return runner.run(runner.parse(parser, jobs=1))
 
 

@@ -29,6 +29,7 @@ level10-cluster-s3 (the same with receipts of writes, a lifted TTL, and a bucket
 level10-cluster-placeholders (a region of nats-server is yet to be taken over),
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
+versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams. repository-target has chunks and manifests.
 Of single servers, only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
@@ -45,6 +46,7 @@ import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
 import regions_store  # noqa: E402
 import s3_store  # noqa: E402
+import versions_store  # noqa: E402
 import runner  # noqa: E402
 from server import Server, until  # noqa: E402
 from space import files_with, until_erased  # noqa: E402
@@ -483,6 +485,11 @@ def make_cluster(binary, name):
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
 
+def make_versions(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, versions_store.make(binary, f"{folder}/store"))
+
+
 def pack(name, folder, answers):
     """folder: has the store."""
     os.makedirs(FIXTURES, exist_ok=True)
@@ -591,6 +598,8 @@ def check_fixture(binary, file):
     if "-cluster-" in name:
         stores = {"placeholders": placeholders_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
+    elif "-versions-" in name:
+        wrong = list(versions_store.check(binary, f"{FIXTURES}/{file}", differences))
     else:
         wrong = list(check(binary, name))
     assert not wrong, "\n".join(wrong)
@@ -603,7 +612,7 @@ def main():
     options = runner.parse(parser, jobs=4)
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
-        maker(options.binary, options.make)
+        (make_versions if "-versions-" in options.make else maker)(options.binary, options.make)
         return 0
     for file in sorted(os.listdir(FIXTURES)):
         if file.endswith(".tar.xz"):

@@ -25,7 +25,13 @@ interface Description {
   deleted?: boolean;
   metadata?: Record<string, string> | null;
   headers?: Record<string, string[]> | null;
-  hw_s3?: { etag?: string; tags?: Record<string, string> };
+  hw_s3?: {
+    etag?: string;
+    tags?: Record<string, string>;
+    version?: string;
+    null_version?: string;
+    modified?: number;
+  };
   options?: { max_chunk_size?: number; link?: { bucket: string; name?: string } };
 }
 
@@ -52,6 +58,8 @@ function parse(
 ): StoredObject | null {
   try {
     const object: Description = JSON.parse(lossyText(data));
+    const modified = object.hw_s3?.modified;
+    if (modified) time = new Date(modified / 1e6).toISOString();
     return typeof object.name === "string"
       ? { ...object, size: Number(object.size) || 0, bucket: store, subject, seq, mtime: time }
       : null;
@@ -60,22 +68,30 @@ function parse(
   }
 }
 
-/** By name. Stops reading at about `limit` objects. */
-export async function listObjects(store: string, limit: number) {
+async function readDescriptions(store: string, prefix: string, after?: string) {
+  const { keys, last } = await listKeys(`OBJ_${store}`, {
+    prefix,
+    values: true,
+    limit: 1000,
+    after,
+  });
+  const objects = keys.map(({ key, value, seq = 0, time = "" }) =>
+    parse(store, { subject: key, seq, time, data: fromBase64(value) }),
+  );
+  return { objects, last };
+}
+
+/** By name. Stops reading at about `limit` objects. `deleted`: the delete markers of S3. */
+export async function listObjects(store: string, limit: number, deleted = false) {
   const objects: StoredObject[] = [];
   let unreadable = 0;
   let after: string | undefined;
   do {
-    const page = await listKeys(`OBJ_${store}`, {
-      prefix: `$O.${store}.M.`,
-      values: true,
-      limit: 1000,
-      after,
-    });
-    for (const { key, value, seq = 0, time = "" } of page.keys) {
-      const object = parse(store, { subject: key, seq, time, data: fromBase64(value) });
+    const page = await readDescriptions(store, `$O.${store}.M.`, after);
+    for (const object of page.objects) {
       if (!object) unreadable++;
-      else if (!object.deleted) objects.push(object);
+      else if (deleted ? object.deleted && object.hw_s3?.version : !object.deleted)
+        objects.push(object);
     }
     after = page.last;
   } while (after && objects.length < limit);
@@ -89,7 +105,8 @@ export async function getObject(store: string, name: string): Promise<StoredObje
     getMessage(`OBJ_${store}`, { last_by_subj: metaSubject(store, bytes) });
   const codes = [...name].map((letter) => letter.charCodeAt(0));
   const hasLatin1 = codes.some((code) => code > 0x7f) && codes.every((code) => code <= 0xff);
-  const message = (await get(utf8(name))) ?? (hasLatin1 ? await get(codes) : null);
+  const [usual, latin1] = await Promise.all([get(utf8(name)), hasLatin1 ? get(codes) : null]);
+  const message = (latin1?.seq ?? 0) > (usual?.seq ?? 0) ? latin1 : usual;
   return message && parse(store, message);
 }
 
@@ -209,4 +226,24 @@ export async function writeObject(
 export async function deleteObject({ subject, seq, ...object }: StoredObject): Promise<void> {
   await describe({ ...object, deleted: true, size: 0, chunks: 0, digest: "" }, { subject, seq });
   await dropChunks(object.bucket, object.nuid);
+}
+
+/** Newest first. Their subjects are in docs/internals/format.md. */
+export async function listVersions(store: string, name: string) {
+  const current = await getObject(store, name);
+  const prefix = `$HW.V.${toBase64Url(utf8(name))}.`;
+  const versions: StoredObject[] = [];
+  let after: string | undefined;
+  do {
+    const page = await readDescriptions(store, prefix, after);
+    versions.push(...page.objects.filter((object) => object !== null));
+    after = page.last;
+  } while (after);
+  if (current && (!current.deleted || current.hw_s3?.version)) versions.push(current);
+  return { current, versions: versions.reverse() };
+}
+
+/** The server makes a new version of it, which shares the chunks. */
+export function restoreVersion({ subject, seq, ...version }: StoredObject, current: Place) {
+  return describe(version, current);
 }

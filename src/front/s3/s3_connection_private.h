@@ -3,6 +3,7 @@
 
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_parser.h"
+#include "jetstream/object/bucket/bucket_ops.h"
 #include "jetstream/object/object_memory.h"
 
 enum { S3_REQUEST_ID_LEN = 16 };
@@ -54,6 +55,7 @@ typedef struct Exchange {
     bool awaits_drain;
     uint64_t space_ns;   /* when s3_keep_waiting sends its next space; 0: never */
     bool has_early_head; /* s3_keep_waiting has sent it */
+    BucketOp *bucket;    /* NULL, or it asks before that whether the bucket is versioned */
 } Exchange;
 
 typedef struct Connection {

@@ -112,8 +112,8 @@ void s3_respond_xml(S3Request *request, Slice xml);
 void s3_respond_stream(S3Request *request, unsigned status, uint64_t length);
 /* False: wait for on_drained. The last byte completes the response. */
 bool s3_send(S3Request *request, ObjectChunk bytes);
-/* If the response takes over a second, sends status 200 and then a space each second.
- * s3_respond_xml and the errors then make its body. */
+/* If the response takes over a second, or 25 s in a versioned bucket, sends status 200 and then a
+ * space each second. s3_respond_xml and the errors then make its body. */
 void s3_keep_waiting(S3Request *request);
 
 /* Adds an element to the XML of an s3_fail that follows. */

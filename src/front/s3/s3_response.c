@@ -3,6 +3,7 @@
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_xml.h"
 #include "io/clock.h"
+#include "jetstream/config/versioning.h"
 #include "proto/base64.h"
 #include "proto/timefmt.h"
 
@@ -231,8 +232,33 @@ void s3_keep_waiting(S3Request *request) {
     connection_wake(connection_of(request));
 }
 
+static void on_bucket(BucketOp *op, ObjectResult result) {
+    enum { VERSIONED_WAIT_S = 24 }; /* SDKs and proxies wait 30 s or more for a head */
+    S3Request *request = CONTAINER_OF(op->access, S3Request, access);
+    const bool is_versioned =
+        versioning_parse(op->info.settings[BUCKET_VERSIONING]) == VERSIONING_ENABLED;
+    if (exchange_of(request)->response != RESPONSE_NONE)
+        return;
+    exchange_of(request)->space_ns =
+        request->home->now_ns + (is_versioned ? (uint64_t)VERSIONED_WAIT_S * NS_PER_S : 0);
+    connection_wake(connection_of(request));
+}
+
+/* An early head cannot have the id of the new version. */
+static void ask_for_versioning(Exchange *exchange) {
+    enum { ANSWER_WAIT_S = 4 };
+    S3Request *request = &exchange->request;
+    exchange->bucket = arena_alloc(request->arena, sizeof *exchange->bucket);
+    *exchange->bucket =
+        (BucketOp){.access = &request->access, .arena = request->arena, .done = on_bucket};
+    exchange->space_ns = request->home->now_ns + (uint64_t)ANSWER_WAIT_S * NS_PER_S;
+    bucket_peek(exchange->bucket);
+}
+
 /* XML allows nothing before its declaration, so that comes first. */
 void exchange_send_space(Exchange *exchange) {
+    if (!exchange->bucket)
+        return ask_for_versioning(exchange);
     if (exchange->response == RESPONSE_NONE) {
         exchange->response = RESPONSE_WAITING;
         exchange->has_early_head = true;

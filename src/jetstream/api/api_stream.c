@@ -6,6 +6,8 @@
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/object/version/client_writes.h"
+#include "jetstream/stream/object/version_guard.h"
 #include "proto/headers.h"
 
 /* STREAM.* on the stream's home. */
@@ -103,6 +105,8 @@ void api_on_stream_purge(ApiCall *call) {
         api_reply_error(call, api_error(JSBadRequestErr));
     else if (!stream)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
+    else if (stream_is_versioned(stream) && !stream->config->sealed)
+        client_write_purge(stream, call, request.seq || request.keep ? (Slice){0} : request.filter);
     else
         stream_propose_purge(stream, request.filter, request.seq, request.keep, call);
 }
@@ -126,6 +130,9 @@ void api_on_stream_msg_delete(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     if (!stream)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
+    else if (stream_is_versioned(stream))
+        api_reply_error(call,
+                        version_guard_error(stream, "message deletes; delete versions through S3"));
     else
         stream_propose_delete(stream, request.seq, !request.no_erase, call);
 }

@@ -96,15 +96,18 @@ struct JetStream {
     void (*sweep_uploads)(Stream *);     /* object/upload/upload_sweep.h */
     void (*unmark_bucket)(Stream *);     /* object/bucket/stream_request.h */
     bool (*is_mirrored)(const Stream *); /* catalog/alternates.h */
-    struct FrameCache *frames;           /* frame_read.h; NULL until the first was read */
-    const RemoteOps *remote_ops;         /* NULL: there are no other servers */
-    const ClusterClock *clock;           /* NULL likewise */
-    Map64 servers;                       /* number -> RemoteServer: other members of the cluster */
-    Map64 server_clusters; /* number -> C string: their clusters, in a super-cluster only */
-    Account *system;       /* the system account on this worker */
-    Map mirrors;           /* catalog/alternates.c */
-    Map64 step_downs;      /* catalog/meta/step_down.c: those under way */
-    size_t ending_sets;    /* of consumers, which tell their clients of their end in steps */
+    void (*watch_lifecycle)(Stream *);   /* object/version/expiry_pass.h */
+    /* object/version/client_writes.h */
+    bool (*commit_description)(Stream *, const Message *);
+    struct FrameCache *frames;   /* frame_read.h; NULL until the first was read */
+    const RemoteOps *remote_ops; /* NULL: there are no other servers */
+    const ClusterClock *clock;   /* NULL likewise */
+    Map64 servers;               /* number -> RemoteServer: other members of the cluster */
+    Map64 server_clusters;       /* number -> C string: their clusters, in a super-cluster only */
+    Account *system;             /* the system account on this worker */
+    Map mirrors;                 /* catalog/alternates.c */
+    Map64 step_downs;            /* catalog/meta/step_down.c: those under way */
+    size_t ending_sets;          /* of consumers, which tell their clients of their end in steps */
     /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
     void (*retry_unwritten)(ApiCall *call);
     /* In a cluster, what consumers need of their stream's group. */

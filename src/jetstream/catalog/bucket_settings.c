@@ -3,7 +3,9 @@
 #include "base/log.h"
 #include "jetstream/client/requests.h"
 #include "jetstream/config/bucket_policy.h"
+#include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/versioning.h"
 #include "proto/bucket.h"
 
 static bool has_new_value(const StreamConfig *config, const StreamConfig *old, Slice key) {
@@ -66,6 +68,23 @@ void bucket_log_public(Slice account, const StreamConfig *config, const StreamCo
 
 /* ---- all settings ---- */
 
+static bool check_lifecycle(const ApiCall *call, const StreamConfig *config,
+                            const StreamConfig *old, Buf *out_why) {
+    LifecycleRules rules;
+
+    if (!has_new_value(config, old, S3_LIFECYCLE_KEY))
+        return true;
+    const RuleFault fault =
+        lifecycle_rules_parse(s3_metadata_get(config, S3_LIFECYCLE_KEY), api_arena(call), &rules);
+    buf_append(out_why, slice_of_text(fault.why));
+    return !fault.why;
+}
+
+static bool check_versioning(const ApiCall *call, const StreamConfig *config,
+                             const StreamConfig *old, Buf *out_why) {
+    return versioning_check(config, old, out_why);
+}
+
 /* Each of these keys needs BUCKET_SETTINGS_LEVEL. Its check sees every config of a bucket. */
 static const struct {
     Slice key;
@@ -73,6 +92,8 @@ static const struct {
                   Buf *out_why);
 } CHECKS[] = {
     {S3_POLICY_KEY, check_policy},
+    {S3_LIFECYCLE_KEY, check_lifecycle},
+    {S3_VERSIONING_KEY, check_versioning},
 };
 enum { CHECK_COUNT = sizeof CHECKS / sizeof CHECKS[0] };
 

@@ -16,6 +16,7 @@
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
 #include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/versioning.h"
 #include "jetstream/stream/roster.h"
 #include "proto/timefmt.h"
 
@@ -149,8 +150,18 @@ static void propose(Proposal *proposal, RecordType type, Slice payload) {
     buf_done(&key);
 }
 
+/* Release 0.2 would sweep the chunks of noncurrent versions, so it must refuse the log. That of a
+ * cluster has this entry already. */
+static void require_level_for_versions(Catalog *catalog, const StreamConfig *config) {
+
+    if (!catalog->members && config && versioning_of(config) != VERSIONING_OFF)
+        catalog_append(catalog, catalog_new_proposal(catalog, NULL), RECORD_LEVEL_10, (Slice){0},
+                       (Slice){0});
+}
+
 void catalog_propose(ApiCall *call, RecordType type, Slice payload, const StreamConfig *config,
                      const StreamConfig *old) {
+    require_level_for_versions(catalog_of(call), config);
     Proposal *proposal = catalog_new_proposal(catalog_of(call), call);
 
     if (config)
@@ -161,6 +172,7 @@ void catalog_propose(ApiCall *call, RecordType type, Slice payload, const Stream
 /* Proposes a new stream. Takes call. */
 static void catalog_propose_create(ApiCall *call, const AssetFacts *facts,
                                    const StreamConfig *config) {
+    require_level_for_versions(catalog_of(call), config);
     Proposal *proposal = catalog_new_proposal(catalog_of(call), call);
     Buf payload = {0};
 

@@ -14,6 +14,7 @@
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/tombstones.h"
+#include "jetstream/config/versioning.h"
 #include "store/log/blob_table.h"
 
 enum {
@@ -66,9 +67,24 @@ static uint32_t lowest_version(const Catalog *catalog) {
     return catalog->hidden.len ? 2 : 1;
 }
 
+static bool has_versioned_bucket(const Catalog *catalog) {
+    Slice key;
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
+        if (versioning_of(((const Asset *)value)->config))
+            return true;
+    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &value);)
+        if (versioning_of(((const Asset *)value)->config))
+            return true;
+    return false;
+}
+
 static void save_head(const Catalog *catalog, Buf *out) {
-    bytes_append_u32(out,
-                     lowest_version(catalog) | (catalog_key_count(catalog) ? STATE_HAS_KEYS : 0));
+    bytes_append_u32(
+        out, lowest_version(catalog) | (catalog_key_count(catalog) ? STATE_HAS_KEYS : 0) |
+                 (!catalog->members && has_versioned_bucket(catalog) ? STATE_HAS_VERSIONS : 0));
     bytes_append_u32(out, catalog->group_last);
     bytes_append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
 }
@@ -261,7 +277,7 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     if (!bytes_cut_u32(&state, &version))
         return ERR_CORRUPT;
     const bool has_keys = version & STATE_HAS_KEYS;
-    version &= ~(uint32_t)STATE_HAS_KEYS;
+    version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_VERSIONS);
     if (version == 0 || version > SAVED_VERSION)
         return ERR_VERSION;
     if (!bytes_cut_u32(&state, &group_last) || !bytes_cut_u32(&state, &count))

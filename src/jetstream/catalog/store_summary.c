@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/sort.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/config/versioning.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "store/format/checkpoint.h"
@@ -116,7 +117,7 @@ static void take_state(Reading *reading, Slice state) {
     key_table_done(&reading->summary->s3_keys);
     if (version & STATE_HAS_KEYS && key_table_load(&reading->summary->s3_keys, &state) != OK)
         return;
-    if ((version & ~(uint32_t)STATE_HAS_KEYS) >= MEMBERS_VERSION)
+    if ((version & ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_VERSIONS)) >= MEMBERS_VERSION)
         take_members(reading->summary, state);
 }
 

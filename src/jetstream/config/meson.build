@@ -7,6 +7,7 @@ jetstream_sources += files(
   'consumer_config_check.c',
   'consumer_filters.c',
   'jetstream_options.c',
+  'lifecycle_rules.c',
   'pattern_clash.c',
   'priority_groups.c',
   'read_replicas.c',
@@ -16,6 +17,7 @@ jetstream_sources += files(
   'source_config_check.c',
   'stream_config.c',
   'stream_config_check.c',
+  'versioning.c',
   'zones.c',
 )
 jetstream_tests += files(

@@ -20,6 +20,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/version_guard.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/roster.h"
@@ -155,6 +156,7 @@ void stream_start(Stream *stream) {
     republish_start(stream);
     piece_sweep_start(stream);
     object_store_watch_mark(stream);
+    stream->js->watch_lifecycle(stream);
     stream_reread_damaged(stream);
     stream_arm(stream);
     stream->led_ns = clock_wall_ns();
@@ -375,6 +377,10 @@ void stream_propose_config(Stream *stream, StreamConfig *config, ApiCall *call) 
      * meta leader has decided reopens a bucket. */
     if (!call && object_store_deletion_mark(stream).len)
         s3_metadata_set(config, S3_DELETING_KEY, object_store_deletion_mark(stream));
+    if (stream_is_versioned(stream) && !versioning_of(config)) { /* such an older config */
+        stream_config_free(config);
+        config = stream_config_copy(stream->config);
+    }
     if (stream_may_flag_rules(stream)) /* else finish_config does it */
         stream_log_consumers_for(stream, config);
     stream_config_write(&json, config, false);

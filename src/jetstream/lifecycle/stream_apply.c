@@ -64,6 +64,7 @@ static void finish_config(Stream *stream, ApiCall *call) {
     stream_log_consumers_for(stream, stream->config); /* some may be newer than the proposal */
     consumer_set_on_config(stream->serving);
     object_store_watch_mark(stream);
+    stream->js->watch_lifecycle(stream);
     if (stream->lacks_replicas) /* it may want fewer now */
         restored_stream_check(stream);
     if (!call)

@@ -12,7 +12,7 @@ size_t call_memory_bytes(const ObjectVerb *verb, const ObjectMessage *request) {
 
     for (size_t i = 0; request && i < request->chunk_count; i++)
         bytes += request->chunks[i].bytes.len;
-    if (verb == &OBJECT_OPEN_VERB || verb == &OBJECT_READ_VERB)
+    if (verb == &OBJECT_OPEN_VERB || verb == &OBJECT_OPEN_VERSION_VERB || verb == &OBJECT_READ_VERB)
         return bytes + OBJECT_NARROW_BYTES;
     return bytes + (verb == &LIST_VERB ? PAGE_BYTES : 0);
 }

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "bus/bus.h"
 #include "jetstream/config/bucket_policy.h"
+#include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/object/digests.h"
 
 /* Sent between servers: the values stay. */
@@ -49,13 +50,24 @@ typedef struct BucketRules {
     bool allows_direct;
 } BucketRules;
 
+/* The id of a version that was written without versioning. Others are higher, and 0 is none. */
+enum { VERSION_NULL = 1 };
+
+/* What a bucket's settings add to the answer about an object. Zeroed: nothing. */
+typedef struct ObjectReport {
+    uint64_t version_id;
+    bool is_marker; /* that version is a delete marker */
+    Expiry expiry;
+} ObjectReport;
+
 /* Who asks, and of which bucket. It outlives the operations that point to it. */
 typedef struct ObjectAccess {
     struct JetStream *js; /* of the caller's worker */
     Account *account;
-    Port *user;   /* whose Rights apply */
-    Slice grants; /* of the user's key (proto/bucket_grants.h); empty: it is not limited */
-    Slice bucket; /* the stream is OBJ_<bucket> */
+    Port *user;       /* whose Rights apply */
+    Slice grants;     /* of the user's key (proto/bucket_grants.h); empty: it is not limited */
+    Slice bucket;     /* the stream is OBJ_<bucket> */
+    uint64_t version; /* the id of the version that is read, tagged or deleted; 0: none is named */
     /* May be empty. Writes with the same id, name, condition and content take effect once. */
     Slice request_id;
     Principal principal;
@@ -124,6 +136,9 @@ typedef struct ObjectInfo {
     int64_t modified_ns;          /* 0, or the time_ns of an earlier description of these bytes */
     uint64_t seq;                 /* of the message */
     int64_t time_ns;              /* modified_ns, or else that of the message */
+    /* Its number, and that of the last null version up to it (version/versions.h). */
+    uint64_t version, null_version;
+    ObjectReport report; /* of a write; its text is borrowed for the callback */
 } ObjectInfo;
 
 static inline void object_info_set_message(ObjectInfo *info, uint64_t seq, int64_t time_ns) {

@@ -2,6 +2,8 @@
  *
  *   etag             without quotes
  *   modified         ns since 1970, if the description was rewritten later
+ *   version          its number, in hex
+ *   null_version     likewise
  *   checksum_kind    "CRC32" ...
  *   checksum         base64; a composite one ends in "-<parts>"
  *   tags             an object of texts
@@ -12,6 +14,7 @@
  * All are optional, and others are ignored. */
 #include "io/clock.h"
 #include "jetstream/object/object.h"
+#include "jetstream/object/version/versions.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
 #include "proto/json.h"
@@ -21,7 +24,7 @@
 enum { USUAL_CHUNK_BYTES = 128 * 1024, ETAG_BYTES = 16 };
 
 typedef struct S3Member {
-    Slice etag, checksum_kind, checksum;
+    Slice etag, checksum_kind, checksum, version, null_version;
     int64_t modified_ns;
     Slice tags, parts, part_checksums;
     bool is_encrypted;
@@ -32,13 +35,15 @@ static const JsonField s3_rows[] = {
     JSON_ROW(S3Member, modified_ns, "modified", JSON_INT),
     JSON_ROW(S3Member, checksum_kind, "checksum_kind", JSON_STRING),
     JSON_ROW(S3Member, checksum, "checksum", JSON_STRING),
+    JSON_ROW(S3Member, version, "version", JSON_STRING),
+    JSON_ROW(S3Member, null_version, "null_version", JSON_STRING),
     JSON_ROW(S3Member, tags, "tags", JSON_RAW),
     JSON_ROW(S3Member, parts, "parts", JSON_STRING),
     JSON_ROW(S3Member, part_checksums, "part_checksums", JSON_STRING),
     JSON_ROW(S3Member, is_encrypted, "sse", JSON_BOOL),
 };
 static const JsonSchema s3_schema = JSON_SCHEMA("S3", s3_rows);
-static const JsonSchema s3_brief_schema = {"S3", s3_rows, 4};
+static const JsonSchema s3_brief_schema = {"S3", s3_rows, 6};
 
 /* ---- parsing: what a client's read does not depend on counts as absent if it is malformed ---- */
 
@@ -176,6 +181,8 @@ static Status parse(Slice json, Arena *arena, bool is_brief, ObjectInfo *out_inf
                        .time_ns = s3.modified_ns};
     if (slice_parse_u64(meta.max_chunk_size, &info.max_chunk_size) != OK)
         info.max_chunk_size = 0;
+    if (version_number_parse(s3.version, &info.version))
+        (void)version_number_parse(s3.null_version, &info.null_version);
     if (!info.etag.len && !info.is_deleted)
         info.etag = etag_of_digest(&info, arena);
     const DigestKind kind = s3.checksum.len ? digest_by_name(s3.checksum_kind) : DIGEST_NONE;
@@ -243,12 +250,23 @@ static void add_parts(Buf *out, const ObjectPartInfo *parts, size_t count) {
     buf_done(&checksums);
 }
 
+static void add_version(Buf *out, const char *name, uint64_t number) {
+    if (number == 0)
+        return;
+    json_add_name(out, name);
+    buf_append_char(out, '"');
+    version_number_write(out, number);
+    buf_append_char(out, '"');
+}
+
 /* Also in a delete marker, which it marks as one of S3. */
 static void add_s3_member(Buf *out, const ObjectInfo *info) {
     buf_append_lit(out, ",\"hw_s3\":{");
     json_add_text_unless_empty(out, "etag", info->etag);
     if (info->modified_ns > 0)
         json_add_u64(out, "modified", (uint64_t)info->modified_ns);
+    add_version(out, "version", info->version);
+    add_version(out, "null_version", info->null_version);
     if (info->checksum.kind != DIGEST_NONE) {
         json_add_text(out, "checksum_kind", digest_name(info->checksum.kind));
         json_add_text(out, "checksum", info->checksum.text);

@@ -9,6 +9,7 @@
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/stream_propose.h"
+#include "jetstream/stream/usage.h"
 #include "proto/subject.h"
 
 /* A message may leave the cache, or be replaced, before it is read. Then OBJECT_NOT_DONE. */
@@ -193,6 +194,20 @@ static bool is_private(const TxnOp *op) {
     return slice_starts_with(op->subject, LIT(OBJECT_PRIVATE_PREFIX));
 }
 
+/* Then it is allowed in a full account and on a full disk, as a purge is. */
+static bool frees_room(Stream *stream, const TxnOp *ops, size_t count) {
+    uint64_t freed = 0, stored = 0;
+    for (const TxnOp *op = ops; op < ops + count; op++) {
+        if (op->clears)
+            freed += txn_cleared_bytes(stream, op->subject);
+        if (op->is_write)
+            stored += usage_of_record(
+                stream,
+                &(Record){.subject = op->subject, .headers = op->headers, .payload = op->payload});
+    }
+    return freed >= stored;
+}
+
 static size_t bytes_of(const TxnOp *ops, size_t count) {
     size_t bytes = 0;
 
@@ -216,25 +231,28 @@ static ObjectResult write_operations(Stream *stream, const TxnOp *ops, size_t co
         TxnOp op = ops[i];
         if (!subject_is_literal(op.subject))
             return (ObjectResult){OBJECT_INVALID, LIT("it makes no valid subject")};
-        if (is_private(&op))
+        if (is_private(&op) || op.clears)
             draft->type = RECORD_TXN_PRIVATE;
-        else if (!stream_takes_subject(stream, op.subject))
+        if (!is_private(&op) && !stream_takes_subject(stream, op.subject))
             return (ObjectResult){OBJECT_UNSUPPORTED,
                                   LIT("the bucket's stream lacks the subjects of an object store, "
                                       "as after `holdwater move`")};
         op.number = i;
+        op.has_any_subject = true;
         if (op.is_write) {
             const ApiError error = txn_draft_member(stream, &op, draft->time_ns, &member);
             if (api_failed(error))
                 return object_result_of(error);
             record_append(messages, &member);
-            op.subject = (Slice){0};
+            if (!op.clears)
+                op.subject = (Slice){0};
         }
         txn_op_write(headers, &op);
     }
     draft->headers = buf_slice(headers);
     draft->payload = buf_slice(messages);
-    return object_result_of(messages->len ? stream_check_server(stream, draft) : API_OK);
+    return object_result_of(frees_room(stream, ops, count) ? API_OK
+                                                           : stream_check_server(stream, draft));
 }
 
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
@@ -258,7 +276,7 @@ void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const 
         draft.headers = buf_slice(&headers);
     }
     if (!refusal.status)
-        txn_state_propose_alone(stream, &draft, call);
+        txn_state_propose_alone(stream, &draft, call, frees_room(stream, ops, count));
     buf_done(&headers);
     buf_done(&messages);
     if (refusal.status)

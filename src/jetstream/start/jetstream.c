@@ -24,6 +24,8 @@
 #include "jetstream/object/bucket/stream_request.h"
 #include "jetstream/object/object_service.h"
 #include "jetstream/object/upload/upload_sweep.h"
+#include "jetstream/object/version/client_writes.h"
+#include "jetstream/object/version/expiry_pass.h"
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/roster.h"
@@ -204,6 +206,8 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
         all[i]->jetstream->subjects = subjects;
         all[i]->jetstream->leases = &lease_ops;
         all[i]->jetstream->sweep_uploads = upload_sweep;
+        all[i]->jetstream->watch_lifecycle = expiry_pass_watch;
+        all[i]->jetstream->commit_description = client_write_description;
         all[i]->jetstream->unmark_bucket = stream_request_unmark;
         all[i]->jetstream->is_mirrored = alternates_exist;
     }

@@ -74,6 +74,7 @@ jetstream_sources += files(
   'object/object_state.c',
   'object/piece_sweep.c',
   'object/upload.c',
+  'object/version_guard.c',
   'replica/stream_fill_read.c',
   'replica/stream_fill_write.c',
   'replica/stream_repair.c',

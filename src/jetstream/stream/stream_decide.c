@@ -3,6 +3,7 @@
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/object_closing.h"
+#include "jetstream/stream/object/version_guard.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
 #include "proto/bucket.h"
@@ -46,8 +47,10 @@ static ApiError alone_error(Arena *texts, unsigned code) {
 }
 
 ApiError stream_check_alone(const Stream *stream, const Message *message) {
-    return alone_error(stream->group.home->turn,
-                       check_alone(stream, message->subject, message->headers, message->payload));
+    const unsigned code = check_alone(stream, message->subject, message->headers, message->payload);
+    if (!code && stream_is_versioned(stream))
+        return version_guard_check(stream, message);
+    return alone_error(stream->group.home->turn, code);
 }
 
 /* ---- what headers expect ---- */

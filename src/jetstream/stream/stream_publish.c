@@ -220,7 +220,10 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
     Slice reply = message->reply;
     PubVerdict verdict = {.error = stream_check_alone(stream, message)};
     if (api_failed(verdict.error)) {
-        refuse_one(stream, message, (Slice){0}, NULL, &verdict);
+        if (verdict.error.code != HWBucketVersionedF ||
+            (message->trace && message->trace->is_only) ||
+            !stream->js->commit_description(stream, message))
+            refuse_one(stream, message, (Slice){0}, NULL, &verdict);
         return;
     }
     if (stream_is_crowded(stream)) {

@@ -10,6 +10,7 @@ import { Await, Empty } from "../../ui/states";
 import { Preview } from "./preview";
 import { Share } from "./share";
 import { queueTransfer } from "./transfers";
+import { Versions } from "./versions";
 
 const URL_LIFE_MS = 60_000;
 
@@ -37,7 +38,7 @@ function download(name: string, content: StoredObject): void {
   });
 }
 
-function Delete({ object }: { object: StoredObject }) {
+function Delete({ object, versioning }: { object: StoredObject; versioning?: string }) {
   async function submit() {
     await deleteObject(object);
     go(hrefWith({ item: "" }));
@@ -45,7 +46,7 @@ function Delete({ object }: { object: StoredObject }) {
   }
   return (
     <Dialog title={`Delete ${object.name}?`} action="Delete" isDangerous onSubmit={submit}>
-      <p>This cannot be undone.</p>
+      <p>{versioning === "Enabled" ? "Its versions stay." : "This cannot be undone."}</p>
     </Dialog>
   );
 }
@@ -54,10 +55,12 @@ export function ObjectDetail({
   store,
   name,
   version,
+  versioning,
 }: {
   store: string;
   name: string;
   version: string;
+  versioning?: string;
 }) {
   const loaded = useLoad(() => resolve(store, name), [], { version });
   const { object, link, content } = loaded.data ?? {};
@@ -78,7 +81,10 @@ export function ObjectDetail({
             <button onClick={() => show(<Share s3={s3} store={store} name={name} />)}>Share</button>
           )}
           {object && (
-            <button class="danger" onClick={() => show(<Delete object={object} />)}>
+            <button
+              class="danger"
+              onClick={() => show(<Delete object={object} versioning={versioning} />)}
+            >
               Delete
             </button>
           )}
@@ -131,6 +137,7 @@ export function ObjectDetail({
           )
         }
       </Await>
+      {versioning && <Versions store={store} name={name} version={version} />}
     </Detail>
   );
 }

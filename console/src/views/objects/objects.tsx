@@ -6,7 +6,7 @@ import { amend, hrefWith } from "../../lib/route";
 import { deleteObject, listObjects } from "../../server/objects";
 import { endpointOf, s3Name, s3Port } from "../../server/s3";
 import { Icon } from "../../ui/icon";
-import { Input } from "../../ui/inputs";
+import { Input, Segments } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
 import { Path } from "../../ui/path";
 import { Await, Empty } from "../../ui/states";
@@ -21,11 +21,15 @@ import { S3Access } from "./s3-access";
 import { DropZone, UploadButton } from "./upload";
 
 const OBJECTS_AT_ONCE = 5000;
+const SHOWN = ["Current", "Deleted"] as const;
 
 function Objects({ stream, name: store, at: { folder = "", filter = "", item } }: TabProps) {
   const [limit, setLimit] = useState(OBJECTS_AT_ONCE);
+  const [shown, setShown] = useState<(typeof SHOWN)[number]>("Current");
+  const deleted = shown === "Deleted";
+  const versioning = stream.config.metadata?.["_holdwater.s3.versioning"];
   const version = `${stream.state.last_seq} ${stream.state.messages}`;
-  const loaded = useLoad(() => listObjects(store, limit), [limit], { version });
+  const loaded = useLoad(() => listObjects(store, limit, deleted), [limit, deleted], { version });
   const rows = entriesOf(loaded.data?.objects ?? [], folder, filter);
   const total = rows.reduce((sum, { objects }) => sum + objects.length, 0);
   return (
@@ -34,6 +38,9 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
         <header class="row tools">
           <Path root={store} folder={folder} separator="/" />
           <Input label="Filter objects" value={filter} onChange={(filter) => amend({ filter })} />
+          {versioning && (
+            <Segments label="Show" options={SHOWN} value={shown} onChange={setShown} />
+          )}
           {loaded.data && <span class="muted">{plural(total, "object")}</span>}
         </header>
         <Await of={loaded}>
@@ -62,6 +69,7 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
                   }
                   isChosen={({ name }) => name === item}
                   deletion={
+                    !deleted &&
                     !stream.config.sealed && {
                       noun: "object",
                       nameOf: ({ name }) => name,
@@ -99,7 +107,7 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
                   ]}
                 />
               ) : (
-                <Empty title={filter ? "No object matches" : "No objects yet"}>
+                <Empty title={filter || deleted ? "No object matches" : "No objects yet"}>
                   Drop files anywhere on this page to upload them.
                 </Empty>
               )}
@@ -107,7 +115,15 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
           )}
         </Await>
       </div>
-      {item && <ObjectDetail key={item} store={store} name={item} version={version} />}
+      {item && (
+        <ObjectDetail
+          key={item}
+          store={store}
+          name={item}
+          version={version}
+          versioning={versioning}
+        />
+      )}
       <DropZone store={store} folder={folder} />
     </div>
   );

@@ -4,6 +4,7 @@
 #include "front/s3/bucket/s3_bucket_settings.h"
 #include "front/s3/bucket/s3_buckets.h"
 #include "front/s3/bucket/s3_cors.h"
+#include "front/s3/bucket/s3_lifecycle.h"
 #include "front/s3/bucket/s3_list_objects.h"
 
 #define LIST_PARAMETERS "prefix delimiter max-keys encoding-type "
@@ -33,6 +34,14 @@ const S3Operation S3_BUCKET_OPERATIONS[] = {
     {"GetBucketTagging", S3_GET, S3_BUCKET, "tagging", .start = s3_get_bucket_tagging},
     {"PutBucketTagging", S3_PUT, S3_BUCKET, "tagging", .start = s3_put_bucket_tagging},
     {"DeleteBucketTagging", S3_DELETE, S3_BUCKET, "tagging", .start = s3_delete_bucket_tagging},
+    {"GetBucketLifecycleConfiguration", S3_GET, S3_BUCKET, "lifecycle",
+     .start = s3_get_bucket_lifecycle},
+    {"PutBucketLifecycleConfiguration", S3_PUT, S3_BUCKET, "lifecycle",
+     .headers = S3_TRANSITION_HEADER, .start = s3_put_bucket_lifecycle},
+    {"DeleteBucketLifecycle", S3_DELETE, S3_BUCKET, "lifecycle",
+     .start = s3_delete_bucket_lifecycle},
+    {"GetBucketVersioning", S3_GET, S3_BUCKET, "versioning", .start = s3_get_bucket_versioning},
+    {"PutBucketVersioning", S3_PUT, S3_BUCKET, "versioning", .start = s3_put_bucket_versioning},
     {"GetBucketCors", S3_GET, S3_BUCKET, "cors", .start = s3_get_bucket_cors},
     {"PutBucketCors", S3_PUT, S3_BUCKET, "cors", .start = s3_put_bucket_cors},
     {"DeleteBucketCors", S3_DELETE, S3_BUCKET, "cors", .start = s3_delete_bucket_cors},

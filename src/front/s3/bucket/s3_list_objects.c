@@ -3,6 +3,7 @@
 #include "front/s3/bucket/s3_list_text.h"
 #include "front/s3/s3_xml.h"
 #include "jetstream/object/bucket/object_list.h"
+#include "jetstream/object/version/versions.h"
 
 typedef enum ListForm { FORM_V1, FORM_V2, FORM_VERSIONS } ListForm;
 
@@ -15,11 +16,27 @@ typedef struct Listing {
     ObjectList *list;
 } Listing;
 
+static void add_version(Buf *out, const Listing *listing, const ListEntry *entry) {
+    xml_add_text(out, "VersionId",
+                 version_id_text(listing->request->home->turn, entry->version_id));
+    xml_add_bool(out, "IsLatest", !entry->is_noncurrent);
+}
+
+static void add_delete_marker(Buf *out, const Listing *listing, const ListEntry *entry,
+                              Slice owner) {
+    buf_append_lit(out, "<DeleteMarker>");
+    s3_add_name(out, "Key", entry->name, listing->is_url);
+    add_version(out, listing, entry);
+    xml_add_time(out, "LastModified", entry->time_ns);
+    buf_append(out, owner);
+    buf_append_lit(out, "</DeleteMarker>");
+}
+
 static void add_object(Buf *out, const Listing *listing, const ListEntry *entry, Slice owner) {
     buf_append(out, listing->form == FORM_VERSIONS ? LIT("<Version>") : LIT("<Contents>"));
     s3_add_name(out, "Key", entry->name, listing->is_url);
     if (listing->form == FORM_VERSIONS)
-        buf_append_lit(out, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
+        add_version(out, listing, entry);
     xml_add_time(out, "LastModified", entry->time_ns);
     xml_add_etag(out, entry->etag);
     if (entry->checksum != DIGEST_NONE) {
@@ -39,7 +56,9 @@ static void add_entries(Buf *out, const Listing *listing, const ListPage *page) 
     if (listing->shows_owner)
         xml_add_owner(&owner, "Owner", listing->request->owner);
     for (size_t i = 0; i < page->count; i++)
-        if (page->entries[i].kind != LIST_FOLDER)
+        if (page->entries[i].kind == LIST_MARKER)
+            add_delete_marker(out, listing, &page->entries[i], buf_slice(&owner));
+        else if (page->entries[i].kind != LIST_FOLDER)
             add_object(out, listing, &page->entries[i], buf_slice(&owner));
     for (size_t i = 0; i < page->count; i++) {
         if (page->entries[i].kind != LIST_FOLDER)
@@ -78,8 +97,10 @@ static void add_markers(Buf *out, const Listing *listing, const ListPage *page) 
         xml_add_text(out, "VersionIdMarker", s3_parameter_text(request, LIT("version-id-marker")));
         if (last)
             s3_add_name(out, "NextKeyMarker", last->name, listing->is_url);
+        /* The number of a null version keeps its place even if that is deleted meanwhile. */
         if (last)
-            xml_add_text(out, "NextVersionIdMarker", LIT("null"));
+            xml_add_text(out, "NextVersionIdMarker",
+                         version_id_text(request->arena, last->version));
         break;
     }
 }
@@ -123,6 +144,18 @@ static void on_end(S3Request *request) {
     object_list_free(((Listing *)request->state)->list);
 }
 
+static bool read_version_marker(S3Request *request, ListQuery *query) {
+    const Slice marker = s3_parameter_text(request, LIT("version-id-marker"));
+    query->scope = LIST_VERSIONS;
+    if (marker.len && !query->after.len)
+        s3_fail(request, S3_InvalidArgument, "A version-id-marker needs a key-marker.");
+    else if (marker.len && !version_id_parse(marker, &query->after_version))
+        s3_fail(request, S3_InvalidArgument, "The version-id-marker is no version id.");
+    else
+        return true;
+    return false;
+}
+
 static void begin(S3Request *request, ListForm form, Slice after, bool shows_owner) {
     static const S3RequestOps ops = {.on_end = on_end};
     Listing *listing = arena_alloc(request->arena, sizeof *listing);
@@ -134,7 +167,8 @@ static void begin(S3Request *request, ListForm form, Slice after, bool shows_own
                                    .after = after},
                          .shows_owner = shows_owner};
     if (!s3_read_count(request, LIT("max-keys"), LIST_ENTRIES_MAX, &listing->max_keys) ||
-        !s3_read_encoding(request, &listing->is_url))
+        !s3_read_encoding(request, &listing->is_url) ||
+        (form == FORM_VERSIONS && !read_version_marker(request, &listing->query)))
         return;
     listing->query.max =
         listing->max_keys < LIST_ENTRIES_MAX ? listing->max_keys : LIST_ENTRIES_MAX;
@@ -163,13 +197,5 @@ void s3_list_objects_v2(S3Request *request) {
 }
 
 void s3_list_object_versions(S3Request *request) {
-    const Slice key = s3_parameter_text(request, LIT("key-marker"));
-    const Slice version = s3_parameter_text(request, LIT("version-id-marker"));
-
-    if (version.len && !key.len)
-        s3_fail(request, S3_InvalidArgument, "A version-id-marker needs a key-marker.");
-    else if (version.len && !slice_equal(version, LIT("null")))
-        s3_fail(request, S3_InvalidArgument, "The only version id is \"null\".");
-    else
-        begin(request, FORM_VERSIONS, key, true);
+    begin(request, FORM_VERSIONS, s3_parameter_text(request, LIT("key-marker")), true);
 }

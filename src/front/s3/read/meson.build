@@ -7,4 +7,5 @@ s3_sources += files(
   's3_get_attributes.c',
   's3_object_headers.c',
   's3_read.c',
+  's3_versions.c',
 )

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 #include "front/s3/read/s3_read.h"
 #include "front/s3/s3_target.h"
+#include "jetstream/object/version/versions.h"
 #include "proto/url.h"
 
 static bool refuse(S3Request *request, Slice source, const char *why) {
@@ -10,7 +11,7 @@ static bool refuse(S3Request *request, Slice source, const char *why) {
     return false;
 }
 
-/* [/]bucket/key[?versionId=null], encoded as a query is: some clients encode the slashes too. */
+/* [/]bucket/key[?versionId=id], encoded as a query is: some clients encode the slashes too. */
 bool s3_read_copy_source(S3Request *request, S3CopySource *out) {
     const Slice *header = s3_header(request, LIT("x-amz-copy-source"));
     const Slice sent = header ? *header : (Slice){0}, version_mark = LIT("?versionId=");
@@ -30,7 +31,8 @@ bool s3_read_copy_source(S3Request *request, S3CopySource *out) {
     if (!utf8_is_valid(source.key))
         return refuse(request, sent, "The key of the copy source is not UTF-8.");
     if (version_at < sent.len &&
-        !s3_check_version(request, slice_from_at(sent, version_at + version_mark.len)))
+        !s3_read_version(request, slice_from_at(sent, version_at + version_mark.len),
+                         &source.access.version))
         return false;
     if (source.key.len > S3_KEY_BYTES_MAX) {
         s3_fail(request, S3_KeyTooLongError, NULL);
@@ -40,25 +42,36 @@ bool s3_read_copy_source(S3Request *request, S3CopySource *out) {
         s3_fail(request, S3_InvalidBucketName, "The bucket name of the copy source is invalid.");
         return false;
     }
+    source.right = source.access.version ? MAY_GET_VERSION : MAY_GET;
     *out = source;
     return true;
 }
 
-void s3_fail_copy_source(S3Request *request, const S3CopySource *source, ObjectResult result) {
+void s3_fail_copy_source(S3Request *request, const S3CopySource *source, const ObjectReader *reader,
+                         ObjectResult result) {
     if (result.status == OBJECT_NOT_FOUND)
         s3_add_error_detail(request, "Key", source->key);
     else if (result.status == OBJECT_NO_BUCKET)
         s3_add_error_detail(request, "BucketName", source->bucket);
-    s3_fail_with(request, result);
+    if (result.status != OBJECT_NOT_FOUND || !source->access.version)
+        s3_fail_with(request, result);
+    else if (object_reader_report(reader)->is_marker)
+        s3_fail(request, S3_InvalidRequest, "The source of a copy cannot be a delete marker.");
+    else
+        s3_fail(request, S3_NoSuchVersion, NULL);
 }
 
-bool s3_check_copy_source(S3Request *request, const ObjectInfo *info) {
+bool s3_check_copy_source(S3Request *request, const ObjectReader *reader, const ObjectInfo *info) {
     const S3Conditions conditions = {
         .if_match = s3_header(request, LIT("x-amz-copy-source-if-match")),
         .if_unmodified_since = s3_header(request, LIT("x-amz-copy-source-if-unmodified-since")),
         .if_none_match = s3_header(request, LIT("x-amz-copy-source-if-none-match")),
         .if_modified_since = s3_header(request, LIT("x-amz-copy-source-if-modified-since")),
     };
+    const uint64_t version = object_reader_report(reader)->version_id;
+    if (version)
+        s3_add_header(request, LIT("x-amz-copy-source-version-id"),
+                      version_id_text(request->arena, version));
     const S3Verdict verdict = s3_conditions_judge(&conditions, info);
     if (verdict != CONDITIONS_HOLD)
         s3_fail_condition(request, "x-amz-copy-source-", verdict);

@@ -67,6 +67,8 @@ static void respond(const Get *get, const ObjectInfo *info, ObjectRange range) {
     const Slice *mode = s3_header(request, LIT("x-amz-checksum-mode"));
     const bool is_partial = get->range.kind != RANGE_NONE && range.length > 0;
     s3_add_object_headers(request, info);
+    s3_add_version_headers(request, object_reader_report(get->reader));
+    s3_add_expiration_header(request, object_reader_report(get->reader));
     if (info->attributes.tags.len && object_reader_may_get_tags(get->reader))
         s3_add_number_header(request, LIT("x-amz-tagging-count"), info->attributes.tags.len);
     s3_add_header(request, LIT("Accept-Ranges"), LIT("bytes"));
@@ -90,7 +92,7 @@ static bool is_range_outdated(const Get *get, const ObjectInfo *info) {
 static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, ObjectRange range) {
     Get *get = cookie;
     if (!info) {
-        s3_fail_with(get->request, result);
+        s3_fail_version(get->request, result, object_reader_report(get->reader));
     } else if (!s3_check_conditions(get->request, info)) {
         close_object(get);
     } else if (is_range_outdated(get, info)) {

@@ -75,6 +75,7 @@ static void respond(const GetAttributes *get, const ObjectInfo *info) {
     if (get->is_wanted[ATTRIBUTE_SIZE])
         xml_add_u64(&xml, "ObjectSize", info->size);
     buf_append_lit(&xml, "</GetObjectAttributesResponse>");
+    s3_add_version_headers(get->request, object_reader_report(get->reader));
     s3_add_time_header(get->request, LIT("Last-Modified"), info->time_ns);
     s3_respond_xml(get->request, buf_slice(&xml));
     buf_done(&xml);
@@ -84,7 +85,7 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     (void)range;
     GetAttributes *get = cookie;
     if (result.status != OBJECT_OK)
-        s3_fail_with(get->request, result);
+        s3_fail_version(get->request, result, object_reader_report(get->reader));
     else if (s3_check_conditions(get->request, info))
         respond(get, info);
     object_reader_free(get->reader);

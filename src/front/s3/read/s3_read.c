@@ -14,23 +14,6 @@ void s3_fail_condition(S3Request *request, const char *prefix, S3Verdict verdict
     buf_done(&name);
 }
 
-bool s3_check_version(S3Request *request, Slice version) {
-    if (slice_equal(version, LIT("null")))
-        return true;
-    s3_fail_argument(request, "versionId", version,
-                     "The version ID is invalid. Objects have only the version null.");
-    return false;
-}
-
-bool s3_check_version_parameter(S3Request *request) {
-    const Slice *version = s3_parameter(request, LIT("versionId"));
-    if (version && !s3_check_version(request, *version))
-        return false;
-    if (version)
-        s3_add_header(request, LIT("x-amz-version-id"), *version);
-    return true;
-}
-
 ObjectRight s3_right(const S3Request *request, ObjectRight right) {
     return s3_parameter(request, LIT("versionId")) ? object_right_for_version(right) : right;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "front/s3/read/s3_conditions.h"
+#include "front/s3/read/s3_versions.h"
 #include "front/s3/s3_request.h"
 
 /* ---- s3_get.c, s3_get_attributes.c: the operations ---- */
@@ -15,11 +16,7 @@ void s3_get_object_attributes(S3Request *request);
 void s3_fail_argument(S3Request *request, const char *name, Slice value, const char *message);
 /* prefix: what stands before the name of the condition's header. */
 void s3_fail_condition(S3Request *request, const char *prefix, S3Verdict verdict);
-/* An object has only the version "null". */
-bool s3_check_version(S3Request *request, Slice version);
-/* The same for the parameter, if there is one. The response then names the version. */
-bool s3_check_version_parameter(S3Request *request);
-/* right, or its form for versions if the request has that parameter. */
+/* right, or its form for versions if the request has a versionId. */
 ObjectRight s3_right(const S3Request *request, ObjectRight right);
 /* If-Match and its kin: 412 or 304. */
 bool s3_check_conditions(S3Request *request, const ObjectInfo *info);

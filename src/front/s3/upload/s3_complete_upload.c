@@ -22,6 +22,7 @@ static void respond(S3Request *request, const MultipartAnswer *answer) {
         xml_add_text(&xml, "ChecksumType", s3_checksum_type(checksum));
     }
     buf_append_lit(&xml, "</CompleteMultipartUploadResult>");
+    s3_add_written_headers(request, &answer->report);
     s3_respond_xml(request, buf_slice(&xml));
     buf_done(&xml);
     buf_done(&location);

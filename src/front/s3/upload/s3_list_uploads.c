@@ -4,6 +4,7 @@
 #include "base/vec.h"
 #include "front/s3/bucket/s3_list_text.h"
 #include "front/s3/read/s3_read.h"
+#include "front/s3/read/s3_versions.h"
 #include "front/s3/s3_xml.h"
 #include "front/s3/upload/s3_upload.h"
 
@@ -44,6 +45,7 @@ static void on_parts(void *cookie, ObjectResult result, const MultipartAnswer *a
         return;
     }
     Buf xml = {0};
+    s3_add_abort_headers(request, &answer->report);
     buf_append_lit(&xml, "<ListPartsResult" S3_XMLNS ">");
     xml_add_text(&xml, "Bucket", request->bucket);
     if (page->is_url)

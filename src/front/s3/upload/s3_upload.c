@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "front/s3/read/s3_read.h"
+#include "front/s3/read/s3_versions.h"
 #include "front/s3/s3_xml.h"
 #include "front/s3/write/s3_attributes.h"
 #include "proto/base64.h"
@@ -115,6 +116,7 @@ static void on_created(void *cookie, ObjectResult result, const MultipartAnswer 
         s3_fail_with(request, result);
         return;
     }
+    s3_add_abort_headers(request, &answer->report);
     if (checksum->kind) {
         s3_add_header(request, LIT("x-amz-checksum-algorithm"), digest_name(checksum->kind));
         s3_add_header(request, LIT("x-amz-checksum-type"), s3_checksum_type(checksum));

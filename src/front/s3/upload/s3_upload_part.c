@@ -153,8 +153,8 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     PartRequest *part = cookie;
     S3Request *request = part->request;
     if (result.status != OBJECT_OK && result.status != OBJECT_BAD_RANGE) {
-        s3_fail_copy_source(request, &part->source, result);
-    } else if (!s3_check_copy_source(request, info)) {
+        s3_fail_copy_source(request, &part->source, part->reader, result);
+    } else if (!s3_check_copy_source(request, part->reader, info)) {
         return;
     } else if (result.status != OBJECT_OK ||
                (has_range(request) && range.length != part->range.length)) {
@@ -207,6 +207,6 @@ void s3_upload_part_copy(S3Request *request) {
     static const ObjectReaderOps reader_ops = {on_open, on_data, on_read};
     PartRequest *part = begin(request, &ops);
     if (part && s3_read_copy_source(request, &part->source) && read_range(request, &part->range))
-        part->reader = object_reader_open(&part->source.access, MAY_GET, part->source.key,
-                                          part->range, &reader_ops, part);
+        part->reader = object_reader_open(&part->source.access, part->source.right,
+                                          part->source.key, part->range, &reader_ops, part);
 }

@@ -34,10 +34,11 @@ static void on_end(S3Request *request) {
 
 static void on_changed(ObjectChange *change, ObjectResult result, int64_t time_ns) {
     Change *state = CONTAINER_OF(change, Change, change);
+    s3_add_version_headers(state->request, &change->report);
     if (result.status == OBJECT_OK)
         s3_respond(state->request, state->status);
     else
-        s3_fail_with(state->request, result);
+        s3_fail_version(state->request, result, &change->report);
 }
 
 static Change *begin(S3Request *request, unsigned status) {
@@ -51,10 +52,12 @@ static Change *begin(S3Request *request, unsigned status) {
 
 static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, ObjectRange range) {
     Change *state = cookie;
+    const ObjectReport *report = object_reader_report(state->reader);
+    s3_add_version_headers(state->request, report);
     if (result.status == OBJECT_OK)
         state->on_found(state->request, info);
     else
-        s3_fail_with(state->request, result);
+        s3_fail_version(state->request, result, report);
 }
 
 static void on_read(void *cookie, ObjectResult result) {

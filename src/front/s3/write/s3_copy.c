@@ -27,7 +27,8 @@ typedef struct Copy {
 
 static void open_source(Copy *copy);
 
-static void respond(S3Request *request, const ObjectInfo *info, int64_t time_ns) {
+static void respond(S3Request *request, const ObjectInfo *info, int64_t time_ns,
+                    const ObjectReport *report) {
     Buf xml = {0}, name = {0};
     buf_append_lit(&xml, "<CopyObjectResult" S3_XMLNS ">");
     xml_add_time(&xml, "LastModified", time_ns);
@@ -38,6 +39,7 @@ static void respond(S3Request *request, const ObjectInfo *info, int64_t time_ns)
         xml_add_text(&xml, "ChecksumType", s3_checksum_type(&info->checksum));
     }
     buf_append_lit(&xml, "</CopyObjectResult>");
+    s3_add_written_headers(request, report);
     s3_respond_xml(request, buf_slice(&xml));
     buf_done(&xml);
     buf_done(&name);
@@ -74,7 +76,7 @@ static bool verify(void *cookie, const Digests *digests) {
 static void on_written(void *cookie, ObjectResult result, const ObjectInfo *info) {
     Copy *copy = cookie;
     if (result.status == OBJECT_OK)
-        respond(copy->request, info, info->time_ns);
+        respond(copy->request, info, info->time_ns, &info->report);
     else
         s3_fail_with(copy->request, result);
 }
@@ -116,7 +118,7 @@ static void on_read(void *cookie, ObjectResult result) {
 static void on_changed(ObjectChange *change, ObjectResult result, int64_t time_ns) {
     Copy *copy = CONTAINER_OF(change, Copy, change);
     if (result.status == OBJECT_OK) {
-        respond(copy->request, copy->info, time_ns);
+        respond(copy->request, copy->info, time_ns, &change->report);
     } else if (result.status == OBJECT_CHANGED) {
         object_reader_free(copy->reader);
         copy->is_in_place = false;
@@ -146,10 +148,10 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
     Copy *copy = cookie;
     S3Request *request = copy->request;
     if (result.status != OBJECT_OK) {
-        s3_fail_copy_source(request, &copy->source, result);
+        s3_fail_copy_source(request, &copy->source, copy->reader, result);
         return;
     }
-    if (!s3_check_copy_source(request, info))
+    if (!s3_check_copy_source(request, copy->reader, info))
         return;
     copy->info = info;
     if (!copy->replaces_tags && info->attributes.tags.len &&
@@ -157,8 +159,11 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
         return s3_fail(request, S3_AccessDenied, "Copying tags needs s3:GetObjectTagging.");
     if (!s3_check_may_tag(request, new_attributes(copy).tags))
         return;
-    if (is_onto_itself(copy) && !copy->replaces_metadata && copy->asked.checksum == DIGEST_NONE &&
-        !copy->asked.attributes.is_encrypted && !s3_header(request, LIT("x-amz-storage-class")))
+    const bool is_restore =
+        copy->source.access.version && object_reader_report(copy->reader)->version_id;
+    if (is_onto_itself(copy) && !is_restore && !copy->replaces_metadata &&
+        copy->asked.checksum == DIGEST_NONE && !copy->asked.attributes.is_encrypted &&
+        !s3_header(request, LIT("x-amz-storage-class")))
         s3_fail(request, S3_InvalidRequest,
                 "This copy request is illegal because it is trying to copy an object to itself "
                 "without changing its metadata, storage class or checksum.");
@@ -173,8 +178,8 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
 static void open_source(Copy *copy) {
     static const ObjectReaderOps ops = {on_open, on_data, on_read};
     const ObjectRange range = copy->is_in_place ? (ObjectRange){RANGE_NONE} : OBJECT_WHOLE;
-    copy->reader =
-        object_reader_open(&copy->source.access, MAY_GET, copy->source.key, range, &ops, copy);
+    copy->reader = object_reader_open(&copy->source.access, copy->source.right, copy->source.key,
+                                      range, &ops, copy);
 }
 
 static bool read_directive(S3Request *request, Slice header, bool *out_replaces) {
@@ -212,8 +217,8 @@ void s3_copy_object(S3Request *request) {
     }
     /* Chunks from before the store had a key may still be in plain text. */
     copy->is_in_place = is_onto_itself(copy) && !asked->attributes.is_encrypted &&
-                        asked->checksum == DIGEST_NONE && !asked->condition.must_be_absent &&
-                        asked->condition.etag.len == 0;
+                        !copy->source.access.version && asked->checksum == DIGEST_NONE &&
+                        !asked->condition.must_be_absent && asked->condition.etag.len == 0;
     request->state = copy;
     request->ops = &ops;
     open_source(copy);

@@ -4,6 +4,7 @@
 #include "front/s3/s3_xml.h"
 #include "front/s3/write/s3_attributes.h"
 #include "front/s3/write/write_private.h"
+#include "jetstream/object/version/versions.h"
 #include "jetstream/object/write/object_change.h"
 
 enum {
@@ -19,6 +20,8 @@ typedef struct Deletion {
     Slice key;
     const XmlElement *version; /* or NULL */
     ObjectCondition condition;
+    uint64_t version_id; /* that it names, or 0 */
+    uint64_t marker_id;  /* of the delete marker that it has added or removed, or 0 */
     S3Error error;
 } Deletion;
 
@@ -37,6 +40,11 @@ static void add_result(Buf *xml, const Deletion *one) {
     xml_add_key(xml, "Key", one->key);
     if (one->version)
         xml_add_text(xml, "VersionId", one->version->text);
+    if (one->marker_id) {
+        xml_add_bool(xml, "DeleteMarker", true);
+        xml_add_text(xml, "DeleteMarkerVersionId",
+                     version_id_text(one->batch->request->arena, one->marker_id));
+    }
     if (one->error) {
         xml_add_text(xml, "Code", slice_of_text(s3_error_code(one->error)));
         xml_add_text(xml, "Message", slice_of_text(s3_error_message(one->error)));
@@ -69,7 +77,9 @@ static void pump(Batch *batch) {
         Deletion *one = &batch->keys[batch->begun++];
         if (one->error)
             continue;
-        if (object_delete(&one->change, &batch->request->access, one->key, one->condition))
+        ObjectAccess access = batch->request->access;
+        access.version = one->version_id;
+        if (object_delete(&one->change, &access, one->key, one->condition))
             batch->in_flight++;
         else
             one->error = S3_AccessDenied;
@@ -92,6 +102,9 @@ static void on_deleted(ObjectChange *change, ObjectResult result, int64_t time_n
     Batch *batch = one->batch;
     if (result.status == OBJECT_OK) {
         batch->deleted++;
+        one->marker_id = change->report.is_marker ? change->report.version_id : 0;
+    } else if (result.status == OBJECT_FULL) { /* other keys may name versions, and make room */
+        one->error = S3_InsufficientStorage;
     } else if (result.status == OBJECT_CONDITION_FAILED) {
         one->error = S3_PreconditionFailed;
     } else if (result.status == OBJECT_NOT_FOUND) {
@@ -131,7 +144,8 @@ static bool read_object(Batch *batch, const XmlElement *object) {
     one.key = key->text;
     if (one.key.len > S3_KEY_BYTES_MAX)
         one.error = S3_KeyTooLongError;
-    else if (one.version && one.version->text.len && !slice_equal(one.version->text, LIT("null")))
+    else if (one.version && one.version->text.len &&
+             !version_id_parse(one.version->text, &one.version_id))
         one.error = S3_NoSuchVersion;
     batch->keys[batch->count++] = one;
     return true;

@@ -90,6 +90,7 @@ void s3_put_add_headers(S3Request *request, const ObjectInfo *info) {
     buf_printf(&text, "\"%.*s\"", SLICE_ARG(info->etag));
     s3_add_header(request, LIT("ETag"), buf_slice(&text));
     s3_add_checksum_headers(request, &info->checksum, info->checksum.text);
+    s3_add_written_headers(request, &info->report);
     buf_done(&text);
 }
 

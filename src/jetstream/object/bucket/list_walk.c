@@ -5,9 +5,11 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/object_store.h"
+#include "jetstream/object/version/versions.h"
 #include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_closing.h"
+#include "jetstream/stream/object/version_guard.h"
 #include "store/log/scattered_reads.h"
 
 enum {
@@ -21,6 +23,7 @@ enum {
     FETCH_TRIES_MAX = 8,
     /* A page ends early when it is larger. Only NATS clients can make names that long. */
     PAGE_BYTES_MAX = 2 * 1024 * 1024,
+    KIND_WITH_VERSION = 64,
 };
 
 /* Behind a folder's name it makes a text that follows all names in it: UTF-8 has no such byte. */
@@ -35,7 +38,14 @@ typedef struct Walk {
     uint64_t begun_seq; /* the stream's last one when it began */
     Buf from;           /* with from_seq: where it goes on in another turn */
     uint64_t from_seq;
-    Buf name; /* of the description that it visits */
+    Buf name;        /* of the description that it visits */
+    uint64_t number; /* of that one if it is a noncurrent version; else NO_VERSION_NUMBER */
+    /* A version moves when it stops or starts being current. So the walk remembers the last key
+     * that it has met, and lists only falling numbers of it. */
+    bool has_versions;
+    Buf key;
+    uint64_t below; /* VERSION_NULL: that version's number, which the key's description tells */
+    uint64_t current_seq; /* of that description, when the walk passed it */
     Buf entries;
     uint64_t count;
     unsigned tries;      /* to fetch that description */
@@ -51,16 +61,61 @@ void list_query_write(Buf *out, const ListQuery *query) {
     packed_write_slice(out, query->delimiter);
     packed_write_slice(out, query->after);
     packed_write_u64(out, query->max);
+    if (query->scope != LIST_CURRENT) {
+        packed_write_u64(out, query->scope);
+        packed_write_u64(out, query->after_version);
+    }
+}
+
+static bool read_scope(Slice from, ListQuery *out) {
+    uint64_t scope = LIST_CURRENT;
+    out->after_version = 0;
+    if (from.len && !(packed_read_u64(&from, &scope) && scope < LIST_SCOPES &&
+                      packed_read_u64(&from, &out->after_version)))
+        return false;
+    out->scope = (ListScope)scope;
+    return true;
 }
 
 static bool read_query(Slice from, ListQuery *out) {
     return packed_read_slice(&from, &out->prefix) && packed_read_slice(&from, &out->delimiter) &&
            packed_read_slice(&from, &out->after) && packed_read_u64(&from, &out->max) &&
-           out->max <= LIST_ENTRIES_MAX;
+           out->max <= LIST_ENTRIES_MAX && read_scope(from, out);
 }
 
-static void write_entry(Buf *out, ListKind kind, Slice name, const ObjectInfo *info) {
-    packed_write_u64(out, kind);
+static void write_version(Walk *walk, const ObjectInfo *info) {
+    const ObjectPairs tags = info->attributes.tags;
+    Buf *out = &walk->entries;
+    packed_write_u64(out, walk->has_versions ? object_version_id(info) : VERSION_NULL);
+    packed_write_u64(out, walk->has_versions ? info->version : 0);
+    packed_write_u64(out, info->seq);
+    packed_write_u64(out, walk->number != NO_VERSION_NUMBER);
+    packed_write_u64(out, tags.len);
+    for (size_t i = 0; i < tags.len; i++) {
+        packed_write_slice(out, tags.at[i].name);
+        packed_write_slice(out, tags.at[i].value);
+    }
+}
+
+static bool read_version(Slice *from, Arena *arena, ListEntry *out) {
+    uint64_t is_noncurrent, count;
+    if (!packed_read_u64(from, &out->version_id) || !packed_read_u64(from, &out->version) ||
+        !packed_read_u64(from, &out->seq) || !packed_read_u64(from, &is_noncurrent) ||
+        !packed_read_u64(from, &count) || count > from->len)
+        return false;
+    ObjectPair *tags = count ? arena_alloc(arena, count * sizeof *tags) : NULL;
+    for (size_t i = 0; i < count; i++)
+        if (!packed_read_slice(from, &tags[i].name) || !packed_read_slice(from, &tags[i].value))
+            return false;
+    out->is_noncurrent = is_noncurrent != 0;
+    out->tags = (ObjectPairs){tags, count};
+    return true;
+}
+
+static void write_entry(Walk *walk, ListKind kind, Slice name, const ObjectInfo *info) {
+    const bool has_version = kind != LIST_FOLDER && walk->query.scope != LIST_CURRENT;
+    Buf *out = &walk->entries;
+    packed_write_u64(out, kind + (has_version ? KIND_WITH_VERSION : 0));
     packed_write_slice(out, name);
     if (kind == LIST_FOLDER)
         return;
@@ -69,14 +124,17 @@ static void write_entry(Buf *out, ListKind kind, Slice name, const ObjectInfo *i
     packed_write_i64(out, info->time_ns);
     packed_write_u64(out, info->checksum.kind);
     packed_write_u64(out, info->checksum.is_composite);
+    if (has_version)
+        write_version(walk, info);
 }
 
-static bool read_entry(Slice *from, ListEntry *out) {
+static bool read_entry(Slice *from, Arena *arena, ListEntry *out) {
     uint64_t kind, checksum, is_composite;
 
-    if (!packed_read_u64(from, &kind) || kind >= LIST_KINDS || !packed_read_slice(from, &out->name))
+    if (!packed_read_u64(from, &kind) || kind % KIND_WITH_VERSION >= LIST_KINDS ||
+        !packed_read_slice(from, &out->name))
         return false;
-    out->kind = (ListKind)kind;
+    out->kind = (ListKind)(kind % KIND_WITH_VERSION);
     if (kind == LIST_FOLDER)
         return true;
     if (!packed_read_slice(from, &out->etag) || !packed_read_u64(from, &out->size) ||
@@ -85,7 +143,7 @@ static bool read_entry(Slice *from, ListEntry *out) {
         return false;
     out->checksum = checksum < DIGEST_KINDS ? (DigestKind)checksum : DIGEST_NONE;
     out->is_checksum_composite = is_composite != 0;
-    return true;
+    return kind < KIND_WITH_VERSION || read_version(from, arena, out);
 }
 
 bool list_page_read(Slice answer, Arena *arena, ListPage *out_page) {
@@ -96,7 +154,7 @@ bool list_page_read(Slice answer, Arena *arena, ListPage *out_page) {
         return false;
     ListEntry *entries = arena_zalloc(arena, (count + 1) * sizeof *entries);
     for (size_t i = 0; i < count; i++)
-        if (!read_entry(&answer, &entries[i]))
+        if (!read_entry(&answer, arena, &entries[i]))
             return false;
     *out_page = (ListPage){entries, count, has_more && count > 0};
     return true;
@@ -107,6 +165,7 @@ static void walk_free(Walk *walk) {
         wait_cancel(&walk->ahead[i]);
     buf_done(&walk->from);
     buf_done(&walk->name);
+    buf_done(&walk->key);
     buf_done(&walk->entries);
     mem_free(walk);
 }
@@ -131,6 +190,36 @@ static void set_from_behind(Walk *walk, Slice name, Slice folder) {
         buf_append_char(&walk->from, PAST_FOLDER);
 }
 
+static void set_from_older_versions(Walk *walk) {
+    set_from(walk, buf_slice(&walk->key), UINT64_MAX);
+    name_view_append_version(&walk->from, walk->below);
+}
+
+static Step go_to_older_versions(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor) {
+    set_from_older_versions(walk);
+    *cursor = description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
+    return STEP_NEXT;
+}
+
+static uint64_t current_of_key(const Walk *walk) {
+    return stream_last_of(walk->stream, object_store_find(walk->stream, buf_slice(&walk->key)));
+}
+
+static void enter_key(Walk *walk, Slice key, uint64_t below) {
+    buf_clear(&walk->key);
+    buf_append(&walk->key, key);
+    walk->below = below;
+    walk->current_seq = current_of_key(walk);
+}
+
+/* Between turns, a version that the walk has yet to list may have become the current one. */
+static void return_to_changed_key(Walk *walk) {
+    if (walk->key.len == 0 || walk->below == 0 || current_of_key(walk) == walk->current_seq)
+        return;
+    walk->current_seq = current_of_key(walk);
+    set_from(walk, buf_slice(&walk->key), 0);
+}
+
 /* A read of that name would find it, and no other. */
 static bool is_found_by_name(Stream *stream, Slice name, uint64_t seq) {
     return name.len && stream_last_of(stream, object_store_find(stream, name)) == seq;
@@ -138,7 +227,7 @@ static bool is_found_by_name(Stream *stream, Slice name, uint64_t seq) {
 
 /* An object that NATS clients list keeps its bucket, also if no name leads to it. */
 static bool is_current(const Walk *walk, uint64_t seq) {
-    if (walk->is_closing)
+    if (walk->is_closing || walk->number != NO_VERSION_NUMBER)
         return msg_index_get(walk->stream->index, seq)->next == 0;
     return is_found_by_name(walk->stream, buf_slice(&walk->name), seq);
 }
@@ -169,6 +258,8 @@ static void fetch_ahead(Walk *walk, DescriptionOrder *order, DescriptionCursor c
             continue;
         if (!seq || !slice_starts_with(buf_slice(name), walk->query.prefix))
             return;
+        if (walk->has_versions)
+            (void)name_view_cut_version(walk->stream, seq, name);
         const Status status = stream_read(walk->stream, seq, &msg);
         walk->reads_left++;
         if (status == OK) {
@@ -183,26 +274,44 @@ static void fetch_ahead(Walk *walk, DescriptionOrder *order, DescriptionCursor c
 static Step list_object(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor,
                         const ObjectInfo *info) {
     const Slice name = buf_slice(&walk->name), folder = folder_of(&walk->query, name);
+    if (walk->has_versions && walk->below == VERSION_NULL)
+        walk->below = info->null_version;
+    if (walk->has_versions && !walk->is_closing && info->version >= walk->below)
+        return go_to_older_versions(walk, order, cursor);
 
     if (walk->is_closing || walk->count == walk->query.max || walk->entries.len > PAGE_BYTES_MAX)
         return STEP_MORE;
     walk->count++;
     set_from_behind(walk, name, folder);
     if (folder.len) {
-        write_entry(&walk->entries, LIST_FOLDER, folder, NULL);
+        buf_clear(&walk->key);
+        write_entry(walk, LIST_FOLDER, folder, NULL);
         *cursor = description_order_seek(order, buf_slice(&walk->from), 0);
     } else {
-        write_entry(&walk->entries, info->link_name.len ? LIST_LINK : LIST_OBJECT, name, info);
+        const ListKind kind = info->link_name.len ? LIST_LINK : LIST_OBJECT;
+        write_entry(walk, info->is_deleted ? LIST_MARKER : kind, name, info);
+        /* A corrupt current version has no known number, and must not hide the others. */
+        if (walk->has_versions && (info->name.len || walk->number != NO_VERSION_NUMBER)) {
+            walk->below = info->version;
+            set_from_older_versions(walk);
+        }
         description_cursor_advance(cursor);
     }
     return STEP_NEXT;
 }
 
-static bool parse_live_object(Stream *stream, const StoredMsg *msg, ObjectInfo *info) {
-    if (object_info_parse_brief(msg->payload, stream->group.home->turn, info) != OK)
+static bool parse_listed(const Walk *walk, const StoredMsg *msg, ObjectInfo *info) {
+    Stream *stream = walk->stream;
+    Arena *turn = stream->group.home->turn;
+    const Status status = walk->query.scope == LIST_TAGGED_VERSIONS
+                              ? object_info_parse(msg->payload, turn, info)
+                              : object_info_parse_brief(msg->payload, turn, info);
+    if (status != OK)
         return false;
     object_info_set_message(info, msg->seq, msg->time_ns);
-    return !info->is_deleted && !object_limits_have_ended(stream, info);
+    if (info->is_deleted)
+        return walk->has_versions && object_is_delete_marker(info);
+    return !object_limits_have_ended(stream, info);
 }
 
 /* A description that the disk has lost is listed, as an empty object: a tool that synchronises
@@ -225,13 +334,15 @@ static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCur
     walk->tries = 0;
     walk->reads_left -= walk->reads_left > 0;
     worker_spend(home, UNITS_PER_READ + msg.payload.len / BYTES_PER_UNIT);
-    walk->was_deleted = status == OK && !parse_live_object(stream, &msg, &info);
+    walk->was_deleted = status == OK && !parse_listed(walk, &msg, &info);
     if (walk->was_deleted) {
         description_order_remove(order, cursor);
     } else if (status == ERR_NOT_FOUND) {
         description_cursor_advance(cursor);
     } else if (status == OK || status == ERR_CORRUPT || stream_is_damaged(stream, seq)) {
         object_info_set_message(&info, seq, msg_index_get(stream->index, seq)->time_ns);
+        if (walk->number != NO_VERSION_NUMBER)
+            info.version = walk->number;
         step = list_object(walk, order, cursor, &info);
     } else {
         step = STEP_FAILS; /* the disk may give it later */
@@ -255,7 +366,12 @@ static Step visit(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor
         return STEP_NO_MORE;
     if (seq > walk->from_seq || !slice_equal(name, buf_slice(&walk->from)))
         set_from(walk, name, seq);
-    if (is_current(walk, seq))
+    if (walk->has_versions) {
+        walk->number = name_view_cut_version(walk->stream, seq, &walk->name);
+        if (!slice_equal(buf_slice(&walk->name), buf_slice(&walk->key)))
+            enter_key(walk, buf_slice(&walk->name), NO_VERSION_NUMBER);
+    }
+    if (walk->name.len >= walk->query.prefix.len && is_current(walk, seq))
         return read_description(walk, order, cursor, seq);
     description_cursor_advance(cursor);
     return STEP_NEXT;
@@ -265,6 +381,9 @@ static ObjectResult close_unless_used(const Walk *walk, Step step) {
     if (step == STEP_NO_MORE)
         return (ObjectResult){object_store_close(walk->stream, walk->begun_seq) ? OBJECT_OK
                                                                                 : OBJECT_CONFLICT};
+    if (walk->has_versions)
+        return (ObjectResult){OBJECT_BUCKET_NOT_EMPTY,
+                              LIT("The bucket has versions or delete markers.")};
     if (is_found_by_name(walk->stream, buf_slice(&walk->name), walk->from_seq))
         return (ObjectResult){OBJECT_BUCKET_NOT_EMPTY};
     return (ObjectResult){OBJECT_BUCKET_NOT_EMPTY,
@@ -292,13 +411,15 @@ static void finish(Walk *walk, Step step) {
 }
 
 static void walk_on(Walk *walk) {
-    DescriptionOrder *order = name_view_get(walk->stream);
+    DescriptionOrder *order =
+        walk->has_versions ? name_view_with_versions(walk->stream) : name_view_get(walk->stream);
     const Worker *home = walk->stream->group.home;
     Step step = STEP_NEXT;
 
     if (order) {
         LogReader *reader = journal_reader(walk->stream->js->journal);
         log_reader_set_scattered(reader, true);
+        return_to_changed_key(walk);
         DescriptionCursor cursor =
             description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
         for (size_t i = 0; step == STEP_NEXT && (i < VISITS_PER_TURN_MIN || !worker_is_spent(home));
@@ -331,6 +452,8 @@ static Walk *walk_new(ApiCall *call, Stream *stream, ListQuery query) {
                    .call = call,
                    .stream = stream,
                    .query = query,
+                   .number = NO_VERSION_NUMBER,
+                   .has_versions = query.scope != LIST_CURRENT && stream_is_versioned(stream),
                    .begun_seq = stream->state.last_seq};
     for (size_t i = 0; i < FETCHES_MAX; i++) {
         walk->ahead[i].done = ignore_end;
@@ -353,6 +476,10 @@ static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request
     else
         set_from(walk, slice_compare(query.after, query.prefix) > 0 ? query.after : query.prefix,
                  0);
+    if (walk->has_versions && query.after.len && slice_equal(buf_slice(&walk->from), query.after)) {
+        enter_key(walk, query.after, query.after_version);
+        walk->from_seq = 0;
+    }
     if (query.max == 0)
         finish(walk, STEP_NO_MORE);
     else
@@ -360,7 +487,8 @@ static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request
 }
 
 static void run_close(ApiCall *call, Stream *stream, const ObjectMessage *request) {
-    Walk *walk = walk_new(call, stream, (ListQuery){.max = LIST_ENTRIES_MAX});
+    Walk *walk =
+        walk_new(call, stream, (ListQuery){.max = LIST_ENTRIES_MAX, .scope = LIST_VERSIONS});
 
     (void)request;
     walk->is_closing = true;

@@ -43,7 +43,8 @@ static void follow_links(ObjectList *list) {
     static const ObjectReaderOps ops = {.on_open = on_target};
     const ListPage *page = &list->page;
 
-    while (list->link_at < page->count && page->entries[list->link_at].kind != LIST_LINK)
+    while (list->link_at < page->count && (page->entries[list->link_at].kind != LIST_LINK ||
+                                           page->entries[list->link_at].is_noncurrent))
         list->link_at++;
     if (list->link_at == page->count)
         list->done(list->cookie, (ObjectResult){OBJECT_OK}, page);

@@ -9,6 +9,7 @@
 #include "jetstream/object/object_access.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/read/read_verbs.h"
+#include "jetstream/object/version/object_report.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "proto/bucket.h"
 
@@ -42,6 +43,7 @@ struct ObjectReader {
     unsigned links;
     ObjectRange range; /* as asked */
     ObjectInfo info;
+    ObjectReport report;
     ObjectResult result; /* for the owner, once the bytes before it are delivered */
 
     ObjectCall call;
@@ -158,6 +160,8 @@ static void ask(ObjectReader *reader, const ObjectVerb *verb, Buf *body, uint64_
 
     reader->window = wanted < window ? (size_t)wanted : window;
     packed_write_u64(body, reader->window);
+    if (verb != &OBJECT_READ_VERB && reader->access.version)
+        packed_write_u64(body, reader->access.version);
     object_call_send(&reader->call, &reader->access, verb,
                      &(ObjectMessage){.body = buf_slice(body)});
     buf_done(body);
@@ -305,8 +309,9 @@ static void send_open(ObjectReader *reader, Slice name) {
     packed_write_u64(&body, reader->range.kind);
     packed_write_u64(&body, reader->range.offset);
     packed_write_u64(&body, reader->range.length);
-    ask(reader, &OBJECT_OPEN_VERB, &body,
-        reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length);
+    ask(reader,
+        reader->access.version > VERSION_NULL ? &OBJECT_OPEN_VERSION_VERB : &OBJECT_OPEN_VERB,
+        &body, reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length);
 }
 
 static void on_rules(RulesFetch *fetch, ObjectResult result) {
@@ -330,6 +335,7 @@ static bool is_bucket_name(Slice name) {
 
 static void follow_link(ObjectReader *reader) {
     const ObjectInfo *link = &reader->info;
+    reader->access.version = 0;
     const char *refusal =
         link->link_name.len == 0             ? "The key is a link to a bucket, not an object."
         : !is_bucket_name(link->link_bucket) ? "The object is a link with an invalid bucket name."
@@ -344,6 +350,11 @@ static void follow_link(ObjectReader *reader) {
     send_open(reader, link->link_name);
 }
 
+static void read_report(ObjectReader *reader, Slice bytes) {
+    if (reader->links == 0 && bytes.len)
+        reader->report = object_report_read(arena_copy(reader->arena, bytes));
+}
+
 static bool read_description(ObjectReader *reader, Slice *body) {
     uint64_t seq;
     int64_t time_ns;
@@ -353,6 +364,9 @@ static bool read_description(ObjectReader *reader, Slice *body) {
         object_info_parse(arena_copy(reader->arena, json), reader->arena, &reader->info) != OK)
         return false;
     object_info_set_message(&reader->info, seq, time_ns);
+    Slice rest = *body;
+    if (chunk_cursor_read(&rest, &(ChunkCursor){0}))
+        read_report(reader, rest);
     return true;
 }
 
@@ -377,6 +391,8 @@ static void on_opened(ObjectCall *call, ObjectResult result, const ObjectMessage
     ObjectReader *reader = CONTAINER_OF(call, ObjectReader, call);
     Slice body = answer->body;
     ObjectRange range;
+    if (result.status == OBJECT_NOT_FOUND)
+        read_report(reader, body);
     if (reader->links && (result.status == OBJECT_NOT_FOUND || result.status == OBJECT_NO_BUCKET))
         result =
             (ObjectResult){OBJECT_NOT_FOUND, LIT("The object is a link whose target is gone.")};
@@ -419,6 +435,10 @@ bool object_reader_may_get_tags(const ObjectReader *reader) {
     return object_would_be_permitted(
         &reader->access, reader->right == MAY_GET_VERSION ? MAY_GET_VERSION_TAGS : MAY_GET_TAGS,
         reader->name);
+}
+
+const ObjectReport *object_reader_report(const ObjectReader *reader) {
+    return &reader->report;
 }
 
 void object_reader_resume(ObjectReader *reader) {

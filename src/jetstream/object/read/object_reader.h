@@ -49,6 +49,8 @@ ObjectReader *object_reader_open(const ObjectAccess *access, ObjectRight right, 
                                  ObjectRange range, const ObjectReaderOps *ops, void *cookie);
 /* After on_open: whether the user may also see the tags of the object that was found. */
 bool object_reader_may_get_tags(const ObjectReader *reader);
+/* From on_open on, also after OBJECT_NOT_FOUND. It is of the key itself, even if that is a link. */
+const ObjectReport *object_reader_report(const ObjectReader *reader);
 void object_reader_resume(ObjectReader *reader);
 /* NULL-safe. */
 void object_reader_free(ObjectReader *reader);

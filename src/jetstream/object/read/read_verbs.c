@@ -8,9 +8,12 @@
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/read/object_reader.h"
+#include "jetstream/object/version/object_report.h"
+#include "jetstream/object/version/versions.h"
 #include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_pins.h"
+#include "jetstream/stream/object/version_guard.h"
 #include "store/log/scattered_reads.h"
 
 enum {
@@ -38,7 +41,8 @@ struct Reading {
     /* Of an open. The slice lies in its request. */
     Slice name;
     ObjectRange range;
-    uint64_t reader_id;
+    uint64_t reader_id, version_id;
+    Buf report;
     uint64_t description_seq, range_end;
     int64_t object_time_ns;
     Buf nuid;
@@ -70,6 +74,7 @@ static void forget_answer(Reading *reading) {
     reading->held_bytes = 0;
     buf_done(&reading->body);
     buf_done(&reading->nuid);
+    buf_done(&reading->report);
     chunk_walk_done(&reading->walk);
 }
 
@@ -79,12 +84,13 @@ static void reading_free(Reading *reading) {
 }
 
 static void fail(Reading *reading, ObjectResult result) {
-    object_answer(reading->call, result, NULL);
+    object_answer(reading->call, result, &(ObjectMessage){.body = buf_slice(&reading->report)});
     reading_free(reading);
 }
 
 static void answer(Reading *reading) {
     chunk_cursor_write(&reading->body, &reading->walk.cursor);
+    buf_append(&reading->body, buf_slice(&reading->report));
     object_answer(
         reading->call, (ObjectResult){0},
         &(ObjectMessage){buf_slice(&reading->body), reading->chunks.at, reading->chunks.len});
@@ -162,6 +168,49 @@ static uint64_t current_description(const Reading *reading) {
     return stream_last_of(reading->stream, object_store_find(reading->stream, reading->name));
 }
 
+static uint64_t noncurrent_description(const Reading *reading, uint64_t number) {
+    Stream *stream = reading->stream;
+    return stream_last_of(stream, version_subject(stream->group.home->turn, reading->name, number));
+}
+
+static Status read_at(Reading *reading, uint64_t seq, StoredMsg *out_msg) {
+    reading->description_seq = seq;
+    return seq ? stream_read_unexpired(reading->stream, seq, out_msg) : ERR_NOT_FOUND;
+}
+
+/* Of the version that is asked for. ERR_AGAIN: description_seq has to be fetched first. */
+static Status read_description(Reading *reading, StoredMsg *out_msg) {
+    const uint64_t id = reading->version_id;
+    ObjectInfo current = {0};
+    if (!id || !stream_is_versioned(reading->stream))
+        return read_at(reading, id > VERSION_NULL ? 0 : current_description(reading), out_msg);
+    const uint64_t seq = id == VERSION_NULL ? 0 : noncurrent_description(reading, id);
+    if (seq)
+        return read_at(reading, seq, out_msg);
+    const Status status = read_at(reading, current_description(reading), out_msg);
+    if (status != OK ||
+        object_info_parse_brief(out_msg->payload, reading->stream->group.home->turn, &current) !=
+            OK ||
+        version_number_of(id, &current) == current.version)
+        return status;
+    stored_msg_done(out_msg);
+    return read_at(reading, noncurrent_description(reading, version_number_of(id, &current)),
+                   out_msg);
+}
+
+static bool is_still_described(const Reading *reading) {
+    return reading->version_id && stream_is_versioned(reading->stream)
+               ? msg_index_get(reading->stream->index, reading->description_seq) != NULL
+               : current_description(reading) == reading->description_seq;
+}
+
+static void set_report(Reading *reading, const ObjectInfo *info) {
+    ObjectReport report = object_report_of(reading->stream, info);
+    if (!reading->version_id && !info->is_deleted)
+        report.expiry = object_expiry(reading->stream, info);
+    object_report_write(&reading->report, &report);
+}
+
 static ObjectResult incomplete(const Reading *reading) {
     return object_limits_may_have_ended(reading->stream, reading->object_time_ns)
                ? (ObjectResult){.status = OBJECT_NOT_FOUND}
@@ -182,7 +231,7 @@ static void gather_first(Reading *reading) {
         answer(reading);
     else if (end == WALK_DAMAGED)
         fail(reading, DAMAGED);
-    else if (end == WALK_CHANGED && current_description(reading) == reading->description_seq)
+    else if (end == WALK_CHANGED && is_still_described(reading))
         fail(reading, incomplete(reading));
     else if (end == WALK_CHANGED) {
         forget_answer(reading);
@@ -195,13 +244,15 @@ static void open_described(Reading *reading, const StoredMsg *description) {
     Arena *turn = reading->stream->group.home->turn;
     ObjectInfo info;
     ObjectRange range;
-    const Status status = reading->range.kind == RANGE_PART
+    const Status status = reading->range.kind == RANGE_PART || bucket_rules(reading->stream)
                               ? object_info_parse(description->payload, turn, &info)
                               : object_info_parse_brief(description->payload, turn, &info);
     if (status != OK) {
         fail(reading, (ObjectResult){OBJECT_CORRUPT, LIT("The object's description is invalid.")});
         return;
     }
+    object_info_set_message(&info, description->seq, description->time_ns);
+    set_report(reading, &info);
     if (info.is_deleted) {
         fail(reading, (ObjectResult){.status = OBJECT_NOT_FOUND});
         return;
@@ -214,7 +265,6 @@ static void open_described(Reading *reading, const StoredMsg *description) {
         answer(reading);
         return;
     }
-    object_info_set_message(&info, description->seq, description->time_ns);
     reading->object_time_ns = info.time_ns;
     begin_walk(reading, info.nuid, range.offset, range.length);
     /* The description of a corrupt object can be read: tools ask for it before they delete. */
@@ -235,11 +285,11 @@ static void look_up(Reading *reading) {
         fail(reading, (ObjectResult){.status = OBJECT_NOT_DONE});
         return;
     }
-    const uint64_t seq = reading->description_seq = current_description(reading);
-    const Status status = seq ? stream_read_unexpired(reading->stream, seq, &msg) : ERR_NOT_FOUND;
+    const Status status = read_description(reading, &msg);
     if (status == ERR_AGAIN) {
-        stream_fetch(reading->stream, seq, &reading->wait);
+        stream_fetch(reading->stream, reading->description_seq, &reading->wait);
     } else if (status != OK) {
+        set_report(reading, &(ObjectInfo){.is_deleted = true});
         fail(reading,
              status == ERR_NOT_FOUND ? (ObjectResult){.status = OBJECT_NOT_FOUND} : DAMAGED);
     } else {
@@ -259,6 +309,7 @@ static void run_open(ApiCall *call, Stream *stream, const ObjectMessage *request
         fail(reading, MALFORMED);
         return;
     }
+    (void)packed_read_u64(&body, &reading->version_id);
     reading->range.kind = (RangeKind)kind;
     reading->go_on = look_up;
     look_up(reading);
@@ -319,8 +370,9 @@ static void run_pin(ApiCall *call, Stream *stream, const ObjectMessage *request)
 }
 
 const ObjectVerb OBJECT_OPEN_VERB = {LIT("open"), VERB_READS, run_open};
+const ObjectVerb OBJECT_OPEN_VERSION_VERB = {LIT("open.version"), VERB_READS, run_open};
 const ObjectVerb OBJECT_READ_VERB = {LIT("read"), VERB_READS_REPLICA, run_read};
 const ObjectVerb OBJECT_PIN_VERB = {LIT("pin"), VERB_UPKEEP, run_pin};
 
-const ObjectVerb *const OBJECT_READ_VERBS[] = {&OBJECT_OPEN_VERB, &OBJECT_READ_VERB,
-                                               &OBJECT_PIN_VERB, NULL};
+const ObjectVerb *const OBJECT_READ_VERBS[] = {&OBJECT_OPEN_VERB, &OBJECT_OPEN_VERSION_VERB,
+                                               &OBJECT_READ_VERB, &OBJECT_PIN_VERB, NULL};

@@ -6,6 +6,7 @@
 #include "jetstream/object/upload/completion_check.h"
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/upload/upload_removal.h"
+#include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/commit_receipt.h"
 #include "jetstream/stream/object/open_puts.h"
 #include "proto/base64.h"
@@ -15,6 +16,7 @@ typedef struct Completing {
     Summary summary;
     uint64_t checked_version; /* the session's, if summary has an ETag */
     UploadStage stage;        /* after the commit */
+    ObjectReport report;
 } Completing;
 
 static void succeed(UploadRequest *request, Slice etag, const ObjectChecksum *checksum) {
@@ -23,30 +25,38 @@ static void succeed(UploadRequest *request, Slice etag, const ObjectChecksum *ch
     upload_digest_kind_write(&body, checksum->kind);
     packed_write_u64(&body, checksum->is_composite);
     packed_write_slice(&body, checksum->text);
+    object_report_write(&body, &((const Completing *)request->state)->report);
     upload_request_answer(request, UPLOAD_DONE, buf_slice(&body));
     buf_done(&body);
 }
 
 /* ---- an upload that has ended ---- */
 
-/* This request has completed the upload, though the key has been written again since. */
-static bool has_receipt(const UploadRequest *request) {
+/* Not NULL: this request has completed the upload, even if the key has been written again since. */
+static const WriteReceipt *find_receipt(const UploadRequest *request) {
     const Completing *completing = request->state;
     const ObjectCommit commit = {.info = &(ObjectInfo){.name = request->key},
                                  .condition = completing->list.condition};
     return write_receipts_find(request->session->stream,
-                               commit_receipt_of(request->call, &commit).id) != NULL;
+                               commit_receipt_of(request->call, &commit).id);
 }
 
 static void on_description(UploadRequest *request, ObjectResult result) {
-    const Completing *completing = request->state;
+    Completing *completing = request->state;
+    const WriteReceipt *receipt = find_receipt(request);
     ObjectInfo info;
-    if (result.status == OBJECT_OK &&
+    const bool is_current =
+        result.status == OBJECT_OK &&
         object_info_parse_brief(request->step.payload, request->arena, &info) == OK &&
         !info.is_deleted && slice_starts_with(info.nuid, request->session->id) &&
-        slice_equal(info.etag, completion_etag(&completing->list, request->arena)))
+        slice_equal(info.etag, completion_etag(&completing->list, request->arena));
+    if (receipt)
+        completing->report = commit_receipt_report(receipt);
+    else if (is_current)
+        completing->report = object_report_of(request->session->stream, &info);
+    if (is_current)
         succeed(request, info.etag, &info.checksum);
-    else if (has_receipt(request))
+    else if (receipt)
         succeed(request, completion_etag(&completing->list, request->arena), &(ObjectChecksum){0});
     else if (result.status == OBJECT_OK || result.status == OBJECT_NOT_FOUND)
         upload_request_fail(request, (ObjectResult){OBJECT_NO_UPLOAD});
@@ -70,8 +80,11 @@ static void on_removed(UploadRequest *request, ObjectResult result) {
 }
 
 static void on_committed(UploadRequest *request, ObjectResult result) {
-    const Completing *completing = request->state;
+    Completing *completing = request->state;
     if (result.status == OBJECT_OK) {
+        completing->report = request->step.report;
+        completing->report.expiry.rule_id =
+            arena_copy(request->arena, completing->report.expiry.rule_id);
         request->session->state = SESSION_COMPLETED;
         request->session->head.stage = completing->stage;
         upload_remove(request, on_removed);

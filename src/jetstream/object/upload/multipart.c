@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/object/upload/upload_call.h"
+#include "jetstream/object/version/object_report.h"
 
 /* False: the answer is not understood. Arrays go into the turn's arena. */
 typedef bool ReadAnswer(Multipart *multipart, Slice body, MultipartAnswer *out_answer);
@@ -48,6 +49,7 @@ static Arena *turn_of(const Multipart *multipart) {
 
 static bool read_created(Multipart *multipart, Slice body, MultipartAnswer *out_answer) {
     out_answer->id = arena_copy(turn_of(multipart), slice_from(multipart->id, UPLOAD_ID_LEN));
+    out_answer->report = object_report_read(body);
     return true;
 }
 
@@ -69,9 +71,11 @@ static bool read_checksum_type(Slice *from, ObjectChecksum *out_checksum) {
 }
 
 static bool read_completed(Multipart *multipart, Slice body, MultipartAnswer *out_answer) {
-    return packed_read_slice(&body, &out_answer->etag) &&
-           read_checksum_type(&body, &out_answer->checksum) &&
-           packed_read_slice(&body, &out_answer->checksum.text);
+    const bool is_read = packed_read_slice(&body, &out_answer->etag) &&
+                         read_checksum_type(&body, &out_answer->checksum) &&
+                         packed_read_slice(&body, &out_answer->checksum.text);
+    out_answer->report = object_report_read(body);
+    return is_read;
 }
 
 Multipart *multipart_complete(const ObjectAccess *access, UploadName name,
@@ -111,6 +115,7 @@ static bool read_parts(Multipart *multipart, Slice body, MultipartAnswer *out_an
         parts[i].time_ns = time_ns;
     }
     out_answer->parts = parts;
+    out_answer->report = object_report_read(body);
     out_answer->count = count;
     return true;
 }

@@ -50,6 +50,7 @@ typedef struct MultipartAnswer {
     Slice etag;              /* complete */
     ObjectChecksum checksum; /* complete; without text: list parts */
     CompletionFault fault;
+    ObjectReport report; /* complete; the expiry of the upload: create, list parts */
     const UploadPart *parts;
     const OpenUpload *uploads;
     size_t count; /* of either */

@@ -1,6 +1,7 @@
 #include "jetstream/object/upload/upload_removal.h"
 
 #include "base/log.h"
+#include "jetstream/object/version/object_report.h"
 #include "jetstream/stream/object/piece_sweep.h"
 
 static void purge_next(UploadRequest *request, ObjectResult result) {
@@ -83,13 +84,21 @@ static void on_expired(UploadRequest *request, ObjectResult result) {
     upload_request_answer(request, UPLOAD_DONE, (Slice){0});
 }
 
+static bool is_due_by_rule(const UploadSession *session) {
+    Stream *stream = session->stream;
+    const int64_t began_ns = upload_began_ns(stream, session->id);
+    return expiry_is_due(upload_expiry(stream, session->head.key, began_ns), stream_clock(stream));
+}
+
 /* The chunks in place are left to the sweep of pieces, which first reads all descriptions. */
 static void attempt_expire(UploadRequest *request) {
     UploadSession *session = request->session;
     const uint64_t claimant = session->line.claim.attempt;
-    if (session->state == SESSION_COMPLETED ||
-        (session->state != SESSION_ABSENT && (!claimant || claimant == CLAIM_INHERITED) &&
-         upload_is_abandoned(session->stream, session->id)))
+    if (session->state == SESSION_OPEN && is_due_by_rule(session))
+        begin(request, (UploadRemoval){.then = on_expired});
+    else if (session->state == SESSION_COMPLETED ||
+             (session->state != SESSION_ABSENT && (!claimant || claimant == CLAIM_INHERITED) &&
+              upload_is_abandoned(session->stream, session->id)))
         begin(request, (UploadRemoval){.keeps_line = true, .then = on_expired});
     else
         upload_request_answer(request, UPLOAD_DONE, (Slice){0});

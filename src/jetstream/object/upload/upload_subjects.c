@@ -105,6 +105,11 @@ bool upload_is_abandoned(Stream *stream, Slice id) {
     return true;
 }
 
+int64_t upload_began_ns(Stream *stream, Slice id) {
+    const uint64_t seq = upload_subject_state(stream, id, SUBJECT_HEAD).first_seq;
+    return seq ? msg_index_get(stream->index, seq)->time_ns : stream_clock(stream);
+}
+
 bool upload_is_read_only(Stream *stream) {
     return object_store_check_writable(stream).status != OBJECT_OK;
 }

@@ -37,6 +37,8 @@ bool upload_is_chunk(Stream *stream, Slice subject, uint64_t seq);
 bool upload_part_is_whole(Stream *stream, Slice id, const UploadPart *part);
 /* Nothing of the upload has been stored for upload_timeout. O(parts) if its head is that old. */
 bool upload_is_abandoned(Stream *stream, Slice id);
+/* The time of its head; now if it has none. */
+int64_t upload_began_ns(Stream *stream, Slice id);
 
 bool upload_is_read_only(Stream *stream);
 /* Proposes a purge for which nobody waits, if the bucket allows one. */

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "jetstream/object/upload/upload_call.h"
 #include "jetstream/object/upload/upload_subjects.h"
+#include "jetstream/object/version/object_report.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/object/upload.h"
 
@@ -25,10 +26,13 @@ static void stop(ObjectState *state) {
     sweep->records = NULL;
 }
 
-/* A second message on the subject of a head says that the upload is completed. */
+/* A second message on the subject of a head says that the upload is completed. A lifecycle rule
+ * gives it a day at least. */
 static bool is_due(Stream *stream, Slice id) {
     return upload_subject_state(stream, id, SUBJECT_HEAD).count > 1 ||
-           upload_is_abandoned(stream, id);
+           upload_is_abandoned(stream, id) ||
+           (bucket_rules(stream) &&
+            stream_clock(stream) - upload_began_ns(stream, id) >= LIFECYCLE_DAY_NS);
 }
 
 /* name: "<id>" or "<id>.<number>". */

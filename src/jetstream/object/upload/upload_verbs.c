@@ -1,18 +1,26 @@
 /* The internal calls of multipart uploads, and those of them that create and list. */
 #include "base/mem.h"
 #include "jetstream/object/upload/upload_session.h"
+#include "jetstream/object/version/object_report.h"
 
 enum { UPLOADS_PER_ANSWER = 256 };
 
 /* ---- create ---- */
 
+typedef struct Creation {
+    ObjectStep step;
+    Buf report;
+} Creation;
+
 /* The id is new, so a conflict comes from the same call, which another leader has stored. */
 static void on_created(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
+    Creation *creation = CONTAINER_OF(step, Creation, step);
     if (call && (result.status == OBJECT_OK || result.status == OBJECT_CONFLICT))
-        upload_answer(call, UPLOAD_DONE, (Slice){0});
+        upload_answer(call, UPLOAD_DONE, buf_slice(&creation->report));
     else if (call)
         object_answer(call, result, NULL);
-    mem_free(step);
+    buf_done(&creation->report);
+    mem_free(creation);
 }
 
 static void run_create(ApiCall *call, Stream *stream, const ObjectMessage *message) {
@@ -21,9 +29,14 @@ static void run_create(ApiCall *call, Stream *stream, const ObjectMessage *messa
         object_answer(call, UPLOAD_MALFORMED, NULL);
         return;
     }
-    ObjectStep *step = mem_zalloc(sizeof *step);
-    step->then = on_created;
-    object_store_write(step, call, stream,
+    Creation *creation = mem_zalloc(sizeof *creation);
+    UploadHead head;
+    if (bucket_rules(stream) && upload_head_parse(record, api_arena(call), &head) == OK)
+        object_report_write(
+            &creation->report,
+            &(ObjectReport){.expiry = upload_expiry(stream, head.key, stream_clock(stream))});
+    creation->step.then = on_created;
+    object_store_write(&creation->step, call, stream,
                        &(TxnOp){.subject = upload_subject(stream, id, SUBJECT_HEAD),
                                 .payload = record,
                                 .is_write = true,
@@ -61,6 +74,9 @@ static void attempt_parts(UploadRequest *request) {
     packed_write_u64(&body, has_more);
     packed_write_u64(&body, count);
     buf_append(&body, buf_slice(&parts));
+    const int64_t began_ns = upload_began_ns(session->stream, session->id);
+    object_report_write(&body, &(ObjectReport){.expiry = upload_expiry(
+                                                   session->stream, session->head.key, began_ns)});
     upload_request_answer(request, UPLOAD_DONE, buf_slice(&body));
     buf_done(&parts);
     buf_done(&record);

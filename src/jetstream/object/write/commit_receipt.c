@@ -18,7 +18,8 @@ WriteReceipt commit_receipt_of(const ApiCall *call, const ObjectCommit *commit) 
     WriteReceipt receipt = {0};
     Buf text = {0};
 
-    if (!write_id_is_set(request))
+    /* A rule's condition holds only once, and its many receipts would displace those of clients. */
+    if (!write_id_is_set(request) || commit->origin == FROM_RULE)
         return receipt;
     packed_write_u64(&text, request.high);
     packed_write_u64(&text, request.low);
@@ -26,6 +27,8 @@ WriteReceipt commit_receipt_of(const ApiCall *call, const ObjectCommit *commit) 
     packed_write_slice(&text, info->name);
     packed_write_u64(&text, commit->condition.must_be_absent);
     packed_write_slice(&text, commit->condition.etag);
+    if (commit->version)
+        packed_write_u64(&text, commit->version);
     receipt.id = object_write_id(buf_slice(&text));
 
     buf_clear(&text);
@@ -36,4 +39,12 @@ WriteReceipt commit_receipt_of(const ApiCall *call, const ObjectCommit *commit) 
     receipt.content = hash_checksum(text.ptr, text.len);
     buf_done(&text);
     return receipt;
+}
+
+void commit_receipt_set_report(WriteReceipt *receipt, const ObjectReport *report) {
+    receipt->version = report->version_id << 1 | report->is_marker;
+}
+
+ObjectReport commit_receipt_report(const WriteReceipt *receipt) {
+    return (ObjectReport){.version_id = receipt->version >> 1, .is_marker = receipt->version & 1};
 }

@@ -5,8 +5,8 @@
 static void on_answer(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
     ObjectChange *change = CONTAINER_OF(call, ObjectChange, call);
     ObjectInfo info = {0};
-    if (result.status == OBJECT_OK)
-        write_verb_read_answer(answer, &info);
+    write_verb_read_answer(answer, &info);
+    change->report = info.report;
     change->done(change, result, info.time_ns);
 }
 
@@ -22,7 +22,7 @@ static bool begin(ObjectChange *change, const ObjectAccess *access, ObjectRight 
 bool object_delete(ObjectChange *change, const ObjectAccess *access, Slice name,
                    ObjectCondition condition) {
     const ObjectInfo info = {.name = name};
-    return begin(change, access, MAY_DELETE,
+    return begin(change, access, access->version ? MAY_DELETE_VERSION : MAY_DELETE,
                  &(ObjectCommit){.kind = COMMIT_DELETE, .info = &info, .condition = condition});
 }
 

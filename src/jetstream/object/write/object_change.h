@@ -11,10 +11,12 @@ typedef struct ObjectChange ObjectChange;
 struct ObjectChange {
     /* time_ns: of the new description, with OBJECT_OK. */
     void (*done)(ObjectChange *change, ObjectResult result, int64_t time_ns);
-    ObjectCall call; /* private */
+    ObjectReport report; /* borrowed for done; also set with OBJECT_NOT_FOUND */
+    ObjectCall call;     /* private */
 };
 
-/* Without a condition, it succeeds for an absent object too. It works in a full bucket. */
+/* Without a condition, it succeeds for an absent object too. It works in a full bucket, unless it
+ * has to add a version. */
 bool object_delete(ObjectChange *change, const ObjectAccess *access, Slice name,
                    ObjectCondition condition);
 /* The object keeps its time. OBJECT_INVALID: it is a link. */

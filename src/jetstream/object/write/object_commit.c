@@ -5,69 +5,48 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/message/messages.h"
-#include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/object/write/commit_queue.h"
+#include "jetstream/message/stream_wait.h"
+#include "jetstream/object/version/client_writes.h"
+#include "jetstream/object/version/object_report.h"
+#include "jetstream/object/version/versions.h"
+#include "jetstream/object/write/commit_private.h"
 #include "jetstream/object/write/commit_receipt.h"
 #include "jetstream/object/write/object_limits.h"
+#include "jetstream/stream/object/chunk_publish.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/object/open_puts.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 
-enum {
-    TRIES_MAX = 100, /* then OBJECT_CONFLICT */
-    FORMS_MAX = 2,
-};
+enum { TRIES_MAX = 100 }; /* then OBJECT_CONFLICT */
 
-#define ROLLUP_HEADERS LIT("NATS/1.0\r\nNats-Rollup: sub\r\n\r\n")
-#define RESULT(status) ((ObjectResult){(status), {0}})
-
-typedef enum FormState {
-    FORM_ABSENT,
-    FORM_LIVE,
-    FORM_ENDED,      /* the bucket's limits have removed chunks, so readers find no object */
-    FORM_UNREADABLE, /* it can still be replaced or deleted */
-} FormState;
-
-/* The description on one subject of the name: the usual one, or that in Latin-1. */
-typedef struct Form {
-    Slice subject;
-    uint64_t seq; /* of its message, which may be a delete marker; 0: there is none */
-    FormState state;
-    ObjectInfo info; /* with FORM_LIVE and FORM_ENDED; else zeroed */
-} Form;
-
-/* What a commit that lacks room has waited for. */
-typedef enum RoomSearch { AWAITED_NOTHING, AWAITED_PURGES, AWAITED_SWEEP } RoomSearch;
-
-typedef struct Commit {
-    ObjectStep step, *owner;
-    CommitTurn turn;
-    ApiCall *call; /* NULL: a step has answered it */
-    Stream *stream;
-    ObjectCommit wanted;
-    WriteReceipt receipt;
-    Wait room;
-    Arena *arena; /* of one try */
-    Form forms[FORMS_MAX];
-    unsigned form_count, at, tries;
-    RoomSearch room_search;
-} Commit;
-
-typedef VEC(TxnOp) TxnOps;
 typedef void StepEnd(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result);
 
 static void start(Commit *commit);
 
-static Arena *turn_arena(const Commit *commit) {
-    return commit->stream->group.home->turn;
+static void report_expiry(const Commit *commit) {
+    ObjectInfo info = *commit->wanted.info;
+    info.time_ns = commit->owner->time_ns;
+    if (commit->wanted.kind == COMMIT_ATTRIBUTES)
+        info.size = commit_current(commit)->info.size;
+    commit->owner->report.expiry = object_expiry(commit->stream, &info);
 }
 
 static void finish(Commit *commit, ObjectResult result) {
+    if (result.status == OBJECT_OK &&
+        (commit->wanted.kind == COMMIT_OBJECT || commit->wanted.kind == COMMIT_ATTRIBUTES))
+        report_expiry(commit);
     commit->owner->then(commit->owner, commit->call, commit->stream, result);
     commit_queue_leave(&commit->turn);
     arena_free(commit->arena);
     mem_free(commit);
+}
+
+static void abandon(Commit *commit) {
+    ApiCall *call = commit->call;
+    commit->call = NULL;
+    finish(commit, RESULT(OBJECT_NOT_DONE));
+    object_abandon(call);
 }
 
 /* The commit whose step has ended. NULL: the step has lost the call, and the commit is over. */
@@ -93,158 +72,14 @@ static void settle(Commit *commit, StepEnd *then) {
     write_ops(commit, &ops, then);
 }
 
-/* ---- the operations ---- */
-
-static const Form *current(const Commit *commit) {
-    const bool is_latin1 = commit->form_count > 1 && commit->forms[1].seq > commit->forms[0].seq;
-    return &commit->forms[is_latin1];
-}
-
-static TxnOp expect(const Form *form) {
-    return (TxnOp){.subject = form->subject, .has_expected = true, .expected = form->seq};
-}
-
-static TxnOp describe(const Commit *commit, const Form *form, const ObjectInfo *info) {
-    TxnOp op = expect(form);
-    Buf json = {0};
-    object_info_write(&json, object_store_bucket(commit->stream), info);
-    op.is_write = true;
-    op.headers = ROLLUP_HEADERS;
-    op.payload = arena_copy(turn_arena(commit), buf_slice(&json));
-    buf_done(&json);
-    return op;
-}
-
-static TxnOp delete_if_present(const Commit *commit, const Form *form) {
-    if (form->state == FORM_ABSENT)
-        return expect(form);
-    ObjectInfo marker = {
-        .name = commit->wanted.info->name, .nuid = form->info.nuid, .is_deleted = true};
-    if (marker.nuid.len == 0) /* clients refuse a description without one */
-        marker.nuid = object_new_nuid(commit->stream->group.home, turn_arena(commit));
-    return describe(commit, form, &marker);
-}
-
-static void add_markers(const Commit *commit, TxnOps *ops) {
-    for (unsigned i = commit->form_count; i > 0; i--)
-        vec_push(ops, delete_if_present(commit, &commit->forms[i - 1]));
-}
-
-static Slice chunk_subject(const Commit *commit) {
-    return object_chunk_subject(turn_arena(commit), object_store_bucket(commit->stream),
-                                commit->wanted.info->nuid);
-}
-
-/* A purge that is in flight removes the last chunk too, and so fails the transaction. */
-static ObjectResult add_object(const Commit *commit, TxnOps *ops) {
-    const ObjectCommit *wanted = &commit->wanted;
-    const ObjectInfo *info = wanted->info;
-    const Slice subject = chunk_subject(commit);
-    const TxnOp description = describe(commit, &commit->forms[0], info);
-    const ObjectResult result = object_limits_check(
-        commit->stream, info->size, info->chunks, 0,
-        description.subject.len + description.headers.len + description.payload.len);
-    SubjectState stored;
-
-    stream_subject_state(commit->stream, subject, &stored);
-    if (result.status != OBJECT_OK)
-        return result;
-    if (stored.count + wanted->chunk_count != info->chunks)
-        return (ObjectResult){OBJECT_CONFLICT,
-                              LIT("A part of the upload was removed before it was complete.")};
-    if (stored.count)
-        vec_push(ops,
-                 ((TxnOp){.subject = subject, .has_expected = true, .expected = stored.last_seq}));
-    for (size_t i = 0; i < wanted->chunk_count; i++)
-        vec_push(
-            ops,
-            ((TxnOp){.subject = subject, .payload = wanted->chunks[i].bytes, .is_write = true}));
-    for (size_t i = 0; i < wanted->other_count; i++)
-        vec_push(ops, wanted->others[i]);
-    if (commit->form_count > 1) /* first, so that watchers see the name live in the end */
-        vec_push(ops, delete_if_present(commit, &commit->forms[1]));
-    vec_push(ops, description);
-    return RESULT(OBJECT_OK);
-}
-
-static ObjectResult add_change(const Commit *commit, TxnOps *ops) {
-    const ObjectInfo *wanted = commit->wanted.info;
-    const Form *form = current(commit);
-    ObjectInfo info = form->info;
-
-    if (form->state != FORM_LIVE)
-        return RESULT(form->state == FORM_UNREADABLE ? OBJECT_CORRUPT : OBJECT_NOT_FOUND);
-    if (commit->wanted.kind == COMMIT_ATTRIBUTES) {
-        if (!slice_equal(info.nuid, wanted->nuid) || info.link_bucket.len ||
-            object_limits_remove_chunks(commit->stream))
-            return RESULT(OBJECT_CHANGED);
-        info.attributes = wanted->attributes;
-        info.time_ns = info.modified_ns = 0;
-    } else if (info.link_bucket.len) {
-        return (ObjectResult){OBJECT_INVALID, LIT("The object is a link: tag its target.")};
-    } else if (info.attributes.tags.len == 0 && wanted->attributes.tags.len == 0) {
-        return RESULT(OBJECT_OK);
-    } else {
-        info.attributes.tags = wanted->attributes.tags;
-        info.modified_ns = info.time_ns;
-    }
-    for (const Form *other = commit->forms; other < commit->forms + commit->form_count; other++)
-        if (other != form)
-            vec_push(ops, expect(other));
-    vec_push(ops, describe(commit, form, &info));
-    return RESULT(OBJECT_OK);
-}
-
-static ObjectStatus judge(const Form *form, ObjectCondition condition) {
-    if (form->state == FORM_ABSENT || form->state == FORM_ENDED)
-        return condition.etag.len ? OBJECT_NOT_FOUND : OBJECT_OK;
-    const bool matches = condition.etag.len == 0 || slice_equal(condition.etag, LIT("*")) ||
-                         slice_equal(condition.etag, form->info.etag);
-    return matches && !condition.must_be_absent ? OBJECT_OK : OBJECT_CONDITION_FAILED;
-}
-
-static bool has_object(const Commit *commit) {
-    return commit->forms[0].state != FORM_ABSENT || commit->forms[1].state != FORM_ABSENT;
-}
-
-/* The first chunks may have overtaken the check. */
-static uint64_t bytes_to_come(const Commit *commit) {
-    const ObjectInfo *info = commit->wanted.info;
-    SubjectState stored = {0};
-
-    if (info->chunks)
-        stream_subject_state(commit->stream, chunk_subject(commit), &stored);
-    return stored.count < info->chunks ? info->size - stored.count * OBJECT_CHUNK_BYTES : 0;
-}
-
-/* Adds no operation if there is nothing to store. */
-static ObjectResult plan(const Commit *commit, TxnOps *ops) {
-    const ObjectInfo *info = commit->wanted.info;
-    const ObjectStatus status = judge(current(commit), commit->wanted.condition);
-    if (status != OBJECT_OK)
-        return RESULT(status);
-    switch (commit->wanted.kind) {
-    case COMMIT_OBJECT:
-        return add_object(commit, ops);
-    case COMMIT_CHECK:
-        return object_limits_check(commit->stream, info->size, info->chunks, bytes_to_come(commit),
-                                   0);
-    case COMMIT_DELETE:
-        if (has_object(commit))
-            add_markers(commit, ops);
-        return RESULT(OBJECT_OK);
-    default:
-        return add_change(commit, ops);
-    }
-}
-
 /* For the entry with which the write takes effect. */
 static const WriteReceipt *final_receipt(Commit *commit) {
-    const Slice nuid = current(commit)->info.nuid;
+    const Slice nuid = commit->versioning ? commit->released : commit_current(commit)->info.nuid;
     const bool replaces =
         commit->wanted.kind == COMMIT_OBJECT || commit->wanted.kind == COMMIT_DELETE;
 
     commit->receipt.replaced = replaces && nuid.len ? hash_checksum(nuid.ptr, nuid.len) : 0;
+    commit_receipt_set_report(&commit->receipt, &commit->owner->report);
     return &commit->receipt;
 }
 
@@ -255,8 +90,19 @@ static void write_with_receipt(Commit *commit, TxnOps *ops, StepEnd *then) {
     vec_done(ops);
 }
 
+static void release_version(const Commit *commit) {
+    if (commit->released.len)
+        piece_sweep_release(commit->stream, commit->released);
+    if (commit_is_of_client(commit))
+        client_write_note_kept(commit->stream, commit_current(commit)->info.nuid);
+}
+
 static void release_replaced(const Commit *commit) {
     const CommitKind kind = commit->wanted.kind;
+    if (commit->versioning) {
+        release_version(commit);
+        return;
+    }
     for (const Form *form = commit->forms; form < commit->forms + commit->form_count; form++)
         if (form->info.nuid.len &&
             (kind == COMMIT_DELETE ||
@@ -280,7 +126,7 @@ static void on_room_made(ObjectStep *step, ApiCall *call, Stream *stream, Object
     TxnOps ops = {0};
     if (!commit)
         return;
-    add_markers(commit, &ops);
+    commit_add_deletes(commit, &ops);
     write_ops(commit, &ops, on_marked);
 }
 
@@ -301,7 +147,7 @@ static void purge_next(Commit *commit) {
     commit->step.then = on_purged;
     object_store_commit_purge(
         &commit->step, commit->call, commit->stream, oldest->subject, oldest->seq + 1,
-        oldest == current(commit) ? final_receipt(commit) : &(WriteReceipt){0});
+        oldest == commit_current(commit) ? final_receipt(commit) : &(WriteReceipt){0});
 }
 
 static void on_purged(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
@@ -330,13 +176,13 @@ static void succeed_again(Commit *commit, uint64_t seq, int64_t time_ns) {
 /* A client's retry has stored its chunks again. After an attempt of unknown outcome they may be the
  * ones that were committed, which only the sweep can tell. */
 static void remove_spare_chunks(const Commit *commit) {
-    if (commit->wanted.kind != COMMIT_OBJECT ||
+    if (commit->wanted.kind != COMMIT_OBJECT || commit_is_of_client(commit) ||
         commit->wanted.info->chunks == commit->wanted.chunk_count)
         return;
     if (object_call_history(commit->call)->may_have_stored)
         piece_sweep_request(commit->stream);
     else
-        upload_purge(commit->stream, chunk_subject(commit), 0);
+        upload_purge(commit->stream, commit_chunk_subject(commit), 0);
 }
 
 /* True: the write has taken effect before, or may have, and the commit is over. The expected
@@ -347,13 +193,17 @@ static bool ends_as_repeated(Commit *commit) {
         return false;
     const WriteReceipt *found = write_receipts_find(commit->stream, commit->receipt.id);
     const WriteHistory *history = object_call_history(commit->call);
-    const ObjectInfo *present = &current(commit)->info;
+    const ObjectInfo *present = &commit_current(commit)->info;
     const bool is_check = wanted->kind == COMMIT_CHECK;
 
-    if (wanted->kind == COMMIT_OBJECT && slice_equal(present->nuid, wanted->info->nuid)) {
+    if (wanted->kind == COMMIT_OBJECT && !commit_is_of_client(commit) &&
+        slice_equal(present->nuid, wanted->info->nuid)) {
+        commit->owner->report =
+            found ? commit_receipt_report(found) : object_report_of(commit->stream, present);
         succeed_again(commit, present->seq, present->time_ns);
     } else if (found && (is_check || found->content == commit->receipt.content)) {
         remove_spare_chunks(commit);
+        commit->owner->report = commit_receipt_report(found);
         succeed_again(commit, found->seq, found->time_ns);
     } else if (!is_check && history->may_have_stored &&
                history->receipts_end < write_receipts_first(commit->stream)) {
@@ -386,18 +236,18 @@ static bool await_purges(Commit *commit) {
 
 /* If the leadership has ended, the step ends the call. */
 static void on_swept(Wait *wait, WaitEnd end) {
-    settle(CONTAINER_OF(wait, Commit, room), on_settled);
+    settle(CONTAINER_OF(wait, Commit, wait), on_settled);
 }
 
 /* True: the commit starts again when the bucket has removed what nobody needs. */
 static bool await_room(Commit *commit) {
     if (await_purges(commit))
         return true;
-    if (commit->room_search == AWAITED_SWEEP)
+    if (commit->room_search == AWAITED_SWEEP || commit->wanted.origin == FROM_RULE)
         return false;
     commit->room_search = AWAITED_SWEEP;
-    commit->room.done = on_swept;
-    return open_puts_await_room(commit->stream, &commit->room);
+    commit->wait.done = on_swept;
+    return open_puts_await_room(commit->stream, &commit->wait);
 }
 
 static bool has_changed(const Commit *commit) {
@@ -418,18 +268,33 @@ static void on_written(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRe
         finish(commit, result);
     } else if (result.status == OBJECT_CONFLICT && has_changed(commit)) {
         start(commit);
-    } else if (result.status == OBJECT_FULL && commit->wanted.kind == COMMIT_DELETE) {
+    } else if (result.status == OBJECT_FULL && commit->wanted.kind == COMMIT_DELETE &&
+               !commit->versioning) {
         purge_next(commit);
+    } else if (result.status == OBJECT_FULL && commit->wanted.version &&
+               commit->room_search == AWAITED_NOTHING) {
+        commit->room_search = AWAITED_PURGES; /* a key's last version then goes without a message */
+        settle(commit, on_settled);
     } else if (result.status != OBJECT_FULL || !await_room(commit)) {
         finish(commit, result);
     }
 }
 
 static void decide(Commit *commit) {
+    if (commit->versioning != versioning_of(commit->stream->config)) {
+        start(commit);
+        return;
+    }
+    /* A client need not wait for the acknowledgements of its chunks. */
+    if (commit_is_of_client(commit) &&
+        chunk_publish_in_flight(commit->stream, commit_chunk_subject(commit))) {
+        settle(commit, on_settled);
+        return;
+    }
     if (ends_as_repeated(commit))
         return;
     TxnOps ops = {0};
-    const ObjectResult result = plan(commit, &ops);
+    const ObjectResult result = commit_plan(commit, &ops);
     if (ops.len) {
         write_with_receipt(commit, &ops, on_written);
         return;
@@ -448,12 +313,14 @@ static void read_form(Commit *commit, Form *form, const ObjectStep *loaded) {
     const CommitKind kind = commit->wanted.kind;
     const Slice json = arena_copy(commit->arena, loaded->payload);
     ObjectInfo info;
-    const Status status = kind == COMMIT_TAGS || kind == COMMIT_ATTRIBUTES
+    const Status status = commit->versioning || kind == COMMIT_TAGS || kind == COMMIT_ATTRIBUTES
                               ? object_info_parse(json, commit->arena, &info)
                               : object_info_parse_brief(json, commit->arena, &info);
     form->seq = loaded->seq;
     form->state = status != OK ? FORM_UNREADABLE : info.is_deleted ? FORM_ABSENT : FORM_LIVE;
-    if (form->state != FORM_LIVE)
+    if (status == OK && commit->versioning && object_is_delete_marker(&info))
+        form->state = FORM_MARKER;
+    else if (form->state != FORM_LIVE)
         return;
     object_info_set_message(&info, loaded->seq, loaded->time_ns);
     form->info = info;
@@ -461,11 +328,33 @@ static void read_form(Commit *commit, Form *form, const ObjectStep *loaded) {
         form->state = FORM_ENDED;
 }
 
+static void on_view_turn(Wait *wait, WaitEnd end);
+
+static void load_noncurrent(Commit *commit) {
+    if (!commit_find_noncurrent(commit)) {
+        commit->wait.done = on_view_turn;
+        stream_wait_for_turn(commit->stream, &commit->wait);
+    } else if (commit->noncurrent.subject.len) {
+        object_store_load(&commit->step, commit->call, commit->stream, commit->noncurrent.subject);
+    } else {
+        decide(commit);
+    }
+}
+
+static void on_view_turn(Wait *wait, WaitEnd end) {
+    Commit *commit = CONTAINER_OF(wait, Commit, wait);
+    if (end == WAIT_READY && commit->stream->is_started)
+        load_noncurrent(commit);
+    else
+        abandon(commit);
+}
+
 static void on_loaded(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
     Commit *commit = resume(step, call, result);
     if (!commit)
         return;
-    Form *form = &commit->forms[commit->at++];
+    Form *form =
+        commit->at < commit->form_count ? &commit->forms[commit->at++] : &commit->noncurrent;
     if (result.status == OBJECT_OK) {
         read_form(commit, form, step);
     } else if (result.status == OBJECT_NOT_FOUND || result.status == OBJECT_CORRUPT) {
@@ -478,6 +367,10 @@ static void on_loaded(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRes
     }
     if (commit->at < commit->form_count)
         object_store_load(step, call, stream, commit->forms[commit->at].subject);
+    else if (commit->versioning && !stream->is_started)
+        abandon(commit);
+    else if (commit->versioning && form != &commit->noncurrent)
+        load_noncurrent(commit);
     else
         decide(commit);
 }
@@ -494,20 +387,19 @@ static void start(Commit *commit) {
     commit->forms[1] = (Form){.subject = object_latin1_subject(commit->arena, bucket, name)};
     commit->form_count = commit->forms[1].subject.len ? 2 : 1;
     commit->at = 0;
+    commit->versioning = versioning_of(commit->stream->config);
+    commit->noncurrent = (Form){0};
+    commit->released = (Slice){0};
     commit->step.then = on_loaded;
     object_store_load(&commit->step, commit->call, commit->stream, commit->forms[0].subject);
 }
 
 static void on_turn(Wait *wait, WaitEnd end) {
     Commit *commit = CONTAINER_OF(wait, Commit, turn.wait);
-    if (end == WAIT_READY) {
+    if (end == WAIT_READY)
         start(commit);
-        return;
-    }
-    ApiCall *call = commit->call;
-    commit->call = NULL;
-    finish(commit, RESULT(OBJECT_NOT_DONE));
-    object_abandon(call);
+    else
+        abandon(commit);
 }
 
 void object_commit(ObjectStep *step, ApiCall *call, Stream *stream, const ObjectCommit *wanted) {
@@ -520,6 +412,7 @@ void object_commit(ObjectStep *step, ApiCall *call, Stream *stream, const Object
                        .receipt = commit_receipt_of(call, wanted)};
     step->seq = 0;
     step->time_ns = 0;
+    step->report = (ObjectReport){0};
     if (wanted->kind == COMMIT_CHECK)
         start(commit);
     else if (!commit_queue_join(stream, wanted->info->name, &commit->turn))

@@ -13,6 +13,15 @@ typedef enum CommitKind {
     COMMIT_KINDS,
 } CommitKind;
 
+/* Likewise. */
+typedef enum CommitOrigin {
+    FROM_S3 = 0,
+    FROM_CLIENT,        /* of NATS, in a versioned bucket */
+    FROM_LATIN1_CLIENT, /* the same, on the subject of object_latin1_subject */
+    FROM_RULE,          /* a lifecycle rule */
+    COMMIT_ORIGINS,
+} CommitOrigin;
+
 typedef struct ObjectCommit {
     CommitKind kind;
     const ObjectInfo *info;
@@ -21,6 +30,14 @@ typedef struct ObjectCommit {
     size_t chunk_count;
     const TxnOp *others; /* more operations of the same transaction */
     size_t other_count;
+    CommitOrigin origin;
+    /* Unless it is FROM_S3: Stream.led_ns of its sender. Under another leadership it may be long
+     * outdated, and ends with OBJECT_NOT_DONE unless it has a receipt. */
+    int64_t led_ns;
+    uint64_t version; /* as in ObjectAccess */
+    /* Another condition: the sequence of the description. If it fails, step has the actual one. */
+    bool has_expected_seq;
+    uint64_t expected_seq;
 } ObjectCommit;
 
 /* A step as those of object_store.h. It judges the condition, checks that all chunks are there, and

@@ -1,5 +1,8 @@
 /*   COMMIT    kind | 1 if it must be absent | ETag (len, bytes) | description as JSON
- *             answer: sequence | time
+ *             answer: sequence | time | ObjectReport
+ *             The description's "version" is the id that the commit names.
+ *   COMMIT2   origin | leadership | 1 if it expects a sequence | that sequence | the rest as COMMIT
+ *             For commits that a leader below level 10 would misread.
  *   DISCARD   nuid
  *   HEARTBEAT nuid */
 #include "jetstream/object/write/write_verbs.h"
@@ -7,6 +10,7 @@
 #include "base/mem.h"
 #include "base/nuid.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/stream/object/open_puts.h"
 #include "jetstream/stream/object/upload.h"
@@ -28,7 +32,8 @@ static void answer_commit(const CommitCall *state, ApiCall *call, Stream *stream
                           ObjectResult result) {
     const bool is_refused = result.status != OBJECT_OK && result.status != OBJECT_OUTCOME_UNKNOWN &&
                             !object_call_history(call)->may_have_stored;
-    if (state->commit.kind == COMMIT_OBJECT && state->info.chunks > state->commit.chunk_count) {
+    if (state->commit.kind == COMMIT_OBJECT && state->commit.origin == FROM_S3 &&
+        state->info.chunks > state->commit.chunk_count) {
         if (is_refused)
             upload_purge(stream, chunk_subject(stream, state->info.nuid), 0);
         if (is_refused || result.status == OBJECT_OK)
@@ -37,6 +42,7 @@ static void answer_commit(const CommitCall *state, ApiCall *call, Stream *stream
     Buf body = {0};
     packed_write_u64(&body, state->step.seq);
     packed_write_i64(&body, state->step.time_ns);
+    object_report_write(&body, &state->step.report);
     object_answer(call, result, &(ObjectMessage){.body = buf_slice(&body)});
     buf_done(&body);
 }
@@ -48,9 +54,14 @@ static void on_committed(ObjectStep *step, ApiCall *call, Stream *stream, Object
     arena_free(state->arena);
 }
 
-static bool read_commit(CommitCall *state, const ObjectMessage *request) {
+static bool read_commit(CommitCall *state, const ObjectMessage *request, bool has_origin) {
     Slice body = request->body, etag;
-    uint64_t kind, must_be_absent;
+    uint64_t kind, must_be_absent, origin = FROM_S3, has_seq = 0, seq = 0;
+    int64_t led_ns = 0;
+    if (has_origin && !(packed_read_u64(&body, &origin) && origin < COMMIT_ORIGINS &&
+                        packed_read_i64(&body, &led_ns) && packed_read_u64(&body, &has_seq) &&
+                        packed_read_u64(&body, &seq)))
+        return false;
     if (!packed_read_u64(&body, &kind) || kind >= COMMIT_KINDS ||
         !packed_read_u64(&body, &must_be_absent) || !packed_read_slice(&body, &etag) ||
         object_info_parse(body, state->arena, &state->info) != OK || state->info.name.len == 0)
@@ -59,20 +70,34 @@ static bool read_commit(CommitCall *state, const ObjectMessage *request) {
                                    .info = &state->info,
                                    .condition = {must_be_absent != 0, etag},
                                    .chunks = request->chunks,
-                                   .chunk_count = request->chunk_count};
+                                   .chunk_count = request->chunk_count,
+                                   .origin = (CommitOrigin)origin,
+                                   .led_ns = led_ns,
+                                   .version = state->info.version,
+                                   .has_expected_seq = has_seq != 0,
+                                   .expected_seq = seq};
     return true;
 }
 
-static void run_commit(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+static void begin_commit(ApiCall *call, Stream *stream, const ObjectMessage *request,
+                         bool has_origin) {
     Arena *arena = arena_new_small();
     CommitCall *state = arena_alloc(arena, sizeof *state);
     *state = (CommitCall){.step.then = on_committed, .arena = arena};
-    if (read_commit(state, request)) {
+    if (read_commit(state, request, has_origin)) {
         object_commit(&state->step, call, stream, &state->commit);
         return;
     }
     object_answer(call, (ObjectResult){OBJECT_INVALID}, NULL);
     arena_free(arena);
+}
+
+static void run_commit(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    begin_commit(call, stream, request, false);
+}
+
+static void run_commit2(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    begin_commit(call, stream, request, true);
 }
 
 static void on_discarded(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
@@ -100,27 +125,38 @@ static void run_heartbeat(ApiCall *call, Stream *stream, const ObjectMessage *re
 /* As a read it does not queue behind the writes of a congested stream. */
 static const ObjectVerb HEARTBEAT_VERB = {LIT("HEARTBEAT"), VERB_READS, run_heartbeat};
 static const ObjectVerb COMMIT_VERB = {LIT("COMMIT"), VERB_COMMITS, run_commit};
+static const ObjectVerb COMMIT2_VERB = {LIT("COMMIT2"), VERB_COMMITS, run_commit2};
 static const ObjectVerb DISCARD_VERB = {LIT("DISCARD"), VERB_UPKEEP, run_discard};
 
 const ObjectVerb *const OBJECT_WRITE_VERBS[] = {
-    &COMMIT_VERB, &CHUNK_WRITE_VERB, &CHUNK_RESUME_VERB, &HEARTBEAT_VERB, &DISCARD_VERB, NULL};
+    &COMMIT_VERB,  &COMMIT2_VERB, &CHUNK_WRITE_VERB, &CHUNK_RESUME_VERB, &HEARTBEAT_VERB,
+    &DISCARD_VERB, NULL};
 
 void write_verb_commit(ObjectCall *call, const ObjectAccess *access, const ObjectCommit *commit) {
     ASSERT(commit->other_count == 0);
     Buf body = {0};
+    ObjectInfo info = *commit->info;
+    const bool has_origin = commit->origin != FROM_S3 || access->version > VERSION_NULL;
+    info.version = access->version;
+    if (has_origin) {
+        packed_write_u64(&body, commit->origin);
+        packed_write_i64(&body, commit->led_ns);
+        packed_write_u64(&body, commit->has_expected_seq);
+        packed_write_u64(&body, commit->expected_seq);
+    }
     packed_write_u64(&body, commit->kind);
     packed_write_u64(&body, commit->condition.must_be_absent);
     packed_write_slice(&body, commit->condition.etag);
-    object_info_write(&body, access->bucket, commit->info);
-    object_call_send(call, access, &COMMIT_VERB,
+    object_info_write(&body, access->bucket, &info);
+    object_call_send(call, access, has_origin ? &COMMIT2_VERB : &COMMIT_VERB,
                      &(ObjectMessage){buf_slice(&body), commit->chunks, commit->chunk_count});
     buf_done(&body);
 }
 
 void write_verb_read_answer(const ObjectMessage *answer, ObjectInfo *info) {
     Slice body = answer->body;
-    if (packed_read_u64(&body, &info->seq))
-        (void)packed_read_i64(&body, &info->time_ns);
+    if (packed_read_u64(&body, &info->seq) && packed_read_i64(&body, &info->time_ns))
+        info->report = object_report_read(body);
 }
 
 void write_verb_heartbeat(const ObjectAccess *access, Slice nuid) {

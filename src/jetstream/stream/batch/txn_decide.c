@@ -2,6 +2,7 @@
 
 #include "jetstream/message/stream_subjects.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/object/version_guard.h"
 
 static ApiError invalid(Arena *texts, Slice why) {
     return texts ? api_error_with(texts, HWTransactionInvalidErrF, why)
@@ -19,6 +20,13 @@ static ApiError check_op(Stream *stream, const TxnOp *op, Arena *texts) {
     return API_OK;
 }
 
+uint64_t txn_cleared_bytes(Stream *stream, Slice subject) {
+    const uint64_t seq = stream_last_of(stream, subject); /* rollups have left no other */
+    return seq ? stream_accounted_bytes(stream, subject.len,
+                                        msg_index_get(stream->index, seq)->size)
+               : 0;
+}
+
 ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchView *view,
                        Arena *texts) {
     PubHeaders headers, *ask = NULL;
@@ -27,6 +35,11 @@ ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchVie
     if (op->has_expected || texts) /* else nobody looks at it */
         op->seq = stream_last_of(stream, op->subject);
     const ApiError error = check_op(stream, op, texts);
+    if (op->clears && op->has_any_subject) { /* the view is added to the state, so it may wrap */
+        const uint64_t bytes = txn_cleared_bytes(stream, op->subject);
+        view->bytes -= bytes;
+        view->messages -= bytes > 0;
+    }
     if (api_failed(error) || !op->is_write)
         return error;
     if (member->headers.len) {
@@ -57,5 +70,7 @@ ApiError txn_draft_member(Stream *stream, const TxnOp *op, int64_t time_ns, Reco
     if (out_member->subject.len > UINT16_MAX || record_bytes(out_member) > RECORD_BYTES_MAX)
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("message too large"));
-    return API_OK;
+    return !op->has_any_subject && stream_is_versioned(stream)
+               ? version_guard_check(stream, &message)
+               : API_OK;
 }

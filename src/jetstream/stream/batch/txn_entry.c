@@ -2,7 +2,7 @@
 
 #include "jetstream/index/packed.h"
 
-enum { OP_WRITES = 1, OP_EXPECTS = 2 };
+enum { OP_WRITES = 1, OP_EXPECTS = 2, OP_CLEARS = 4 };
 
 void txn_chain_write(Buf *out, const TxnChain *chain) {
     packed_write_u64(out, chain->id);
@@ -32,7 +32,8 @@ bool txn_chain_read(Slice *from, TxnChain *out_chain) {
 
 void txn_op_write(Buf *out, const TxnOp *op) {
     packed_write_u64(out, op->number);
-    packed_write_u64(out, (op->is_write ? OP_WRITES : 0) | (op->has_expected ? OP_EXPECTS : 0));
+    packed_write_u64(out, (op->is_write ? OP_WRITES : 0) | (op->has_expected ? OP_EXPECTS : 0) |
+                              (op->clears ? OP_CLEARS : 0));
     packed_write_u64(out, op->expected);
     packed_write_slice(out, op->subject);
 }
@@ -47,6 +48,7 @@ bool txn_op_read(Slice *from, TxnOp *out_op) {
                       .subject = subject,
                       .is_write = kind & OP_WRITES,
                       .has_expected = kind & OP_EXPECTS,
+                      .clears = kind & OP_CLEARS,
                       .expected = expected};
     return true;
 }

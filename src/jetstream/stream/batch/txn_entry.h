@@ -9,7 +9,9 @@
  *
  *   chain:      id | at | asker | count | of each stream: name (len, bytes) | group | serial |
  * index operations: count | of each: number | 1 if it writes, + 2 if it expects | expected |
- *               subject (len, bytes; empty: that of its message) */
+ *               subject (len, bytes; empty: that of its message)
+ *
+ * An operation that clears its subject adds 4 to its second number. */
 #pragma once
 
 #include "base/buf.h"
@@ -24,7 +26,8 @@ typedef struct TxnOp {
     size_t number; /* in the request */
     Slice subject, headers, payload;
     bool is_write, has_expected;
-    bool has_any_subject; /* of RECORD_TXN_PRIVATE; set when that is applied */
+    bool has_any_subject; /* it is the server's own, as those of RECORD_TXN_PRIVATE are */
+    bool clears; /* removes the subject's messages before any write; only in RECORD_TXN_PRIVATE */
     uint64_t expected;
     uint64_t seq; /* result: where it was stored, or what a check found */
 } TxnOp;

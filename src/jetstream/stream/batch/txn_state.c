@@ -194,16 +194,18 @@ static void lock(Stream *stream, uint64_t id) {
     journal_lock(stream->js->journal, &stream->group, id);
 }
 
-static void append_operations(Stream *stream, const Record *draft, ApiCall *call, uint64_t id) {
+static void append_operations(Stream *stream, const Record *draft, ApiCall *call, uint64_t id,
+                              bool frees_room) {
     const ProposalContext context = {.kind = PROPOSED_TXN, .pointer = call};
 
     call->wait.mark = id;
     stream_note_flight(stream, draft);
-    journal_append(stream->js->journal, &stream->group, draft, &context, draft->payload.len == 0);
+    journal_append(stream->js->journal, &stream->group, draft, &context,
+                   frees_room || draft->payload.len == 0);
 }
 
-void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call) {
-    append_operations(stream, draft, call, 0);
+void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call, bool frees_room) {
+    append_operations(stream, draft, call, 0, frees_room);
 }
 
 /* Outcomes and questions pass the lock, and a full disk: they are what ends a hold. */
@@ -214,7 +216,7 @@ void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chai
         return;
     }
     map64_put(&state_of(stream)->coming, chain->id, call);
-    append_operations(stream, draft, call, chain->id);
+    append_operations(stream, draft, call, chain->id, false);
     if (prepares(draft, chain))
         lock(stream, chain->id);
 }
@@ -275,6 +277,15 @@ static void store_messages(Stream *stream, const Entry *entry) {
     LogPosition place;
     for (size_t at = 0; batch_next_member(entry->record, entry->place, &at, &member, &place);)
         stream_store_member(stream, &member, place, entry->owner, entry->context != NULL);
+}
+
+/* ops: as in the entry's headers. */
+static void clear_subjects(Stream *stream, Slice ops) {
+    uint64_t count = 0, seq;
+    TxnOp op;
+    for ((void)packed_read_u64(&ops, &count); count && txn_op_read(&ops, &op); count--)
+        while (op.clears && (seq = stream_last_of(stream, op.subject)))
+            stream_drop(stream, seq, false);
 }
 
 static ApiError not_understood(const Stream *stream, const Record *record) {
@@ -358,6 +369,8 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
         prepare(stream, entry, &chain);
     } else if (!api_failed(result.error)) {
         result.outcome = TXN_COMMITTED;
+        if (record->type == RECORD_TXN_PRIVATE)
+            clear_subjects(stream, record->headers);
         store_messages(stream, entry);
         if (is_part)
             note_commit(stream, &chain);

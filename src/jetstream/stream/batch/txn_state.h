@@ -26,8 +26,8 @@ enum {
 /* Proposes an entry of txn_entry.h. Takes call, for txn_on_applied or txn_on_refused. */
 void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chain, ApiCall *call);
 /* The same for a transaction without a chain, on a single server too. The call's endpoint has
- * on_applied and on_refused. */
-void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call);
+ * on_applied and on_refused. If it frees as much as it stores, it passes a full disk. */
+void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call, bool frees_room);
 bool txn_state_is_crowded(const Stream *stream);
 /* The transaction holds the stream. */
 bool txn_state_is_held_by(const Stream *stream, uint64_t id);

@@ -7,6 +7,7 @@
 #include "jetstream/stream/object/chunk_publish.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/object/open_puts.h"
+#include "jetstream/stream/object/version_guard.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/json.h"
@@ -21,6 +22,10 @@ enum {
     REST_FACTOR = 3,
     REST_MS = 500,
     PURGES_IN_FLIGHT_MAX = 1024, /* beyond them the sweep waits */
+    /* After a release, a sweep waits so many times as long as the last one took. */
+    RELEASE_FACTOR = 30,
+    RELEASE_WAIT_S_MAX = 50,
+    RELEASES_MAX = 100000, /* further chunks wait for upload_timeout */
 };
 
 /* Or upload_timeout, if that is shorter. Watchers see the delete meanwhile. */
@@ -55,15 +60,14 @@ int64_t piece_sweep_timeout_ns(const Stream *stream) {
 
 /* From one sweep to the next, if the stream changed; longer, where one takes more than a hundredth
  * of that. */
-static uint64_t interval_ns(const Stream *stream) {
+uint64_t piece_sweep_interval_ns(const Stream *stream) {
     return (uint64_t)piece_sweep_timeout_ns(stream) / 12;
 }
 
 /* Puts the last message of each matching subject among the next ones into out_seqs. */
-static size_t walk_on(Stream *stream, const Buf *filter, uint64_t *at, uint64_t *out_seqs) {
-    Slice pattern = buf_slice(filter);
-    size_t len = stream_some_lasts(stream, &(Filters){&pattern, 1}, at, stream->state.last_seq,
-                                   LOOKS_PER_TURN, out_seqs);
+static size_t walk_on(Stream *stream, Filters filters, uint64_t *at, uint64_t *out_seqs) {
+    size_t len =
+        stream_some_lasts(stream, &filters, at, stream->state.last_seq, LOOKS_PER_TURN, out_seqs);
     if (*at == 0)
         *at = stream->state.last_seq + 1;
     return len;
@@ -87,16 +91,35 @@ static void sweep_free(Stream *stream) {
     stream->parts->piece_sweep.sweep = NULL;
 }
 
+/* It does nothing during a sweep. */
+static void begin_by(Stream *stream, uint64_t due_ns) {
+    PieceSweep *state = &stream->parts->piece_sweep;
+    if (timer_is_set(&state->timer) && due_ns < state->timer.due_ns)
+        timer_set(stream->group.home, &state->timer, due_ns);
+}
+
+static void schedule_releases(Stream *stream) {
+    const PieceSweep *state = &stream->parts->piece_sweep;
+    const uint64_t max_ns = (uint64_t)RELEASE_WAIT_S_MAX * NS_PER_S;
+    const uint64_t wait_ns = state->took_ns * RELEASE_FACTOR + (uint64_t)REST_MS * NS_PER_MS;
+    const uint64_t due_ns = clock_mono_ns() + (wait_ns < max_ns ? wait_ns : max_ns);
+    begin_by(stream, due_ns > state->rested_ns ? due_ns : state->rested_ns);
+}
+
 static void end(Stream *stream) {
     PieceSweep *state = &stream->parts->piece_sweep;
     uint64_t now_ns = clock_mono_ns(), took_ns = now_ns - state->sweep->began_ns;
     sweep_free(stream);
     timer_set(stream->group.home, &state->timer,
-              now_ns + (took_ns * TIME_SHARE > interval_ns(stream) ? took_ns * TIME_SHARE
-                                                                   : interval_ns(stream)));
+              now_ns + (took_ns * TIME_SHARE > piece_sweep_interval_ns(stream)
+                            ? took_ns * TIME_SHARE
+                            : piece_sweep_interval_ns(stream)));
     state->rested_ns = now_ns + took_ns * REST_FACTOR + (uint64_t)REST_MS * NS_PER_MS;
+    state->took_ns = took_ns;
     if (state->is_requested)
         piece_sweep_request(stream);
+    if (state->released.len)
+        schedule_releases(stream);
 }
 
 static bool is_older(Stream *stream, uint64_t seq, int64_t age_ns) {
@@ -107,21 +130,25 @@ static bool is_older(Stream *stream, uint64_t seq, int64_t age_ns) {
 /* ---- delete markers and receipts ---- */
 
 typedef struct Marker {
-    Slice s3;
+    bool is_of_s3;
+    Slice version;
 } Marker;
 
-static const JsonField marker_rows[] = {JSON_ROW(Marker, s3, "hw_s3", JSON_RAW)};
+static const JsonField s3_rows[] = {JSON_ROW(Marker, version, "version", JSON_STRING)};
+static const JsonSchema s3_schema = JSON_SCHEMA("S3", s3_rows);
+static const JsonField marker_rows[] = {
+    JSON_OBJECT_ROW("hw_s3", &s3_schema, offsetof(Marker, is_of_s3))};
 static const JsonSchema marker_schema = JSON_SCHEMA("ObjectInfo", marker_rows);
 
 /* The purge ends at the marker, so a description that is in flight stays. A mirror that is away
- * learns of the delete only by the marker. */
+ * learns of the delete only by the marker. One that is a version stays. */
 static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) {
     Stream *stream = sweep->stream;
     const int64_t timeout_ns = piece_sweep_timeout_ns(stream);
     Marker marker = {0};
     if (json_read(msg->payload, &marker_schema, JSON_LOOSE, stream->group.home->turn, &marker,
                   NULL) != OK ||
-        marker.s3.len == 0)
+        !marker.is_of_s3 || marker.version.len)
         return;
     sweep->has_markers = true;
     map64_put(&sweep->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)msg->seq);
@@ -173,7 +200,8 @@ static bool knows_all_names(const struct Sweep *sweep) {
 /* ERR_AGAIN: the next description is on the disk only. */
 static Status read_names(struct Sweep *sweep) {
     if (sweep->at == sweep->len) {
-        sweep->len = walk_on(sweep->stream, &sweep->names, &sweep->names_at, sweep->seqs);
+        const Slice patterns[] = {buf_slice(&sweep->names), LIT(VERSION_SUBJECT_PREFIX ">")};
+        sweep->len = walk_on(sweep->stream, (Filters){patterns, 2}, &sweep->names_at, sweep->seqs);
         sweep->at = 0;
     }
     for (unsigned n = 0; n < READS_PER_TURN && sweep->at < sweep->len; n++, sweep->at++) {
@@ -253,7 +281,8 @@ static bool sweep_pieces(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
     const bool may_purge = knows_coming_names(sweep);
     uint64_t seqs[LOOKS_PER_TURN];
-    size_t len = walk_on(stream, &sweep->pieces, &sweep->pieces_at, seqs);
+    const Slice pattern = buf_slice(&sweep->pieces);
+    size_t len = walk_on(stream, (Filters){&pattern, 1}, &sweep->pieces_at, seqs);
     for (size_t i = 0; i < len && seqs[i] <= sweep->last_seq; i++) {
         Slice subject;
         if (!msg_index_get(stream->index, seqs[i]) ||
@@ -304,6 +333,17 @@ static void finish(struct Sweep *sweep) {
     end(stream);
 }
 
+static void report_unreadable(Stream *stream, uint64_t seq) {
+    Slice subject;
+    if (stream_subject_of(stream, seq, &subject) == OK)
+        LOG_WARNING(
+            "object metadata is unreadable",
+            "account=%.*s stream=%.*s subject=%.*s "
+            "next=\"deleted versions free no space until that object or version is deleted\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+            SLICE_ARG(subject));
+}
+
 static void retry_later(struct Sweep *sweep) {
     timer_set(sweep->stream->group.home, &sweep->timer,
               clock_mono_ns() + (uint64_t)RETRY_MS * NS_PER_MS);
@@ -322,6 +362,8 @@ static void run_some(Task *task) {
         sweep->is_waiting = true;
         stream_fetch(stream, sweep->seqs[sweep->at], &sweep->wait);
     } else if (status != OK) { /* what it names is not known */
+        if (stream_is_versioned(stream))
+            report_unreadable(stream, sweep->seqs[sweep->at]);
         end(stream);
     } else if (sweep->pieces_at > sweep->last_seq) {
         finish(sweep);
@@ -355,6 +397,8 @@ static void begin(Stream *stream) {
     sweep->last_seq = stream->state.last_seq;
     sweep->receipts_at = write_receipts_first(stream);
     sweep->receipts_end = write_receipts_end(stream);
+    sweep->released = stream->parts->piece_sweep.released;
+    stream->parts->piece_sweep.released = (Map64){0};
     sweep->wait.done = on_fetched;
     await_entries(sweep);
     task_init(&sweep->task, run_some);
@@ -373,13 +417,13 @@ static void on_timer(Timer *timer) {
     PieceSweep *state = CONTAINER_OF(timer, PieceSweep, timer);
     StreamParts *parts = CONTAINER_OF(state, StreamParts, piece_sweep);
     Stream *stream = parts->stream;
-    const bool is_needed = state->is_requested || has_news(stream);
+    const bool is_needed = state->is_requested || state->released.len || has_news(stream);
     state->is_requested = false;
     stream->js->sweep_uploads(stream);
     if (is_needed && is_swept(stream))
         begin(stream);
     else
-        timer_set(stream->group.home, timer, clock_mono_ns() + interval_ns(stream));
+        timer_set(stream->group.home, timer, clock_mono_ns() + piece_sweep_interval_ns(stream));
 }
 
 void piece_sweep_init(Stream *stream) {
@@ -392,7 +436,8 @@ void piece_sweep_start(Stream *stream) {
         return;
     state->started_ns = state->rested_ns = clock_mono_ns();
     state->is_requested = false;
-    timer_set(stream->group.home, &state->timer, state->started_ns + interval_ns(stream));
+    timer_set(stream->group.home, &state->timer,
+              state->started_ns + piece_sweep_interval_ns(stream));
     if (stream->state.messages == 0)
         return;
     state->rested_ns += (uint64_t)(OBJECT_PIN_NEW_LEADER_MS + REST_MS) * NS_PER_MS;
@@ -406,13 +451,24 @@ uint64_t piece_sweep_started_ns(const Stream *stream) {
 void piece_sweep_request(Stream *stream) {
     PieceSweep *state = &stream->parts->piece_sweep;
     state->is_requested = true;
-    if (timer_is_set(&state->timer) && state->rested_ns < state->timer.due_ns)
-        timer_set(stream->group.home, &state->timer, state->rested_ns);
+    begin_by(stream, state->rested_ns);
+}
+
+void piece_sweep_release(Stream *stream, Slice nuid) {
+    PieceSweep *state = &stream->parts->piece_sweep;
+    if (!stream->is_started)
+        return;
+    /* A client that gives up a put may still have chunks in flight. */
+    const uint64_t seq = stream->state.last_seq + stream->group.in_flight;
+    if (state->released.len < RELEASES_MAX)
+        map64_put(&state->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)seq);
+    schedule_releases(stream);
 }
 
 void piece_sweep_on_full(Stream *stream) {
     const PieceSweep *state = &stream->parts->piece_sweep;
-    if (has_news(stream) && !state->sweep && clock_mono_ns() >= state->rested_ns)
+    if (state->released.len ||
+        (has_news(stream) && !state->sweep && clock_mono_ns() >= state->rested_ns))
         piece_sweep_request(stream);
 }
 
@@ -430,6 +486,7 @@ bool piece_sweep_is_pending(const Stream *stream) {
 void piece_sweep_done(Stream *stream) {
     timer_cancel(stream->group.home, &stream->parts->piece_sweep.timer);
     map64_done(&stream->parts->piece_sweep.shared);
+    map64_done(&stream->parts->piece_sweep.released);
     sweep_free(stream);
 }
 

@@ -6,6 +6,8 @@
  * Two kinds go at any age: the chunks of objects that S3 has deleted or replaced, and those of
  * abandoned PUTs (open_puts.h). A new leader sweeps for them once readers have renewed their pins.
  *
+ * In a versioned bucket nothing else removes chunks, as versions can share them.
+ *
  * A sweep walks the messages a slice a turn. It reads all descriptions, from the disk too, before
  * it looks at pieces. It removes nothing when a description cannot be read, and spares pieces that
  * an entry in flight adds to or names. */
@@ -29,7 +31,9 @@ typedef struct PieceSweep {
     bool is_requested;
     bool awaits_upload_end; /* a sweep has spared garbage because its multipart upload is open */
     UnnamedPieces unnamed;
-    Map64 shared; /* hashes of the nuids that several descriptions named at a sweep */
+    uint64_t took_ns; /* the last sweep */
+    Map64 released;   /* for the next sweep, as Sweep.released */
+    Map64 shared;     /* hashes of the nuids that several descriptions named at a sweep */
 } PieceSweep;
 
 void piece_sweep_init(Stream *stream);
@@ -39,6 +43,9 @@ void piece_sweep_done(Stream *stream);
 uint64_t piece_sweep_started_ns(const Stream *stream);
 /* Another sweep begins soon. Such sweeps take a quarter of the time at most. */
 void piece_sweep_request(Stream *stream);
+/* A sweep begins within a minute, and removes the chunks of nuid unless a description names them.
+ */
+void piece_sweep_release(Stream *stream, Slice nuid);
 /* A write lacks room: requests a sweep, unless one is under way or has just ended. */
 void piece_sweep_on_full(Stream *stream);
 /* A multipart upload has been removed: requests a sweep if one has spared garbage for an upload. */
@@ -49,6 +56,8 @@ bool piece_sweep_is_pending(const Stream *stream);
 void piece_sweep_note_description(Stream *stream, Slice json);
 /* upload_timeout. */
 int64_t piece_sweep_timeout_ns(const Stream *stream);
+/* A twelfth of it. */
+uint64_t piece_sweep_interval_ns(const Stream *stream);
 /* A sweep has found several descriptions of the pieces on subject, as a rename that broke off
  * leaves them. Then only a sweep can tell when the last one has gone. */
 bool piece_sweep_saw_shared(const Stream *stream, Slice subject);

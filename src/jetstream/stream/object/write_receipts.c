@@ -1,7 +1,9 @@
 /* Packed (index/packed.h).
  *
  *   in a transaction   id (two numbers) | content | replaced
- *   in a checkpoint    number of the first | of each: as above | sequence | time */
+ *   in a checkpoint    number of the first | of each: as above | sequence | time
+ *
+ * A version follows `replaced`, behind a 0. No sequence is 0. */
 #include "jetstream/stream/object/write_receipts.h"
 
 #include "base/vec.h"
@@ -76,11 +78,24 @@ void write_receipt_write(Buf *out, const WriteReceipt *receipt) {
     packed_write_u64(out, receipt->id.low);
     packed_write_u64(out, receipt->content);
     packed_write_u64(out, receipt->replaced);
+    if (receipt->version) {
+        packed_write_u64(out, 0);
+        packed_write_u64(out, receipt->version);
+    }
+}
+
+static bool read_version(Slice *from, WriteReceipt *receipt) {
+    receipt->version = 0;
+    if (from->len == 0 || from->ptr[0] != 0)
+        return true;
+    *from = slice_from_at(*from, 1);
+    return packed_read_u64(from, &receipt->version);
 }
 
 static bool read_receipt(Slice *from, WriteReceipt *receipt) {
     return packed_read_u64(from, &receipt->id.high) && packed_read_u64(from, &receipt->id.low) &&
-           packed_read_u64(from, &receipt->content) && packed_read_u64(from, &receipt->replaced);
+           packed_read_u64(from, &receipt->content) && packed_read_u64(from, &receipt->replaced) &&
+           read_version(from, receipt);
 }
 
 void write_receipts_apply(Stream *stream, Slice bytes, int64_t time_ns) {

@@ -24,6 +24,7 @@ typedef struct WriteReceipt {
     uint64_t replaced; /* hash_checksum of the nuid whose chunks the write has released, or 0 */
     uint64_t seq;      /* the stream's last one after the transaction */
     int64_t time_ns;
+    uint64_t version; /* 0, or twice the id that it has reported, plus 1 for a delete marker */
 } WriteReceipt;
 
 /* The form in a transaction, which lacks seq and time_ns. */

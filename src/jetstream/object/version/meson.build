@@ -1,0 +1,6 @@
+jetstream_sources += files(
+  'client_writes.c',
+  'expiry_pass.c',
+  'object_report.c',
+  'versions.c',
+)

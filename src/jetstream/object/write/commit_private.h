@@ -1,0 +1,94 @@
+/* What object_commit.c, which runs a commit, shares with the files that plan its transaction. */
+#pragma once
+
+#include "base/vec.h"
+#include "jetstream/config/versioning.h"
+#include "jetstream/object/write/commit_queue.h"
+#include "jetstream/object/write/object_commit.h"
+
+enum { FORMS_MAX = 2 };
+
+#define RESULT(status) ((ObjectResult){(status), {0}})
+
+typedef enum FormState {
+    FORM_ABSENT,
+    FORM_LIVE,
+    FORM_ENDED,      /* the bucket's limits have removed chunks, so readers find no object */
+    FORM_UNREADABLE, /* it can still be replaced or deleted */
+    FORM_MARKER,     /* a delete marker that is a version */
+} FormState;
+
+/* The description on one subject of the name: the usual one, that in Latin-1, or a version's. */
+typedef struct Form {
+    Slice subject;
+    uint64_t seq; /* of its message, which may be a deleted description; 0: there is none */
+    FormState state;
+    ObjectInfo info; /* zeroed with FORM_ABSENT and FORM_UNREADABLE */
+} Form;
+
+/* What a commit that lacks room has waited for. */
+typedef enum RoomSearch { AWAITED_NOTHING, AWAITED_PURGES, AWAITED_SWEEP } RoomSearch;
+
+typedef struct Commit {
+    ObjectStep step, *owner;
+    CommitTurn turn;
+    ApiCall *call; /* NULL: a step has answered it */
+    Stream *stream;
+    ObjectCommit wanted;
+    WriteReceipt receipt;
+    Wait wait;
+    unsigned tries;
+    RoomSearch room_search;
+
+    /* Of one try. */
+    Arena *arena;
+    Versioning versioning;
+    Form forms[FORMS_MAX];
+    unsigned form_count, at;
+    Form noncurrent; /* the one version besides the current one that it needs; may be zeroed */
+    Slice released;  /* with versioning: the nuid of the version that it removes */
+} Commit;
+
+typedef VEC(TxnOp) TxnOps;
+
+static inline Arena *commit_turn_arena(const Commit *commit) {
+    return commit->stream->group.home->turn;
+}
+
+static inline const Form *commit_current(const Commit *commit) {
+    const bool is_latin1 = commit->form_count > 1 && commit->forms[1].seq > commit->forms[0].seq;
+    return &commit->forms[is_latin1];
+}
+
+static inline bool commit_is_of_client(const Commit *commit) {
+    return commit->wanted.origin == FROM_CLIENT || commit->wanted.origin == FROM_LATIN1_CLIENT;
+}
+
+/* Where its writer puts a description. */
+static inline const Form *commit_own_form(const Commit *commit) {
+    return &commit->forms[commit->wanted.origin == FROM_LATIN1_CLIENT];
+}
+
+/* ---- commit_plan.c ---- */
+
+/* Adds no operation if it fails, or if there is nothing to store. */
+ObjectResult commit_plan(Commit *commit, TxnOps *ops);
+/* Operations that expect the sequence of form. */
+TxnOp commit_expect(const Form *form);
+TxnOp commit_describe(const Commit *commit, const Form *form, const ObjectInfo *info);
+/* A deleted description that is no version, unless form is absent. */
+TxnOp commit_delete_if_present(const Commit *commit, const Form *form);
+/* That for each form. */
+void commit_add_deletes(const Commit *commit, TxnOps *ops);
+Slice commit_chunk_subject(const Commit *commit);
+
+/* ---- commit_versions.c ---- */
+
+/* Sets the subject of commit->noncurrent, if it needs one. False: ask again in the next turn. */
+bool commit_find_noncurrent(Commit *commit);
+/* The version that the commit names, or else the current one. In any bucket. */
+const Form *commit_target(const Commit *commit);
+/* Makes info a new version on the subject of form. */
+void commit_add_version(Commit *commit, const Form *form, ObjectInfo info, TxnOps *ops);
+/* Adds a delete marker, or removes the version that the commit names. */
+ObjectResult commit_delete_versioned(Commit *commit, TxnOps *ops);

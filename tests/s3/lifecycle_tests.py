@@ -1,0 +1,145 @@
+"""Lifecycle rules. The cluster simulation covers those that wait for days."""
+
+import email.utils
+import json
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+
+from deployments import error_of
+from programs import Programs
+from run import test
+from server import until
+from version_tests import ONE, history, listed, put, update, versioned_bucket
+from write_tests import make_bucket, until_chunks
+
+PAST = {"Date": datetime(2020, 1, 1, tzinfo=UTC)}
+DAY = {"Days": 1}
+TAG = {"Key": "k", "Value": "v"}
+ABORT = {"AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 2}}
+
+
+def rule(name="r", where=None, **more):
+    return {"ID": name, "Status": "Enabled", "Filter": where or {}} | more
+
+
+def put_rules(s3, rules, **more):
+    return s3.put_bucket_lifecycle_configuration(**ONE, LifecycleConfiguration={"Rules": rules}, **more)
+
+
+def keys(s3):
+    return [one["Key"] for one in s3.list_objects_v2(**ONE).get("Contents", [])]
+
+
+def count_versions(s3):
+    page = s3.list_object_versions(**ONE)
+    return len(page.get("Versions", [])), len(page.get("DeleteMarkers", []))
+
+
+@test(servers=(1,))
+def rules_come_back_as_sent_and_invalid_ones_change_nothing(context):
+    with context.start() as servers:
+        s3 = servers.client(make_bucket(servers, "one"), parameter_validation=False)
+        put_rules(s3, [{"Status": "Enabled", "Prefix": f"logs/{n}/", "Expiration": DAY} for n in range(1000)])
+        assert len({one["ID"] for one in s3.get_bucket_lifecycle_configuration(**ONE)["Rules"]}) == 1000
+        rules = [
+            rule("<é>", {"And": {"Prefix": " a", "Tags": [TAG], "ObjectSizeGreaterThan": 0, "ObjectSizeLessThan": 9}}, Expiration=DAY),
+            rule("2", {"Prefix": ""}, Expiration={"ExpiredObjectDeleteMarker": False}, **ABORT),
+            rule("3", {"Tag": TAG}, NoncurrentVersionExpiration={"NoncurrentDays": 3, "NewerNoncurrentVersions": 2}),
+            rule("4", Expiration={"Days": 2**31 - 1}),
+            {"ID": "5", "Status": "Disabled", "Prefix": "", "Expiration": PAST},
+        ]
+        minimum = {"TransitionDefaultMinimumObjectSize": "varies_by_storage_class"}
+        assert put_rules(s3, rules, **minimum).items() >= minimum.items()
+        for code, *wrong in (
+            ("MalformedXML",),
+            ("MalformedXML", rule(Status="enabled", Expiration=DAY)),
+            ("MalformedXML", rule(Prefix="a", Expiration=DAY)),
+            ("MalformedXML", rule(where={"Prefix": "a", "Tag": TAG}, Expiration=DAY)),
+            ("MalformedXML", rule(Expiration=DAY | PAST)),
+            ("MalformedXML", rule(Expiration={})),
+            ("MalformedXML", *(rule(str(n), Expiration=DAY) for n in range(1001))),
+            ("InvalidArgument", rule(Expiration={"Days": 0})),
+            ("InvalidArgument", rule(Expiration={"Date": datetime(2030, 1, 1, 12, tzinfo=UTC)})),
+            ("InvalidArgument", rule("x" * 256, Expiration=DAY)),
+            ("InvalidArgument", rule(Expiration=DAY), rule(Expiration=DAY)),
+            ("InvalidRequest", rule()),
+            ("InvalidRequest", rule(where={"Tag": TAG}, **ABORT)),
+            ("InvalidRequest", rule(where={"And": {"Tags": [TAG, TAG]}}, Expiration=DAY)),
+            ("MaxMessageLengthExceeded", *(rule(str(n), {"Prefix": "p" * 1000}, Expiration=DAY) for n in range(130))),
+            ("NotImplemented", rule(Transitions=[{"Days": 30, "StorageClass": "GLACIER"}])),
+        ):
+            assert error_of(put_rules, s3=s3, rules=wrong) == code, wrong[:2]
+        for where in "<Prefx>a</Prefx>", "a/", "<Prefix><a/></Prefix>":
+            body = f"<Rule><Status>Enabled</Status><Filter>{where}</Filter><Expiration><Days>1</Days></Expiration></Rule>"
+            assert servers.request("PUT", "/one?lifecycle", f"<LifecycleConfiguration>{body}</LifecycleConfiguration>".encode()).code == "MalformedXML"
+        assert "error" in update(servers, metadata={"_holdwater.s3.lifecycle": '{"rules":[{"id":"a","days":1,"prefx":"a"}]}'})
+        assert s3.get_bucket_lifecycle_configuration(**ONE).items() >= (minimum | {"Rules": rules}).items()
+        s3.delete_bucket_lifecycle(**ONE)
+        assert error_of(s3.get_bucket_lifecycle_configuration, **ONE) == "NoSuchLifecycleConfiguration"
+
+
+@test(servers=(3,))
+def responses_tell_the_earliest_expiry(context):
+    with context.start() as servers:
+        s3 = servers.client(make_bucket(servers, "one"))
+        put_rules(s3, [rule("late", {"Prefix": "a"}, Expiration={"Days": 9}, **ABORT), rule('a "b"', {"Tag": TAG}, Expiration=DAY)])
+        key = ONE | {"Key": "a"}
+        for tags, days, name in ("k=v", 1, "a%20%22b%22"), ("k=other", 9, "late"):
+            written, head = s3.put_object(**key, Tagging=tags), s3.head_object(**key)
+            due = head["LastModified"].replace(hour=0, minute=0, second=0, tzinfo=UTC) + timedelta(days + 1)
+            assert written["Expiration"] == head["Expiration"] == f'expiry-date="{email.utils.format_datetime(due, True)}", rule-id="{name}"'
+        assert "Expiration" not in s3.copy_object(**ONE, Key="b", CopySource=key)
+        assert "late" in s3.copy_object(**key, CopySource="one/b")["Expiration"]
+        created = s3.create_multipart_upload(**key)
+        upload = key | {"UploadId": created["UploadId"]}
+        assert created["AbortRuleId"] == s3.list_parts(**upload)["AbortRuleId"] == "late"
+        parts = {"Parts": [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1)["ETag"]}]}
+        assert "late" in s3.complete_multipart_upload(**upload, MultipartUpload=parts)["Expiration"]
+
+
+@test(servers=(3,))
+async def rules_expire_objects_of_any_client_in_a_full_bucket_and_under_a_new_leader(context):
+    with context.start() as servers, Programs(servers) as programs:
+        s3 = servers.client(make_bucket(servers, "one"))
+        for key, size, tags in ("off/a", 1, ""), ("s/2", 2, ""), ("s/3", 3, ""), ("s/4", 4, ""), ("t/1", 1, "k=v"), ("t/2", 1, "k=w"):
+            put(s3, b"x" * size, key, Tagging=tags)
+        async with servers.jetstream() as js:
+            await (await js.object_store("one")).put("tmp/nats", b"data")
+        assert "error" not in update(servers, max_bytes=servers.stream_info("one")["state"]["bytes"])
+        rules = [
+            rule("prefix", {"Prefix": "tmp/"}, Expiration=PAST),
+            rule("tag", {"And": {"Prefix": "t", "Tags": [TAG]}}, Expiration=PAST),
+            rule("size", {"And": {"Prefix": "s/", "ObjectSizeGreaterThan": 2, "ObjectSizeLessThan": 4}}, Expiration=PAST),
+            rule("off", {"Prefix": "off/"}, Expiration=PAST, Status="Disabled"),
+            rule("young", {"Prefix": "o"}, Expiration=DAY),
+        ]
+        command = "-m awscli s3api put-bucket-lifecycle-configuration --bucket one --lifecycle-configuration"
+        programs.run(sys.executable, *command.split(), json.dumps({"Rules": rules}, default=str))
+        until_chunks(servers, "one", 1, 1, 1, 1)
+        kept = ["off/a", "s/2", "s/4", "t/2"]
+        assert keys(s3) == kept
+        assert "error" not in update(servers, max_bytes=-1)
+        put(s3, b"x", "tmp/later")
+        leader = servers.leader("one")
+        servers[leader].kill()
+        s3 = servers.client(leader + 1)
+        until(lambda: keys(s3) == kept, "the new leader's pass")
+
+
+@test(servers=(1,))
+def rules_prune_versions_and_lone_markers(context):
+    with context.start(jetstream='max_file: 1GB, upload_timeout: "6s"') as servers, ThreadPoolExecutor(4) as pool:
+        s3 = versioned_bucket(servers)
+        list(pool.map(lambda _: servers.request("PUT", "/one/k", b"old"), range(140)))  # over a page
+        for key, body in ("k", b"1"), ("k", b"2"), ("k", b"3"), ("tmp", b"kept"), ("deleted", b"kept"):
+            put(s3, body, key)
+        for key in "deleted", "lone":
+            s3.delete_object(**ONE, Key=key)
+        few = rule(NoncurrentVersionExpiration={"NewerNoncurrentVersions": 2}, Expiration={"ExpiredObjectDeleteMarker": True})
+        put_rules(s3, [few, rule("tmp", {"Prefix": "tmp"}, Expiration=PAST, NoncurrentVersionExpiration={"NoncurrentDays": 1})])
+        until(lambda: count_versions(s3) == (5, 2), lambda: listed(s3))
+        until_chunks(servers, "one", *[1] * 5)
+        assert [history(s3, key) for key in ("k", "tmp", "deleted", "lone")] == [[b"3", b"2", b"1"], [None, b"kept"], [None, b"kept"], []]
+        put(s3, b"4")
+        until(lambda: count_versions(s3) == (5, 2), "the next pass")
