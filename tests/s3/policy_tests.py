@@ -4,7 +4,8 @@ import base64
 import json
 
 from auth_tests import outcome, post
-from deployments import ACCOUNTS, USER, error_of
+from deployments import ACCOUNTS, PASSWORD, USER, error_of
+from identity import Key
 from port_tests import reload
 from programs import Programs
 from run import test
@@ -315,3 +316,28 @@ def a_policy_follows_its_bucket_but_not_a_copy(context):
         assert ask(old, "/b12/pub/a") == 200
         programs.run(context.binary, "move", "--from", url, "--to", url.replace(old[0].client_url, new[0].client_url), "OBJ_b12")
         assert (ask(new, "/b12/pub/a"), ask(new, "/b12/secret")) == (200, DENIED)
+
+
+@test(servers=(1,))
+def with_an_operator_accounts_and_users_go_by_their_public_keys(context):
+    operator, system, account, ann = Key("O"), Key("A"), Key("A"), Key("U")
+    tokens = {
+        system.public: operator.account(system),
+        account.public: operator.account(account, limits={"disk_storage": -1, "streams": -1, "consumer": -1}),
+    }
+    conf = f"operator: {operator.operator(system_account=system.public)}\nresolver: MEMORY\nresolver_preload: {json.dumps(tokens)}\n"
+    keys = [
+        {"id": USER, "secret": PASSWORD, "jwt": account.user(Key("U"))},
+        {"id": "ann", "secret": "word", "jwt": account.user(ann, pub={"deny": [">"]})},
+    ]
+    with context.start(conf=conf, s3=f"keys: {json.dumps(keys)}\n# options") as servers:
+        s3 = fill(servers, "b12")
+        both = policy(allow("GetObject", "b12/pub/*"), allow("GetObject", "b12/*", to=ann.public))
+        assert error_of(s3.put_bucket_policy, Bucket="b12", Policy=both) == ask(servers, "/b12/secret", key="ann") == DENIED
+        reload(servers[0], "# options", f"public_account: {account.public}")
+        s3.put_bucket_policy(Bucket="b12", Policy=both)
+        servers[0].stop()
+        servers[0].start()
+        servers.until_ready()
+        assert (ask(servers, "/b12/pub/a"), ask(servers, "/b12/secret")) == (200, DENIED)
+        assert ask(servers, "/b12/secret", key="ann") == 200
