@@ -4,6 +4,7 @@ import base64
 import json
 
 from auth_tests import outcome, post
+from botocore import UNSIGNED
 from deployments import ACCOUNTS, PASSWORD, USER, error_of
 from identity import Key
 from port_tests import reload
@@ -128,6 +129,7 @@ def each_operation_needs_its_action(context):
             "DeleteObjectTagging": ["DELETE /secret?tagging"],
             "DeleteObjectVersionTagging": ["DELETE /secret?tagging&versionId=null"],
             "DeleteObject": ["DELETE /new"],
+            "DeleteObjectVersion": ["DELETE /new?versionId=null"],
             "ListBucket": ["GET ", "GET ?list-type=2", "HEAD "],
             "ListBucketVersions": ["GET ?versions"],
             "ListBucketMultipartUploads": ["GET ?uploads"],
@@ -150,7 +152,7 @@ def each_operation_needs_its_action(context):
         assert s3.get_bucket_policy_status(Bucket="b12")["PolicyStatus"] == {"IsPublic": False}
 
         s3.put_bucket_policy(Bucket="b12", Policy=policy(allow("*", "b12", "b12/*")))
-        for request in "DELETE ", "PUT ", "PUT ?policy", "DELETE ?policy", "GET ?policy", "PUT ?cors", "PUT /secret?acl":
+        for request in "DELETE ", "PUT ", "PUT ?policy", "DELETE ?policy", "GET ?policy", "PUT ?cors", "PUT ?versioning", "PUT ?lifecycle", "PUT /secret?acl":
             assert status(request) == status(request, None) == 403, request
         assert post(servers, {"key": "form"}, b"x").status == 204
 
@@ -197,6 +199,29 @@ def sources_links_prefixes_and_keys_are_judged_by_themselves(context):
         web = key(servers[0], "create web --bucket elsewhere:r")
         login = {"key": web["access_key"], "secret": web["secret_key"]}
         assert [ask(servers, f"/b12/{name}", **login) for name in ("pub/a", "secret")] == [200, DENIED]
+
+
+@test(servers=(1,))
+def visitors_learn_nothing_of_old_versions(context):
+    with context.start() as servers:
+        s3 = fill(servers, "b12")
+        s3.put_bucket_versioning(Bucket="b12", VersioningConfiguration={"Status": "Enabled"})
+        s3.put_bucket_policy(Bucket="b12", Policy=policy(allow("GetObject PutObject DeleteObject", "b12/*")))
+        old = s3.put_object(Bucket="b12", Key="pub/a", Body=b"old")["VersionId"]
+        assert ask(servers, "/b12/pub/a", "DELETE") == 204
+        gone = servers.request("GET", "/b12/pub/a", key=None)
+        assert (gone.code, gone.headers["x-amz-delete-marker"], gone.headers["x-amz-version-id"]) == (DENIED, None, None)
+        upload = s3.create_multipart_upload(Bucket="b12", Key="copy")["UploadId"]
+        for source in f"/b12/pub/a?versionId={old}", "/b12/pub/a?versionId=null":
+            assert ask(servers, source) == ask(servers, source, "DELETE") == DENIED
+            for target in "/b12/pub/a", f"/b12/copy?uploadId={upload}&partNumber=1":
+                assert ask(servers, target, "PUT", headers={"x-amz-copy-source": source}) == DENIED
+        visitor = servers.client(signature_version=UNSIGNED)
+        result = visitor.delete_objects(Bucket="b12", Delete={"Objects": [{"Key": "pub/a", "VersionId": old}]})
+        assert result["Errors"][0]["Code"] == DENIED
+
+        s3.put_bucket_policy(Bucket="b12", Policy=policy(allow("GetObjectVersion", "b12/*")))
+        assert visitor.get_object(Bucket="b12", Key="pub/a", VersionId=old)["Body"].read() == b"old"
 
 
 @test(servers=(1,))

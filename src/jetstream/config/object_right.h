@@ -2,7 +2,7 @@
 #pragma once
 
 typedef enum ObjectRight {
-    /* The actions of bucket policies. */
+    /* The actions of bucket policies. Those for one version follow from ObjectAccess.version. */
     MAY_GET,
     MAY_GET_VERSION,
     MAY_GET_TAGS,
@@ -30,21 +30,3 @@ typedef enum ObjectRight {
     MAY_LIST_BUCKETS,
     MAY_SEE_BUCKET, /* in that list */
 } ObjectRight;
-
-/* The right that the same request needs if it names a version. */
-static inline ObjectRight object_right_for_version(ObjectRight right) {
-    switch (right) {
-    case MAY_GET:
-        return MAY_GET_VERSION;
-    case MAY_GET_TAGS:
-        return MAY_GET_VERSION_TAGS;
-    case MAY_PUT_TAGS:
-        return MAY_PUT_VERSION_TAGS;
-    case MAY_DELETE:
-        return MAY_DELETE_VERSION;
-    case MAY_DELETE_TAGS:
-        return MAY_DELETE_VERSION_TAGS;
-    default:
-        return right;
-    }
-}

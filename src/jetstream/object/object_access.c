@@ -123,12 +123,32 @@ static bool has_own_right(Check *check, ObjectRight right, Slice name) {
 
 /* ---- the decision ---- */
 
+static ObjectRight right_for_version(ObjectRight right) {
+    switch (right) {
+    case MAY_GET:
+        return MAY_GET_VERSION;
+    case MAY_GET_TAGS:
+        return MAY_GET_VERSION_TAGS;
+    case MAY_PUT_TAGS:
+        return MAY_PUT_VERSION_TAGS;
+    case MAY_DELETE:
+        return MAY_DELETE_VERSION;
+    case MAY_DELETE_TAGS:
+        return MAY_DELETE_VERSION_TAGS;
+    default:
+        return right;
+    }
+}
+
 static bool policy_permits(const ObjectAccess *access, ObjectRight right, Slice name) {
-    return has_rules(access) && access->rules.policy &&
-           bucket_policy_allows(access->rules.policy,
-                                &(PolicyRequest){access->principal,
-                                                 bucket_may_be_public(access->js, access->account),
-                                                 right, name});
+    if (!has_rules(access) || !access->rules.policy)
+        return false;
+    const PolicyRequest request = {.principal = access->principal,
+                                   .may_be_public =
+                                       bucket_may_be_public(access->js, access->account),
+                                   .right = access->version ? right_for_version(right) : right,
+                                   .name = name};
+    return bucket_policy_allows(access->rules.policy, &request);
 }
 
 static bool decide(Check *check, ObjectRight right, Slice name) {

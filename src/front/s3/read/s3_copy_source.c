@@ -42,7 +42,6 @@ bool s3_read_copy_source(S3Request *request, S3CopySource *out) {
         s3_fail(request, S3_InvalidBucketName, "The bucket name of the copy source is invalid.");
         return false;
     }
-    source.right = source.access.version ? MAY_GET_VERSION : MAY_GET;
     *out = source;
     return true;
 }

@@ -8,7 +8,6 @@
 typedef struct S3CopySource {
     ObjectAccess access; /* the request's, for the source's bucket */
     Slice bucket, key;   /* as the client spells them */
-    ObjectRight right;   /* to read it */
 } S3CopySource;
 
 /* "x-amz-copy-source". The results lie in the request's arena. The ObjectReader checks the

@@ -125,8 +125,7 @@ static void open_object(Get *get) {
     const ObjectRange range = request->method == S3_HEAD      ? (ObjectRange){RANGE_NONE, 0, 0}
                               : get->range.kind == RANGE_NONE ? OBJECT_WHOLE
                                                               : get->range;
-    get->reader = object_reader_open(&request->access, s3_right(request, MAY_GET), request->key,
-                                     range, &ops, get);
+    get->reader = object_reader_open(&request->access, MAY_GET, request->key, range, &ops, get);
 }
 
 static void on_drained(S3Request *request) {

@@ -140,6 +140,6 @@ void s3_get_object_attributes(S3Request *request) {
         get->max_parts = PARTS_PER_PAGE_MAX;
     request->state = get;
     request->ops = &ops;
-    get->reader = object_reader_open(&request->access, s3_right(request, MAY_GET), request->key,
+    get->reader = object_reader_open(&request->access, MAY_GET, request->key,
                                      (ObjectRange){RANGE_NONE, 0, 0}, &reader_ops, get);
 }

@@ -14,10 +14,6 @@ void s3_fail_condition(S3Request *request, const char *prefix, S3Verdict verdict
     buf_done(&name);
 }
 
-ObjectRight s3_right(const S3Request *request, ObjectRight right) {
-    return s3_parameter(request, LIT("versionId")) ? object_right_for_version(right) : right;
-}
-
 bool s3_check_conditions(S3Request *request, const ObjectInfo *info) {
     const S3Conditions conditions = {
         .if_match = s3_header(request, LIT("if-match")),

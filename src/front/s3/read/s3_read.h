@@ -16,8 +16,6 @@ void s3_get_object_attributes(S3Request *request);
 void s3_fail_argument(S3Request *request, const char *name, Slice value, const char *message);
 /* prefix: what stands before the name of the condition's header. */
 void s3_fail_condition(S3Request *request, const char *prefix, S3Verdict verdict);
-/* right, or its form for versions if the request has a versionId. */
-ObjectRight s3_right(const S3Request *request, ObjectRight right);
 /* If-Match and its kin: 412 or 304. */
 bool s3_check_conditions(S3Request *request, const ObjectInfo *info);
 

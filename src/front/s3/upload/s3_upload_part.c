@@ -207,6 +207,6 @@ void s3_upload_part_copy(S3Request *request) {
     static const ObjectReaderOps reader_ops = {on_open, on_data, on_read};
     PartRequest *part = begin(request, &ops);
     if (part && s3_read_copy_source(request, &part->source) && read_range(request, &part->range))
-        part->reader = object_reader_open(&part->source.access, part->source.right,
-                                          part->source.key, part->range, &reader_ops, part);
+        part->reader = object_reader_open(&part->source.access, MAY_GET, part->source.key,
+                                          part->range, &reader_ops, part);
 }

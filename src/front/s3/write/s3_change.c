@@ -22,8 +22,7 @@ static bool check_permitted(S3Request *request, bool is_permitted) {
 }
 
 static bool check_right(S3Request *request, ObjectRight right) {
-    return check_permitted(
-        request, object_is_permitted(&request->access, s3_right(request, right), request->key));
+    return check_permitted(request, object_is_permitted(&request->access, right, request->key));
 }
 
 static void on_end(S3Request *request) {
@@ -68,7 +67,7 @@ static void find(S3Request *request, ObjectRight right,
     static const ObjectReaderOps ops = {.on_open = on_open, .on_end = on_read};
     Change *state = begin(request, 200);
     state->on_found = on_found;
-    state->reader = object_reader_open(&request->access, s3_right(request, right), request->key,
+    state->reader = object_reader_open(&request->access, right, request->key,
                                        (ObjectRange){RANGE_NONE}, &ops, state);
 }
 
@@ -94,7 +93,7 @@ void s3_get_object_tagging(S3Request *request) {
 
 static void set_tags(S3Request *request, ObjectRight right, ObjectPairs tags, unsigned status) {
     check_permitted(request, object_set_tags(&begin(request, status)->change, &request->access,
-                                             s3_right(request, right), request->key, tags));
+                                             right, request->key, tags));
 }
 
 static void on_tags(S3Request *request, const XmlElement *root) {

@@ -178,8 +178,8 @@ static void on_open(void *cookie, ObjectResult result, const ObjectInfo *info, O
 static void open_source(Copy *copy) {
     static const ObjectReaderOps ops = {on_open, on_data, on_read};
     const ObjectRange range = copy->is_in_place ? (ObjectRange){RANGE_NONE} : OBJECT_WHOLE;
-    copy->reader = object_reader_open(&copy->source.access, copy->source.right, copy->source.key,
-                                      range, &ops, copy);
+    copy->reader =
+        object_reader_open(&copy->source.access, MAY_GET, copy->source.key, range, &ops, copy);
 }
 
 static bool read_directive(S3Request *request, Slice header, bool *out_replaces) {

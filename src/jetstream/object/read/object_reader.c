@@ -432,9 +432,7 @@ ObjectReader *object_reader_open(const ObjectAccess *access, ObjectRight right, 
 }
 
 bool object_reader_may_get_tags(const ObjectReader *reader) {
-    return object_would_be_permitted(
-        &reader->access, reader->right == MAY_GET_VERSION ? MAY_GET_VERSION_TAGS : MAY_GET_TAGS,
-        reader->name);
+    return object_would_be_permitted(&reader->access, MAY_GET_TAGS, reader->name);
 }
 
 const ObjectReport *object_reader_report(const ObjectReader *reader) {

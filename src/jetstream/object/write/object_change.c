@@ -22,7 +22,7 @@ static bool begin(ObjectChange *change, const ObjectAccess *access, ObjectRight 
 bool object_delete(ObjectChange *change, const ObjectAccess *access, Slice name,
                    ObjectCondition condition) {
     const ObjectInfo info = {.name = name};
-    return begin(change, access, access->version ? MAY_DELETE_VERSION : MAY_DELETE,
+    return begin(change, access, MAY_DELETE,
                  &(ObjectCommit){.kind = COMMIT_DELETE, .info = &info, .condition = condition});
 }
 
