@@ -10,7 +10,7 @@ from deployments import error_of
 from programs import Programs
 from run import test
 from server import until
-from version_tests import ONE, history, listed, put, update, versioned_bucket
+from version_tests import ONE, history, listed, plain_bucket, put, update, versioned_bucket
 from write_tests import make_bucket, until_chunks
 
 PAST = {"Date": datetime(2020, 1, 1, tzinfo=UTC)}
@@ -82,7 +82,7 @@ def rules_come_back_as_sent_and_invalid_ones_change_nothing(context):
 @test(servers=(3,))
 def responses_tell_the_earliest_expiry(context):
     with context.start() as servers:
-        s3 = servers.client(make_bucket(servers, "one"))
+        s3 = plain_bucket(servers)
         put_rules(s3, [rule("late", {"Prefix": "a"}, Expiration={"Days": 9}, **ABORT), rule('a "b"', {"Tag": TAG}, Expiration=DAY)])
         key = ONE | {"Key": "a"}
         for tags, days, name in ("k=v", 1, "a%20%22b%22"), ("k=other", 9, "late"):
@@ -101,7 +101,7 @@ def responses_tell_the_earliest_expiry(context):
 @test(servers=(3,))
 async def rules_expire_objects_of_any_client_in_a_full_bucket_and_under_a_new_leader(context):
     with context.start() as servers, Programs(servers) as programs:
-        s3 = servers.client(make_bucket(servers, "one"))
+        s3 = plain_bucket(servers)
         for key, size, tags in ("off/a", 1, ""), ("s/2", 2, ""), ("s/3", 3, ""), ("s/4", 4, ""), ("t/1", 1, "k=v"), ("t/2", 1, "k=w"):
             put(s3, b"x" * size, key, Tagging=tags)
         async with servers.jetstream() as js:
@@ -143,3 +143,24 @@ def rules_prune_versions_and_lone_markers(context):
         assert [history(s3, key) for key in ("k", "tmp", "deleted", "lone")] == [[b"3", b"2", b"1"], [None, b"kept"], [None, b"kept"], []]
         put(s3, b"4")
         until(lambda: count_versions(s3) == (5, 2), "the next pass")
+
+
+@test(servers=(1,))
+def a_backup_has_versions_and_rules_and_a_copy_of_it_no_rules(context):
+    with context.start() as servers, Programs(servers) as programs:
+        s3, rules = versioned_bucket(servers), [rule(Expiration=DAY)]
+        put(s3, b"old")
+        marker = s3.delete_object(**ONE, Key="k")["VersionId"]
+        put_rules(s3, rules)
+        servers[0].stop()
+        programs.run(context.binary, "backup", f"{servers[0].dir}/store", "backup")
+        servers[0].start()
+        servers.until_ready()
+        programs.run("nats", "stream", "rm", "--force", "OBJ_one")
+        restore = context.binary, "restore", "backup", "--to", programs.env["NATS_URL"], "--stream", "OBJ_one"
+        programs.run(*restore)
+        assert history(s3) == [None, b"old"] and s3.get_bucket_lifecycle_configuration(**ONE)["Rules"] == rules
+        assert "without its lifecycle rules" in programs.run(*restore, "--as", "copy")
+        assert error_of(s3.get_bucket_lifecycle_configuration, Bucket="copy") == "NoSuchLifecycleConfiguration"
+        s3.delete_object(Bucket="copy", Key="k", VersionId=marker)
+        assert s3.get_object(Bucket="copy", Key="k")["Body"].read() == b"old"

@@ -15,6 +15,7 @@ from programs import ROOT, Programs
 from rig import Cluster
 from run import test
 from server import HANG_S, until
+from stored_keys import until_level
 from write_tests import CHUNK, make_bucket, read, until_chunks
 
 ONE = {"Bucket": "one"}
@@ -26,8 +27,15 @@ def set_versioning(s3, status="Enabled"):
     s3.put_bucket_versioning(**ONE, VersioningConfiguration={"Status": status})
 
 
+def plain_bucket(servers, **config):
+    """A client of a server that does not lead it."""
+    for member in servers:
+        until_level(member)
+    return servers.client(make_bucket(servers, "one", **config))
+
+
 def versioned_bucket(servers, **config):
-    s3 = servers.client(make_bucket(servers, "one", **config))
+    s3 = plain_bucket(servers, **config)
     set_versioning(s3)
     return s3
 
@@ -68,7 +76,7 @@ def meta_subject(name, encoding="utf-8"):
 @test()
 def versions_are_kept_read_tagged_copied_and_deleted(context):
     with context.start() as servers:
-        s3 = servers.client(make_bucket(servers, "one"))
+        s3 = plain_bucket(servers)
         assert put(s3, b"before") is None and "Status" not in s3.get_bucket_versioning(**ONE)
         s3.delete_object(**KEY, VersionId="1" * 16)
         set_versioning(s3)
@@ -122,7 +130,7 @@ def versions_are_kept_read_tagged_copied_and_deleted(context):
 @test(servers=(1,))
 def suspension_replaces_the_null_version_wherever_it_is(context):
     with context.start() as servers:
-        s3 = servers.client(make_bucket(servers, "one"))
+        s3 = plain_bucket(servers)
         put(s3, b"old null")
         set_versioning(s3)
         first = put(s3, b"first")
@@ -347,5 +355,6 @@ def a_cluster_below_level_10_refuses_versioning_and_rules(context):
 @test(servers=(3,))
 def the_guide_runs_as_printed(context):
     with context.start() as servers, Programs(servers) as programs:
+        until_level(servers[1])
         blocks = script_of((ROOT / "docs/guide/s3-versions.md").read_text())
         assert "\nfirst\n" in run_script(context, programs, blocks)

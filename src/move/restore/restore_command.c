@@ -128,6 +128,16 @@ static void drop_foreign_policy(const Command *command) {
             stderr);
 }
 
+/* A copy is made to get objects back, perhaps those that a wrong rule has removed. */
+static void drop_rules_of_copy(const Command *command) {
+    json_t *metadata = json_object_get(json_object_get(command->reader.head, "config"), "metadata");
+
+    if (command->rename.is_needed && json_object_del(metadata, "_holdwater.s3.lifecycle") == 0)
+        (void)fputs(
+            "warning: under another name, the bucket is restored without its lifecycle rules\n",
+            stderr);
+}
+
 static bool run(Command *command) {
     Side *to = &command->admin.side;
 
@@ -139,6 +149,7 @@ static bool run(Command *command) {
         !is_name_free(command) || !open_backup(command))
         return false;
     drop_foreign_policy(command);
+    drop_rules_of_copy(command);
     if (stream_restore_run(&command->restore))
         return true;
     if (to->code == CODE_NO_PEERS || to->code == CODE_NOT_CLUSTERED)

@@ -159,6 +159,7 @@ void stream_rename_message(StreamRename *rename, BackupEntry *message) {
     if (!rename->is_needed || !rename->subject_prefix.len)
         return;
     message->name = renamed_subject(rename, message->name);
-    if (object_subject_is(message->name, rename->new_bucket, OBJECT_META))
+    if (object_subject_is(message->name, rename->new_bucket, OBJECT_META) ||
+        slice_starts_with(message->name, LIT("$HW.V."))) /* a noncurrent version */
         message->payload = renamed_metadata(rename, message->payload);
 }

@@ -325,7 +325,9 @@ static void finish(struct Sweep *sweep) {
     stream->parts->piece_sweep.shared = sweep->shared;
     sweep->shared = (Map64){0};
     if (old->uploads)
-        LOG_INFO("chunks of unfinished uploads removed",
+        LOG_INFO(stream_is_versioned(stream)
+                     ? "chunks of deleted versions or unfinished uploads removed"
+                     : "chunks of unfinished uploads removed",
                  "account=%.*s stream=%.*s uploads=%llu messages=%llu bytes=%llu",
                  SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                  (unsigned long long)old->uploads, (unsigned long long)old->messages,
