@@ -12,7 +12,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
-from rig import Cluster  # type: ignore[import-not-found]  # noqa: E402
+from regions import SuperCluster  # type: ignore[attr-defined]  # noqa: E402
+from rig import Cluster, ask  # type: ignore[import-not-found]  # noqa: E402
 from stretched import limit, stretched  # type: ignore[import-not-found]  # noqa: E402
 from wire import Wire  # type: ignore[import-not-found]  # noqa: E402
 
@@ -22,8 +23,10 @@ __all__ = [
     "Figures",
     "Generator",
     "Server",
+    "SuperCluster",
     "Wire",
     "add_generator_options",
+    "ask",
     "expand",
     "free_port",
     "limit",

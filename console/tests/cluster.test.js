@@ -95,6 +95,15 @@ export default {
     const user = await browse(east.url);
     await user.visit("buckets");
     await user.seesColumn("Key-value", ["west"], 10);
+    await user.visit("buckets", { name: "far", tab: "Details" });
+    await user.press("Configure");
+    await user.fill("Read replicas", "east,south");
+    await user.confirm("Save");
+    await user.seesColumn("Read replicas", ["current", "current"], 3);
+    await user.press("Configure");
+    await user.fill("Read replicas", "");
+    await user.confirm("Save");
+    await user.seesNo("Read replicas");
     await user.follow("Cluster");
     await user.seesColumn("Regions", ["east", "south", "west"]);
     await user.seesColumn("Regions", /^this one\|\d.*s\|\d.*s$/, 5);

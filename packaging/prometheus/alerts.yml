@@ -111,6 +111,15 @@ groups:
           description: /clusterz on any server names the cause and the next step.
           runbook: docs/operations/recovery.md
 
+      - alert: HoldwaterReadReplicasBehind
+        expr: sum by (job) (holdwater_read_replicas_not_current) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} read replicas are missing, offline or behind"
+          description: Stream info and the lag metric name them. Check their region's link and disks.
+          runbook: docs/operations/read-replicas.md
+
       - alert: HoldwaterStreamsWithOneCopy
         expr: max by (job) (holdwater_cluster_streams_single_copy) > 0
         for: 10m

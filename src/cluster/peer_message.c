@@ -7,6 +7,7 @@
 #include "cluster/peer_private.h"
 #include "jetstream/api/api.h"
 #include "jetstream/call/remote_reads.h"
+#include "jetstream/catalog/route/commit_relay.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 
@@ -168,6 +169,9 @@ static void forward(Port *port, const Forwarding *forwarding) {
     PeerPort *peer = peer_of(port);
     if (peer->lane == NULL)
         return;
+    JetStream *js = port->home->jetstream;
+    if (__builtin_expect(js && js->owed_commits.len, 0))
+        commit_relay_flush(js, peer->account->account, peer_name(link_peer(peer->lane->link)));
     const uint64_t generation =
         message_generation(forwarding->message, peer->lane->ports->generation);
     if (__builtin_expect(generation != peer->lane->generation_out, 0))

@@ -11,6 +11,8 @@
 #include "io/wake.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/meta/members.h"
+#include "jetstream/catalog/route/commit_relay.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/stream_read.h"
 
 enum { FRAME_REPLICA = FRAME_LOG_FIRST };
@@ -149,6 +151,14 @@ static bool is_far(void *cookie, uint32_t number) {
     return server && cluster_is_far(replicas->cluster, remote_server_name(server));
 }
 
+static void relay_notice(const Worker *here, uint32_t group, const ConsensusMessage *notice) {
+    const Stream *stream = map64_get(&here->jetstream->streams, group);
+
+    if (stream && stream_has_read_replica(stream, notice->to))
+        commit_relay_owe(
+            stream, (RelayedCommit){group, replica_server(notice->to), notice->term, notice->hint});
+}
+
 static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
                  const RecordSpan *records, size_t count, bool is_urgent) {
     const ReplicaLink *replicas = cookie;
@@ -163,6 +173,8 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
 
     if (!way.to || !make_frame(&frame, here, group, message, records, count))
         return;
+    if (is_notice && jetstream_is_super_cluster(here->jetstream))
+        relay_notice(here, group, message);
     if (lane % here->count == here->index) {
         (void)send_here(replicas->cluster, way, frame.parts, frame.count,
                         count == 1 ? records[0].owner : NULL);

@@ -6,6 +6,7 @@
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/consumer/hosting.h"
+#include "jetstream/lifecycle/read_replica_view.h"
 #include "jetstream/stream/usage.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
@@ -52,7 +53,7 @@ static bool is_shown_here(const Stream *stream, const Consumer *consumer) {
 
     if (hosting_host_of(consumer, &host))
         return !consumer_is_stub(consumer);
-    if (!group_view_take(stream->js, &stream->group, &view) || view.leader.len == 0)
+    if (!stream_view_voters(stream, &view) || view.leader.len == 0)
         return true;
     group_view_narrow(&view, view.leader, consumer_shown_replicas(consumer));
     for (size_t i = 0; i < view.count; i++)

@@ -2,7 +2,9 @@
 
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/group_health.h"
+#include "jetstream/lifecycle/read_replica_view.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "monitor/metrics_text.h"
 
 /* Degraded streams with a series of their own, the worst first. */
@@ -39,13 +41,17 @@ void replication_stats_add(ReplicationStats *stats, const JetStream *js) {
     for (size_t at = 0;
          stats->meta.is_clustered && map64_next(&js->streams, &at, &group, &value);) {
         const Stream *stream = value;
-        if (!stream->is_hidden && group_view_take(js, &stream->group, &view))
+        if (stream->is_hidden)
+            continue;
+        read_replica_stats_add(&stats->read_replicas, stream);
+        if (!stream_is_read_replica(stream) && stream_view_voters(stream, &view))
             add_stream(stats, &view);
     }
 }
 
 void replication_stats_done(ReplicationStats *stats) {
     diagnosis_free(stats->diagnosis);
+    read_replica_stats_done(&stats->read_replicas);
 }
 
 static void write_peers(const Diagnosis *diagnosis, Slice common, Buf *out) {
@@ -172,4 +178,5 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
     write_clusters(diagnosis, labels, out);
     write_degraded_streams(diagnosis, labels, out);
     write_single_copies(diagnosis, labels, out);
+    read_replica_stats_write(&stats->read_replicas, labels, out);
 }

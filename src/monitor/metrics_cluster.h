@@ -3,6 +3,7 @@
 
 #include "jetstream/catalog/health/diagnosis.h"
 #include "jetstream/catalog/meta/meta_view.h"
+#include "monitor/metrics_read_replicas.h"
 
 /* Of the replicas of streams on this server. */
 typedef struct ReplicationStats {
@@ -10,6 +11,7 @@ typedef struct ReplicationStats {
     Diagnosis *diagnosis; /* NULL outside of clusters */
     uint64_t replicas, leaders, leaderless, not_current, lag_max;
     int64_t clock_skew_ns;
+    ReadReplicaStats read_replicas;
 } ReplicationStats;
 
 /* On each worker. */

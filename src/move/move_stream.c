@@ -96,6 +96,34 @@ static bool place(const Move *move, const json_t *from) {
     return true;
 }
 
+#define READ_REPLICAS "holdwater.read_replicas"
+
+/* Like a placement, they name clusters of the old system. */
+static void rename_read_replicas(const Move *move) {
+    json_t *metadata = json_object_get(move->target, "metadata");
+    Slice rest = slice_of_text(text_of(metadata, READ_REPLICAS));
+    Buf names = {0};
+
+    if (slice_equal_ignoring_case(slice_trim(rest), LIT("none")))
+        return;
+    for (Slice old; slice_cut(&rest, ',', &old);) {
+        old = slice_trim(old);
+        const char *name =
+            json_string_value(json_object_getn(move->options->clusters, old.ptr, old.len));
+        if (name)
+            buf_printf(&names, "%s%s", names.len ? "," : "", name);
+        else if (old.len)
+            (void)printf(
+                "%s: it loses its read replica in cluster %.*s, which --clusters does not name\n",
+                move->name, SLICE_ARG(old));
+    }
+    if (names.len)
+        json_object_set_new(metadata, READ_REPLICAS, json_string(buf_text(&names)));
+    else
+        json_object_del(metadata, READ_REPLICAS);
+    buf_done(&names);
+}
+
 static bool make_configs(Move *move, const json_t *from) {
     const char *saved = mark_of(from, MOVED_KEY);
 
@@ -108,6 +136,7 @@ static bool make_configs(Move *move, const json_t *from) {
                          "its config, or the metadata " MOVED_KEY ", is no JSON object");
     move->target = json_deep_copy(move->original);
     json_object_del(json_object_get(move->target, "placement"), "cluster");
+    rename_read_replicas(move);
     if (move->options->replicas)
         json_object_set_new(move->target, "num_replicas", json_integer(move->options->replicas));
     move->staged = fenced(move, move->target, UNFINISHED_KEY, text_of(from, "created"));

@@ -195,6 +195,8 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
         is_enabled[i] = options->accounts.at[i].has_jetstream;
         shares_api[i] = options_has_empty_domain(options, options->accounts.at[i].name);
         account_limits_now[i] = jetstream_limits_of(account);
+        account_limits_now[i].read_replicas = arena_copy(
+            arena, account->read_replicas.len ? account->read_replicas : js->read_replicas);
         account_limits_now[i].tiers = tiers_of(&options->accounts.at[i], arena);
     }
     out->is_enabled = true;

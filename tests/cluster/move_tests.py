@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from certs import Certs
 from line import Line
+from read_replica_tests import until_current
 from regions import SuperCluster
 from replicated import publish_many
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
@@ -205,7 +206,7 @@ def a_super_cluster_is_moved_region_by_region_and_stores_each_publish_once(conte
         for member in new:
             until_reached(member)
         wires = {region: side[region][0].wire() for side, pair in ((old, "ab"), (new, ("east", "west"))) for region in pair}
-        make(wires["a"], "NEAR", 1, num_replicas=2)
+        make(wires["a"], "NEAR", 1, num_replicas=2, metadata={"holdwater.read_replicas": "b, c"})
         make(wires["b"], "PINNED", 1, num_replicas=2, placement={"cluster": "b"})
         make(wires["b"], "FREE", 1, num_replicas=2, storage="memory")
         words = (context, old["a"][0], new["east"][0], "--all")
@@ -214,6 +215,8 @@ def a_super_cluster_is_moved_region_by_region_and_stores_each_publish_once(conte
         for mistake in ("", "a", "a=", "=east", "a=east,a=west"):
             move(*words, "--clusters", mistake, code=2)
         said = move(*words, "--clusters", "a=east,b=west")
+        assert "NEAR: it loses its read replica in cluster c" in said, said
+        assert until_current(wires["east"], "NEAR").startswith("west")
         assert "by mirror" in said and "by snapshot" in said, said
         for stream, region in (("NEAR", "east"), ("PINNED", "west"), ("FREE", "west")):
             assert f"{stream}: moved to cluster {region};" in said, said

@@ -14,6 +14,7 @@
 #include "io/clock.h"
 #include "jetstream_sim.h"
 #include "journal/raft/replica.h"
+#include "machine_sim.h"
 #include "proto/archive.h"
 #include "proto/s2.h"
 
@@ -491,9 +492,10 @@ Request *client_get(unsigned via, Book *book, unsigned key) {
     return get(via, book, key, "");
 }
 
-/* Of the replica on that server; 0: it has none, or knows no leader. */
+/* Of the replica that answers for that server; 0: there is none, or it knows no leader. */
 static uint64_t term_at(unsigned n, const Book *book) {
-    const Stream *stream = server_stream(n, book->name);
+    const Stream *stream = server_stream(regions_server_that_reads(n, book), book->name);
+    machine_enter(n);
     return stream && ledger_book_of(stream) == book && journal_leader(&stream->group)
                ? journal_term(&stream->group)
                : 0;

@@ -3,6 +3,7 @@
 #include "cluster_stage.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/health/health.h"
+#include "jetstream/consumer/hosting.h"
 
 enum { FIRST_OF_WEST = 3, ROUND_TRIP_MS = 80, SILENCE_MS = 7000, ABSENCE_MS = 310 * 1000 };
 
@@ -179,6 +180,133 @@ static void cluster_is_restored_with_read_replicas(void) {
     cluster_finish();
 }
 
+/* ---- reads ---- */
+
+static unsigned any_of_west(void) {
+    return pick(2) ? reader : other;
+}
+
+static void write_all_keys(void) {
+    for (unsigned key = 0; key < KEYS; key++)
+        must(client_publish_equal(a, book, key, NULL), "a publish");
+    settle();
+}
+
+/* The ledger does not judge its answer. */
+static Request *get_first_key(unsigned via) {
+    return client_ask(via, book, "$JS.API.DIRECT.GET.S0.s0.0", "");
+}
+
+static void expect_hosted(const Watcher *watcher) {
+    char name[16];
+    (void)snprintf(name, sizeof name, "W%u", watcher->number);
+    if (!hosting_find(server_stream(reader, book->name), slice_of_text(name)))
+        seed_fail("the read replica does not host %s", name);
+}
+
+static void delay_requests(bool is_slow) {
+    link_sim_slow_lane(reader, a, account_lane(LIT("$G")), is_slow);
+    link_sim_slow_lane(other, a, account_lane(LIT("$G")), is_slow);
+}
+
+static void delay_appends(bool is_slow) {
+    link_sim_slow_lane(a, reader, LANE_RAFT, is_slow);
+    link_sim_slow_lane(a, reader, LANE_BULK, is_slow);
+}
+
+static void read_replica_answers_under_steady_writes(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    const Watcher *near = watchers_add(reader, book), *beside = watchers_add(other, book);
+    settle();
+    delay_requests(true);
+    world.servers[reader].disk_ms = 5;
+    for (unsigned i = 0; i < 100; i++) {
+        (void)client_publish(a, book);
+        world_run(2);
+        must(get_first_key(any_of_west()), "a get without the leader");
+    }
+    delay_requests(false);
+    settle();
+    expect_hosted(near);
+    expect_hosted(beside);
+    cluster_finish();
+}
+
+/* The acknowledgement reaches the client's server before anything reaches the read replica. */
+static void read_replica_shows_writes_through_its_neighbour(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    link_sim_set_path(a, reader, (LinkPath){.delay_ms = 4 * ROUND_TRIP_MS});
+    for (unsigned key = 0; key < KEYS; key++) {
+        must(client_publish_equal(other, book, key, NULL), "a publish");
+        must(client_get(other, book, key), "a get");
+    }
+    cluster_finish();
+}
+
+/* Also one that has heard of commits whose entries never came. */
+static void cut_off_read_replica_serves_its_cluster(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    const uint64_t last_seq = book->last_seq;
+    const Watcher *old = watchers_add(any_of_west(), book);
+    settle();
+    delay_appends(true);
+    publish(a, book, pick(2));
+    world_run(ROUND_TRIP_MS);
+    regions_cut_off(WEST);
+    delay_appends(false);
+    world_run(pick(2) ? 3000 : SETTLE_MS);
+    const unsigned via = any_of_west();
+    must(client_ask(via, book, "$JS.API.STREAM.INFO.S0", ""), "an info");
+    must(get_first_key(via), "a get");
+    const Watcher *fresh = watchers_add(via, book);
+    if (client_wait(client_read(via, book)))
+        seed_fail("a linearizable read is answered");
+    world_run(SILENCE_MS);
+    expect_hosted(old);
+    if (fresh->stream_seq != last_seq || !fresh->is_stale)
+        seed_fail("a new watcher is at %" PRIu64 " of %" PRIu64, fresh->stream_seq, last_seq);
+    fault_heal_all();
+    settle();
+    if (client_wait(client_ask(via, book, "$JS.API.STREAM.PURGE.S0", "{\"filter\":\"s0.none\"}")))
+        seed_fail("a key is purged after a stale listing");
+    cluster_finish();
+}
+
+static void leader_answers_for_a_failed_read_replica(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    const Watcher *old = watchers_add(other, book);
+    write_all_keys();
+    if (pick(3) == 0)
+        server_end(reader, END_KILL);
+    else if (pick(2))
+        world.servers[reader].is_disk_stalled = true;
+    else
+        world.servers[reader].is_paused = true;
+    must(client_publish_equal(other, book, 0, NULL), "a publish");
+    must(client_get(other, book, 0), "a get");
+    const Watcher *fresh = watchers_add(other, book);
+    world_run(SETTLE_MS);
+    if (old->stream_seq != book->last_seq || fresh->stream_seq != book->last_seq)
+        seed_fail("a watcher waits for the read replica");
+    cluster_finish();
+}
+
+static void read_replica_outlasts_a_lost_quorum(void) {
+    begin_in_east(BOOK_BUCKET, 3);
+    write_all_keys();
+    server_end((a + 1) % FIRST_OF_WEST, END_KILL);
+    server_end((a + 2) % FIRST_OF_WEST, END_KILL);
+    world_run(SILENCE_MS);
+    must(client_get(any_of_west(), book, 0), "a get");
+    const Watcher *watcher = watchers_add(any_of_west(), book);
+    world_run(SILENCE_MS);
+    expect_hosted(watcher);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_read_replica_scenarios[] = {
     SCENARIO(read_replica_comes_and_goes),
     SCENARIO(read_replica_never_leads),
@@ -189,5 +317,10 @@ const ClusterScenario cluster_read_replica_scenarios[] = {
     SCENARIO(stream_moves_to_its_read_replica),
     SCENARIO(only_voter_is_rescued_from_its_read_replica),
     SCENARIO(cluster_is_restored_with_read_replicas),
+    SCENARIO(read_replica_answers_under_steady_writes),
+    SCENARIO(read_replica_shows_writes_through_its_neighbour),
+    SCENARIO(cut_off_read_replica_serves_its_cluster),
+    SCENARIO(leader_answers_for_a_failed_read_replica),
+    SCENARIO(read_replica_outlasts_a_lost_quorum),
     {0},
 };

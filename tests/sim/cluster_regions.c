@@ -7,6 +7,7 @@
 #include "cluster_clients.h"
 #include "cluster_watch.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "link_sim.h"
 #include "machine_sim.h"
@@ -34,10 +35,10 @@ void regions_lay_out(const char *layout) {
         servers[n].named = all;
 }
 
-void regions_choose(void) {
-    static const char *const layouts[] = {"eeeww", "wweee", "ewees", "eewws"};
+void regions_choose(bool needs_four) {
+    static const char *const layouts[] = {"eeeww", "wweee", "ewees", "eewws", "eeeew", "weeee"};
     static const unsigned round_trips_ms[] = {0, 10, 80, 250};
-    const char *layout = layouts[pick(4)];
+    const char *layout = layouts[needs_four ? 4 + pick(2) : pick(4)];
     const unsigned round_trip_ms = round_trips_ms[pick(4)];
 
     seed_tell("the clusters are %s, %u ms apart\n", layout, round_trip_ms);
@@ -180,6 +181,15 @@ unsigned regions_read_server(const Book *book, unsigned region) {
         if (servers[n].region == region && has_read_replica(n, book))
             return n;
     return NOBODY;
+}
+
+unsigned regions_server_that_reads(unsigned n, const Book *book) {
+    if (!is_used || !world.servers[n].is_up || server_stream(n, book->name))
+        return n;
+    JetStream *js = world.servers[n].all[0]->jetstream;
+    const RemoteServer *server = read_route_server(
+        js, jetstream_find(js, bus_account(js->home->bus, 0), slice_of_text(book->name)));
+    return server ? (unsigned)(server->name[1] - '0') : n;
 }
 
 bool regions_has_read_replicas(const Book *book, const Stream *led) {

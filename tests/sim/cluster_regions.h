@@ -9,8 +9,9 @@ enum { EAST, WEST, SOUTH, REGIONS };
 /* Before world_begin. layout: the first letter of each server's cluster, as in "eeeww". The
  * gateways of each server name all other clusters. */
 void regions_lay_out(const char *layout);
-/* The same with five servers, by the seed; the clusters may be far apart. */
-void regions_choose(void);
+/* The same with five servers, by the seed; the clusters may be far apart. needs_four: in one
+ * cluster, for three voters and a spare. */
+void regions_choose(bool needs_four);
 /* At its next start, server n is in that cluster. */
 void regions_assign(unsigned n, unsigned region);
 /* From now on its gateways name these clusters, a bit each. */
@@ -43,6 +44,8 @@ CatalogFacts regions_catalog_on(unsigned n);
 const char *regions_any_read_replicas(void);
 /* The server of that cluster with a read replica of book, or NOBODY. */
 unsigned regions_read_server(const Book *book, unsigned region);
+/* The server whose replica answers plain gets through n, as far as n knows. */
+unsigned regions_server_that_reads(unsigned n, const Book *book);
 /* Each other cluster that its leader's config names has one, and no further cluster has. */
 bool regions_has_read_replicas(const Book *book, const Stream *led);
 /* Fails the seed if a read replica has a vote. */

@@ -29,7 +29,7 @@ enum {
     OPERATOR_SEEDS_ONE_IN = 9,
     MAJORITY_SEEDS_ONE_IN = 53,
     OBJECT_SEEDS_ONE_IN = 13,
-    REGIONS_SEEDS_ONE_IN = 4, /* of those in which no store is lost */
+    REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
     SEED_CPU_SECONDS_MAX = 20 * SLOWDOWN,
@@ -78,6 +78,8 @@ void cluster_finish(void) {
 static unsigned any_replicas(void) {
     bool needs_three = theme.has_damage || theme.has_removal || theme.has_wrong_clock;
     unsigned least = theme.has_rescue ? world.count : needs_three ? 3 : 1;
+    if (needs_three && regions_are_used())
+        return 3;
     return regions_fit_replicas(
         pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1));
 }
@@ -440,9 +442,8 @@ static void run_faults(void) {
     }
     choose_world();
     bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
-    if (seed_now / 2 % REGIONS_SEEDS_ONE_IN == 1 && !theme.has_damage && !theme.has_removal &&
-        !theme.has_rescue && !theme.has_wrong_clock)
-        regions_choose();
+    if (seed_now / 2 % REGIONS_SEEDS_ONE_IN == 1 && !theme.has_rescue)
+        regions_choose(theme.has_damage || theme.has_removal || theme.has_wrong_clock);
     world_begin(regions_are_used() ? SERVERS_MAX
                 : needs_spare      ? 4 + pick(2)
                                    : 3 + pick(2) * pick(3));

@@ -23,6 +23,7 @@ cluster-erased (as killed; the checkpoint names a replicated stream that has era
 cluster-operations (as killed, at level 7: a republish position, a source whose origin went back, the tombstone of a deleted stream),
 cluster-shared (as killed, at level 8: replicas have turned equal payloads into blobs, before the checkpoints and behind them),
 cluster-regions (as killed; a super-cluster, which a third cluster joined behind the checkpoints),
+cluster-readers (as killed, at level 10: read replicas were added before the checkpoints and behind them),
 cluster-transactions (as killed; a checkpoint has a held stream, and the log behind it the outcome and further transactions),
 cluster-s3 (as killed, at level 9: objects and unfinished uploads of the S3 port, before the checkpoints and behind them),
 level10-cluster-s3 (the same with receipts of writes, a lifted TTL, and a bucket that is marked for deletion),
@@ -44,6 +45,7 @@ import cluster_store  # noqa: E402
 import keys_store  # noqa: E402
 import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
+import readers_store  # noqa: E402
 import regions_store  # noqa: E402
 import s3_store  # noqa: E402
 import versions_store  # noqa: E402
@@ -480,7 +482,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "placeholders": placeholders_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -596,7 +598,7 @@ def check_store(binary, name, folder, want):
 def check_fixture(binary, file):
     name = file.split(".")[0]
     if "-cluster-" in name:
-        stores = {"placeholders": placeholders_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     elif "-versions-" in name:
         wrong = list(versions_store.check(binary, f"{FIXTURES}/{file}", differences))

@@ -10,6 +10,8 @@ import { Failure } from "./states";
 interface Format {
   show: (json: string) => string;
   parse: (text: string) => string;
+  /** For a control that edits a part of its field: it takes the place of `parse`, also if empty. */
+  merge?: (text: string, json?: string) => string;
   /** Makes it a menu. The first is the default. */
   options?: string[];
 }
@@ -47,6 +49,12 @@ export const FLAG: Format = {
   parse: (text) => String(text === "yes"),
   options: ["no", "yes"],
 };
+/** One text in an object of texts. */
+export const entry = (key: string): Format => ({
+  ...TEXT,
+  show: (json) => String(JSON.parse(json)?.[key] ?? ""),
+  merge: (text, json = "{}") => JSON.stringify({ ...JSON.parse(json), [key]: text }),
+});
 export const oneOf = (...options: string[]): Format => ({ ...TEXT, options });
 export const wholeNumber = (max = Infinity): Format => ({
   show: (json) => (isPositive(json) ? json : ""),
@@ -77,7 +85,9 @@ export function useSettings(settings: Setting[], initial: Members, purpose: "cre
     for (const { field, label, format } of visible) {
       const text = typed[field]?.trim();
       try {
-        if (text !== undefined) members[field] = text ? format.parse(text) : undefined;
+        if (text === undefined) continue;
+        if (format.merge) members[field] = format.merge(text, base[field]);
+        else members[field] = text ? format.parse(text) : undefined;
       } catch (error) {
         throw new Error(`${label}: ${errorText(error)}`);
       }

@@ -1,7 +1,7 @@
 // The servers of a replicated group, with role and lag.
 import type { ClusterInfo, PeerInfo } from "@nats-io/jetstream";
 import { count, duration } from "../lib/format";
-import { Badge } from "../ui/parts";
+import { Badge, Card } from "../ui/parts";
 import { Table } from "../ui/table";
 
 function stateOf(peer?: PeerInfo, leader?: string) {
@@ -42,5 +42,40 @@ export function Servers({
         ],
       ]}
     />
+  );
+}
+
+/** It has no name while no server of its cluster can take it. */
+type ReadReplica = PeerInfo & { cluster: string };
+
+export function ReadReplicas({
+  group,
+}: {
+  group?: ClusterInfo & { read_replicas?: ReadReplica[] };
+}) {
+  if (!group?.read_replicas) return null;
+  return (
+    <Card title="Read replicas">
+      <Table
+        label="Read replicas"
+        rows={group.read_replicas}
+        id={({ cluster }) => cluster}
+        columns={[
+          ["Region", ({ cluster }) => cluster, "grow"],
+          ["Server", ({ name }) => name ?? "–"],
+          [
+            "State",
+            (peer) =>
+              peer.name ? stateOf(peer, group.leader) : <Badge tone="bad">no server</Badge>,
+          ],
+          ["Lag", ({ lag }) => (group.leader ? count(lag) : "–"), "number"],
+          [
+            "Last heard",
+            ({ active }) => (active ? `${duration(active)} ago` : "–"),
+            "number wide muted",
+          ],
+        ]}
+      />
+    </Card>
   );
 }

@@ -1,7 +1,8 @@
 // The fields of a stream's configuration that several kinds have in their forms.
+import { diagnosis } from "../server/cluster";
 import { samples } from "../server/samples";
 import { session } from "../server/session";
-import { DURATION, oneOf, type Setting, SIZE, TEXT, wholeNumber } from "../ui/settings";
+import { DURATION, entry, oneOf, type Setting, SIZE, TEXT, wholeNumber } from "../ui/settings";
 
 /** A form can be opened before the first sample has come. */
 export function isClustered(): boolean {
@@ -30,5 +31,12 @@ export const STORAGE: Setting[] = [
     format: wholeNumber(5),
     isRequired: true,
     appliesTo: isClustered,
+  },
+  {
+    field: "metadata",
+    label: "Read replicas",
+    format: entry("holdwater.read_replicas"),
+    placeholder: "Other regions, such as west,south",
+    appliesTo: () => !!diagnosis.value?.clusters,
   },
 ];

@@ -16,6 +16,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/commit_relay.h"
 #include "jetstream/catalog/route/unknown_account.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/extension/txn_cluster.h"
@@ -522,4 +523,8 @@ void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest 
         object_service_on_request(js, account, request);
     else if (slice_equal(request->subject, HOSTING_SUBJECT))
         hosting_on_report(js, account, request->payload);
+    else if (slice_equal(request->subject, COMMIT_RELAY_SUBJECT))
+        commit_relay_on_request(js, account, request);
+    else if (slice_equal(request->subject, STALE_LISTING_SUBJECT))
+        hosting_on_stale_listing(js, account, request->payload);
 }

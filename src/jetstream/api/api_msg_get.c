@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/msg_answer.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/message/get_options.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/msg_query.h"
@@ -181,8 +182,10 @@ static void on_state(StateWait *wait, WaitEnd end) {
  * majority confirms every get of a replicated stream. True: took call, which waits or was refused.
  */
 static bool wait_for_state(ApiCall *call, Stream *stream, const GetOptions *options) {
-    const StateWanted wanted = {
-        .seq = options->min_seq, .is_settling = options->is_linearizable, .is_linearizable = true};
+    const StateWanted wanted = {.seq = options->min_seq,
+                                .is_settling = options->is_linearizable,
+                                .is_linearizable = options->is_linearizable ||
+                                                   !stream_is_cut_off_read_replica(stream)};
     if (stream_has_state(stream, wanted))
         return false;
     CallWait *waiting = mem_alloc(sizeof *waiting);

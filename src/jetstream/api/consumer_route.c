@@ -5,6 +5,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
 #include "jetstream/call/remote_pulls.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/consumer/hosting.h"
 
@@ -96,6 +97,23 @@ static Consumer *find_served(ApiPort *port, const Stream *stream, Slice name,
     return NULL;
 }
 
+/* The read replica on another server of this cluster may host the consumer. The leader knows, and
+ * passes messages on, so a pull goes there only without a leader. An answer to flow control goes to
+ * both: a download must not wait for far round trips. True: the leader needs no copy. */
+static bool send_to_read_replica(ApiPort *port, const StreamRef *ref, const Message *message) {
+    const RemoteServer *server = read_route_server(port->api->js, ref);
+
+    if (!server || ref->hosts_consumers || slice_starts_with(message->subject, API_ACK_PREFIX))
+        return false;
+    const bool is_flow = slice_starts_with(message->subject, API_FLOW_PREFIX);
+    if (!is_flow && !read_route_lacks_leader(port->api->js, ref))
+        return false;
+    if (account_home(port->account) == port->port.home)
+        return forward_to_server(port, server, message) && !is_flow;
+    forward_to(port, account_home(port->account), message, route_to_host);
+    return true;
+}
+
 /* The consumer when it lives here; else NULL, and the message was forwarded to its home, held or
  * refused. */
 static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, const Message *message,
@@ -116,6 +134,8 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
         forward_to(port, jetstream_home_of(ref->home, ref->group), message, route_to_host);
         return NULL;
     }
+    if (way == TO_HOST && ref->replication.read_server && send_to_read_replica(port, ref, message))
+        return NULL;
     /* The link to a leader elsewhere is on ref->home too. */
     switch (ref->home == port->port.home ? stream_route(port->api->js, ref, NEED_CONSUMERS)
                                          : ROUTE_OTHER_WORKER) {

@@ -9,6 +9,7 @@
 #include "jetstream/api/direct_share.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
@@ -264,6 +265,36 @@ bool direct_get_ask_leader(Api *api, const Stream *stream, const DirectPick *pic
     return true;
 }
 
+/* The routing has chosen this replica. */
+static void answer_routed(ApiPort *port, const Message *message) {
+    const DirectGet get = read_subject(port, message->subject, message->reply);
+    const StreamRef *ref = jetstream_find(port->api->js, port->account, get.name);
+
+    if (ref && ref->stream && ref->stream->config->allow_direct)
+        direct_get_answer(port->api, ref->stream, get.rest, message);
+    else
+        pass_on(port, message);
+}
+
+static void run_routed(ApiCall *call) {
+    plain_call_run(call, answer_routed);
+}
+
+static bool pass_to_read_replica(const DirectGet *get, const Message *message) {
+    static const ApiEndpoint of_one = {.scope = API_STREAM,
+                                       .flags = API_NO_JSON | API_READS_NEARBY | API_READS,
+                                       .run = run_routed};
+    static const ApiEndpoint of_many = {
+        .scope = API_STREAM, .flags = API_NO_JSON | API_READS_NEARBY, .run = run_routed};
+    const JetStream *js = get->port->api->js;
+
+    /* On its own server the home comes first, which answers most gets without a call. */
+    if (!read_route_server(js, get->ref) && !(read_route_is_here(js, get->ref) && get->ref->stream))
+        return false;
+    const bool is_of_one = endpoint_of(get->port, message)->flags & API_READS;
+    return plain_call_to_leader(get->port, is_of_one ? &of_one : &of_many, get->name, message);
+}
+
 static void answer(const DirectGet *get, const Message *message) {
     ApiPort *port = get->port;
     Stream *stream = stream_here(get);
@@ -272,6 +303,8 @@ static void answer(const DirectGet *get, const Message *message) {
         direct_get_answer(port->api, stream, get->rest, message);
         return;
     }
+    if (pass_to_read_replica(get, message))
+        return;
     Worker *home = get->ref ? jetstream_home_of(port->port.home, get->ref->group) : NULL;
     if (home && home != port->port.home) /* also that of a follower */
         forward_to(port, home, message, direct_get_on_message);

@@ -78,7 +78,7 @@ struct ApiCall {
     bool has_waited;           /* it has waited once for the account's entries in flight */
     bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
     bool is_lead_confirmed;    /* likewise, by a quorum of its stream (stream_confirm_lead) */
-    bool is_for_leader;        /* the replica on this server does not host its consumer */
+    bool is_for_leader;        /* the replica on this server cannot answer it */
     char bytes[];              /* what the slices point into */
 };
 

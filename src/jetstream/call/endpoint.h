@@ -38,6 +38,9 @@ enum {
     API_READS = 2048,   /* no change and one answer: it may be sent again (remote_reads.h) */
     API_NAMES_ACCOUNT = 4096, /* of API_SYSTEM; the account that its subject names may ask too */
     API_HAS_CONFIG = 8192,    /* in its body, so it costs more of the turn's budget */
+    /* A read replica in the client's cluster answers it (catalog/route/read_route.h): */
+    API_READS_NEARBY = 16384,  /* whenever it keeps up */
+    API_READS_CUT_OFF = 32768, /* while it reaches no voter */
 };
 
 typedef struct ApiEndpoint {

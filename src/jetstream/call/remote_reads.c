@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "journal/raft/replica_status.h"
 
 /* Of one worker, and of one request. Further or larger ones are not kept. */
 enum { REMOTE_READS_MAX = 4096, REMOTE_READ_BYTES_MAX = 4096 };
@@ -40,6 +41,10 @@ static bool has_other_leader(const ApiCall *call) {
     const StreamRef *ref = call->endpoint->scope == API_STREAM
                                ? jetstream_find(js, call->account, call->stream)
                                : NULL;
+    if (ref && ref->replication.read_server &&
+        call->endpoint->flags & (API_READS_NEARBY | API_READS_CUT_OFF))
+        return journal_is_server_away(js->journal,
+                                      call->remote->number); /* each stands in for the other */
     if (ref)
         return ref->remote != call->remote;
     return atomic_count_get(&js->home->all[0]->jetstream->meta_leader) != call->remote->number;

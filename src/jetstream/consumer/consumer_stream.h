@@ -36,3 +36,8 @@ void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t fr
 /* A reset has taken a consumer from one sequence forward to end: as stream_on_consumed, for each
  * message between that its filters cover. */
 void stream_on_skipped(Stream *stream, const Filters *filters, uint64_t from, uint64_t end);
+/* On the leader: the server with a read replica in the cluster of that server, if it is reached;
+ * else 0. */
+uint32_t stream_read_server_near(const Stream *stream, uint32_t server);
+/* It is a read replica that reaches no voter. It serves what it has, even if it knows of more. */
+bool stream_is_cut_off_read_replica(const Stream *stream);

@@ -80,3 +80,8 @@ bool hosting_pass_message(Consumer *stub, const Message *message, uint8_t hops);
 #define HOSTING_SUBJECT LIT("consumers")
 /* The payload of such a request, on the account's home. */
 void hosting_on_report(JetStream *js, Account *account, Slice report);
+
+/* A read replica has created a consumer without a leader, for a client of the receiver. The payload
+ * is the stream's name. */
+#define STALE_LISTING_SUBJECT LIT("stale-listing")
+void hosting_on_stale_listing(JetStream *js, const Account *account, Slice stream);

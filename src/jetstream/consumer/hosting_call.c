@@ -2,6 +2,7 @@
  * it. A ticket is the group (u32), the index (u64) and the name, and travels in
  * RemoteRequest.presence. */
 #include "base/bytes.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "journal/raft/replica_status.h"
 
@@ -27,7 +28,7 @@ uint32_t hosting_choose(const ConsumerSet *set, const ConsumerConfig *config, co
     for (size_t i = 0; i < count && i < ASSIGNED_MAX; i++)
         if (replica_server(members[i].replica) == call->origin && !members[i].is_learner)
             return call->origin;
-    return 0;
+    return stream_read_server_near(stream, call->origin);
 }
 
 /* Takes call. */
@@ -119,7 +120,9 @@ HostTicket hosting_ticket_of(const ApiCall *call) {
 
 uint64_t hosting_known_commit(const Stream *stream) {
     ReplicaStatus status;
-    return journal_replica_status(&stream->group, &status) ? status.applied + status.lag : 0;
+    if (!journal_replica_status(&stream->group, &status))
+        return 0;
+    return stream_is_cut_off_read_replica(stream) ? status.committed : status.applied + status.lag;
 }
 
 bool hosting_create(Stream *stream, ConsumerRequest *request, ApiCall *call) {
@@ -139,8 +142,21 @@ bool hosting_create(Stream *stream, ConsumerRequest *request, ApiCall *call) {
     if (!existing && (!hosting_is_possible(stream) || (is_stale && config->ack_policy != ACK_NONE)))
         return false;
     hosting_tell_directory(hosting_need(stream), true, is_stale);
+    const RemoteServer *origin = is_stale ? jetstream_server(stream->js, call->origin) : NULL;
+    if (origin && jetstream_has_level(stream->js, READ_REPLICAS_LEVEL))
+        hosting_send(
+            stream, origin,
+            &(RemoteRequest){.subject = STALE_LISTING_SUBJECT, .payload = stream_name(stream)});
     consumer_set_create(stream->consumers->local, request, config->name, call);
     return true;
+}
+
+/* Calls for a leader on another server pass this worker. */
+void hosting_on_stale_listing(JetStream *js, const Account *account, Slice stream) {
+    StreamRef *ref = jetstream_find(js, account, stream);
+
+    if (ref)
+        ref->stale_listing_ns = js->home->now_ns;
 }
 
 typedef struct HostWait {

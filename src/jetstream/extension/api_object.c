@@ -245,7 +245,8 @@ static void on_led(ApiCall *call) {
 /* As a call that names the stream, it waits for a leader like any other, and only the meta leader
  * says that there is no such stream. */
 static void send_to_leader(ApiCall *call, Slice name) {
-    static const ApiEndpoint led = {.scope = API_STREAM, .flags = API_NO_JSON, .run = on_led};
+    static const ApiEndpoint led = {
+        .scope = API_STREAM, .flags = API_NO_JSON | API_READS_NEARBY, .run = on_led};
     ApiCall *next = api_call_make(call->js->api, call->account, &led, call->subject, name,
                                   call->reply, call->body);
     next->hops = call->hops;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/commit_relay.h"
 #include "jetstream/extension/txn_step.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -224,20 +225,6 @@ bool txn_cluster_begin(ApiCall *call, const TxnRequest *request, size_t *out_unk
     return true;
 }
 
-typedef struct CommitMail {
-    Mail mail;
-    uint64_t group, index;
-} CommitMail;
-
-static void on_commit_mail(Worker *here, Mail *mail) {
-    CommitMail *commit = CONTAINER_OF(mail, CommitMail, mail);
-    Stream *stream = here->jetstream ? map64_get(&here->jetstream->streams, commit->group) : NULL;
-
-    if (stream)
-        journal_note_commit(&stream->group, commit->index);
-    mem_free(commit);
-}
-
 /* The commit notices of the streams' leaders come by other links than the answer. So the replicas
  * here hear of the commits now, and the client's next get does not miss its own write. */
 static void on_answer(ApiCall *call) {
@@ -246,11 +233,11 @@ static void on_answer(ApiCall *call) {
     read_step(call, &step);
     for (size_t i = 0; step.outcome == TXN_COMMITTED && i < step.chain.count; i++) {
         const TxnStream *one = &step.chain.streams[i];
-        CommitMail *commit = mem_alloc(sizeof *commit);
-        *commit = (CommitMail){{.arrive = on_commit_mail}, one->group, one->index};
-        worker_post(call->home, jetstream_home_of(call->home, (uint32_t)one->group), &commit->mail);
+        commit_relay_pass(call->js, call->account,
+                          (RelayedCommit){.group = (uint32_t)one->group,
+                                          .server = replication_of(call, one->name).read_server,
+                                          .index = one->index});
     }
-    worker_fence(call->home);
     txn_step_answer(call, &step);
 }
 

@@ -6,6 +6,7 @@
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/handoff.h"
+#include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_group.h"
@@ -17,6 +18,7 @@ static Status reset(Stream *stream) {
     if (status != OK)
         return status;
     hosting_renew_consumers(stream);
+    object_states_stop(stream);
     sources_free(stream->sources);
     stream->sources = NULL;
     sources_configure(stream);

@@ -37,8 +37,8 @@ typedef enum VerbKind {
     VERB_REPEATABLE,    /* goes to the next leader in any case */
     VERB_UPKEEP,        /* as VERB_REPEATABLE, without a fence: it does no harm if it is late */
     VERB_READS,         /* repeatable, and sees every write that was acknowledged before it */
-    VERB_READS_REPLICA, /* runs on a replica of this server if there is one; after OBJECT_NOT_DONE
-                           from that, on the leader */
+    VERB_READS_REPLICA, /* runs on a replica of this server, or the read replica of its cluster;
+                           after OBJECT_NOT_DONE from that, on the leader */
     VERB_CATALOG,       /* repeatable. Runs on worker 0 of the meta leader, with stream NULL;
                            call->stream is empty if the bucket is */
 } VerbKind;
@@ -49,6 +49,7 @@ typedef struct ObjectVerb {
     /* On the stream's home. Takes call, and ends it with one object_answer, now or later. request
      * lives as long as call, and all its chunks have owners. */
     void (*run)(ApiCall *call, Stream *stream, const ObjectMessage *request);
+    bool runs_cut_off; /* of VERB_READS: a read replica that reaches no voter runs it */
 } ObjectVerb;
 
 /* Each ends with NULL. */

@@ -1,6 +1,8 @@
 /* A call where it has arrived: checks the bucket, runs the verb, and takes its answer. */
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
@@ -14,18 +16,22 @@ static void run_at_leader(ApiCall *call);
 static void run_at_catalog(ApiCall *call);
 static void on_error(ApiCall *call, ApiError error);
 
-#define ENDPOINT(scope_, run_)                                                                     \
+#define ENDPOINT(scope_, run_, flags_)                                                             \
     {                                                                                              \
-        .scope = (scope_), .flags = API_QUIET | API_UNAUDITED, .run = (run_),                      \
+        .scope = (scope_), .flags = API_QUIET | API_UNAUDITED | (flags_), .run = (run_),           \
         .on_error = on_error, .on_end = open_call_on_end, .send = object_remote_send,              \
         .on_applied = object_store_on_applied, .on_refused = object_store_on_refused               \
     }
-static const ApiEndpoint at_stream = ENDPOINT(API_STREAM, run_at_leader),
-                         at_catalog = ENDPOINT(API_CATALOG, run_at_catalog);
+static const ApiEndpoint at_stream = ENDPOINT(API_STREAM, run_at_leader, 0),
+                         at_stream_or_cut_off =
+                             ENDPOINT(API_STREAM, run_at_leader, API_READS_CUT_OFF),
+                         at_catalog = ENDPOINT(API_CATALOG, run_at_catalog, 0);
 
 ApiCall *object_dispatch_make(JetStream *js, OpenCall *open) {
     ApiCall *call = api_call_make(js->api, bus_account(js->home->bus, open->account),
-                                  open->verb->kind == VERB_CATALOG ? &at_catalog : &at_stream,
+                                  open->verb->kind == VERB_CATALOG ? &at_catalog
+                                  : open->verb->runs_cut_off       ? &at_stream_or_cut_off
+                                                                   : &at_stream,
                                   OBJECT_CALL_SUBJECT, open->request.text, (Slice){0}, (Slice){0});
     call->cookie = open;
     return call;
@@ -202,6 +208,8 @@ static void run_at_leader(ApiCall *call) {
         api_drop(call);
     } else if (!stream) {
         on_error(call, api_error(JSStreamNotFoundErr));
+    } else if (open->verb->runs_cut_off && stream_is_cut_off_read_replica(stream)) {
+        run_verb(call, stream);
     } else if (!stream_is_served(stream) || !jetstream_has_level(call->js, OBJECTS_LEVEL)) {
         on_error(call, api_error(JSClusterNotAvailErr));
     } else if (fence_has_expired(open, stream)) {
@@ -234,8 +242,11 @@ static void run_at_replica(ApiCall *call) {
 void object_dispatch_to_replica(ApiCall *call) {
     const StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
     Worker *home = ref ? jetstream_home_of(call->home, ref->group) : call->home;
+    const RemoteServer *read_server = read_route_server(call->js, ref);
 
-    if (home == call->home)
+    if (read_server)
+        api_pass_on(call, read_server);
+    else if (home == call->home)
         run_at_replica(call);
     else
         api_continue(call, home, run_at_replica);

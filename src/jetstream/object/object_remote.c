@@ -9,6 +9,8 @@
 #include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/route/commit_relay.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/object/call_admission.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
@@ -155,6 +157,8 @@ static RemoteOffer offer(JetStream *js, Account *account, const Lane *lane, Remo
         return OFFER_NO_LINK;
     for (size_t i = 0; i < message->chunk_count; i++)
         pieces[i] = (RemotePiece){message->chunks[i].bytes, message->chunks[i].owner};
+    if (js->owed_commits.len)
+        commit_relay_flush(js, account, lane->server);
     object_frame_write_head(&head, frame);
     request.subject = OBJECT_CALL_SUBJECT;
     request.payload = buf_slice(&head);
@@ -309,6 +313,9 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
         call->held_until_ns = js->home->now_ns;
     if (verb->kind == VERB_CATALOG)
         api_move(call, js->home->all[0]);
+    else if (verb->kind == VERB_READS_REPLICA &&
+             read_route_is_here(js, jetstream_find(js, account, frame->stream)))
+        object_dispatch_to_replica(call);
     else
         api_run(call);
 }

@@ -48,6 +48,8 @@ uint64_t journal_term(const JournalGroup *group);
 /* It may lack commits of the leader, which the caller knows to be on that server: the leader has
  * announced some that are not applied here, is new, or is there and this replica cannot hear it. */
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server);
+/* Of a follower: if it is behind, then only by the commits that were announced to it. */
+bool journal_hears_commits(const JournalGroup *group);
 /* A third server has said that the entry is committed. It counts like a commit notice. */
 void journal_note_commit(JournalGroup *group, uint64_t index);
 /* It has yet to apply entries that the start found in the log. The log does not say which of them

@@ -88,10 +88,10 @@ bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
     return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);
 }
 
-void journal_note_commit(JournalGroup *group, uint64_t index) {
-    Replica *replica = group->replica;
-    if (replica && replica->leader && !replica->is_leading && index > replica->contact.commit)
-        replica->contact.commit = index;
+bool journal_hears_commits(const JournalGroup *group) {
+    const Replica *replica = group->replica;
+    return replica && replica->leader && !replica_is_damaged(replica) && is_member(replica) &&
+           replica->applied_term == replica->term && !misses_notices(replica);
 }
 
 bool journal_is_reapplying(const JournalGroup *group) {

@@ -277,9 +277,22 @@ static bool give_up_leader(Replica *replica) {
     return replica_called(replica, consensus_gone(replica->engine, replica->leader));
 }
 
+static bool is_learner(const Replica *replica) {
+    ConsensusMember members[MEMBERS_MAX];
+    const size_t count = journal_members(replica->group, members, MEMBERS_MAX);
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
+        if (members[i].replica == replica->id)
+            return members[i].is_learner;
+    return false;
+}
+
 static bool tick_follower(Replica *replica) {
     unsigned ticks = ++replica->quiet.silent_ticks;
     if (ticks >= GONE_TICKS && has_leader_away(replica) && !give_up_leader(replica))
+        return false;
+    /* A voter forgets a leader that has resigned when it stands for election. */
+    if (ticks == REPLICA_ELECTION_TICKS_MAX && replica->leader && is_learner(replica) &&
+        !give_up_leader(replica))
         return false;
     if (ticks == CALL_TICKS && replica->leader && has_epochs(replica->journal))
         call(replica, replica->leader);

@@ -80,6 +80,12 @@ void replica_note_contact(Replica *replica, const ConsensusMessage *message) {
         note_commit(replica, message->index, now_ns);
 }
 
+void journal_note_commit(JournalGroup *group, uint64_t index) {
+    Replica *replica = group->replica;
+    if (replica && replica->leader && !replica->is_leading && index > replica->contact.commit)
+        note_commit(replica, index, replica->journal->home->now_ns);
+}
+
 static bool keeps_up(const Replica *replica) {
     const ReplicaContact *contact = &replica->contact;
 
@@ -139,6 +145,11 @@ bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status
 uint64_t journal_server_epoch(const JournalGroup *group, uint32_t server) {
     const ReplicaWire *wire = group->replica ? group->replica->journal->wire : NULL;
     return wire && wire->epoch ? wire->epoch(wire->cookie, server) : 1;
+}
+
+bool journal_is_server_away(const Journal *journal, uint32_t server) {
+    const ReplicaWire *wire = journal->wire;
+    return wire && wire->epoch && wire->epoch(wire->cookie, server) == 0;
 }
 
 uint64_t journal_replica_log_bytes(const JournalGroup *group) {

@@ -39,3 +39,5 @@ uint64_t journal_replica_log_bytes(const JournalGroup *group);
 
 /* On the leader: that member acknowledges each commit within a second and a round trip. */
 bool journal_peer_keeps_up(const JournalGroup *group, uint64_t member);
+/* Its link is down, or it has been silent for a second. */
+bool journal_is_server_away(const Journal *journal, uint32_t server);

@@ -56,7 +56,8 @@ typedef struct AccountJetStreamOptions {
     int64_t max_memory, max_file, max_streams, max_consumers, max_ack_pending;
     int64_t memory_stream_max, file_stream_max; /* bytes of one stream */
     bool max_bytes_required;
-    bool dedup; /* large payloads that are equal are stored once */
+    bool dedup;          /* large payloads that are equal are stored once */
+    Slice read_replicas; /* the default of its streams */
 } AccountJetStreamOptions;
 
 /* An import that holds: import_grants.h. */
@@ -188,6 +189,7 @@ typedef struct JetStreamServerOptions {
     Slice key_mark, key_before_mark; /* what equal keys have in common */
     bool is_key_shared, is_key_before_shared; /* something else has the same bytes */
     bool dedup;                               /* large payloads that are equal are stored once */
+    Slice read_replicas;                      /* for accounts without their own */
     int64_t min_replicas;                     /* 0 = not set */
     int64_t max_cluster_level;                /* 0 = any */
     int64_t segment_bytes;                    /* of the log; 0 = the store's default */

@@ -35,6 +35,7 @@ static const Directive jetstream_rows[] = {
         memory_stream_max, -1, INT64_MAX, NULL, NULL),
     ROW(AccountJetStreamOptions, "disk_max_stream_bytes|store_max_stream_bytes", INT,
         file_stream_max, -1, INT64_MAX, NULL, NULL),
+    ROW(AccountJetStreamOptions, "read_replicas", TEXT, read_replicas, 0, 0, NULL, NULL),
     ROW(AccountJetStreamOptions, "dedup", BOOL, dedup, 0, 0, NULL, NULL),
     ROW(AccountJetStreamOptions, "max_ack_pending", INT, max_ack_pending, -1, INT64_MAX, NULL,
         NULL),

@@ -160,7 +160,8 @@ static bool is_account_limits_same(const AccountJetStreamOptions *x,
            x->max_ack_pending == y->max_ack_pending &&
            x->memory_stream_max == y->memory_stream_max &&
            x->file_stream_max == y->file_stream_max &&
-           x->max_bytes_required == y->max_bytes_required && x->dedup == y->dedup;
+           x->max_bytes_required == y->max_bytes_required && x->dedup == y->dedup &&
+           slice_equal(x->read_replicas, y->read_replicas);
 }
 
 bool options_keep_account_jetstream(const AccountOptions *a, const AccountOptions *b) {
@@ -187,6 +188,7 @@ bool options_keep_jetstream(const Options *old, const Options *now) {
     bool is_same = old->accounts.len == now->accounts.len && a->is_enabled == b->is_enabled &&
                    a->is_strict == b->is_strict && a->dedup == b->dedup &&
                    a->min_replicas == b->min_replicas &&
+                   slice_equal(a->read_replicas, b->read_replicas) &&
                    a->max_cluster_level == b->max_cluster_level && a->max_memory == b->max_memory &&
                    a->max_file == b->max_file && is_limits_same(&a->limits, &b->limits) &&
                    is_same_list(&old->tags, &now->tags) && old->s3.is_open == now->s3.is_open &&

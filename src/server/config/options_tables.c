@@ -139,6 +139,7 @@ static const Directive jetstream_rows[] = {
     ROW("index_check_bytes", SIZE, index_check_bytes, 0, 0, NULL, NULL),
     READ_FIXED("scrub", read_scrub, scrub_interval_ns, "ScrubInterval", DURATION),
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
+    ROW("read_replicas", TEXT, read_replicas, 0, 0, NULL, NULL),
     ROW("min_replicas", INT, min_replicas, 1, 5, NULL, NULL),
     ROW("max_cluster_level", INT, max_cluster_level, 6, UINT8_MAX, NULL, NULL),
     READ_FIXED("stale_watcher_timeout", read_stale_timeout, stale_watcher_timeout_ns,

@@ -8,7 +8,7 @@ import { Badge, Card, Facts, Meter, Time } from "../../ui/parts";
 import { Table } from "../../ui/table";
 import { Value } from "../../ui/value";
 import type { TabProps } from "../kind";
-import { Servers } from "../servers";
+import { ReadReplicas, Servers } from "../servers";
 
 function usage(
   label: string,
@@ -101,6 +101,7 @@ export function Details({ stream }: TabProps) {
           <Servers group={cluster} />
         </Card>
       )}
+      <ReadReplicas group={cluster} />
     </>
   );
 }

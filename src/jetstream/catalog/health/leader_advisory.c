@@ -9,6 +9,8 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/diagnosis.h"
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/lifecycle/read_replica_view.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "proto/json_members.h"
 
 /* Between two looks for streams without a leader, and so between two advisories of one. */
@@ -36,7 +38,7 @@ static void advise(const Event *event, Stream *stream, Slice consumer) {
     buf_printf(&type, "%s_%s", consumer.len ? "consumer" : "stream", event->type);
     for (size_t i = 0; i < sizeof accounts / sizeof accounts[0]; i++) {
         if (!api_advisory_is_wanted(js, accounts[i], buf_slice(&tail)) ||
-            !group_view_take(js, &stream->group, &view))
+            !stream_view_voters(stream, &view))
             continue;
         buf_clear(&fields);
         if (accounts[i] == js->system)
@@ -153,7 +155,8 @@ void advise_meta_leader(Catalog *catalog) {
 static bool has_lost_quorum(const Stream *stream, int64_t now_ns) {
     int64_t since_ns = stream->unled_ns ? stream->unled_ns : stream->created_ns;
     return journal_replica(&stream->group) && !journal_leader(&stream->group) &&
-           !stream->is_hidden && now_ns - since_ns >= QUORUM_LOST_NS;
+           !stream->is_hidden && !stream_is_read_replica(stream) &&
+           now_ns - since_ns >= QUORUM_LOST_NS;
 }
 
 static void advise_if_lost(JournalGroup *group, void *cookie) {

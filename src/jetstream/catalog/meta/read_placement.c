@@ -68,7 +68,10 @@ bool read_placement_is_due(const Catalog *catalog, const Asset *asset) {
  */
 static bool add_in(const Catalog *catalog, const Asset *asset, Slice cluster, uint32_t avoided,
                    Assignment *next) {
-    const PlacementGoal goal = {.account = asset_account(asset), .count = 1, .avoided = avoided};
+    const PlacementGoal goal = {.account = asset_account(asset),
+                                .count = 1,
+                                .avoided = avoided,
+                                .needed_bytes = asset->bytes};
     StreamConfig config = *asset->config; /* borrows */
     uint32_t server;
 

@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/route/host_route.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/roster.h"
@@ -90,7 +91,7 @@ static void await_catalog(ApiCall *call, const StreamRef *ref) {
 static void route_to_stream(ApiCall *call) {
     const StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
 
-    if (host_route_takes(call, ref))
+    if (read_route_takes(call, ref) || host_route_takes(call, ref))
         return;
     /* All calls take the same way, so that they stay in order. */
     if (ref && ref->home != call->home) {

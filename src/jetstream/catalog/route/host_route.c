@@ -21,7 +21,7 @@ static bool is_create(const ApiCall *call) {
 }
 
 /* Consumers change their leader, and their peers, with their stream. */
-static bool is_for_consumers(const ApiCall *call) {
+bool call_is_for_consumers(const ApiCall *call) {
     return slice_starts_with(call->endpoint->verb, LIT("CONSUMER.")) &&
            !(call->endpoint->flags & API_CLUSTER);
 }
@@ -129,7 +129,7 @@ bool host_route_takes(ApiCall *call, const StreamRef *ref) {
         return true;
     }
     if (call->stage != API_FOR_HOST &&
-        (call->is_for_leader || call->stage != API_ASKED || !is_for_consumers(call) ||
+        (call->is_for_leader || call->stage != API_ASKED || !call_is_for_consumers(call) ||
          !(may_lack_leader(call, ref) || (ref->hosts_consumers && ref->remote))))
         return false;
     /* All calls for consumers take this way then, so that they stay in order. */
@@ -142,7 +142,7 @@ bool host_route_takes(ApiCall *call, const StreamRef *ref) {
 }
 
 bool host_route_passes_on(Stream *stream, ApiCall *call) {
-    Consumer *consumer = call->consumer.len && is_for_consumers(call)
+    Consumer *consumer = call->consumer.len && call_is_for_consumers(call)
                              ? consumer_set_find(stream->serving, call->consumer)
                              : NULL;
     return consumer && consumer_is_stub(consumer) && hosting_pass_call(consumer, call);

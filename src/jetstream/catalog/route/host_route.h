@@ -10,3 +10,6 @@ bool host_route_takes(ApiCall *call, const StreamRef *ref);
 bool host_route_passes_on(Stream *stream, ApiCall *call);
 /* Takes call, which this server's replica does not answer. */
 void host_route_to_leader(ApiCall *call);
+
+/* The host of a consumer may be the one to answer it. */
+bool call_is_for_consumers(const ApiCall *call);

@@ -1,5 +1,6 @@
 #include "jetstream/catalog/route/stream_route.h"
 
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/expired.h"
 #include "journal/raft/replica.h"
@@ -11,7 +12,7 @@ static __attribute__((noinline)) bool lacks_entries(const Stream *stream) {
     ReplicaStatus status;
     return journal_replica_status(&stream->group, &status) &&
            (status.is_damaged || !status.had_leader || status.applied == 0 ||
-            status.applied + status.lag > status.last);
+            (status.applied + status.lag > status.last && !stream_is_cut_off_read_replica(stream)));
 }
 
 /* Of a replica that does not lead. After a crash it may lack messages that it has shown, until a

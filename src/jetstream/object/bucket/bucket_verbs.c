@@ -63,7 +63,7 @@ static void run_reopen(ApiCall *call, Stream *stream, const ObjectMessage *reque
     object_answer(call, (ObjectResult){OBJECT_OK}, NULL);
 }
 
-const ObjectVerb BUCKET_VERB = {LIT("bucket.read"), VERB_READS, run_bucket};
+const ObjectVerb BUCKET_VERB = {LIT("bucket.read"), VERB_READS, run_bucket, .runs_cut_off = true};
 const ObjectVerb BUCKETS_VERB = {LIT("bucket.list"), VERB_CATALOG, run_buckets};
 const ObjectVerb CLOCK_VERB = {LIT("bucket.clock"), VERB_CATALOG, run_clock};
 const ObjectVerb REOPEN_VERB = {LIT("bucket.reopen"), VERB_READS, run_reopen};

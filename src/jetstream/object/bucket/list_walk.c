@@ -1,5 +1,6 @@
 #include "jetstream/object/bucket/list_walk.h"
 
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
@@ -437,7 +438,8 @@ static void on_waited(Wait *wait, WaitEnd end) {
     Walk *walk = CONTAINER_OF(wait, Walk, wait);
     ApiCall *call = walk->call;
 
-    if (end == WAIT_READY && walk->stream->is_started) {
+    if (end == WAIT_READY &&
+        (walk->stream->is_started || stream_is_cut_off_read_replica(walk->stream))) {
         walk_on(walk);
         return;
     }
@@ -495,5 +497,5 @@ static void run_close(ApiCall *call, Stream *stream, const ObjectMessage *reques
     walk_on(walk);
 }
 
-const ObjectVerb LIST_VERB = {LIT("list"), VERB_READS, run_list};
+const ObjectVerb LIST_VERB = {LIT("list"), VERB_READS, run_list, .runs_cut_off = true};
 const ObjectVerb CLOSE_VERB = {LIT("bucket.close"), VERB_READS, run_close};

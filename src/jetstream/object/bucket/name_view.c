@@ -93,7 +93,7 @@ static bool name_of(DescriptionOrder *order, uint64_t seq, Buf *out_name) {
     return slot != NULL;
 }
 
-/* Only a follower can be given other messages under the same sequences, so this is enough. */
+/* Also before a snapshot, which may bring other messages under the same sequences. */
 static void clear(ObjectState *state) {
     NameView *view = (NameView *)state;
     timer_cancel(state->stream->group.home, &view->idle);
@@ -145,7 +145,6 @@ static DescriptionOrder *get(Stream *stream, bool has_versions) {
     NameView *view = object_state_get(stream, &ops[has_versions]);
     Worker *home = stream->group.home;
 
-    ASSERT(stream->is_started);
     view->has_versions = has_versions;
     timer_set(home, &view->idle, home->now_ns + IDLE_NS);
     return take_step(view) ? &view->order : NULL;

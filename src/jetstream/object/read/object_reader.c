@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/clock.h"
+#include "jetstream/catalog/route/read_route.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/object/object_access.h"
 #include "jetstream/object/object_memory.h"
@@ -290,6 +291,18 @@ static void run_task(Task *task) {
         pump(reader);
 }
 
+/* A far leader describes and pins the object, and sends the least that an answer can have. The read
+ * replica sends the rest. */
+static uint64_t wanted_with_open(const ObjectReader *reader) {
+    JetStream *js = reader->access.js;
+    const Slice stream = bucket_object_stream(reader->home->turn, reader->access.bucket);
+    const uint64_t wanted = reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length;
+
+    return wanted && read_route_is_open(js, jetstream_find(js, reader->access.account, stream))
+               ? 1
+               : wanted;
+}
+
 static void send_open(ObjectReader *reader, Slice name) {
     reader->name = name;
     if (object_needs_rules(&reader->access, reader->right, name)) {
@@ -311,7 +324,7 @@ static void send_open(ObjectReader *reader, Slice name) {
     packed_write_u64(&body, reader->range.length);
     ask(reader,
         reader->access.version > VERSION_NULL ? &OBJECT_OPEN_VERSION_VERB : &OBJECT_OPEN_VERB,
-        &body, reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length);
+        &body, wanted_with_open(reader));
 }
 
 static void on_rules(RulesFetch *fetch, ObjectResult result) {

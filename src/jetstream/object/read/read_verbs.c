@@ -369,8 +369,9 @@ static void run_pin(ApiCall *call, Stream *stream, const ObjectMessage *request)
     object_answer(call, (ObjectResult){0}, NULL);
 }
 
-const ObjectVerb OBJECT_OPEN_VERB = {LIT("open"), VERB_READS, run_open};
-const ObjectVerb OBJECT_OPEN_VERSION_VERB = {LIT("open.version"), VERB_READS, run_open};
+const ObjectVerb OBJECT_OPEN_VERB = {LIT("open"), VERB_READS, run_open, .runs_cut_off = true};
+const ObjectVerb OBJECT_OPEN_VERSION_VERB = {LIT("open.version"), VERB_READS, run_open,
+                                             .runs_cut_off = true};
 const ObjectVerb OBJECT_READ_VERB = {LIT("read"), VERB_READS_REPLICA, run_read};
 const ObjectVerb OBJECT_PIN_VERB = {LIT("pin"), VERB_UPKEEP, run_pin};
 

@@ -11,9 +11,9 @@ typedef struct ObjectState ObjectState;
 typedef struct ObjectStateOps {
     size_t size; /* of the module's struct, whose first member is an ObjectState */
     void (*init)(ObjectState *state); /* the rest of the struct is zeroed */
-    /* The stream has lost the lead, or is about to be freed. It may be called again. The module
-     * ends the calls that it holds, and forgets what only a leader knows. Steps that are under way
-     * may end later, with call NULL. */
+    /* The stream has lost the lead, gets a snapshot, or is about to be freed. It may be called
+     * again. The module ends the calls that it holds, and forgets what only a leader knows. Steps
+     * that are under way may end later, with call NULL. */
     void (*stop)(ObjectState *state);
     /* Last, after stop and after all steps and waits have ended. It does not free the struct. */
     void (*done)(ObjectState *state);
@@ -29,6 +29,6 @@ struct ObjectState {
 void *object_state_get(Stream *stream, const ObjectStateOps *ops);
 void *object_state_find(const Stream *stream, const ObjectStateOps *ops);
 
-/* For stream_parts.c. */
+/* For the life of the stream. */
 void object_states_stop(Stream *stream);
 void object_states_free(Stream *stream);
