@@ -143,7 +143,7 @@ static bool is_possible(const UploadHead *head) {
 
 Status upload_head_parse(Slice bytes, Arena *arena, UploadHead *out_head) {
     UploadHead head = {0};
-    uint64_t stage, is_composite, is_encrypted;
+    uint64_t stage, is_composite, is_encrypted = 0;
     if (!read_version(&bytes) || !packed_read_u64(&bytes, &stage) || stage >= UPLOAD_STAGES ||
         !packed_read_slice(&bytes, &head.key) ||
         !upload_digest_kind_read(&bytes, &head.checksum_kind) ||
