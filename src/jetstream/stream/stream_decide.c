@@ -310,6 +310,9 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
     bool exceeds_msgs = config->max_msgs > 0 && messages >= (uint64_t)config->max_msgs;
     bool exceeds_bytes = config->max_bytes > 0 && used + bytes > (uint64_t)config->max_bytes;
 
+    /* A transaction that has cleared more than it stores also passes a limit that was lowered. */
+    if (messages < state->messages && used + bytes <= state->bytes)
+        return NULL;
     if (!exceeds_msgs && !exceeds_bytes && !config->discard_new_per_subject)
         return NULL;
     if (config->max_msgs_per_subject > 0) {
