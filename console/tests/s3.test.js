@@ -130,6 +130,34 @@ export default {
     assert.equal(await statusOf(byKey), 200);
   },
 
+  async "a bucket shows its versioning and lifecycle rules"({ start }) {
+    const port = await freePort();
+    const { server, user } = await start({ conf: `console: on, s3 { port: ${port} }` });
+    async function configure(setting, body) {
+      const headers = { "Content-MD5": createHash("md5").update(body).digest("base64") };
+      const url = `http://127.0.0.1:${port}/docs?${setting}`;
+      assert.equal((await fetch(url, { method: "PUT", body, headers })).status, 200);
+    }
+    await server.objm.create("docs");
+    await user.visit("objects", { name: "docs", tab: "S3 access" });
+    await user.seesFact("Versioning", "Off");
+    await configure(
+      "versioning",
+      "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>",
+    );
+    await configure(
+      "lifecycle",
+      `<LifecycleConfiguration><Rule><ID>drafts</ID><Status>Disabled</Status>
+       <Filter><And><Prefix>&lt;b&gt;/</Prefix><Tag><Key>a</Key><Value>b</Value></Tag></And></Filter>
+       <Expiration><Days>7</Days></Expiration></Rule></LifecycleConfiguration>`,
+    );
+    await user.seesFact("Versioning", "Suspended");
+    await user.sees("Rule drafts (disabled)");
+    await user.seesFact("Prefix", "<b>/");
+    await user.seesFact("Tags", "a=b");
+    await user.seesFact("Objects expire after", "7 days");
+  },
+
   async "a bucket shows its S3 name, tags, ETags, folders, uploads and CORS rules"({ start }) {
     const port = await freePort();
     const { server, user } = await start({

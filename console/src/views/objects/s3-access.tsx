@@ -2,6 +2,7 @@
 import { endpointOf, s3Name, type S3Port, s3Port } from "../../server/s3";
 import { Card, Facts } from "../../ui/parts";
 import type { TabProps } from "../kind";
+import { Lifecycle } from "./lifecycle";
 import { isPublic, Policy } from "./policy";
 
 const CORS_FIELDS = Object.entries({
@@ -69,6 +70,7 @@ export function S3Access({ stream, name }: TabProps) {
         )}
       </Card>
       <Policy of={stream} />
+      <Lifecycle of={stream} />
       <Card title="CORS">
         {!rules && <p class="notice warn">The rules cannot be read.</p>}
         {rules?.length === 0 && (
