@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "jetstream/call/group_view.h"
+#include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/health/settled_check.h"
@@ -84,7 +85,8 @@ static void visit(Gather *gather, Worker *here) {
                 jetstream_is_clustered(js) && usage_lacks_room(js, storage, false);
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
-    if (all->probe == PROBE_CLUSTER)
+    if (all->probe == PROBE_CLUSTER ||
+        (all->probe == PROBE_READINESS && js->catalog && catalog_is_shut_out(js->catalog)))
         health_visit(&all->health, js);
     if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
         diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),
@@ -385,6 +387,7 @@ void healthz_page(Page *page, void *cookie) {
         all->probe = PROBE_LIVENESS;
     } else if (values[SERVER_ONLY]) {
         all->probe = PROBE_READINESS;
+        all->health.scope = HEALTH_META;
     } else {
         buf_append(&all->account, account);
         buf_append(&all->stream, stream);

@@ -119,6 +119,17 @@ bool admin_connect(Admin *admin, AdminRole role) {
     return side_open(side);
 }
 
+bool admin_check_system_user(Admin *admin) {
+    Side *side = &admin->side;
+    natsMsg *reply = NULL;
+    const natsStatus status = natsConnection_RequestString(
+        &reply, side->connection, "$SYS.REQ.SERVER.PING.IDZ", "", SIDE_ANSWER_MS);
+
+    natsMsg_Destroy(reply);
+    return status != NATS_NO_RESPONDERS ||
+           side_fail(side, "this user is not in the system account");
+}
+
 void admin_close(Admin *admin) {
     side_close(&admin->side);
     buf_done(&admin->error);

@@ -50,5 +50,7 @@ typedef struct Admin {
 /* Connects to any server that accepts the login, and later fails over to the others. It does not
  * check the user's account. admin must not move afterwards. */
 bool admin_connect(Admin *admin, AdminRole role);
+/* A request of the system account gets no answer in another, and would be repeated for a minute. */
+bool admin_check_system_user(Admin *admin);
 /* Also after a failure. Call nats_CloseAndWait before the process ends. */
 void admin_close(Admin *admin);

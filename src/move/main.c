@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "move/cluster_backup.h"
+#include "move/failover_command.h"
 #include "move/key_command.h"
 #include "move/move_command.h"
 #include "move/redis/copy_command.h"
@@ -19,13 +20,10 @@ static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
 } COMMANDS[] = {
-    {"backup", cluster_backup_run},
-    {"copy-redis", copy_command_run},
-    {"key", key_command_run},
-    {"move", move_command_run},
-    {"replicate", replicate_command_run},
-    {"restore", restore_command_run},
-    {"status", status_command_run},
+    {"backup", cluster_backup_run},     {"copy-redis", copy_command_run},
+    {"failover", failover_command_run}, {"key", key_command_run},
+    {"move", move_command_run},         {"replicate", replicate_command_run},
+    {"restore", restore_command_run},   {"status", status_command_run},
     {"transfer", transfer_command_run},
 };
 

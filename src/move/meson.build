@@ -8,6 +8,7 @@ move_sources = files(
   'cluster_backup.c',
   'copy_mirror.c',
   'copy_snapshot.c',
+  'failover_command.c',
   'flags.c',
   'key_command.c',
   'main.c',

@@ -13,17 +13,6 @@ static const char USAGE[] =
     "Nothing is copied, and nothing changes if TO uses one of their names or subjects.\n"
     "It needs a user of the system account.\n" ADMIN_USAGE;
 
-/* The request itself gets no answer in another account, and would be repeated for a minute. */
-static bool check_system_user(Side *side) {
-    natsMsg *reply = NULL;
-    const natsStatus status = natsConnection_RequestString(
-        &reply, side->connection, "$SYS.REQ.SERVER.PING.IDZ", "", SIDE_ANSWER_MS);
-
-    natsMsg_Destroy(reply);
-    return status != NATS_NO_RESPONDERS ||
-           side_fail(side, "this user is not in the system account");
-}
-
 /* A cluster that has just started may have yet to elect a leader, and to commit its level. */
 static json_t *request(Side *side, const char *from, const char *to) {
     for (int round = 1;; round++, nats_Sleep(ROUND_PAUSE_MS)) {
@@ -62,7 +51,7 @@ int transfer_command_run(int argc, char **argv) {
         (void)fputs(USAGE, help ? stdout : stderr);
         return help ? 0 : 2;
     }
-    const bool is_done = admin_connect(&admin, ADMIN_SYSTEM) && check_system_user(&admin.side) &&
+    const bool is_done = admin_connect(&admin, ADMIN_SYSTEM) && admin_check_system_user(&admin) &&
                          transfer(&admin.side, argv[first], argv[first + 1]);
     if (!is_done)
         (void)fprintf(stderr, "holdwater transfer: %s\n", buf_text(&admin.error));

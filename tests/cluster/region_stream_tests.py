@@ -6,9 +6,10 @@ import types
 import urllib.request
 from pathlib import Path
 
+from failover_tests import until_copied
 from mqtt_tests import MQTT, connected
 from regions import SuperCluster
-from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, peers_of, until_on, wipe
+from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
 from rig import Cluster, ask, hold_port, store
 from run import test
 from runbook import APP_ACCOUNTS, ROOT, Runbook, commands_by_section
@@ -180,37 +181,27 @@ def runbook_for_a_lost_region(context):
     with regions, tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, regions["west"][0].wire() as wire:
         regions.until_healthy()
         runbook = Runbook(regions, folder, PAGE)
-
-        def until_count(name, count):
-            ask(wire, f"STREAM.INFO.{name}", wanted=lambda info: info.get("state", {}).get("messages") == count)
-
-        runbook.shell("nats -s east-1.example:4222 kv add flags --replicas 3")
+        runbook.run("Where streams go")
+        runbook.shell("nats context add app --server west-1.example:4222 --select")
         for value in ("off", "on"):
-            runbook.shell(f"nats -s east-1.example:4222 kv put flags dark {value}")
-        runbook.run("Local reads from a mirror")
-        ask(wire, "STREAM.INFO.KV_flags_west", wanted=lambda info: info.get("state", {}).get("last_seq") == 2 and peers_of(info))
-        runbook.run("Local watchers")
-        until_count("KV_flags_copy", 1)
+            runbook.shell(f"nats kv put flags dark {value}")
+        runbook.shell("nats -s east-1.example:4222 object add files --replicas 3 --metadata holdwater.read_replicas=west")
+        runbook.shell("echo one > old; echo two > new; nats object put files old --force")
+        for name in ("KV_flags", "OBJ_files"):
+            until_copied(wire, name, "west")
 
         for server in regions["east"]:
             wipe(server)
-        assert runbook.shell("nats kv ls flags_copy").strip() == "dark"
-        assert wire.request("$JS.API.DIRECT.GET.KV_flags.$KV.flags.dark").data == b"on"
-        runbook.until_symptom("cluster has no majority")
-        runbook.run_in_terminal("1. Get a meta leader", b"3")
-        until(lambda: "leader" in regions["west"][0].get("/jsz")["meta_cluster"], "a meta leader")
-        runbook.run("2. Remove the lost servers")
-        runbook.run("3. Copy the mirror to the origin's name")
-        until_count("KV_flags", 1)
-        assert "KV_flags_west" in runbook.shell("nats stream ls --all")
-        runbook.run("4. Switch it on")
+        said = runbook.shell("echo yes | " + commands_by_section(PAGE).get("A region is lost")[0])
+        assert "Cluster east cannot be reached." in said and "APP > KV_flags: continues from west-" in said, said
         assert runbook.shell("nats kv get flags dark --raw").strip() == "on"
-        runbook.shell("nats kv update flags dark auto 2")
+        runbook.shell("nats kv update flags dark auto 2; nats object put files new --force")
+        assert runbook.shell("nats object ls files --names").split() in (["old", "new"], ["new", "old"])
 
         for server in regions["east"]:
             server.start()
         regions.until_healthy()
-        runbook.run("5. Rebuild the region")
+        runbook.run("Move or close a region")
         until_on(wire, "KV_flags", EAST)
         assert runbook.shell("nats -s east-2.example:4222 kv get flags dark --raw").strip() == "auto"
 

@@ -41,6 +41,7 @@ struct Request {
     bool is_success;
     unsigned answer_count;
     uint64_t error;
+    char *answer; /* without a book; else NULL */
 };
 
 typedef struct Unacked {
@@ -128,6 +129,10 @@ uint64_t client_error_of(const Request *request) {
 
 bool client_had_receiver(const Request *request) {
     return request->had_receiver;
+}
+
+const char *client_system_answer(const Request *request) {
+    return request->answer ? request->answer : "";
 }
 
 unsigned client_answer_count(const Request *request) {
@@ -811,6 +816,8 @@ void clients_on_message(const Message *message) {
     if (request->answer_count++ && is_single_publish(request))
         seed_fail("publish #%td gets two answers", request - requests);
     request->is_success = answer.is_success;
+    mem_free(request->answer);
+    request->answer = request->book ? NULL : slice_to_text(message->payload);
     request->error = number_after(payload, "\"err_code\":");
     if (request >= requests + forgotten_count && (!request->book || !request->book->is_written_off))
         note_answer(request, &answer);

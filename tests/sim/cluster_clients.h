@@ -51,6 +51,8 @@ bool client_wait(const Request *request);
 uint64_t client_error_of(const Request *request);
 /* False: its server knew of no receiver, and would have let a real client wait for one. */
 bool client_had_receiver(const Request *request);
+/* The payload of the last answer in the system account. */
+const char *client_system_answer(const Request *request);
 unsigned client_answer_count(const Request *request);
 /* The faults are over: no message whose ack was confirmed may come again. */
 void clients_begin_drain(void);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "journal/raft/replica.h"
 #include "marks_sim.h"
 
 Ledger ledger;
@@ -20,9 +21,19 @@ static uint64_t leading_number(Slice text) {
                                                                                     : UINT64_MAX;
 }
 
+bool ledger_is_outdated(const Stream *stream) {
+    const uint64_t number = leading_number(stream->config->description);
+    const Book *book = number < ledger.book_count ? &ledger.books[number] : NULL;
+
+    for (size_t i = 0; book && i < book->outdated_replicas.len; i++)
+        if (book->outdated_replicas.at[i] == journal_replica(&stream->group))
+            return true;
+    return false;
+}
+
 Book *ledger_book_of(const Stream *stream) {
     uint64_t number = leading_number(stream->config->description);
-    if (number >= ledger.book_count)
+    if (number >= ledger.book_count || ledger_is_outdated(stream))
         return NULL;
     ledger.books[number].group = stream->group.id;
     return &ledger.books[number];

@@ -75,6 +75,7 @@ typedef struct Book {
     Value *at[VALUES_MAX]; /* by sequence */
     uint64_t last_seq, last_of_key[KEYS];
     uint64_t purge_asked, purge_confirmed; /* sequences below these */
+    VEC(uint64_t) outdated_replicas;       /* a failover went on without them */
 } Book;
 
 typedef struct Ledger {
@@ -89,7 +90,9 @@ extern Ledger ledger;
 static inline bool book_is_live(const Book *book) {
     return book->created == YES && book->deleted == NO;
 }
-/* NULL: a scenario has made it without one. */
+/* It is a replica of a cluster that was lost, and has another history than the ledger. */
+bool ledger_is_outdated(const Stream *stream);
+/* NULL: a scenario has made it without one, or it is outdated. */
 Book *ledger_book_of(const Stream *stream);
 /* Returns text. */
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);

@@ -21,7 +21,7 @@ static struct {
     RemoteOps ops[LIMIT_WORKERS];
     JetStreamLinks links[LIMIT_WORKERS];
 } servers[SERVERS_MAX];
-static bool is_used, is_random;
+static bool is_used, is_random, has_failovers;
 
 void regions_lay_out(const char *layout) {
     unsigned all = 0;
@@ -60,6 +60,18 @@ void regions_name(unsigned n, unsigned regions) {
 
 bool regions_are_used(void) {
     return is_used;
+}
+
+unsigned regions_of(unsigned n) {
+    return servers[n].region;
+}
+
+const char *regions_name_of(unsigned region) {
+    return names[region].ptr;
+}
+
+void regions_prepare_failovers(void) {
+    has_failovers = true;
 }
 
 /* ---- the servers ---- */
@@ -103,6 +115,9 @@ unsigned regions_fit_replicas(unsigned replicas) {
 
     for (unsigned n = 0; n < world.count; n++)
         if (regions_count_servers_beside(n) > largest)
+            largest = regions_count_servers_beside(n);
+    for (unsigned n = 0; has_failovers && n < world.count; n++)
+        if (servers[n].region != SOUTH && regions_count_servers_beside(n) < largest)
             largest = regions_count_servers_beside(n);
     return is_used && replicas > largest ? largest : replicas;
 }
@@ -193,8 +208,11 @@ unsigned regions_server_that_reads(unsigned n, const Book *book) {
 }
 
 bool regions_has_read_replicas(const Book *book, const Stream *led) {
-    const ReadClusters named = read_clusters_of(led->config);
+    ReadClusters named = read_clusters_of(led->config);
 
+    if (led->assigned && led->assigned->assignment.former_home)
+        read_clusters_swap(&named, led->js->options->cluster_name,
+                           jetstream_cluster_of(led->js, led->assigned->assignment.former_home));
     for (unsigned region = 0; is_used && region < REGIONS; region++) {
         const bool is_wanted = read_clusters_have(&named, names[region]) &&
                                !slice_equal(names[region], led->js->options->cluster_name);

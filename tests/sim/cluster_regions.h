@@ -22,6 +22,10 @@ unsigned regions_count_servers_beside(unsigned n);
 void regions_configure(unsigned n, JetStreamOptions *options, unsigned workers);
 
 bool regions_are_used(void);
+unsigned regions_of(unsigned n);
+const char *regions_name_of(unsigned region);
+/* From now on, regions_fit_replicas lets each stream fit into both the east and the west. */
+void regions_prepare_failovers(void);
 /* No more than the largest cluster has servers. */
 unsigned regions_fit_replicas(unsigned replicas);
 /* Nothing passes between the two clusters; between it and all others. */

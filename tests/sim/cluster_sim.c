@@ -10,6 +10,7 @@
 #include "cluster_ambush.h"
 #include "cluster_clients.h"
 #include "cluster_damage.h"
+#include "cluster_failover.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
 #include "cluster_operator.h"
@@ -29,6 +30,7 @@ enum {
     OPERATOR_SEEDS_ONE_IN = 9,
     MAJORITY_SEEDS_ONE_IN = 53,
     OBJECT_SEEDS_ONE_IN = 13,
+    FAILOVER_SEEDS_ONE_IN = 17,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -431,6 +433,52 @@ void cluster_run_sudden_rescue(void) {
     cluster_finish();
 }
 
+/* A region with the majority of the meta group takes its last changes of the catalog along, so
+ * there are none just before it is lost. */
+static void lose_region_and_return(unsigned from, unsigned to) {
+    if (failover_needs_rescue(from))
+        await_repair();
+    for (unsigned left = pick(STEPS / 10); left > 0; left--) {
+        world_run(any_while_ms());
+        if (pick(6) == 0)
+            fault_any(pick(world.count), fault_kinds);
+        use_any(pick(world.count));
+    }
+    world_run(pick(50));
+    failover_lose(from);
+    (void)failover_run(from, to, "force", use_any);
+    failover_return(from, use_any);
+}
+
+void cluster_run_failovers(void) {
+    fault_kinds = pick(UINT32_MAX);
+    theme.has_moves = pick(2);
+    has_ambushes = pick(2);
+    regions_choose(false);
+    regions_prepare_failovers();
+    world_begin(SERVERS_MAX);
+    watch_until_settled(REPAIR_MS);
+    for (unsigned count = 3 + pick(3); count > 0; count--)
+        (void)cluster_make_book(pick(3) ? (BookKind)pick(BOOK_KINDS) : BOOK_BUCKET, any_replicas());
+    for (unsigned from = EAST; from <= WEST; from++) {
+        const unsigned to = from == EAST ? WEST : EAST;
+        const bool is_planned = pick(2);
+        for (unsigned left = pick(STEPS / 3); left > 0; left--) {
+            if (is_planned && pick(8) == 0)
+                (void)failover_ask(pick(world.count), from, to, "move");
+            step();
+        }
+        if (is_planned && pick(3)) {
+            fault_heal_all();
+            (void)failover_run(from, to, "move", use_any);
+        } else {
+            lose_region_and_return(from, to);
+        }
+    }
+    theme.has_moves = true;
+    cluster_finish();
+}
+
 static void run_faults(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
@@ -484,6 +532,8 @@ void cluster_run_random(void) {
         cluster_run_versions();
     else if (seed_now % OBJECT_SEEDS_ONE_IN == 0)
         cluster_run_objects();
+    else if (seed_now % FAILOVER_SEEDS_ONE_IN == 0)
+        cluster_run_failovers();
     else
         run_faults();
 }

@@ -21,6 +21,8 @@ void cluster_run_majority_failure(void);
 void cluster_run_objects(void);
 /* The same with versioning and lifecycle rules. */
 void cluster_run_versions(void);
+/* Another: planned and forced failovers between two regions (cluster_failover.h). */
+void cluster_run_failovers(void);
 
 typedef struct ClusterScenario {
     const char *name;
@@ -37,6 +39,7 @@ extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_sce
     cluster_host_scenarios[];
 extern const ClusterScenario cluster_region_scenarios[];
 extern const ClusterScenario cluster_read_replica_scenarios[];
+extern const ClusterScenario cluster_failover_scenarios[];
 extern const ClusterScenario cluster_restart_scenarios[];
 extern const ClusterScenario cluster_txn_scenarios[];
 extern const ClusterScenario cluster_wide_scenarios[];

@@ -134,6 +134,8 @@ static void watch_replica(unsigned n, const Replica *replica) {
     SeenGroup *seen = seen_group(group->id);
     Seen *last = &seen->on[n];
     Stream *stream = group->id ? CONTAINER_OF(replica->group, Stream, group) : NULL;
+    if (stream && ledger_is_outdated(stream))
+        return;
     watch_entries(replica, last);
     if (stream && replica->is_leading)
         regions_check_votes(stream);

@@ -40,6 +40,16 @@ void watchers_stop(const Book *book) {
     }
 }
 
+void watchers_stop_ahead(const Book *book, uint64_t last_seq) {
+    for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
+        if (one->book != book ||
+            (one->stream_seq <= last_seq && !world.servers[one->via].has_no_clients))
+            continue;
+        unsubscribe(one);
+        one->book = NULL;
+    }
+}
+
 void watchers_on_server_end(unsigned n) {
     for (Watcher *one = watchers; one < watchers + WATCHERS_MAX; one++) {
         if (one->via != n)

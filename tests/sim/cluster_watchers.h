@@ -28,6 +28,8 @@ Watcher *watchers_add(unsigned via, Book *book);
 /* Its client connects to another server. */
 void watcher_move(Watcher *watcher, unsigned via);
 void watchers_stop(const Book *book);
+/* Stops those that have seen more than last_seq, or whose server has no clients. */
+void watchers_stop_ahead(const Book *book, uint64_t last_seq);
 /* After the last fault: runs until each has come to the end of its stream. */
 void watchers_audit(void);
 

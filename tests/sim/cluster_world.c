@@ -219,7 +219,7 @@ Port *server_enter(unsigned n) {
 
 bool server_publish(unsigned n, bool is_system, const Message *message) {
     SimServer *server = &world.servers[n];
-    if (!server->is_up || server->is_paused)
+    if (!server->is_up || server->is_paused || server->has_no_clients)
         return false;
     machine_enter(n);
     prepare_input(server, server->port.home);

@@ -72,6 +72,8 @@ if has_clusters
     'cluster_consumer_scenarios.c',
     'cluster_dedup_scenarios.c',
     'cluster_disk_scenarios.c',
+    'cluster_failover.c',
+    'cluster_failover_scenarios.c',
     'cluster_read_replica_scenarios.c',
     'cluster_read_scenarios.c',
     'cluster_region_scenarios.c',

@@ -28,6 +28,7 @@ cluster-transactions (as killed; a checkpoint has a held stream, and the log beh
 cluster-s3 (as killed, at level 9: objects and unfinished uploads of the S3 port, before the checkpoints and behind them),
 level10-cluster-s3 (the same with receipts of writes, a lifted TTL, and a bucket that is marked for deletion),
 level10-cluster-placeholders (a region of nats-server is yet to be taken over),
+level10-cluster-failover (a forced failover before the checkpoints and one behind them; the lost clusters return),
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
 versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
@@ -42,6 +43,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "fault
 from layer import FaultyServer  # noqa: E402
 import archive  # noqa: E402
 import cluster_store  # noqa: E402
+import failover_store  # noqa: E402
 import keys_store  # noqa: E402
 import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
@@ -482,7 +484,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -598,7 +600,7 @@ def check_store(binary, name, folder, want):
 def check_fixture(binary, file):
     name = file.split(".")[0]
     if "-cluster-" in name:
-        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     elif "-versions-" in name:
         wrong = list(versions_store.check(binary, f"{FIXTURES}/{file}", differences))

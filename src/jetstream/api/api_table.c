@@ -98,6 +98,8 @@ static const ApiEndpoint endpoints[] = {
      LIT("meta_leader_stepdown_response"), NO_FIELDS, api_on_catalog_step_down},
     {LIT("META.RESCUE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_CLUSTER | API_SYSTEM,
      LIT("meta_rescue_response"), NO_FIELDS, catalog_on_meta_rescue},
+    {LIT("META.FAILOVER"), 0, 0, API_BODY_REQUIRED, API_ANYWHERE, API_SYSTEM | API_QUIET,
+     LIT("hw_failover_response"), NO_FIELDS, catalog_on_failover},
     {LIT("SERVER.REMOVE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_CLUSTER | API_SYSTEM,
      LIT("meta_server_remove_response"), NO_FIELDS, catalog_on_server_remove},
     {LIT("SERVER.EVACUATE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_CLUSTER | API_SYSTEM,

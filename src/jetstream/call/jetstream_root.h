@@ -40,6 +40,7 @@ typedef struct StreamReplication {
     uint32_t rescue_epoch; /* of its Assignment */
     uint32_t
         read_server; /* the server of this cluster with a read replica, maybe this one; 0: none */
+    int64_t failover_ns; /* of its Assignment */
 } StreamReplication;
 
 typedef struct StreamRef { /* directory entry; owned by the directory of its worker */
@@ -75,7 +76,8 @@ struct JetStream {
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */
     AtomicCount shared_id;     /* likewise: of the meta group, from SHARED_NAME_LEVEL on; else 0 */
-    bool is_starting;          /* no meta leader has confirmed its catalog; for seconds at most */
+    bool is_left_out; /* other clusters may have taken its streams over (meta/meta_seat.c) */
+    bool is_starting; /* no meta leader has confirmed its catalog; for seconds at most */
     bool
         awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */
     List catalog_waits;               /* they end with is_starting */
@@ -133,6 +135,12 @@ static inline Slice stream_ref_name(const StreamRef *ref) {
 
 /* NULL when unknown. O(1). */
 StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name);
+
+/* Assignment.failover_ns of that stream; 0 also when it is unknown. */
+static inline int64_t jetstream_failover_ns(JetStream *js, const Account *account, Slice name) {
+    const StreamRef *ref = jetstream_find(js, account, name);
+    return ref ? ref->replication.failover_ns : 0;
+}
 
 /* NULL: this server lacks that account, or it has no JetStream here. */
 Account *jetstream_enabled_account(const JetStream *js, Slice name);

@@ -27,6 +27,7 @@ enum {
     READ_REPLICAS_LEVEL = 10,  /* assignments have MARK_READ */
     /* policies, lifecycle rules, versions, and the encryption header of objects */
     BUCKET_SETTINGS_LEVEL = 10,
+    FAILOVER_LEVEL = 10, /* SERVER_LOSE, and the promotion of read replicas */
     OWN_LEVEL = RECOVERY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,

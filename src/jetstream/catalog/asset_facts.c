@@ -5,7 +5,7 @@ typedef struct Stored {
     AssetFacts facts;
     int64_t *replicas, *marks, *origin;
     size_t count, mark_count, origin_count;
-    uint64_t epoch, change, rescue, rescue_epoch, rescue_term, evacuated, cluster_of;
+    uint64_t epoch, change, rescue, rescue_epoch, rescue_term, evacuated, cluster_of, former_home;
 } Stored;
 
 #define OPTIONAL(member, name, kind) JSON_ROW(Stored, member, name, kind, .flags = JSON_OMIT_EMPTY)
@@ -30,6 +30,10 @@ static const JsonField rows[] = {
     OPTIONAL(rescue, "rescue", JSON_UINT),
     OPTIONAL(rescue_epoch, "rescue_epoch", JSON_UINT),
     OPTIONAL(rescue_term, "rescue_term", JSON_UINT),
+    OPTIONAL(former_home, "former_home", JSON_UINT),
+    OPTIONAL(facts.assignment.failover_ns, "failover", JSON_INT),
+    OPTIONAL(facts.assignment.seed_seq, "seed_seq", JSON_UINT),
+    OPTIONAL(facts.assignment.seed_time_ns, "seed_time", JSON_INT),
     OPTIONAL(facts.config, "config", JSON_RAW),
 };
 static const JsonSchema schema = JSON_SCHEMA("Asset", rows);
@@ -54,6 +58,7 @@ void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *co
         .rescue_term = assignment->rescue_term,
         .evacuated = assignment->evacuated,
         .cluster_of = assignment->cluster_of,
+        .former_home = assignment->former_home,
     };
 
     for (size_t i = 0; i < assignment->count; i++) {
@@ -75,7 +80,7 @@ static bool read_assignment(const Stored *stored, Assignment *assignment) {
         stored->origin_count > STREAM_REPLICAS_MAX || stored->change > CHANGE_READ_REPLICAS ||
         stored->rescue > RESCUE_SEEDED || (stored->epoch > 0 && stored->count == 0) ||
         (stored->epoch | stored->rescue_epoch | stored->rescue_term | stored->evacuated |
-         stored->cluster_of) >>
+         stored->cluster_of | stored->former_home) >>
             32)
         return false;
     assignment->count = (uint8_t)stored->count;
@@ -87,6 +92,7 @@ static bool read_assignment(const Stored *stored, Assignment *assignment) {
     assignment->rescue_term = (uint32_t)stored->rescue_term;
     assignment->evacuated = (uint32_t)stored->evacuated;
     assignment->cluster_of = (uint32_t)stored->cluster_of;
+    assignment->former_home = (uint32_t)stored->former_home;
     for (size_t i = 0; i < stored->count; i++) {
         uint64_t marks = i < stored->mark_count ? (uint64_t)stored->marks[i] : 0;
         assignment->replicas[i] = (uint64_t)stored->replicas[i];

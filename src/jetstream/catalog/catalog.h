@@ -19,6 +19,8 @@ bool catalog_has_members(const Catalog *catalog);
 /* Appends why this server has not joined the JetStream of its cluster, and what to do. That can
  * concern a single server too. False: no reason is known, and nothing is appended. */
 bool catalog_write_join_trouble(const Catalog *catalog, Buf *out);
+/* The cluster went on without this server, which therefore serves no streams. */
+bool catalog_is_shut_out(const Catalog *catalog);
 StoreRole catalog_store_role(const Catalog *catalog);
 /* The number of a stream's group; 0: there is no such stream. */
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
@@ -87,5 +89,6 @@ void catalog_on_server_remove(ApiCall *call);
 void catalog_on_server_evacuate(ApiCall *call);
 /* On any worker. */
 void catalog_on_meta_rescue(ApiCall *call);
+void catalog_on_failover(ApiCall *call);
 /* The body of a request to remove a peer. False: the call is answered. */
 bool catalog_read_peer(ApiCall *call, Slice *out_peer);

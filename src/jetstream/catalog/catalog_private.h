@@ -39,6 +39,8 @@ typedef enum CatalogMessageType {
     CATALOG_RESTORE_POINT = 41, /* restore_points.h */
     CATALOG_ASK_KEYS = 50,      /* revocation.h */
     CATALOG_S3_PORT = 51,       /* s3_ports.h */
+    CATALOG_ASK_REPLICAS = 60,  /* replica_survey.h */
+    CATALOG_RESCUE = 61,        /* meta_rescue.c */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -99,10 +101,13 @@ static inline Slice asset_account(const Asset *asset) {
 typedef struct MetaSeat {
     uint64_t request; /* not 0: it asks for a new one */
     bool is_removed;
+    bool is_left_out;         /* as the workers were last told (JetStream.is_left_out) */
     uint64_t caught_up;       /* the leader's: what it had applied at the last tick */
     size_t rescue_quorum;     /* that an operator has asked for, */
     uint64_t rescue_until_ns; /* and until when that holds */
     uint64_t rescue_due_ns;   /* 0: no rescue is needed */
+    uint32_t rescue_without;  /* a failover has asked: a server of the lost cluster; else 0 */
+    uint64_t rescue_answer;   /* the RemoteAsk of an answer that waits for a leader; 0: none */
 } MetaSeat;
 
 struct Catalog {

@@ -4,6 +4,7 @@
 # meta/: The meta group: bootstrap, members, placement, scaling and rescue.
 # route/: Which worker or server answers a request, and how it gets there.
 # health/: What operators are told of the cluster.
+# failover/: Moves all streams of one cluster to another, planned or forced.
 # keys/: The S3 keys that the catalog stores.
 jetstream_sources += files(
   'account_change.c',
@@ -33,6 +34,10 @@ jetstream_sources += files(
   'survey.c',
   'tiers.c',
   'tombstones.c',
+  'failover/failover.c',
+  'failover/failover_stream.c',
+  'failover/replica_survey.c',
+  'failover/split_transactions.c',
   'health/diagnosis.c',
   'health/diagnosis_log.c',
   'health/diagnosis_text.c',

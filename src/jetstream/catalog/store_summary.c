@@ -136,6 +136,8 @@ static void take_server(Members *members, const Record *record) {
         member->state = MEMBER_REMOVED;
     else if (payload.ptr[0] == SERVER_REPLACE)
         member->state = MEMBER_REPLACED;
+    else if (payload.ptr[0] == SERVER_LOSE)
+        member->state = MEMBER_LOST;
     else if (payload.ptr[0] == SERVER_SEAT)
         member->state = MEMBER_ACTIVE;
 }

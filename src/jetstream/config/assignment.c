@@ -132,12 +132,13 @@ void assignment_advance(Assignment *assignment, unsigned removed, bool is_done) 
     assignment->since_ns = 0;
 }
 
-void assignment_seed(Assignment *assignment, uint64_t seed, uint32_t term) {
+void assignment_seed(Assignment *assignment, uint64_t seed, unsigned followers, uint32_t term) {
     for (size_t i = 0; i < assignment->count; i++)
-        assignment->marks[i] =
-            assignment->replicas[i] == seed
-                ? MARK_SEED
-                : (assignment->marks[i] & (MARK_ABANDONED | MARK_READ)) | MARK_LEAVING | MARK_LOST;
+        if (assignment->replicas[i] == seed)
+            assignment->marks[i] = MARK_SEED;
+        else if (!(followers >> i & 1))
+            assignment->marks[i] =
+                (assignment->marks[i] & (MARK_ABANDONED | MARK_READ)) | MARK_LEAVING | MARK_LOST;
     assignment->rescue = RESCUE_SEEDED;
     assignment->rescue_epoch = assignment->epoch;
     assignment->rescue_term = term;

@@ -67,6 +67,12 @@ typedef struct Assignment {
     uint32_t origin[STREAM_REPLICAS_MAX]; /* the servers that a cancel goes back to */
     uint32_t cluster_of;                  /* see assignment_cluster_server; may be 0 */
     int64_t since_ns;                     /* when the change began */
+
+    /* Of the last failover (catalog/failover/failover.h); 0: there was none. */
+    uint32_t former_home; /* a server of the cluster that the stream has left */
+    int64_t failover_ns;  /* when it was forced; 0 for a planned one */
+    uint64_t seed_seq;    /* the last message that the promoted replica had applied */
+    int64_t seed_time_ns;
 } Assignment;
 
 /* The stream has a consensus group. One that goes back to one replica keeps it. */
@@ -86,6 +92,11 @@ static inline bool assignment_is_read(const Assignment *assignment, size_t at) {
 
 static inline bool assignment_changes_voters(const Assignment *assignment) {
     return assignment->change != CHANGE_NONE && assignment->change != CHANGE_READ_REPLICAS;
+}
+
+/* The change that is under way began with a forced failover. */
+static inline bool assignment_is_failing_over(const Assignment *assignment) {
+    return assignment->failover_ns && assignment->failover_ns == assignment->since_ns;
 }
 
 bool assignment_equal(const Assignment *a, const Assignment *b);
@@ -117,5 +128,6 @@ void assignment_mark(Assignment *assignment, uint32_t server, unsigned marks);
 /* The group has removed the replicas whose positions are the bits of removed. is_done: its voters
  * are the wanted replicas, which ends the change. */
 void assignment_advance(Assignment *assignment, unsigned removed, bool is_done);
-/* The group begins anew in term with seed as its only member; all other replicas are lost. */
-void assignment_seed(Assignment *assignment, uint64_t seed, uint32_t term);
+/* The group begins anew in term with seed as its only voter. The read replicas whose positions are
+ * the bits of followers stay; all other replicas are lost. */
+void assignment_seed(Assignment *assignment, uint64_t seed, unsigned followers, uint32_t term);

@@ -33,6 +33,12 @@ const Slice *read_clusters_text(const StreamConfig *config) {
     return NULL;
 }
 
+void read_clusters_swap(ReadClusters *clusters, Slice home, Slice former) {
+    for (size_t i = 0; i < clusters->count && !read_clusters_have(clusters, former); i++)
+        if (slice_equal(clusters->at[i], home))
+            clusters->at[i] = former;
+}
+
 ReadClusters read_clusters_of(const StreamConfig *config) {
     const Slice *text = read_clusters_text(config);
     return text ? read_clusters_parse(*text) : (ReadClusters){0};

@@ -17,6 +17,8 @@ typedef struct ReadClusters {
 ReadClusters read_clusters_parse(Slice text);
 ReadClusters read_clusters_of(const StreamConfig *config);
 bool read_clusters_have(const ReadClusters *clusters, Slice name);
+/* After a failover, the former cluster gets the read replica that the new home had. */
+void read_clusters_swap(ReadClusters *clusters, Slice home, Slice former);
 
 /* NULL: config lacks the key. */
 const Slice *read_clusters_text(const StreamConfig *config);

@@ -9,6 +9,7 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 #include "jetstream/consumer/start_search.h"
+#include "journal/raft/replica.h"
 #include "proto/subject.h"
 
 Slice consumer_name(const Consumer *consumer) {
@@ -115,6 +116,23 @@ static uint64_t first_match(Stream *stream, const Filters *filters, uint64_t fro
     return seq ? seq : from;
 }
 
+/* A watcher that resumes beyond the end soon after a forced failover has seen messages that were
+ * lost. It must not skip those that get their sequences. */
+static uint64_t requested_start(const Consumer *consumer) {
+    enum { RESUME_S_MAX = 300 };
+    Stream *stream = consumer_stream(consumer);
+    const uint64_t start = consumer_config(consumer)->opt_start_seq;
+
+    if (start <= stream->state.last_seq + 1 || !consumer_is_hosted(consumer))
+        return start;
+    const int64_t failover_ns =
+        jetstream_failover_ns(stream->js, stream->account, stream_name(stream));
+    if (!failover_ns || !journal_leader(&stream->group) ||
+        consumer->created_ns - failover_ns > (int64_t)RESUME_S_MAX * NS_PER_S)
+        return start;
+    return stream_seq_at_time(stream, failover_ns);
+}
+
 static uint64_t start_sequence(Consumer *consumer, InitialList *list) {
     Stream *stream = consumer_stream(consumer);
     const ConsumerConfig *config = consumer_config(consumer);
@@ -125,7 +143,7 @@ static uint64_t start_sequence(Consumer *consumer, InitialList *list) {
     case DELIVER_NEW:
         return stream->state.last_seq + 1;
     case DELIVER_BY_START_SEQUENCE:
-        return config->opt_start_seq;
+        return requested_start(consumer);
     case DELIVER_BY_START_TIME:
         return first_match(stream, &filters, stream_seq_at_time(stream, config->opt_start_time_ns));
     case DELIVER_LAST_PER_SUBJECT:

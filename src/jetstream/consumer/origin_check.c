@@ -49,12 +49,20 @@ static bool has_restored_messages(const Stream *stream) {
            stream->state.first_time_ns < stream->created_ns;
 }
 
+/* A mirror keeps sequences and times, so one under the origin's name may bring the history back. */
+static bool is_mirror_before(const Stream *stream, Stamp copied) {
+    return stream->config->has_mirror && stream->state.last_seq < copied.seq &&
+           (stream->state.messages == 0 || stream->state.last_time_ns <= copied.time_ns);
+}
+
 static History compare(const Stream *stream, Stamp copied, bool is_exact, bool is_recreated) {
     const Stamp own = newest_up_to(stream, copied.seq);
     const bool has_it = is_exact && own.seq == copied.seq && own.time_ns;
 
     if (has_it && own.time_ns == copied.time_ns)
         return HISTORY_SAME;
+    if (is_recreated && is_exact && is_mirror_before(stream, copied))
+        return HISTORY_BEHIND;
     if (is_recreated && !has_restored_messages(stream))
         return HISTORY_UNRELATED;
     if (has_it)
@@ -113,7 +121,7 @@ bool origin_check_admits(Stream *stream, ApiCall *call) {
     if (history == HISTORY_SAME)
         return true;
     const Stamp common = history == HISTORY_UNRELATED ? (Stamp){0} : last_in_common(stream, copied);
-    if (is_recreated && common.seq == 0)
+    if (is_recreated && common.seq == 0 && history != HISTORY_BEHIND)
         api_reply_error(call, mismatch);
     else
         refuse(call, history, common);

@@ -41,7 +41,7 @@ static PeerView view_of(const Stream *stream, const GroupView *view, uint64_t re
 }
 
 size_t read_replicas_view(const Stream *stream, ReadReplicaView out[READ_REPLICAS_MAX]) {
-    const ReadClusters named = read_clusters_of(stream->config);
+    ReadClusters named = read_clusters_of(stream->config);
     size_t count = 0;
 
     if (named.count == 0 || !jetstream_is_clustered(stream->js))
@@ -49,6 +49,10 @@ size_t read_replicas_view(const Stream *stream, ReadReplicaView out[READ_REPLICA
     const Slice home = jetstream_cluster_of(
         stream->js,
         stream->assigned ? assignment_cluster_server(&stream->assigned->assignment) : 0);
+    if (stream->assigned && stream->assigned->assignment.former_home)
+        read_clusters_swap(
+            &named, home,
+            jetstream_cluster_of(stream->js, stream->assigned->assignment.former_home));
     GroupView view = {0};
     (void)group_view_take(stream->js, &stream->group, &view); /* else it stays empty */
     for (size_t i = 0; i < named.count; i++) {

@@ -506,6 +506,7 @@ static void begin_lead(Stream *stream) {
     handoff_before_lead(stream);
     stream_subscribe_in_steps(stream);
     stream_start(stream);
+    stream->is_in_doubt |= stream->js->is_left_out;
     stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
     handoff_after_lead(stream);
     tell_lead(stream);
@@ -553,6 +554,7 @@ const GroupOps stream_group_ops = {
     .lead = on_lead,
     .leader = on_leader,
     .accepts = stream_accepts,
+    .members = stream_on_members,
     .describe = describe,
     .soon = on_soon,
     .place = stream_place,

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/blob/stream_blob.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/batch/txn_state.h"
@@ -128,10 +128,15 @@ bool stream_end_founding(Stream *stream, bool leads) {
 static void force(Stream *stream) {
     StreamAssignment *assigned = stream->assigned;
     uint64_t now_ns = stream->js->home->now_ns;
-    const ForcedMembers alone = {.term = assigned->assignment.rescue_term};
+    ConsensusMember kept[ASSIGNED_MAX];
+    ForcedMembers alone = {.kept = {kept, 0}, .term = assigned->assignment.rescue_term};
 
     if (stream->is_started || (assigned->forced_ns && now_ns - assigned->forced_ns < RETRY_NS))
         return;
+    for (size_t i = 0; i < assigned->assignment.count; i++) /* only former read replicas are left */
+        if (!(assigned->assignment.marks[i] & MARK_LOST) &&
+            replica_life(assigned->assignment.replicas[i]) <= assigned->assignment.rescue_epoch)
+            kept[alone.kept.count++] = (ConsensusMember){assigned->assignment.replicas[i], true};
     if (journal_force_members(&stream->group, &alone) == OK)
         assigned->forced_ns = now_ns;
 }
@@ -161,7 +166,7 @@ void stream_assignment_tick(Stream *stream) {
             found(stream);
     } else if (marks & MARK_LOST) {
         journal_stop_replica(&stream->group, "the cluster replaces it");
-    } else if (assigned->assignment.rescue == RESCUE_FROZEN) {
+    } else if (assigned->assignment.rescue == RESCUE_FROZEN && !(marks & MARK_READ)) {
         journal_stop_replica(&stream->group, "the stream has lost its quorum and is being rescued");
     } else if (assigned->assignment.rescue == RESCUE_SEEDED && marks & MARK_SEED) {
         force(stream);
@@ -232,7 +237,8 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
     stream_assignment_tick(stream);
 }
 
-/* Replicas from before a rescue know only its seed, and the seed needs only later ones. */
+/* A read replica stands still during a rescue by hearing nobody, and so keeps serving reads. The
+ * replicas that outlast a rescue refuse those that it has dropped. */
 bool stream_accepts(const JournalGroup *group, uint64_t from) {
     const Stream *stream = (const Stream *)group;
     const StreamAssignment *assigned = stream->assigned;
@@ -240,8 +246,25 @@ bool stream_accepts(const JournalGroup *group, uint64_t from) {
 
     if (server && atomic_count_get(&server->is_refused))
         return false;
-    return !assigned || replica_life(from) > assigned->assignment.rescue_epoch ||
-           replica_life(assigned->own) > assigned->assignment.rescue_epoch;
+    if (!assigned)
+        return true;
+    const Assignment *assignment = &assigned->assignment;
+    return assignment->rescue != RESCUE_FROZEN &&
+           (replica_life(from) > assignment->rescue_epoch ||
+            replica_life(assigned->own) > assignment->rescue_epoch ||
+            !(assignment_marks(assignment, from) & MARK_LOST));
+}
+
+/* The first entry after a failover makes the promoted replica a voter. */
+void stream_on_members(JournalGroup *group) {
+    Stream *stream = (Stream *)group;
+    const Assignment *assignment = stream->assigned ? &stream->assigned->assignment : NULL;
+
+    if (assignment && assignment_is_failing_over(assignment) &&
+        assignment->rescue != RESCUE_FROZEN &&
+        stream->state.last_time_ns < assignment->failover_ns &&
+        journal_last_entry(group).term >= assignment->rescue_term)
+        hosting_rewind(stream);
 }
 
 void stream_assignment_free(Stream *stream) {

@@ -52,8 +52,14 @@ Removal removal_of_assignment(Slice account, const Assignment *before, const Ass
         assignment_marks(before, own) & MARK_ABANDONED && before->rescue_epoch >= replica_life(own);
     bool has_missed_rescue =
         next->rescue_epoch != before->rescue_epoch || next->epoch <= before->epoch;
-    return removal_of(account,
-                      was_given_up || has_missed_rescue ? REMOVAL_LEFT_OUT : REMOVAL_REASSIGNED);
+    if (!was_given_up && !has_missed_rescue)
+        return removal_of(account, REMOVAL_REASSIGNED);
+    if (!next->seed_seq || next->change == CHANGE_REPLACE) /* it may have a single copy so far */
+        return removal_of(account, REMOVAL_LEFT_OUT);
+    Removal removal = removal_of(account, REMOVAL_FAILOVER);
+    removal.kept_seq = next->seed_seq;
+    removal.kept_time_ns = next->seed_time_ns;
+    return removal;
 }
 
 /* NULL: its messages are on other servers, or a client has deleted them. Recovery asks again after
@@ -69,6 +75,8 @@ static const char *why_keep(const Stream *stream, const Removal *removal) {
                          journal_recovered_ns(group) > removal->deleted_ns;
         return has_later ? "it took messages after the stream was deleted" : NULL;
     }
+    if (removal->cause == REMOVAL_FAILOVER)
+        return "the stream has failed over to another cluster, which may lack its last messages";
     if (journal_may_be_ahead(group))
         return "it may have acknowledged messages that the other replicas lack";
     if (removal->cause == REMOVAL_LEFT_OUT)
@@ -156,6 +164,8 @@ static void announce(const DiscardedStream *discarded) {
         slice_from_at(buf_slice(&discarded->path), strlen(log_dir(journal_log(js->journal))) + 1));
     json_add_u64(&fields, "messages", stream->state.messages);
     json_add_u64(&fields, "last_seq", stream->state.last_seq);
+    if (discarded->removal.cause == REMOVAL_FAILOVER)
+        json_add_u64(&fields, "kept_seq", discarded->removal.kept_seq);
     api_advisory(js, stream->account, buf_slice(&tail), LIT("stream_replica_archived"),
                  buf_slice(&fields));
     if (stream->account != js->system)
@@ -181,6 +191,12 @@ static void on_report(void *cookie, Status status) {
         stream_delete_replica(discarded_free(discarded));
 }
 
+/* Sequences are used again after a failover, but not with the same times. */
+static bool has_only_kept_messages(const Stream *stream, const Removal *removal) {
+    return removal->cause == REMOVAL_FAILOVER && stream->state.last_seq == removal->kept_seq &&
+           stream->state.last_time_ns == removal->kept_time_ns;
+}
+
 static void on_apply_timer(Timer *timer) {
     DiscardedStream *discarded = CONTAINER_OF(timer, DiscardedStream, apply);
     Stream *stream = discarded->stream;
@@ -188,6 +204,11 @@ static void on_apply_timer(Timer *timer) {
     if (!journal_apply_rest(&stream->group)) {
         timer_set(stream->js->home, timer, clock_mono_ns() + APPLY_POLL_MS * NS_PER_MS);
     } else if (stream->state.messages == 0) {
+        stream_delete_replica(discarded_free(discarded));
+    } else if (has_only_kept_messages(stream, &discarded->removal)) {
+        LOG_INFO("replica needs no archive: the failover has kept all its messages",
+                 "account=%s stream=%.*s", discarded->removal.account,
+                 SLICE_ARG(stream_name(stream)));
         stream_delete_replica(discarded_free(discarded));
     } else {
         make_path(discarded);

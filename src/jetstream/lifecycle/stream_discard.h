@@ -14,12 +14,16 @@ typedef enum RemovalCause {
     REMOVAL_UNLISTED,   /* a snapshot of the catalog lacks the stream */
     REMOVAL_REASSIGNED, /* the stream goes on with other replicas */
     REMOVAL_LEFT_OUT,   /* a rescue went on without looking at this replica */
+    REMOVAL_FAILOVER,   /* the same, in another cluster */
 } RemovalCause;
 
 typedef struct Removal {
     RemovalCause cause;
     int64_t deleted_ns; /* messages up to this time are meant to go */
     char account[128];  /* for the log: the server may lack it. A longer name is cut */
+    /* Of a failover: the last message that the stream is known to have kept; 0: none. */
+    uint64_t kept_seq;
+    int64_t kept_time_ns;
 } Removal;
 
 /* The catalog applies a deletion that was proposed at proposed_ns. now_ns: 0 in recovery. */

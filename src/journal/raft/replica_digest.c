@@ -79,6 +79,9 @@ void replica_send_digest(Replica *replica) {
     if (fills->chain.last == group->index_applied)
         fills->digest.chain = fills->chain;
     send(replica, 0, is_first);
+    for (size_t i = fills->digests.len; i-- > 0;) /* a rescue has used their indexes again */
+        if (group->ops->accepts && !group->ops->accepts(group, fills->digests.at[i].replica))
+            vec_remove_ordered(&fills->digests, i);
     for (size_t i = 0; i < fills->digests.len; i++)
         compare(replica, &fills->digests.at[i]);
 }

@@ -171,10 +171,10 @@ static void write_change(Replica *replica, EntryKind kind, uint64_t member) {
     replica_write_entry(replica, &entry, &record, NULL);
 }
 
-static bool is_among(ConsensusMembers members, uint64_t replica) {
+static bool is_kept(ConsensusMembers members, ConsensusMember known) {
     for (size_t i = 0; i < members.count; i++)
-        if (members.list[i].replica == replica)
-            return true;
+        if (members.list[i].replica == known.replica)
+            return known.is_learner || !members.list[i].is_learner;
     return false;
 }
 
@@ -183,7 +183,7 @@ static void remove_others(Replica *replica, ConsensusMembers kept) {
 
     replica_last_members(replica, &known);
     for (size_t i = 0; i < known.len; i++)
-        if (known.at[i].replica != replica->id && !is_among(kept, known.at[i].replica))
+        if (known.at[i].replica != replica->id && !is_kept(kept, known.at[i]))
             write_change(replica, ENTRY_REMOVE, known.at[i].replica);
     vec_done(&known);
 }
@@ -205,6 +205,7 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
     replica->proposed = 0;
     replica->fills.is_worthless = false;
     replica->is_forced = true;
+    replica->stand_ticks = REPLICA_STAND_TICKS;
     replica_set_state(replica, STATE_NORMAL);
     if (group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, false);

@@ -49,9 +49,10 @@ bool journal_can_change_members(Journal *journal, JournalGroup *group);
 MUST_CHECK Status journal_renew(Journal *journal, JournalGroup *group, uint64_t replica);
 
 typedef struct ForcedMembers {
-    ConsensusMembers kept; /* beside this replica; they keep their roles */
-    uint64_t term;         /* above all that the group has used */
-    const Record *drafts;  /* entries that are committed with the change */
+    /* Beside this replica; they keep their roles. A voter that is listed as a learner goes. */
+    ConsensusMembers kept;
+    uint64_t term;        /* above all that the group has used */
+    const Record *drafts; /* entries that are committed with the change */
     size_t draft_count;
 } ForcedMembers;
 /* Without a quorum: commits the whole log of this replica, damaged or not, and removes the other

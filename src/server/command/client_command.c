@@ -14,8 +14,9 @@ static const struct {
     const char *name;
     const char *flag; /* without it the command is the server's own; NULL: none is needed */
 } COMMANDS[] = {
-    {"backup", "--cluster"}, {"copy-redis", NULL},    {"key", NULL},    {"move", NULL},
-    {"replicate", NULL},     {"restore", "--stream"}, {"status", NULL}, {"transfer", NULL},
+    {"backup", "--cluster"}, {"copy-redis", NULL}, {"failover", NULL},
+    {"key", NULL},           {"move", NULL},       {"replicate", NULL},
+    {"restore", "--stream"}, {"status", NULL},     {"transfer", NULL},
 };
 
 static bool has_flag(int argc, char **argv, const char *flag) {

@@ -234,6 +234,7 @@ static const char COMMANDS[] =
     "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
     "    key create|list|revoke           Manage the stored S3 keys (key --help)\n"
     "    replicate                        Give three replicas to the streams that have one\n"
+    "    failover --from A --to B         Move all streams of one region to another\n"
     "    transfer FROM TO                 Give the streams of an account, such as '$G', to "
     "another\n"
     "    move --from URL --to URL --all   Move streams between running servers (move --help)\n"

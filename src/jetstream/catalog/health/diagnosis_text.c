@@ -168,6 +168,13 @@ static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice se
     buf_done(&body);
 }
 
+static bool is_unreachable(const Diagnosis *diagnosis, Slice cluster) {
+    for (size_t i = 0; i < diagnosis->cluster_count; i++)
+        if (slice_equal(diagnosis->clusters[i].name, cluster))
+            return diagnosis->clusters[i].online == 0;
+    return cluster.len > 0;
+}
+
 static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
                                  const StreamDiagnosis *stream) {
     Slice replaced = first_with(stream->awaited, FAULT_OTHER_STORE);
@@ -184,7 +191,11 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
             buf_append_lit(out, " Add a server that suits its placement, or lower its replicas.");
         return;
     }
-    write_server_removal(out, stream->awaited);
+    if (count_with(stream->awaited, FAULT_OFFLINE) && is_unreachable(diagnosis, stream->cluster))
+        buf_append_lit(out, " If its cluster is lost, run `holdwater failover`; without a read "
+                            "replica, then delete the stream and restore it from a backup.");
+    else
+        write_server_removal(out, stream->awaited);
     if (replaced.len && stream->replicas == 1)
         write_peer_removal(out, stream, replaced);
     else if (replaced.len)
@@ -297,12 +308,16 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
 }
 
 static void write_unreachable_clusters(Buf *out, const Diagnosis *diagnosis) {
-    for (size_t i = 0; i < diagnosis->cluster_count; i++)
-        if (diagnosis->clusters[i].online == 0)
-            buf_printf(out,
-                       "Cluster %.*s cannot be reached; if it is only cut off, it still serves its "
-                       "streams. ",
-                       SLICE_ARG(diagnosis->clusters[i].name));
+    for (size_t i = 0; i < diagnosis->cluster_count; i++) {
+        if (diagnosis->clusters[i].online)
+            continue;
+        buf_printf(out,
+                   "Cluster %.*s cannot be reached; if it is only cut off, it still serves its "
+                   "streams. If it is down, `holdwater failover --from ",
+                   SLICE_ARG(diagnosis->clusters[i].name));
+        write_shell_word(out, diagnosis->clusters[i].name);
+        buf_append_lit(out, " --to CLUSTER` continues them from their read replicas. ");
+    }
 }
 
 void diagnosis_write_summary(Buf *out, const Diagnosis *diagnosis) {

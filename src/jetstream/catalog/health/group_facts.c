@@ -65,7 +65,7 @@ static bool find_role_in_meta(const Catalog *catalog, const ReplicaStatus *statu
         *out_role = ROLE_FORMER_STORE;
         return !has_left || status->applied == 0;
     }
-    *out_role = member->state == MEMBER_REMOVED   ? ROLE_REMOVED
+    *out_role = member_is_gone(member)            ? ROLE_REMOVED
                 : member->state == MEMBER_LEAVING ? ROLE_LEAVING
                                                   : ROLE_WANTED;
     return !has_left && member->state != MEMBER_REPLACED;

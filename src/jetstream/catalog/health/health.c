@@ -68,6 +68,8 @@ static char *find_meta_trouble(const Catalog *catalog, HealthScope scope) {
         buf_printf(&text, "JetStream is %.*s", SLICE_ARG(catalog_takeover_wait(catalog)));
     } else if (catalog->seat.is_removed) {
         buf_append_lit(&text, "JetStream is disabled: this server was removed from the cluster");
+    } else if (catalog->seat.is_left_out) {
+        buf_append_lit(&text, "JetStream went on without this server, which is joining again");
     } else if (reasons) {
         buf_printf(&text, "%s", group_health_meta_text(reasons));
     }

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/failover/replica_survey.h"
 #include "jetstream/catalog/health/leader_advisory.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/health/settled_check.h"
@@ -107,6 +108,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
     if (!catalog->cluster ||
         (kind != CATALOG_REPORT && neighbours_is_foreign(catalog->cluster, server)))
         return;
+    if (kind != CATALOG_REPORT && kind != CATALOG_SEAT && meta_seat_find_rival(catalog, server))
+        return;
     if (kind == CATALOG_REPORT)
         neighbours_on_report(catalog->cluster, server, body);
     else if (kind == CATALOG_INVITE)
@@ -122,7 +125,11 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
     else if (kind == CATALOG_SUMMARY)
         server_summary_on_message(catalog, server, body);
     else if (kind == CATALOG_SEAT)
-        meta_seat_on_message(catalog, body);
+        meta_seat_on_message(catalog, server, body);
+    else if (kind == CATALOG_RESCUE && catalog->members)
+        meta_rescue_on_message(catalog, body);
+    else if (kind == CATALOG_ASK_REPLICAS && catalog->members)
+        replica_survey_on_question(catalog, server, body);
     else if (kind == CATALOG_USAGE && catalog->members)
         catalog_on_usage(catalog, server, body);
     else if (kind == CATALOG_NO_ACCOUNT)

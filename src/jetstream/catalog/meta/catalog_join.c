@@ -274,7 +274,7 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
         write_conflict(cluster, other, out);
         return true;
     }
-    if (lone_member_write_trouble(catalog, out) ||
+    if (meta_seat_write_rivalry(catalog, out) || lone_member_write_trouble(catalog, out) ||
         restore_points_write_trouble(cluster->restore_points, out))
         return true;
     if (catalog->members)
@@ -324,7 +324,7 @@ void join_announce(const CatalogCluster *cluster) {
                                   .store_fate = cluster->store_fate};
 
     if (catalog->members && neighbours_has_own_jetstream(cluster))
-        identity.id = members_cluster(catalog->members);
+        identity.id = meta_seat_identity(catalog);
     else if (!catalog->members && !catalog_is_founding(catalog))
         identity.id = cluster->single_id;
     remote->announce(remote->cookie, identity);

@@ -51,12 +51,27 @@ static void count_read_replicas(Census *census, const Assignment *assignment,
             census->unheard_read |= 1u << i;
         if (report && report->last_index)
             census->best = better_of(census->best, report);
+        if (report && report->last_index && !report->damage && !(assignment->marks[i] & MARK_LOST))
+            census->whole_read |= 1u << i;
         if (report)
             count_term(census, report);
     }
 }
 
+/* A failover gives up the lost cluster for the sake of another replica. If that has gone too, the
+ * stream waits for the cluster instead of beginning empty. */
+static bool awaits_abandoned(const Assignment *assignment, const ReplicaReports *reports,
+                             uint64_t now_ns) {
+    for (int i = 0; i < assignment->count; i++) {
+        const ReplicaReport *report = report_of(reports, i, now_ns);
+        if (report && report->last_index && !(assignment->marks[i] & MARK_ABANDONED))
+            return false;
+    }
+    return assignment_is_failing_over(assignment);
+}
+
 Census census_take(const Assignment *assignment, const ReplicaReports *reports, uint64_t now_ns) {
+    const bool awaits_all = awaits_abandoned(assignment, reports, now_ns);
     Census census = {0};
 
     for (int i = 0; i < assignment->count; i++) {
@@ -72,7 +87,7 @@ Census census_take(const Assignment *assignment, const ReplicaReports *reports, 
             count_report(&census, &reports->at[i], bit);
         else if (!(marks & MARK_LOST))
             census.silent++;
-        else if (!(marks & MARK_ABANDONED))
+        else if (awaits_all || !(marks & MARK_ABANDONED))
             census.absent |= bit;
         census.has_seed |= (marks & MARK_SEED) != 0;
         census.misses_seed |= marks & MARK_SEED && census.absent & bit;
@@ -115,6 +130,16 @@ bool census_is_complete(const Census *census) {
         return false;
     return !census->absent || (best && meets_each_quorum(best->voters, census->whole) &&
                                meets_each_quorum(best->last_voters, census->whole));
+}
+
+unsigned census_followers(const Census *census, const ReplicaReports *reports,
+                          const ReplicaReport *seed) {
+    unsigned followers = 0;
+
+    for (int i = 0; !seed->damage && i < ASSIGNED_MAX; i++)
+        if (census->whole_read >> i & 1 && better_of(seed, &reports->at[i]) == seed)
+            followers |= 1u << i;
+    return followers;
 }
 
 /* The replicas without damage have all that was acknowledged if they meet each quorum. A damaged

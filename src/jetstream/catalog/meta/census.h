@@ -18,6 +18,9 @@ typedef struct __attribute__((packed)) ReplicaReport {
 
     uint8_t leads, is_done;
     uint8_t damage; /* ReplicaDamage */
+
+    uint64_t last_seq; /* of the messages that it has applied; older releases send neither */
+    int64_t last_time_ns;
 } ReplicaReport;
 
 /* The last reports of the replicas that know no leader, by position. */
@@ -36,6 +39,7 @@ typedef struct Census {
     unsigned absent;       /* bits: lost with a store that may come back */
     unsigned whole;        /* bits: have reported a log without damage */
     unsigned unheard_read; /* bits: read replicas that are not lost, and do not report */
+    unsigned whole_read;   /* bits: those that have reported a log without damage */
     uint64_t term;         /* the highest that was reported */
     bool has_seed;         /* one replica is to found the group */
     /* The seed of the last rescue is absent, and no reported log goes on from it. The seed may have
@@ -51,5 +55,8 @@ bool census_has_quorum(const Census *census);
 bool census_is_unborn(const Census *census);
 /* No replica that is still to report can have acknowledged what the others lack. */
 bool census_is_complete(const Census *census);
+/* Bits: the read replicas without damage whose logs end no later than the seed's. */
+unsigned census_followers(const Census *census, const ReplicaReports *reports,
+                          const ReplicaReport *seed);
 /* The replica from which a rescue goes on. Somebody must have reported a log. */
 uint64_t census_seed(const Census *census);

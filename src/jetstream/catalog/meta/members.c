@@ -348,7 +348,7 @@ static bool load_member(Members *members, Slice *from, uint32_t *out_number) {
 
     if (!cut(from, out_number, sizeof *out_number) || !cut(from, &store, sizeof store) ||
         !cut(from, &state, sizeof state) || !cut(from, &name_len, sizeof name_len) ||
-        name_len > from->len || *out_number == 0 || state > MEMBER_UNSEATED)
+        name_len > from->len || *out_number == 0 || state > MEMBER_LOST)
         return false;
     members_add(members, *out_number, store, slice_first(*from, name_len));
     members_find(members, *out_number)->state = (MemberState)state;

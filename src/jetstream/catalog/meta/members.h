@@ -28,6 +28,7 @@ typedef enum MemberState {
     MEMBER_REPLACED, /* by another store under its name; this one may come back */
     MEMBER_LEAVING,  /* it is removed when its replicas have moved */
     MEMBER_UNSEATED, /* a rescue of the meta group went on without it */
+    MEMBER_LOST,     /* removed with its whole cluster; it may come back with its store */
 } MemberState;
 
 /* What a server says of its replica of the meta group; on the wire, little-endian. */
@@ -57,10 +58,11 @@ typedef struct Member {
     uint8_t level;
     bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
     uint32_t seat;    /* the incarnation of its replica of the meta group */
-    uint64_t seat_request; /* the request that gave it this seat */
-    uint64_t awaited_ns;   /* since when this server expects its reports; 0: not yet */
-    uint64_t missed_ns;    /* since when it is offline while its cluster is not; or 0 */
-    bool is_stopped;       /* its address refuses connections, so it is not merely cut off */
+    uint64_t seat_request;   /* the request that gave it this seat */
+    uint64_t awaited_ns;     /* since when this server expects its reports; 0: not yet */
+    uint64_t missed_ns;      /* since when it is offline while its cluster is not; or 0 */
+    uint64_t rival_until_ns; /* see meta_seat_find_rival */
+    bool is_stopped;         /* its address refuses connections, so it is not merely cut off */
     /* In a super-cluster, else NULL. It lives as long as Members. */
     const char *recorded_cluster;
 
@@ -88,7 +90,12 @@ static inline uint64_t member_replica(const Member *member) {
     return replica_of(member->server->number, member->seat);
 }
 static inline bool member_is_gone(const Member *member) {
-    return member->state == MEMBER_REMOVED || member->state == MEMBER_REPLACED;
+    return member->state == MEMBER_REMOVED || member->state == MEMBER_REPLACED ||
+           member->state == MEMBER_LOST;
+}
+/* It reports a replica of the meta group that this catalog has dropped. */
+static inline bool member_has_outdated_seat(const Member *member) {
+    return member->status.seat && member->status.seat < member->seat;
 }
 /* It may have replicas of streams. */
 static inline bool member_is_staying(const Member *member) {

@@ -69,7 +69,7 @@ static ServerChange due_change(const Catalog *catalog, const Seats *seats, const
     if (is_online(catalog, member) && status->seat_request &&
         status->seat_request != member->seat_request)
         return (ServerChange){number, SERVER_SEAT, status->seat_request};
-    if (!member_is_gone(member) && is_replaced(catalog, member))
+    if (member->state != MEMBER_REPLACED && is_replaced(catalog, member))
         return (ServerChange){number, SERVER_REPLACE, 0};
     if (member->state == MEMBER_LEAVING && !needs_seat(catalog, member) && !seat_of(seats, member))
         return (ServerChange){number, SERVER_REMOVE, 0};

@@ -21,6 +21,7 @@ typedef enum ServerChangeKind {
     SERVER_UNSEAT = 6,  /* a rescue goes on without it. value 1: an operator has given it up */
     SERVER_SEAT = 7,    /* it is back, and gets a new seat. value: its request */
     SERVER_GIVE_UP = 8, /* replicated streams stop waiting for its replaced store. Level 7 */
+    SERVER_LOSE = 9,    /* its cluster is lost. value 1: by a rescue. FAILOVER_LEVEL */
 } ServerChangeKind;
 
 /* The payload of RECORD_SERVER, little-endian. SERVER_LEVEL is a RECORD_MEMBER, which releases of
@@ -37,6 +38,8 @@ void server_change_apply(Catalog *catalog, const Record *record, ApiCall *call);
 /* Whether a replicated stream has no leader and waits for a store that was replaced. The meta
  * leader also proposes to give these stores up. name: of their server; empty: any. */
 bool server_change_give_up_stores(Catalog *catalog, Slice name);
+/* Its lost cluster has returned without it, and streams wait for it. It can be removed for good. */
+bool server_change_is_missing(const Catalog *catalog, const Member *member);
 /* Error 10036 while a member other than `but` has a release that cannot change members. */
 ApiError catalog_check_level(const Catalog *catalog, uint32_t but);
 
@@ -47,9 +50,22 @@ bool meta_members_tick(Catalog *catalog);
 MemberStatus meta_seat_status(const Catalog *catalog);
 /* A member has reported. Tells it its seat if the catalog knows another one. */
 void meta_seat_check(Catalog *catalog, const Member *member);
-void meta_seat_on_message(Catalog *catalog, Slice body);
+void meta_seat_on_message(Catalog *catalog, Slice server, Slice body);
+/* Stops or resumes the streams of a server whose catalog a failover may have outdated. */
+void meta_seat_tick(Catalog *catalog);
+/* An online member whose side has gone on without this server, as this side has without it. name:
+ * empty for any. NULL: there is none. */
+const Member *meta_seat_find_rival(const Catalog *catalog, Slice name);
+/* Appends what to do about a rival. False: there is none. */
+bool meta_seat_write_rivalry(const Catalog *catalog, Buf *out);
+/* JetStreamIdentity.id of a member. It differs from that of its rivals. */
+uint64_t meta_seat_identity(const Catalog *catalog);
 /* GroupOps.accepts */
 bool meta_seat_accepts(const JournalGroup *group, uint64_t from);
 
 /* meta_rescue.c. True: a rescue is asked for, or due soon. */
 bool meta_rescue_tick(Catalog *catalog);
+/* Asks all servers for a rescue without the cluster of `lost`, by at least quorum voters. The
+ * request lapses within seconds. */
+void meta_rescue_for_failover(Catalog *catalog, uint32_t lost, uint32_t quorum);
+void meta_rescue_on_message(Catalog *catalog, Slice body);

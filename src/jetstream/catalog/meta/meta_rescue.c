@@ -2,17 +2,26 @@
  * latest log removes the seats of the others. It does so when an operator asks (META.RESCUE), or by
  * itself when all voters are online and too many of them are damaged, as waiting cannot bring more.
  */
+#include "base/bytes.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
+#include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/route/remote_ask.h"
 #include "proto/json_members.h"
 
 /* So long an operator's request holds. */
 #define REQUEST_NS ((uint64_t)300 * NS_PER_S)
+/* The same of a failover, whose command repeats it. */
+#define FAILOVER_REQUEST_NS ((uint64_t)10 * NS_PER_S)
+/* So long the answer waits for a leader. Tools give up after five seconds. */
+#define ANSWER_NS  ((uint64_t)3500 * NS_PER_MS)
+#define REFUSAL_NS ((uint64_t)4 * NS_PER_S)
 /* So long the need must last: reports are up to a second old, and an election may be under way. */
 #define STEADY_NS ((uint64_t)3 * NS_PER_S)
 /* The same after an operator's request, which finds no leader and makes each server report. */
@@ -83,13 +92,25 @@ static bool is_rescuer(const Catalog *catalog) {
     return true;
 }
 
+/* A failover gives up no store: a stream without another copy waits for it. */
+static ServerChange leave_out(const Catalog *catalog, const Member *member, bool is_requested) {
+    const uint32_t number = member->server->number;
+    const uint32_t lost = is_requested ? catalog->seat.rescue_without : 0;
+    /* Whoever restores a cluster from backups does not expect its former stores back. */
+    const bool is_restore = restore_points_cover_all(catalog->cluster->restore_points);
+
+    if (lost && slice_equal(member_cluster(member), super_cluster_name_of(catalog, lost)))
+        return (ServerChange){number, SERVER_LOSE, 1};
+    return (ServerChange){number, SERVER_UNSEAT,
+                          (is_requested && !lost) || member->is_given_up ||
+                              (is_restore && !is_present(catalog, member))};
+}
+
 static void rescue(Catalog *catalog, bool is_requested) {
     ConsensusMember kept[META_SEATS_MAX];
     ServerChange changes[META_SEATS_MAX];
     Record drafts[META_SEATS_MAX];
     ForcedMembers forced = {.kept = {kept, 0}, .drafts = drafts};
-    /* Whoever restores a cluster from backups does not expect its former stores back. */
-    const bool is_restore = restore_points_cover_all(catalog->cluster->restore_points);
     const Member *member;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
@@ -105,10 +126,8 @@ static void rescue(Catalog *catalog, bool is_requested) {
             kept[forced.kept.count++] = (ConsensusMember){.replica = member_replica(member)};
             continue;
         }
-        const bool is_given_up =
-            is_requested || member->is_given_up || (is_restore && !is_present(catalog, member));
         ServerChange *change = &changes[forced.draft_count];
-        *change = (ServerChange){number, SERVER_UNSEAT, is_given_up};
+        *change = leave_out(catalog, member, is_requested);
         drafts[forced.draft_count++] = (Record){.type = RECORD_SERVER,
                                                 .time_ns = clock_wall_ns(),
                                                 .payload = slice_from(change, sizeof *change)};
@@ -123,12 +142,18 @@ static void rescue(Catalog *catalog, bool is_requested) {
            "servers=%zu left_out=%zu", forced.kept.count + 1, forced.draft_count);
 }
 
+static void release_answer(Catalog *catalog) {
+    if (catalog->seat.rescue_answer)
+        remote_ask_on_answer(catalog, catalog->seat.rescue_answer, (Slice){0});
+}
+
 bool meta_rescue_tick(Catalog *catalog) {
     MetaSeat *seat = &catalog->seat;
     uint64_t now_ns = catalog->js->home->now_ns;
 
     if (journal_leader(&catalog->group)) {
         seat->rescue_until_ns = seat->rescue_due_ns = 0;
+        release_answer(catalog);
         return false;
     }
     Voters voters = count_voters(catalog);
@@ -145,7 +170,77 @@ bool meta_rescue_tick(Catalog *catalog) {
     return now_ns < seat->rescue_until_ns || seat->rescue_due_ns != 0;
 }
 
+static void note_request(Catalog *catalog, size_t quorum, uint32_t lost) {
+    MetaSeat *seat = &catalog->seat;
+    const uint64_t until_ns = catalog->js->home->now_ns + (lost ? FAILOVER_REQUEST_NS : REQUEST_NS);
+
+    seat->rescue_quorum = quorum;
+    seat->rescue_without = lost;
+    seat->rescue_until_ns = journal_leader(&catalog->group) ? 0 : until_ns;
+    if (catalog->cluster) /* the last report may still show a leader */
+        neighbours_tell_report(catalog->cluster);
+    reconciler_wake(catalog, NULL);
+}
+
+/* ---- CATALOG_RESCUE: u32 a server of the lost cluster | u32 quorum ---- */
+
+void meta_rescue_on_message(Catalog *catalog, Slice body) {
+    uint32_t lost, quorum;
+
+    if (bytes_cut_u32(&body, &lost) && bytes_cut_u32(&body, &quorum) &&
+        jetstream_is_far(catalog->js, lost))
+        note_request(catalog, quorum, lost);
+}
+
+void meta_rescue_for_failover(Catalog *catalog, uint32_t lost, uint32_t quorum) {
+    const RemoteOps *remote = catalog->js->remote_ops;
+    const uint32_t body[] = {lost, quorum};
+
+    remote->tell(remote->cookie, (Slice){0}, CATALOG_RESCUE, slice_from(body, sizeof body));
+    note_request(catalog, quorum, lost);
+}
+
 /* ---- META.RESCUE: every server answers ---- */
+
+typedef struct HeldAnswer {
+    RemoteAsk ask;
+    ApiCall *call;
+    Slice refusal; /* static; empty: the rescue is accepted */
+    Buf fields;
+} HeldAnswer;
+
+static void refuse(ApiCall *call, Slice why, Slice fields) {
+    api_reply_error_with(call, api_error_with(api_arena(call), JSClusterRescueErr, why), fields);
+}
+
+static void send_answer(RemoteAsk *ask) {
+    HeldAnswer *held = CONTAINER_OF(ask, HeldAnswer, ask);
+    Buf out;
+
+    ask->catalog->seat.rescue_answer = 0;
+    if (held->refusal.len) {
+        refuse(held->call, held->refusal, buf_slice(&held->fields));
+    } else {
+        api_begin(held->call, &out);
+        buf_append(&out, buf_slice(&held->fields));
+        api_finish(held->call, &out);
+    }
+    buf_done(&held->fields);
+    mem_free(held);
+}
+
+/* Takes call. The operator's next command needs a meta leader, so the answer waits for one. A
+ * client may read only the first answer, which must not be another server's refusal. */
+static void hold_answer(ApiCall *call, Slice refusal, Slice fields) {
+    Catalog *catalog = call->js->catalog;
+    HeldAnswer *held = mem_alloc(sizeof *held);
+
+    release_answer(catalog);
+    *held = (HeldAnswer){.ask.end = send_answer, .call = call, .refusal = refusal};
+    buf_append(&held->fields, fields);
+    catalog->seat.rescue_answer =
+        remote_ask_await(&held->ask, catalog, 1, refusal.len ? REFUSAL_NS : ANSWER_NS);
+}
 
 typedef struct RescueRequest {
     int64_t quorum;
@@ -173,7 +268,7 @@ static void answer(ApiCall *call) {
     JetStream *js = call->js;
     MetaSeat *seat = &js->catalog->seat;
     RescueRequest request = {0};
-    Buf out, fields = {0};
+    Buf fields = {0};
 
     if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
         return;
@@ -183,21 +278,15 @@ static void answer(ApiCall *call) {
     json_add_text(&fields, "server_id", js->options->server_id);
     if (json_is_empty_object(call->body)) {
         api_reply_error_with(call, api_error(JSBadRequestErr), buf_slice(&fields));
+    } else if (why.len && call->hops && !journal_leader(&js->catalog->group)) {
+        hold_answer(call, why, buf_slice(&fields));
     } else if (why.len) {
-        api_reply_error_with(call, api_error_with(api_arena(call), JSClusterRescueErr, why),
-                             buf_slice(&fields));
+        refuse(call, why, buf_slice(&fields));
     } else {
-        seat->rescue_quorum = (size_t)request.quorum;
-        seat->rescue_until_ns =
-            journal_leader(&js->catalog->group) ? 0 : js->home->now_ns + REQUEST_NS;
-        if (js->catalog->cluster) /* the last report may still show a leader */
-            neighbours_tell_report(js->catalog->cluster);
-        reconciler_wake(js->catalog, NULL);
+        note_request(js->catalog, (size_t)request.quorum, 0);
         json_add_u64(&fields, "prev_quorum", quorum);
         json_add_u64(&fields, "new_quorum", seat->rescue_quorum);
-        api_begin(call, &out);
-        buf_append(&out, buf_slice(&fields));
-        api_finish(call, &out);
+        hold_answer(call, why, buf_slice(&fields));
         json_add_text(&fields, "cluster", js->options->cluster_name);
         api_advisory(js, js->system, LIT("ADVISORY.SERVER.META_RESCUE"), LIT("meta_rescue"),
                      buf_slice(&fields));

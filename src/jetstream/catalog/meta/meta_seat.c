@@ -9,6 +9,7 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/cluster_level.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "proto/json_members.h"
 
 /* CATALOG_SEAT, little-endian. */
@@ -45,10 +46,132 @@ void meta_seat_check(Catalog *catalog, const Member *member) {
                            member->state == MEMBER_ACTIVE ? member->seat_request : 0,
                            member->state == MEMBER_REMOVED};
 
-    if (member->status.seat && member->status.seat < member->seat &&
-        !journal_is_stopped(&catalog->group))
+    if (member_has_outdated_seat(member) && !journal_is_stopped(&catalog->group))
         remote->tell(remote->cookie, member_name(member), CATALOG_SEAT,
                      slice_from(&said, sizeof said));
+}
+
+/* ---- two sides that have gone on without each other ---- */
+
+const Member *meta_seat_find_rival(const Catalog *catalog, Slice name) {
+    const Member *member;
+
+    for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL; i++)
+        if (catalog->js->home->now_ns < member->rival_until_ns &&
+            (name.len == 0 || slice_equal(name, member_name(member))))
+            return member;
+    return NULL;
+}
+
+bool meta_seat_write_rivalry(const Catalog *catalog, Buf *out) {
+    const Member *rival = meta_seat_find_rival(catalog, (Slice){0});
+
+    if (rival)
+        buf_printf(out,
+                   "JetStream was split: this server's side and that of \"%.*s\" have each gone on "
+                   "without the other. Both serve their streams, and no messages pass between "
+                   "them. Choose the side to keep, save the other's streams with `nats account "
+                   "backup`, stop all its servers, and start them with empty store directories",
+                   SLICE_ARG(member_name(rival)));
+    return rival != NULL;
+}
+
+uint64_t meta_seat_identity(const Catalog *catalog) {
+    const uint64_t id = members_cluster(catalog->members);
+    const Member *member;
+
+    if (!meta_seat_find_rival(catalog, (Slice){0}))
+        return id;
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (member->state == MEMBER_ACTIVE)
+            return id ^ member->server->number;
+    return id;
+}
+
+/* NULL: no member reports under that name. */
+static Member *find_reporter(const Catalog *catalog, Slice name) {
+    Member *member;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (slice_equal(name, member_name(member)) &&
+            remote_server_is_online(member->server, catalog->js->home->now_ns))
+            break;
+    return member;
+}
+
+/* That server says that this one has lost its seat. True: its word does not count. */
+static bool note_rival(Catalog *catalog, Slice server) {
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    const bool had_rival = meta_seat_find_rival(catalog, (Slice){0}) != NULL;
+    Member *sender = find_reporter(catalog, server);
+    Buf text = {0};
+
+    if (!own || own->state != MEMBER_ACTIVE || journal_is_stopped(&catalog->group))
+        return false;
+    if (!sender) /* it may have joined the other side since */
+        return had_rival;
+    if (sender->state == MEMBER_ACTIVE || !member_has_outdated_seat(sender))
+        return false;
+    sender->rival_until_ns = catalog->js->home->now_ns + SERVER_SILENCE_NS;
+    if (!had_rival && meta_seat_write_rivalry(catalog, &text)) {
+        LOG_ERR("Cluster has two JetStreams:", "%s", buf_text(&text));
+        neighbours_tell_report(catalog->cluster);
+    }
+    buf_done(&text);
+    return true;
+}
+
+/* ---- the streams of a server without a seat ---- */
+
+static void tell_workers(Worker *home, void (*arrive)(Worker *here, Mail *mail)) {
+    for (unsigned i = 0; i < home->count; i++) {
+        Mail *mail = mem_zalloc(sizeof *mail);
+        mail->arrive = arrive;
+        worker_post(home, home->all[i], mail);
+    }
+}
+
+static void set_left_out(JetStream *js, bool is_left_out) {
+    uint64_t group;
+    void *value;
+
+    js->is_left_out = is_left_out;
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
+        Stream *stream = value;
+        if (stream->is_started && (stream->group.replica || !stream_is_outdated(stream)))
+            stream_doubt(stream, is_left_out);
+    }
+}
+
+static void suspend_streams(Worker *here, Mail *mail) {
+    set_left_out(here->jetstream, true);
+    mem_free(mail);
+}
+
+static void resume_streams(Worker *here, Mail *mail) {
+    set_left_out(here->jetstream, false);
+    mem_free(mail);
+}
+
+/* A cluster that returns has the quorums of its former streams, and would acknowledge writes. */
+void meta_seat_tick(Catalog *catalog) {
+    const JournalGroup *group = &catalog->group;
+    const bool awaits_snapshot =
+        replica_life(journal_replica(group)) > 1 && group->index_applied == 0;
+    const bool is_left_out =
+        members_have_clusters(catalog->members) && (catalog->seat.request || awaits_snapshot);
+
+    if (is_left_out == catalog->seat.is_left_out)
+        return;
+    catalog->seat.is_left_out = is_left_out;
+    if (is_left_out)
+        LOG_WARNING("JetStream went on without this server:", "%s",
+                    "it takes no writes until it knows which streams have failed over");
+    tell_workers(catalog->js->home, is_left_out ? suspend_streams : resume_streams);
+}
+
+bool catalog_is_shut_out(const Catalog *catalog) {
+    return catalog->seat.is_removed || catalog->seat.is_left_out;
 }
 
 /* A stream whose only replica was here has begun anew elsewhere: no request may find this one. */
@@ -86,11 +209,7 @@ static void on_removed(Catalog *catalog) {
         catalog->cluster->store_fate = STORE_REMOVED;
         neighbours_tell_report(catalog->cluster);
     }
-    for (unsigned i = 0; i < js->home->count; i++) {
-        Mail *mail = mem_zalloc(sizeof *mail);
-        mail->arrive = stop_streams;
-        worker_post(js->home, js->home->all[i], mail);
-    }
+    tell_workers(js->home, stop_streams);
     json_add_text(&fields, "server", js->options->server_name);
     json_add_text(&fields, "server_id", js->options->server_id);
     json_add_text(&fields, "cluster", js->options->cluster_name);
@@ -110,7 +229,7 @@ static void take_seat(Catalog *catalog, uint64_t replica) {
         LOG_ERR("JetStream cannot be part of a cluster:", "%s", status_text(status));
 }
 
-void meta_seat_on_message(Catalog *catalog, Slice body) {
+void meta_seat_on_message(Catalog *catalog, Slice server, Slice body) {
     uint64_t own = journal_replica(&catalog->group);
     SeatSaid said;
 
@@ -118,7 +237,8 @@ void meta_seat_on_message(Catalog *catalog, Slice body) {
         return;
     memcpy(&said, body.ptr, sizeof said);
     if (said.cluster != members_cluster(catalog->members) ||
-        replica_server(said.replica) != replica_server(own) || said.replica <= own)
+        replica_server(said.replica) != replica_server(own) || said.replica <= own ||
+        note_rival(catalog, server))
         return;
     journal_stop_replica(&catalog->group, "the meta group went on without this server");
     if (said.is_removed)
@@ -127,4 +247,5 @@ void meta_seat_on_message(Catalog *catalog, Slice body) {
         catalog->seat.request = rand_u64(&catalog->js->home->rand) | 1;
     else if (said.request == catalog->seat.request)
         take_seat(catalog, said.replica);
+    meta_seat_tick(catalog);
 }

@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/cluster_level.h"
+#include "jetstream/catalog/meta/meta_members.h"
 #include "proto/json_members.h"
 
 static void add_members(const Catalog *catalog, MetaView *view) {
@@ -9,7 +10,7 @@ static void add_members(const Catalog *catalog, MetaView *view) {
 
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
          i++) {
-        if (member->state != MEMBER_UNSEATED)
+        if (member->state != MEMBER_UNSEATED && !server_change_is_missing(catalog, member))
             continue;
         view->is_rescued = view->is_rescued || member->is_given_up;
         /* Tools remove only servers that are listed. */

@@ -28,11 +28,15 @@ static bool is_any_in(const Catalog *catalog, const uint32_t *servers, size_t co
 }
 
 static ReadClusters wanted_clusters(const Catalog *catalog, const Asset *asset) {
-    const ReadClusters named = read_clusters_of(asset->config);
+    ReadClusters named = read_clusters_of(asset->config);
     ReadClusters wanted = {0};
     uint32_t voters[ASSIGNED_MAX];
     const size_t count = assignment_wanted(&asset->assignment, voters);
 
+    if (asset->assignment.former_home)
+        read_clusters_swap(
+            &named, super_cluster_name_of(catalog, assignment_cluster_server(&asset->assignment)),
+            super_cluster_name_of(catalog, asset->assignment.former_home));
     for (size_t i = 0; i < named.count && stream_config_can_replicate(asset->config); i++)
         if (!is_any_in(catalog, voters, count, named.at[i]))
             wanted.at[wanted.count++] = named.at[i];

@@ -53,6 +53,8 @@ void repair_on_report(Catalog *catalog, Slice body);
  * own assignment when they stay. */
 ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
                              Assignment *out_next);
+/* A stream that moves to the cluster of a read replica has its data there already. */
+void replicas_keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal);
 /* The stream that a call names; NULL: there is none. */
 Asset *asset_of_call(const ApiCall *call);
 /* Its name, also if there is none; empty: the call names no stream. */

@@ -140,6 +140,7 @@ static void on_timer(Timer *timer) {
     if (catalog->group.replica && !catalog->seat.is_removed) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
         reconciler->is_busy |= meta_rescue_tick(catalog);
+        meta_seat_tick(catalog);
         visit_some(reconciler);
         health_tick(catalog);
         restore_log_tick(&reconciler->restore_log, catalog);

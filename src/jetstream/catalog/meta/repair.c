@@ -54,18 +54,22 @@ static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementG
     return count;
 }
 
+static bool is_in_its_cluster(const Catalog *catalog, const Asset *asset, uint32_t server) {
+    const Slice cluster =
+        asset->config->placement_cluster.len
+            ? asset->config->placement_cluster
+            : super_cluster_name_of(catalog, assignment_cluster_server(&asset->assignment));
+    return slice_equal(super_cluster_name_of(catalog, server), cluster);
+}
+
 /* A wanted replica is outside the stream's cluster, as after a rescue that has ended a move. */
 static bool is_misplaced(const Catalog *catalog, const Asset *asset) {
     uint32_t wanted[ASSIGNED_MAX];
 
     if (!members_have_clusters(catalog->members))
         return false;
-    const Slice cluster =
-        asset->config->placement_cluster.len
-            ? asset->config->placement_cluster
-            : super_cluster_name_of(catalog, assignment_cluster_server(&asset->assignment));
     for (size_t i = assignment_wanted(&asset->assignment, wanted); i-- > 0;)
-        if (!slice_equal(super_cluster_name_of(catalog, wanted[i]), cluster))
+        if (!is_in_its_cluster(catalog, asset, wanted[i]))
             return true;
     return false;
 }
@@ -114,9 +118,13 @@ static bool move_into_cluster(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     PlacementGoal goal;
 
-    if (assignment_changes_voters(&asset->assignment) || !is_misplaced(catalog, asset))
+    const bool may_move = assignment_is_failing_over(&asset->assignment)
+                              ? catalog_is_led(catalog, asset)
+                              : !assignment_changes_voters(&asset->assignment);
+    if (!may_move || !is_misplaced(catalog, asset))
         return false;
     (void)keep_wanted(catalog, asset, &goal);
+    replicas_keep_read_replicas(catalog, asset, &goal);
     goal.keeps_all = false;
     goal.count = (size_t)asset->config->num_replicas;
     Assignment next = next_of(asset);
@@ -127,14 +135,31 @@ static bool move_into_cluster(Catalog *catalog, Asset *asset) {
     return true;
 }
 
+/* A voter of a lost cluster is replaced only under a leader, and unless it is just coming back. */
+static bool awaits_lost_server(const Catalog *catalog, const Asset *asset) {
+    const RemoteServer *leader = catalog_remote_of(catalog, asset);
+    const bool is_led =
+        catalog_is_led(catalog, asset) && (!leader || catalog_is_online(catalog, leader->number));
+
+    for (size_t i = 0; i < asset->assignment.count; i++) {
+        const uint32_t server = replica_server(asset->assignment.replicas[i]);
+        const Member *member = members_find(catalog->members, server);
+        if (member && member->state == MEMBER_LOST &&
+            !(asset->assignment.marks[i] & (MARK_LOST | MARK_READ)) &&
+            (!is_led || catalog_is_online(catalog, server)))
+            return true;
+    }
+    return false;
+}
+
 static void consider_rescue(Catalog *catalog, Asset *asset);
 
 void repair_placement(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     PlacementGoal goal;
 
-    if (!repair_may_propose(catalog, asset) || give_up_memory(catalog, asset) ||
-        move_into_cluster(catalog, asset))
+    if (!repair_may_propose(catalog, asset) || awaits_lost_server(catalog, asset) ||
+        give_up_memory(catalog, asset) || move_into_cluster(catalog, asset))
         return;
     if (!has_survivor(&asset->assignment)) {
         consider_rescue(catalog, asset);
@@ -182,6 +207,41 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
     buf_done(&fields);
 }
 
+/* The newest without damage; NULL: none. Among equals, that in the stream's cluster saves a move.
+ */
+static const ReplicaReport *best_read_replica(const Catalog *catalog, const Asset *asset,
+                                              const Census *census) {
+    const ReplicaReport *best = NULL;
+
+    for (size_t i = 0; i < asset->assignment.count; i++) {
+        const ReplicaReport *report = &asset->reports->at[i];
+        if (!(census->whole_read >> i & 1))
+            continue;
+        const int order =
+            best ? last_entry_compare((LastEntry){report->last_term, report->last_index},
+                                      (LastEntry){best->last_term, best->last_index})
+                 : 1;
+        if (order > 0 ||
+            (order == 0 && is_in_its_cluster(catalog, asset, replica_server(report->replica))))
+            best = report;
+    }
+    return best;
+}
+
+/* A whole read replica goes before a longer log whose data is damaged; that one is archived. */
+static const ReplicaReport *choose_seed(const Catalog *catalog, const Asset *asset,
+                                        const Census *census, Assignment *next) {
+    const int at = assignment_find(next, replica_server(census_seed(census)));
+    const ReplicaReport *read = best_read_replica(catalog, asset, census);
+
+    ASSERT(at >= 0);
+    if (read && asset->reports->at[at].damage == REPLICA_DATA_DAMAGED) {
+        next->marks[at] |= MARK_ABANDONED;
+        return read;
+    }
+    return census->whole_read >> at & 1 ? read : &asset->reports->at[at];
+}
+
 static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
     Assignment next = next_of(asset);
     uint64_t term = leads_term(&catalog->leads, asset->group);
@@ -198,10 +258,15 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
         next.count = 0;
         (void)assignment_want(&next, &server, 1);
     }
-    uint64_t seed = census->best ? census_seed(census) : next.replicas[0];
+    const ReplicaReport *report = census->best ? choose_seed(catalog, asset, census, &next) : NULL;
+    const uint64_t seed = report ? report->replica : next.replicas[0];
+    const bool is_promoted = report && !report->damage && assignment_is_failing_over(&next);
+    next.seed_seq = is_promoted ? report->last_seq : 0;
+    next.seed_time_ns = next.seed_seq ? report->last_time_ns : 0;
     for (size_t i = 0; census->best && i < next.count; i++) /* so it is archived, not deleted */
         next.marks[i] |= census->unheard_read >> i & 1 ? MARK_ABANDONED : 0;
-    assignment_seed(&next, seed, (uint32_t)(term + RESCUE_TERM_GAP));
+    assignment_seed(&next, seed, report ? census_followers(census, asset->reports, report) : 0,
+                    (uint32_t)(term + RESCUE_TERM_GAP));
     advise_rescue(catalog, asset, seed, !census->best);
     reassign_propose(catalog, asset, &next, NULL, NULL);
 }
@@ -220,7 +285,7 @@ static bool awaits_read_replica(const Catalog *catalog, const Asset *asset, cons
         const uint32_t server = replica_server(asset->assignment.replicas[i]);
         if (census->unheard_read >> i & 1 &&
             (!census->best ||
-             (catalog_is_online(catalog, server) &&
+             (!members_is_long_gone(catalog->members, server, catalog->js->home->now_ns) &&
               !catalog_server_lacks_account(catalog, server, asset_account(asset)))))
             return true;
     }
@@ -252,11 +317,12 @@ static void consider_rescue(Catalog *catalog, Asset *asset) {
 /* ---- reports ---- */
 
 void repair_on_report(Catalog *catalog, Slice body) {
-    ReplicaReport report;
+    ReplicaReport report = {0};
 
-    if (body.len < sizeof report || !catalog->members || !catalog_is_leading(catalog))
+    if (body.len < offsetof(ReplicaReport, last_seq) || !catalog->members ||
+        !catalog_is_leading(catalog))
         return;
-    memcpy(&report, body.ptr, sizeof report);
+    memcpy(&report, body.ptr, body.len < sizeof report ? body.len : sizeof report);
     Asset *asset = map64_get(&catalog->by_group, report.group);
     if (!asset || asset->assignment.epoch != report.epoch || !repair_may_propose(catalog, asset))
         return;

@@ -189,7 +189,8 @@ static VoterSet voters_of(const Assignment *assignment, const ConsensusMember *m
     return voters;
 }
 
-static void describe_log(const JournalGroup *group, Probe *probe) {
+static void describe_log(const Stream *stream, Probe *probe) {
+    const JournalGroup *group = &stream->group;
     ReplicaReport *report = &probe->report;
     ConsensusMember members[MEMBERS_MAX];
     size_t count = journal_members(group, members, MEMBERS_MAX);
@@ -202,6 +203,8 @@ static void describe_log(const JournalGroup *group, Probe *probe) {
     report->last_term = last.term;
     report->last_index = last.index;
     report->damage = (uint8_t)journal_damage(group);
+    report->last_seq = stream->state.last_seq;
+    report->last_time_ns = stream->state.last_time_ns;
     probe->has_report = true;
 }
 
@@ -213,8 +216,9 @@ static void examine(Stream *stream, Probe *probe) {
     if (!group->replica)
         return;
     probe->report.replica = journal_replica(group);
-    if (!journal_leader(group) || journal_is_damaged(group)) {
-        describe_log(group, probe);
+    if (!journal_leader(group) || journal_is_damaged(group) ||
+        probe->assignment.rescue == RESCUE_FROZEN) {
+        describe_log(stream, probe);
         return;
     }
     if (assigned && !assigned->needs_checkpoint && journal_term(group) == probe->term &&

@@ -86,8 +86,7 @@ static bool has_same_placement(const StreamConfig *a, const StreamConfig *b) {
                             b->placement_tag_count);
 }
 
-/* A stream that moves to the cluster of a read replica has its data there already. */
-static void keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
+void replicas_keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
     uint32_t servers[ASSIGNED_MAX];
 
     for (size_t i = assignment_read_servers(&asset->assignment, servers); i-- > 0;)
@@ -124,7 +123,7 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     goal.keeps_all = goal.takes_offline = is_scale;
     goal.may_overflow = is_move;
     if (is_move)
-        keep_read_replicas(catalog, asset, &goal);
+        replicas_keep_read_replicas(catalog, asset, &goal);
     ApiError error = assign(catalog, config, &goal, &next);
     if (api_failed(error) || (is_move && assignment_voters(&next) == assignment_voters(now)))
         return error; /* its servers suit */

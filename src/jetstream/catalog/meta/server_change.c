@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
+#include "jetstream/catalog/meta/super_cluster.h"
 
 /* Servers that a rescue leaves out may have given out group numbers. */
 enum { RESCUE_GROUP_GAP = 1 << 20 };
@@ -28,6 +29,8 @@ static void change_assignment(Catalog *catalog, Asset *asset, const Member *memb
         member->state == MEMBER_REMOVED || (member->is_given_up && asset->config->num_replicas > 1);
 
     reconciler_wake(catalog, asset);
+    if (member->state == MEMBER_LOST)
+        return; /* the stream waits for its cluster, or for a failover */
     if (!member_is_gone(member))
         next.evacuated = server;
     else if (is_abandoned)
@@ -70,6 +73,11 @@ static void remove_member(Catalog *catalog, const Member *member, int64_t now_ns
     }
 }
 
+static void skip_group_numbers(Catalog *catalog) {
+    if (catalog->group_last < UINT32_MAX / 2)
+        catalog->group_last += RESCUE_GROUP_GAP;
+}
+
 static void change_member(Catalog *catalog, Member *member, ServerChange change, int64_t now_ns) {
     if (change.kind == SERVER_SEAT && member->seat_request != change.value) {
         member->seat_request = change.value;
@@ -80,7 +88,9 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         member->is_given_up = true;
         change_assignments(catalog, member, now_ns);
     }
-    if (member_is_gone(member))
+    const bool ends_loss = member->state == MEMBER_LOST &&
+                           (change.kind == SERVER_REPLACE || change.kind == SERVER_REMOVE);
+    if (member_is_gone(member) && !ends_loss)
         return;
     switch (change.kind) {
     case SERVER_EVACUATE:
@@ -101,8 +111,16 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         member->is_given_up = change.value != 0;
         member->seat_request = 0;
         set_state(catalog, member, MEMBER_UNSEATED, "left out by a rescue");
-        if (member->is_given_up && catalog->group_last < UINT32_MAX / 2)
-            catalog->group_last += RESCUE_GROUP_GAP;
+        if (member->is_given_up)
+            skip_group_numbers(catalog);
+        break;
+    case SERVER_LOSE:
+        member->is_given_up = false;
+        member->seat_request = 0;
+        set_state(catalog, member, MEMBER_LOST, "removed with its cluster, until it returns");
+        change_assignments(catalog, member, now_ns);
+        if (change.value)
+            skip_group_numbers(catalog);
         break;
     default:
         break;
@@ -182,6 +200,23 @@ static const JsonField request_rows[] = {
 };
 static const JsonSchema request_schema = JSON_SCHEMA("JSApiMetaServerRemoveRequest", request_rows);
 
+bool server_change_is_missing(const Catalog *catalog, const Member *member) {
+    return member->state == MEMBER_LOST && super_cluster_is_reached(catalog, member) &&
+           !catalog_is_online(catalog, member->server->number) &&
+           catalog_load_of(catalog, member->server->number).replicas > 0;
+}
+
+/* NULL: there is none. */
+static const Member *find_removable(const Catalog *catalog, Slice peer) {
+    const Member *member = members_find_peer(catalog->members, peer), *lost;
+
+    for (size_t i = 0; !member && (lost = members_at(catalog->members, i)) != NULL; i++)
+        if (server_change_is_missing(catalog, lost) &&
+            remote_server_is_called(member_name(lost), peer))
+            member = lost;
+    return member;
+}
+
 /* NULL: the call is answered. */
 static const Member *requested_member(ApiCall *call) {
     ServerRequest request = {0};
@@ -189,7 +224,7 @@ static const Member *requested_member(ApiCall *call) {
     if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
         return NULL;
     const Member *member =
-        members_find_peer(call->js->catalog->members, request.id.len ? request.id : request.name);
+        find_removable(call->js->catalog, request.id.len ? request.id : request.name);
     if (!member)
         api_reply_error(call, api_error(JSClusterServerNotMemberErr));
     return member;
@@ -216,6 +251,12 @@ static bool is_last(const Members *members, const Member *member) {
     return true;
 }
 
+/* Its store may have the only copies of streams that have all their replicas in that cluster. */
+static bool is_lost_with_cluster(const Catalog *catalog, const Member *member) {
+    return member->recorded_cluster && jetstream_has_level(catalog->js, FAILOVER_LEVEL) &&
+           !super_cluster_is_reached(catalog, member);
+}
+
 void catalog_on_server_remove(ApiCall *call) {
     const Member *member = requested_member(call);
 
@@ -226,6 +267,8 @@ void catalog_on_server_remove(ApiCall *call) {
                                              LIT("raft: cannot remove the last peer")));
     else if (remote_server_is_online(member->server, call->home->now_ns))
         request_change(call, member, SERVER_LEAVE);
+    else if (is_lost_with_cluster(call->js->catalog, member))
+        request_change(call, member, SERVER_LOSE);
     else
         request_change(call, member, SERVER_REMOVE);
 }

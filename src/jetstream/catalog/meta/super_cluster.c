@@ -167,18 +167,29 @@ void super_cluster_apply(Catalog *catalog, const Record *record) {
 
 /* ---- clusters that cannot be reached ---- */
 
-static bool has_online_server(const Catalog *catalog, const char *cluster) {
+ClusterCount super_cluster_count(const Catalog *catalog, Slice cluster) {
+    ClusterCount count = {0};
     const Member *member;
 
-    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
-        if (member->recorded_cluster == cluster && !member_is_gone(member) &&
-            catalog_is_online(catalog, member->server->number))
-            return true;
-    return false;
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
+        const uint32_t server = member->server->number;
+        const bool is_online = catalog_is_online(catalog, server);
+        if (!member->recorded_cluster || !slice_equal(member_cluster(member), cluster))
+            continue;
+        if (count.online == 0)
+            count.server = server;
+        if (member_is_gone(member) && !(member->state == MEMBER_LOST && is_online))
+            continue;
+        count.members++;
+        count.online += is_online;
+        count.long_gone +=
+            members_is_long_gone(catalog->members, server, catalog->js->home->now_ns);
+    }
+    return count;
 }
 
 bool super_cluster_is_reached(const Catalog *catalog, const Member *member) {
-    return has_online_server(catalog, member->recorded_cluster);
+    return super_cluster_count(catalog, member_cluster(member)).online > 0;
 }
 
 /* NULL: there is none. */
@@ -187,8 +198,7 @@ static const char *find_unreachable(const Catalog *catalog, const Assignment *as
         const Member *member =
             members_find(catalog->members, replica_server(assignment->replicas[i]));
         if (member && member->recorded_cluster && !member_is_gone(member) &&
-            !assignment_is_read(assignment, i) &&
-            !has_online_server(catalog, member->recorded_cluster))
+            !assignment_is_read(assignment, i) && !super_cluster_is_reached(catalog, member))
             return member->recorded_cluster;
     }
     return NULL;
@@ -205,7 +215,7 @@ ApiError super_cluster_check_reach(const Catalog *catalog, const Asset *asset) {
         return API_OK;
     buf_printf(&text,
                "%.*s: cluster \"%s\" cannot be reached and may still serve \"%.*s\"; if that "
-               "cluster is lost, remove its servers first",
+               "cluster is lost, run `holdwater failover` first",
                SLICE_ARG(error.text), cluster, SLICE_ARG(asset->config->name));
     error.text = arena_copy(catalog->js->home->turn, buf_slice(&text));
     buf_done(&text);

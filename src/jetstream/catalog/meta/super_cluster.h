@@ -21,6 +21,14 @@ void super_cluster_tick(Catalog *catalog);
 /* RECORD_SERVER_CLUSTER */
 void super_cluster_apply(Catalog *catalog, const Record *record);
 
+/* The servers of a cluster, by this server's view. Lost ones count while they are online. */
+typedef struct ClusterCount {
+    uint32_t members, online;
+    uint32_t long_gone; /* members_is_long_gone */
+    uint32_t server;    /* an online one, or else any, even a former one; 0: the name is unknown */
+} ClusterCount;
+ClusterCount super_cluster_count(const Catalog *catalog, Slice cluster);
+
 /* A server of that member's cluster is online. */
 bool super_cluster_is_reached(const Catalog *catalog, const Member *member);
 /* Error 10118, in the turn's arena, if the stream has a voter in a cluster of which no server is

@@ -107,11 +107,24 @@ void catalog_watch_leads(const Catalog *catalog) {
     }
 }
 
+/* A server that the catalog went on without may have promoted its own replica, in any term. */
+static bool is_of_other_history(const Catalog *catalog, LeadSaid said) {
+    const Member *member = catalog->members ? members_find(catalog->members, said.server) : NULL;
+    const Asset *asset = map64_get(&catalog->by_group, said.group);
+
+    if (!member || !asset || !member_is_gone(member) || !member_has_outdated_seat(member))
+        return false;
+    const Assignment *assignment = &asset->assignment;
+    return assignment_marks(assignment, assignment_replica_on(assignment, said.server)) &
+           (MARK_LOST | MARK_READ);
+}
+
 void catalog_on_leads(Catalog *catalog, Slice body) {
     LeadSaid said;
     for (; body.len >= sizeof said; body = slice_from_at(body, sizeof said)) {
         memcpy(&said, body.ptr, sizeof said);
-        (void)note(catalog, said.group, said.server, said.term);
+        if (!is_of_other_history(catalog, said))
+            (void)note(catalog, said.group, said.server, said.term);
     }
 }
 

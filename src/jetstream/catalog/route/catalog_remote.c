@@ -27,7 +27,8 @@ uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset) {
 
 StreamReplication catalog_replication_of(const Catalog *catalog, const Asset *asset) {
     StreamReplication replication = {.replicas = (uint32_t)asset->config->num_replicas,
-                                     .rescue_epoch = asset->assignment.rescue_epoch};
+                                     .rescue_epoch = asset->assignment.rescue_epoch,
+                                     .failover_ns = asset->assignment.failover_ns};
     uint32_t servers[ASSIGNED_MAX];
 
     for (size_t i = assignment_read_servers(&asset->assignment, servers);

@@ -53,11 +53,16 @@ static Fence fence_of(const Stream *stream, uint64_t group) {
     return fence ? *fence : (Fence){0};
 }
 
-static void raise_fence(Stream *stream, uint64_t group, Fence to) {
+static Fence *need_fence(Stream *stream, uint64_t group) {
     Map64 *fences = &state_of(stream)->fences;
     Fence *fence = map64_get(fences, group);
     if (!fence)
         map64_put(fences, group, fence = mem_zalloc(sizeof *fence));
+    return fence;
+}
+
+static void raise_fence(Stream *stream, uint64_t group, Fence to) {
+    Fence *fence = need_fence(stream, group);
     if (to.serial > fence->serial)
         *fence = to;
 }
@@ -76,7 +81,40 @@ static bool is_fenced(const Stream *stream, TxnChain *chain) {
     return is_any;
 }
 
+/* Shared commits are kept among the fences, under the partner's group with one of these. */
+#define SHARED_LAST            ((uint64_t)1 << 32)
+#define SHARED_BEFORE_FAILOVER ((uint64_t)2 << 32)
+
+static void note_shared_commit(Stream *stream, const TxnChain *chain) {
+    const Fence commit = {chain->streams[0].serial, chain->id};
+    const int64_t own_ns = jetstream_failover_ns(stream->js, stream->account, stream_name(stream));
+
+    for (const TxnStream *one = chain->streams; one < chain->streams + chain->count; one++) {
+        if (one == chain->streams + chain->at)
+            continue;
+        const int64_t its_ns = jetstream_failover_ns(stream->js, stream->account, one->name);
+        const uint64_t failover_ns = (uint64_t)(own_ns > its_ns ? own_ns : its_ns);
+        Fence *last = need_fence(stream, SHARED_LAST | one->group);
+        if (last->serial && last->serial < failover_ns)
+            *need_fence(stream, SHARED_BEFORE_FAILOVER | one->group) = *last;
+        *last = commit;
+    }
+}
+
+void txn_state_each_shared(const Stream *stream,
+                           void (*each)(void *cookie, uint32_t partner, Fence commit),
+                           void *cookie) {
+    uint64_t key;
+    void *fence;
+
+    for (size_t at = 0; stream->txns && map64_next(&stream->txns->fences, &at, &key, &fence);)
+        if (key >= SHARED_LAST)
+            each(cookie, (uint32_t)key, *(const Fence *)fence);
+}
+
 static void note_commit(Stream *stream, const TxnChain *chain) {
+    if (jetstream_is_super_cluster(stream->js) && jetstream_has_level(stream->js, FAILOVER_LEVEL))
+        note_shared_commit(stream, chain);
     for (const TxnStream *one = chain->streams; one < chain->streams + chain->at; one++)
         raise_fence(stream, one->group, (Fence){one->serial, chain->id});
 }

@@ -84,5 +84,12 @@ typedef struct Fence {
 /* That of the stream's own group is of its last part that has ended. Zeros: it has none. */
 Fence txn_state_fence(const Stream *stream, uint64_t group);
 
+/* In a super-cluster a stream remembers the last transaction that it has committed with each other
+ * stream, and the last from before a failover of either. So the two can be compared after one.
+ * commit.serial is the time at which the transaction began. */
+void txn_state_each_shared(const Stream *stream,
+                           void (*each)(void *cookie, uint32_t partner, Fence commit),
+                           void *cookie);
+
 /* The member "hw_held" of the stream's info, while its hold is overdue. */
 void txn_state_info_write(Buf *out, const Stream *stream);

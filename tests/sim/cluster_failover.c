@@ -1,0 +1,225 @@
+#include "cluster_failover.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster_faults.h"
+#include "cluster_followers.h"
+#include "cluster_regions.h"
+#include "cluster_transfers.h"
+#include "cluster_watch.h"
+#include "cluster_watchers.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "journal/raft/replica_renew.h"
+#include "link_sim.h"
+
+enum { PATIENCE_MS = 120 * 1000, POLL_MS = 500, FAULTS_MAX = 3, QUIET_MS = 8000, USES_MAX = 20 };
+
+static Catalog *catalog_on(unsigned n) {
+    return world.servers[n].all[0]->jetstream->catalog;
+}
+
+static unsigned any_server_outside(unsigned region) {
+    unsigned n = pick(world.count);
+    while (regions_of(n) == region)
+        n = (n + 1) % world.count;
+    return n;
+}
+
+/* ---- the command ---- */
+
+Request *failover_ask(unsigned via, unsigned from, unsigned to, const char *action) {
+    char body[96];
+    (void)snprintf(body, sizeof body, "{\"from\":\"%s\",\"to\":\"%s\",\"action\":\"%s\"}",
+                   regions_name_of(from), regions_name_of(to), action);
+    return client_ask(via, NULL, "$JS.API.META.FAILOVER", body);
+}
+
+static unsigned count_of(const char *answer, const char *text) {
+    unsigned count = 0;
+    for (; (answer = strstr(answer, text)) != NULL; answer++)
+        count++;
+    return count;
+}
+
+/* A transaction with an offline stream holds its other streams until that returns. */
+static bool has_ended(const char *answer) {
+    const unsigned offline = count_of(answer, "\"state\":\"offline\"");
+    const unsigned held = offline ? count_of(answer, "a transaction holds it") : 0;
+
+    return !strstr(answer, "\"waiting\"") && !strstr(answer, "\"stranded\"") &&
+           count_of(answer, "\"state\":") == offline + held + count_of(answer, "\"done\"");
+}
+
+static void disturb(unsigned from) {
+    const unsigned n = any_server_outside(from), other = any_server_outside(from);
+
+    if (n != other && pick(3) == 0) {
+        link_sim_break(n, other);
+    } else if (pick(4) == 0) {
+        server_checkpoint(n);
+    } else {
+        server_end(n, (ServerEnd)pick(3));
+        server_start(n);
+    }
+}
+
+const char *failover_run(unsigned from, unsigned to, const char *action,
+                         void (*use)(unsigned via)) {
+    const uint64_t until_ms = world.now_ms + PATIENCE_MS;
+
+    for (unsigned faults = use ? pick(FAULTS_MAX + 1) : 0, round = 0;; round++) {
+        const Request *request = failover_ask(any_server_outside(from), from, to, action);
+        const bool is_answered = client_wait(request);
+        const char *answer = client_system_answer(request);
+        seed_tell("failover: %s\n", answer);
+        const bool is_restarting = use && strstr(answer, " is offline");
+        if (is_answered && has_ended(answer) && !is_restarting)
+            return answer;
+        if (world.now_ms > until_ms)
+            seed_fail("the failover does not end: %s", answer);
+        if (use && round < USES_MAX)
+            use(any_server_outside(from));
+        world_run(pick(POLL_MS));
+        if (faults && pick(4) == 0) {
+            faults--;
+            disturb(from);
+        }
+    }
+}
+
+/* ---- the loss ---- */
+
+bool failover_needs_rescue(unsigned region) {
+    unsigned count = 0;
+    for (unsigned n = 0; n < world.count; n++)
+        count += regions_of(n) == region;
+    return count * 2 >= world.count;
+}
+
+/* The whole replica that has applied most, outside that region; NULL: none. */
+static const Stream *newest_outside(const Book *book, unsigned region) {
+    const Stream *newest = NULL;
+
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = regions_of(n) == region ? NULL : server_stream(n, book->name);
+        if (stream && ledger_book_of(stream) == book && !stream->group.fill_index &&
+            (!newest || stream->group.index_applied > newest->group.index_applied))
+            newest = stream;
+    }
+    return newest;
+}
+
+static bool is_in(const Catalog *catalog, uint64_t replica, unsigned region) {
+    return slice_equal(member_cluster(members_find(catalog->members, replica_server(replica))),
+                       slice_of_text(regions_name_of(region)));
+}
+
+/* What the stream continues from; NULL: it does not fail over. */
+static const Stream *give_up_replicas(Book *book, unsigned region) {
+    const Catalog *catalog = catalog_on(any_server_outside(region));
+    const Stream *survivor = newest_outside(book, region);
+    const Asset *asset = survivor ? map64_get(&catalog->by_group, book->group) : NULL;
+    bool has_voter = false;
+
+    for (size_t i = 0; asset && i < asset->assignment.count; i++)
+        has_voter |= !assignment_is_read(&asset->assignment, i) &&
+                     is_in(catalog, asset->assignment.replicas[i], region);
+    for (size_t i = 0; has_voter && i < asset->assignment.count; i++)
+        if (is_in(catalog, asset->assignment.replicas[i], region))
+            vec_push(&book->outdated_replicas, asset->assignment.replicas[i]);
+    return has_voter && !survivor->is_started ? survivor : NULL;
+}
+
+static bool loses_messages(const Book *book, const Stream *survivor) {
+    return survivor && survivor->state.last_seq < book->last_applied;
+}
+
+static void go_back(unsigned region) {
+    const Stream *survivors[BOOKS_MAX] = {0};
+
+    for (unsigned i = 0; i < ledger.book_count; i++)
+        survivors[i] = give_up_replicas(&ledger.books[i], region);
+    for (unsigned i = ledger.book_count; i-- > 0;) { /* followers before their origins */
+        Book *book = &ledger.books[i], *origin = book->origin;
+        const Stream *own = newest_outside(book, REGIONS);
+        const Stream *of_origin = origin ? survivors[origin->number] : NULL;
+        if (origin && own &&
+            (loses_messages(origin, of_origin) || follower_has_seen_rollback(book) ||
+             (origin->kind == BOOK_QUEUE && loses_messages(book, survivors[i]))))
+            follower_note_rollback(book, own, of_origin ? of_origin->state.last_seq : 0);
+        if (!survivors[i])
+            continue;
+        watchers_stop_ahead(book, survivors[i]->state.last_seq);
+        ledger_go_back_to(book, survivors[i]);
+        watch_forget_group(book->group);
+    }
+    clients_forget();
+    transfers_forget();
+}
+
+static bool has_meta_leader_outside(unsigned region) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) != region && catalog_is_leading(catalog_on(n)))
+            return true;
+    return false;
+}
+
+void failover_lose(unsigned region) {
+    const bool does_crash = pick(2);
+
+    fault_heal_all();
+    regions_cut_off(region);
+    for (unsigned n = 0; n < world.count; n++) {
+        world.servers[n].has_no_clients = regions_of(n) == region;
+        for (unsigned far = 0; far < world.count; far++)
+            if (regions_of(n) == region && regions_of(far) != region)
+                link_sim_break(n, far);
+    }
+    for (unsigned ms = 0;
+         ms < PATIENCE_MS && !failover_needs_rescue(region) && !has_meta_leader_outside(region);
+         ms += POLL_MS)
+        world_run(POLL_MS); /* it commits the changes of replicas that were under way */
+    world_run(QUIET_MS);
+    go_back(region);
+    for (unsigned n = 0; does_crash && n < world.count; n++)
+        if (regions_of(n) == region)
+            server_end(n, (ServerEnd)pick(3));
+}
+
+/* ---- the return ---- */
+
+static bool has_joined(unsigned n, unsigned region) {
+    const Catalog *own = catalog_on(n), *other = catalog_on(any_server_outside(region));
+    const Member *member = members_find(other->members, members_own_number(own->members));
+
+    return member->state == MEMBER_ACTIVE &&
+           member_replica(member) == journal_replica(&own->group) && own->group.index_applied &&
+           !catalog_is_shut_out(own);
+}
+
+void failover_return(unsigned region, void (*use)(unsigned via)) {
+    const uint64_t until_ms = world.now_ms + PATIENCE_MS;
+
+    fault_heal_all();
+    for (unsigned n = 0; use && n < world.count; n++) /* its old leaders answer until they hear */
+        while (regions_of(n) == region && !catalog_is_shut_out(catalog_on(n)) &&
+               !has_joined(n, region) && world.now_ms < until_ms)
+            world_run(POLL_MS / 10);
+    for (unsigned n = 0, round = 0; n < world.count; n++) {
+        while (regions_of(n) == region && !has_joined(n, region)) {
+            if (world.now_ms > until_ms)
+                seed_fail("n%u does not join again", n);
+            if (use && round++ < USES_MAX)
+                use(any_server_outside(region));
+            world_run(pick(POLL_MS));
+            if (use && pick(30) == 0) {
+                server_end(n, (ServerEnd)pick(3));
+                server_start(n);
+            }
+        }
+    }
+    world_run(POLL_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].has_no_clients = false;
+}

@@ -1,0 +1,20 @@
+/* The operator of a simulated super-cluster, who does what `holdwater failover` does. `use` sends
+ * requests of clients meanwhile, and may be NULL. */
+#pragma once
+
+#include "cluster_clients.h"
+
+/* One META.FAILOVER. */
+Request *failover_ask(unsigned via, unsigned from, unsigned to, const char *action);
+/* Repeats it until no stream can go further, and returns the last answer. With `use`, servers
+ * outside `from` crash and restart meanwhile. */
+const char *failover_run(unsigned from, unsigned to, const char *action, void (*use)(unsigned via));
+
+/* The meta group has no quorum without that region. */
+bool failover_needs_rescue(unsigned region);
+/* Ends all other faults, cuts the region off and takes its clients away; its servers may crash too.
+ * For each of its streams that has a replica elsewhere, the ledger goes back to the one that has
+ * applied most. The ledger still requires all of the other streams. */
+void failover_lose(unsigned region);
+/* It comes back with its stores, and gets its clients when it has joined. */
+void failover_return(unsigned region, void (*use)(unsigned via));
