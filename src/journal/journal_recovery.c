@@ -469,18 +469,10 @@ static void end_placing(Journal *journal) {
     }
 }
 
-static bool lacks_index_file(const JournalStore *store) {
-    for (unsigned i = 0; i < store->all[0]->count; i++)
-        LIST_FOR_EACH(link, &store->journals[i].groups) {
-            if (kept_states_find(&store->kept_states, CONTAINER_OF(link, JournalGroup, link)))
-                return true;
-        }
-    return false;
-}
-
 /* The file's records look dead now, and a kept state still needs them. */
-static void keep_log_for_lost_index(JournalStore *store) {
-    if (!lacks_index_file(store))
+static void keep_log_for_lost_index(JournalStore *store, const JournalRecovery *recovery) {
+    kept_states_on_replayed(&store->kept_states, recovery);
+    if (store->kept_states.len == 0)
         return;
     LOG_ERR("an index file is lost: log segments are kept until the store is repaired", "dir=%s",
             store->dir);
@@ -522,7 +514,7 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
         end_placing(&store->journals[i]);
     }
     if (status == OK)
-        keep_log_for_lost_index(store);
+        keep_log_for_lost_index(store, recovery);
     if (status == OK)
         witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);

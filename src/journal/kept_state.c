@@ -40,3 +40,13 @@ const KeptState *kept_states_find(const KeptStates *states, const JournalGroup *
             return &states->at[i];
     return NULL;
 }
+
+void kept_states_on_replayed(KeptStates *states, const JournalRecovery *recovery) {
+    for (size_t i = states->len; i-- > 0;) {
+        const JournalGroup *group = recovery->find(recovery->cookie, states->at[i].group);
+        if (group && kept_states_find(states, group))
+            continue;
+        buf_done(&states->at[i].bytes);
+        vec_remove_unordered(states, i);
+    }
+}

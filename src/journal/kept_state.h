@@ -20,6 +20,8 @@ typedef VEC(KeptState) KeptStates;
 void kept_states_add(KeptStates *states, const JournalGroup *group, Slice state);
 /* The whole checkpoint is loaded, and no entry is replayed yet. */
 void kept_states_on_loaded(KeptStates *states, const JournalRecovery *recovery, LogPosition floor);
+/* The log is replayed: drops the states of groups that are deleted or have other replicas. */
+void kept_states_on_replayed(KeptStates *states, const JournalRecovery *recovery);
 void kept_states_done(KeptStates *states);
 
 /* On the group's home. The state is as of group->index_loaded. NULL: the group saves its own. */

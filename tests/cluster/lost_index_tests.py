@@ -18,6 +18,17 @@ def restart(cluster, member):
     cluster.until_healthy()
 
 
+def lose_index(cluster, member):
+    """Leaves the member stopped. Returns the bytes of its index files."""
+    outrun_logs(cluster)
+    member.until_at_rest()
+    member.stop()
+    saved = {path: path.read_bytes() for path in store_of(member).glob("idx/*.run")}
+    for path in *saved, *store_of(member).glob("positions.*"):
+        path.unlink()
+    return saved
+
+
 def lose_and_put_back(context, replicas_at_first):
     with three(context) as cluster:
         create(cluster, "PAD", max_msgs=1)
@@ -30,12 +41,7 @@ def lose_and_put_back(context, replicas_at_first):
             owner = cluster[until(lambda: call(wire, "STREAM.INFO.S")["cluster"].get("leader"), "a leader")]
         for stream in "S", "THREE":
             publish_numbers(owner, stream, 0, 2000)
-        outrun_logs(cluster)
-        owner.until_at_rest()
-        owner.stop()
-        saved = {path: path.read_bytes() for path in store_of(owner).glob("idx/*.run")}
-        for path in *saved, *store_of(owner).glob("positions.*"):
-            path.unlink()
+        saved = lose_index(cluster, owner)
 
         for first in 2000, 2300:
             restart(cluster, owner)
@@ -63,3 +69,24 @@ def a_stream_with_one_replica_is_whole_again_when_its_index_files_are_put_back(c
 @test(only_ours=True)
 def a_stream_that_was_scaled_down_to_one_replica_is_too(context):
     lose_and_put_back(context, 3)
+
+
+@test(only_ours=True)
+def scaling_such_a_stream_up_replicates_what_is_left(context):
+    with three(context) as cluster:
+        create(cluster, "PAD", max_msgs=1)
+        config = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
+        with cluster["n1"].wire() as wire:
+            owner = cluster[call(wire, "STREAM.CREATE.S", config)["cluster"]["leader"]]
+        publish_numbers(owner, "S", 0, 1000)
+        lose_index(cluster, owner)
+        restart(cluster, owner)
+        publish_numbers(owner, "S", 1000, 1300)
+        outrun_logs(cluster)
+        left = contents(owner, "S")[1]
+        with owner.wire() as wire:
+            call(wire, "STREAM.UPDATE.S", config | {"num_replicas": 3})
+        assert 300 <= len(left) < 1300 and all(contents(member, "S")[1] == left for member in cluster)
+        outrun_logs(cluster)
+        restart(cluster, owner)
+        assert contents(owner, "S")[1] == left and WARNING not in str(owner.health())
