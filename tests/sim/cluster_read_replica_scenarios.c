@@ -275,6 +275,21 @@ static void cut_off_read_replica_serves_its_cluster(void) {
     cluster_finish();
 }
 
+/* It lacks an acknowledged write, and notices the cut a few ticks before it gives its leader up. */
+static void read_replica_is_stale_only_without_a_leader(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    delay_appends(true);
+    for (unsigned key = 0; key < KEYS; key++)
+        must(client_publish_equal(reader, book, key, NULL), "a publish");
+    regions_cut_off(WEST);
+    delay_appends(false);
+    for (unsigned ms = 0; ms < FAILOVER_MS; ms += 20) {
+        client_look(reader, book);
+        world_run(20);
+    }
+    cluster_finish();
+}
+
 static void leader_answers_for_a_failed_read_replica(void) {
     begin_in_east(BOOK_BUCKET, one_or_three());
     const Watcher *old = watchers_add(other, book);
@@ -322,5 +337,6 @@ const ClusterScenario cluster_read_replica_scenarios[] = {
     SCENARIO(cut_off_read_replica_serves_its_cluster),
     SCENARIO(leader_answers_for_a_failed_read_replica),
     SCENARIO(read_replica_outlasts_a_lost_quorum),
+    SCENARIO(read_replica_is_stale_only_without_a_leader),
     {0},
 };
