@@ -278,6 +278,22 @@ def versions_can_be_deleted_from_a_full_bucket_or_account(context):
         until_chunks(servers, "one")
 
 
+@test()
+def the_newest_version_can_be_deleted_above_the_limits(context):
+    with context.start() as servers:
+        s3 = versioned_bucket(servers)
+        for limit, value in ("max_bytes", 1000), ("max_msgs", 1):
+            bodies = [os.urandom(2000) for _ in range(3)]
+            ids = [put(s3, body) for body in bodies] + [s3.delete_object(**KEY)["VersionId"]]
+            assert "error" not in update(servers, **{limit: value})
+            assert error_of(s3.delete_object, **KEY) == error_of(s3.put_object, **KEY) == "InsufficientStorage"
+            while ids:
+                s3.delete_object(**KEY, VersionId=ids.pop())
+                assert history(s3) == bodies[: len(ids)][::-1]
+            until_chunks(servers, "one")
+            assert "error" not in update(servers, **{limit: -1})
+
+
 @test(servers=(3,))
 def each_write_is_one_version_over_a_kill_scaling_and_a_restore(context):
     with context.start() as servers, Programs(servers) as programs, ThreadPoolExecutor(4) as pool:
