@@ -140,8 +140,8 @@ static const JsonField marker_rows[] = {
     JSON_OBJECT_ROW("hw_s3", &s3_schema, offsetof(Marker, is_of_s3))};
 static const JsonSchema marker_schema = JSON_SCHEMA("ObjectInfo", marker_rows);
 
-/* The purge ends at the marker, so a description that is in flight stays. A mirror that is away
- * learns of the delete only by the marker. One that is a version stays. */
+/* The purge ends at the marker, so a description that is in flight stays. A mirror or consumer
+ * that is away learns of the delete only by the marker. One that is a version stays. */
 static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) {
     Stream *stream = sweep->stream;
     const int64_t timeout_ns = piece_sweep_timeout_ns(stream);
@@ -153,7 +153,8 @@ static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) 
     sweep->has_markers = true;
     map64_put(&sweep->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)msg->seq);
     if (is_older(stream, msg->seq, timeout_ns < DELETE_MARKER_NS ? timeout_ns : DELETE_MARKER_NS) &&
-        !stream->js->is_mirrored(stream))
+        !stream->js->is_mirrored(stream) &&
+        !consumer_set_needs(stream->consumers, msg->seq, msg->subject))
         upload_purge(stream, msg->subject, msg->seq + 1);
 }
 
