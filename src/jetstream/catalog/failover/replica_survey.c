@@ -136,27 +136,35 @@ static void on_answer(RemoteAsk *ask, Slice body) {
     }
 }
 
-static void on_end(RemoteAsk *ask) {
-    ReplicaSurvey *survey = CONTAINER_OF(ask, ReplicaSurvey, ask);
-    SurveyFindings found = survey->found; /* end may free the survey */
-
-    survey->end(survey, ask->waiting == 0);
-    findings_done(&found);
-}
-
 static bool is_asked(const Catalog *catalog, const Member *member) {
     const uint32_t server = member->server->number;
     return server != members_own_number(catalog->members) && !member_is_gone(member) &&
            catalog_is_online(catalog, server);
 }
 
-void replica_survey_start(ReplicaSurvey *survey, Catalog *catalog) {
-    const RemoteOps *remote = catalog->js->remote_ops;
+static size_t count_servers(const Catalog *catalog) {
     const Member *member;
     size_t count = 1;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         count += is_asked(catalog, member);
+    return count;
+}
+
+static void on_end(RemoteAsk *ask) {
+    ReplicaSurvey *survey = CONTAINER_OF(ask, ReplicaSurvey, ask);
+    SurveyFindings found = survey->found; /* end may free the survey */
+
+    survey->end(survey, ask->waiting == 0 && count_servers(ask->catalog) == survey->asked);
+    findings_done(&found);
+}
+
+void replica_survey_start(ReplicaSurvey *survey, Catalog *catalog) {
+    const RemoteOps *remote = catalog->js->remote_ops;
+    const size_t count = count_servers(catalog);
+    const Member *member;
+
+    survey->asked = count;
     survey->ask = (RemoteAsk){.answer = on_answer, .end = on_end};
     const Question question = {remote_ask_await(&survey->ask, catalog, count, REMOTE_ASK_WAIT_NS),
                                survey->range};

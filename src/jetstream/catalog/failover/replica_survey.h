@@ -35,10 +35,11 @@ typedef struct SurveyFindings {
 typedef struct ReplicaSurvey ReplicaSurvey;
 struct ReplicaSurvey {
     GroupRange range;
-    /* Once, also when the server stops. is_complete: each server that was asked has answered. */
+    /* Once, also when the server stops. is_complete: each server that is online has answered. */
     void (*end)(ReplicaSurvey *survey, bool is_complete);
     SurveyFindings found; /* valid during end */
     RemoteAsk ask;        /* private */
+    size_t asked;         /* private */
 };
 
 static inline bool group_range_has(GroupRange range, uint32_t group) {
