@@ -122,6 +122,7 @@ def requests(wire: Wire, count: int) -> Iterator[tuple[str, Callable[[], Any]]]:
         ("INFO", {"deleted_details": True}),
         ("PURGE", {"filter": "js.8.*"}),
         ("PURGE", {"seq": count // 2}),
+        ("PURGE", {"keep": 1000}),
         ("PURGE", {}),
     ]
     for verb, body in calls:

@@ -8,7 +8,9 @@
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedule/schedules.h"
+#include "jetstream/stream/stream_parts.h"
 #include "link_sim.h"
+#include "proto/json_members.h"
 
 enum { TEXT_BYTES = 256 };
 
@@ -98,6 +100,80 @@ static void purge_behind_the_last_per_subject(void) {
     give_lead_to(b);
     if (shown_floor(b) != 7)
         seed_fail("the ack floor is %" PRIu64, shown_floor(b));
+    must(client_delete(a, book), "a delete");
+    cluster_finish();
+}
+
+enum { FLOOD = 2500 };
+
+static void flood(const char *subject) {
+    for (unsigned i = 1; i < FLOOD; i++) {
+        (void)server_publish(a, false, &(Message){.subject = slice_of_text(subject)});
+        if (i % 100 == 0)
+            world_run(10);
+    }
+    publish_to(subject, 1);
+}
+
+/* Large enough for searches and for a purge in steps. s0.a pauses for longer than a seek goes. */
+static void begin_large(void) {
+    world.checkpoint_bytes = 64 << 20;
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    flood("s0.a");
+    checkpoint(b);
+    flood("s0.b");
+    publish_to("s0.a", 3);
+}
+
+static void expect_everywhere(uint64_t messages, uint64_t position) {
+    watch_until_settled(SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (server_stream(n, book->name)->state.messages != messages ||
+            consumer_on(n, "D")->delivered.sseq != position)
+            seed_fail("n%u has %" PRIu64 " messages, and its consumer is at %" PRIu64, n,
+                      server_stream(n, book->name)->state.messages,
+                      consumer_on(n, "D")->delivered.sseq);
+}
+
+static void consumer_starts_far_behind_its_start_time(void) {
+    Buf config = {0};
+    begin_large();
+    buf_append_lit(&config,
+                   EXPLICIT ",\"filter_subject\":\"s0.a\",\"deliver_policy\":\"by_start_time\"");
+    json_add_time(&config, "opt_start_time",
+                  msg_index_get(server_stream(a, book->name)->index, FLOOD + 200)->time_ns);
+    must(put_consumer("D", buf_text(&config)), "a consumer");
+    buf_done(&config);
+    restart(c, END_POWER_CUT);
+    expect_everywhere(2 * FLOOD + 3, 2 * FLOOD);
+    must(client_delete(a, book), "a delete");
+    cluster_finish();
+}
+
+/* The purge is committed, so A answers it although it leads no longer. */
+static void leader_changes_during_a_purge(void) {
+    begin_large();
+    /* Beside such a consumer, A removes the messages one by one. */
+    must(put_consumer("D", EXPLICIT
+                      ",\"filter_subject\":\"s0.*\",\"deliver_policy\":\"last_per_subject\""),
+         "a consumer");
+    const Request *purge = client_ask(pick(2) ? a : b, book, "$JS.API.STREAM.PURGE.S0",
+                                      "{\"filter\":\"s0.*\",\"keep\":2}");
+    Stream *stream = server_stream(a, book->name);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !stream->parts->purge; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the purge takes no steps");
+    stream->is_searched = true; /* it makes the purge last */
+    world.servers[a].is_paused = true;
+    world_run(ELECTIONS_MS);
+    fault_heal(a);
+    world_run(FAILOVER_MS);
+    if (stream->is_started)
+        seed_fail("n%u still leads", a);
+    stream->is_searched = false;
+    must(purge, "the purge");
+    restart(a, END_POWER_CUT);
+    expect_everywhere(2, 2 * FLOOD + 1);
     must(client_delete(a, book), "a delete");
     cluster_finish();
 }
@@ -634,6 +710,8 @@ static void server_is_asked_before_it_has_the_catalog(void) {
 const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
     SCENARIO(purge_behind_the_last_per_subject),
+    SCENARIO(consumer_starts_far_behind_its_start_time),
+    SCENARIO(leader_changes_during_a_purge),
     SCENARIO(leader_is_paused_in_a_step_down),
     SCENARIO(push_consumer_is_created_during_a_start),
     SCENARIO(delivery_precedes_a_removal_and_a_scaling),

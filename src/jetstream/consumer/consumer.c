@@ -111,8 +111,11 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
     return start;
 }
 
-static uint64_t first_match(Stream *stream, const Filters *filters, uint64_t from) {
-    uint64_t seq = filters->count ? stream_next(stream, filters, from) : 0;
+static uint64_t first_match(Stream *stream, const Filters *filters, uint64_t from,
+                            uint64_t no_match_below) {
+    uint64_t seq = filters->count
+                       ? stream_next(stream, filters, from > no_match_below ? from : no_match_below)
+                       : 0;
     return seq ? seq : from;
 }
 
@@ -133,7 +136,7 @@ static uint64_t requested_start(const Consumer *consumer) {
     return stream_seq_at_time(stream, failover_ns);
 }
 
-static uint64_t start_sequence(Consumer *consumer, InitialList *list) {
+static uint64_t start_sequence(Consumer *consumer, const ConsumerCreation *creation) {
     Stream *stream = consumer_stream(consumer);
     const ConsumerConfig *config = consumer_config(consumer);
     Filters filters = consumer_filters(consumer);
@@ -145,17 +148,18 @@ static uint64_t start_sequence(Consumer *consumer, InitialList *list) {
     case DELIVER_BY_START_SEQUENCE:
         return requested_start(consumer);
     case DELIVER_BY_START_TIME:
-        return first_match(stream, &filters, stream_seq_at_time(stream, config->opt_start_time_ns));
+        return first_match(stream, &filters, stream_seq_at_time(stream, config->opt_start_time_ns),
+                           creation->no_match_below);
     case DELIVER_LAST_PER_SUBJECT:
-        return start_at_last_per_subject(consumer, list);
+        return start_at_last_per_subject(consumer, creation->initial);
     case DELIVER_ALL:
         break;
     }
     return stream->state.first_seq;
 }
 
-static void seek_to_start(Consumer *consumer, InitialList *list) {
-    uint64_t start = start_sequence(consumer, list);
+static void seek_to_start(Consumer *consumer, const ConsumerCreation *creation) {
+    uint64_t start = start_sequence(consumer, creation);
     if (start < consumer_stream(consumer)->state.first_seq)
         start = consumer_stream(consumer)->state.first_seq;
     if (start == 0)
@@ -225,7 +229,7 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
                        const ConsumerCreation *creation) {
     ConsumerOptions *options = consumer_options_take(&set->options, config);
     Consumer *consumer = new_outside_set(set, config, options, creation);
-    seek_to_start(consumer, creation->initial);
+    seek_to_start(consumer, creation);
     enter_set(consumer);
     return consumer;
 }
@@ -575,7 +579,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     consumer_redate(consumer, &old->config, has_moved);
     consumer_options_release(&set->options, old);
     if (consumer->is_started && has_new_filters)
-        consumer_recount(consumer);
+        recount_in_steps(consumer);
     if (has_new_filters && consumer_set_decides(set))
         stream_on_consumer_gone(set->stream, &before, consumer_first_needed(consumer));
     consumer_filters_free(old_filters);
@@ -608,7 +612,7 @@ void consumer_pass_all(Consumer *consumer, uint64_t last_seq) {
 
 /* The first sequence that may still be of interest after a purge; 0 when the purge does not concern
  * the consumer. */
-static uint64_t first_after_purge(const Consumer *consumer, Slice filter) {
+static uint64_t first_after_purge(const Consumer *consumer, Slice filter, uint64_t first_kept) {
     Stream *stream = consumer_stream(consumer);
     Filters wanted = consumer_filters(consumer);
     bool is_whole = filter.len == 0 || slice_equal(filter, LIT(">"));
@@ -621,12 +625,11 @@ static uint64_t first_after_purge(const Consumer *consumer, Slice filter) {
         return 0;
     if (is_whole || !is_subset)
         return stream->state.first_seq;
-    uint64_t next = stream_next(stream, &(Filters){&filter, 1}, 0);
-    return next ? next : stream->state.last_seq + 1;
+    return first_kept ? first_kept : stream->state.last_seq + 1;
 }
 
-void consumer_pass_purged(Consumer *consumer, Slice filter) {
-    uint64_t first = first_after_purge(consumer, filter);
+void consumer_pass_purged(Consumer *consumer, Slice filter, uint64_t first_kept) {
+    uint64_t first = first_after_purge(consumer, filter, first_kept);
     if (first <= consumer->delivered.sseq + 1)
         return;
     consumer_will_change(consumer);
@@ -658,10 +661,7 @@ void consumer_reset(Consumer *consumer, uint64_t seq) {
     consumer->initial_upto = consumer->is_initial ? consumer_stream(consumer)->state.last_seq : 0;
     if (!consumer->is_started)
         return;
-    if (consumer->is_logged) /* its entry has waited for a search */
-        consumer_recount(consumer);
-    else
-        recount_in_steps(consumer);
+    recount_in_steps(consumer);
     consumer_pump_soon(consumer);
 }
 

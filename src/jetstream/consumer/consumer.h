@@ -107,6 +107,7 @@ struct Consumer {
     bool is_paused : 1;
     bool is_fetching : 1;
     bool is_counting : 1; /* its search is for num_pending, which is too high meanwhile */
+    bool owes_reply : 1;  /* counted_reply.h */
     bool is_initial : 1;  /* last_per_subject, not beyond initial_upto */
     bool was_corrupt : 1; /* logged */
     bool is_pumping : 1;
@@ -277,6 +278,10 @@ typedef struct ConsumerCreation {
     bool is_logged;
     int64_t created_ns;
     InitialList *initial; /* whole, and emptied by the consumer; NULL = none was made */
+    /* No message between the start time and this sequence matches; 0 = not known. The leader
+     * searches for it before it appends the entry, so that no replica has to while it applies it.
+     */
+    uint64_t no_match_below;
 } ConsumerCreation;
 /* config is borrowed. At the start position that the config asks for. Not started. */
 Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
@@ -311,7 +316,7 @@ void consumer_stop_search(Consumer *consumer);
 void consumer_change(Consumer *consumer, const ConsumerConfig *config);
 void consumer_reset(Consumer *consumer, uint64_t seq);
 /* Messages of the filter were purged: goes on behind them, if none of its own is left there. */
-void consumer_pass_purged(Consumer *consumer, Slice filter);
+void consumer_pass_purged(Consumer *consumer, Slice filter, uint64_t first_kept);
 /* Everything up to last_seq left the stream at once. */
 void consumer_pass_all(Consumer *consumer, uint64_t last_seq);
 void consumer_on_stream_config(Consumer *consumer);

@@ -2,8 +2,8 @@
  * and applies the entries. */
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
-#include "jetstream/message/stream_wait.h"
 
 /* These take as long as so many more usual entries (journal_count_work). */
 enum { PUT_WORK = 15, DELETE_WORK = 3 };
@@ -199,51 +199,16 @@ static void take_reset(Consumer *consumer, uint64_t seq, bool consumes) {
         stream_on_skipped(consumer_stream(consumer), &filters, from, seq);
 }
 
-/* The answer to the reset of a consumer that is not logged waits for its new count. */
-typedef struct ResetWait {
-    Wait wait;
-    Stream *stream;
-    ApiCall *call;
-    int64_t created_ns; /* another consumer may take its name */
-} ResetWait;
-
-static void answer_when_counted(Wait *wait, WaitEnd end) {
-    ResetWait *reset = CONTAINER_OF(wait, ResetWait, wait);
-    Stream *stream = reset->stream;
-    ConsumerSet *set = hosting_set_of(stream, reset->call->consumer);
-    Consumer *consumer = consumer_set_find(set, reset->call->consumer);
-    if (end != WAIT_READY || !set->is_started) {
-        stream_end_call(reset->call, end == WAIT_READY ? WAIT_ABANDONED : end);
-    } else if (!consumer || consumer->created_ns != reset->created_ns) {
-        api_reply_error(reset->call, api_error(JSConsumerNotFoundErr));
-    } else if (consumer->is_counting) {
-        stream_wait_for_turn(stream, wait);
-        return;
-    } else {
-        end_reset(consumer);
-        consumer_pump_soon(consumer);
-        consumer_reply_reset(consumer, reset->call);
-    }
-    mem_free(reset);
-}
-
-static void reset_unlogged(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call) {
-    take_reset(consumer, seq, consumes);
-    if (!consumer_hurry_count(consumer)) {
-        consumer_reply_reset(consumer, call);
-        return;
-    }
-    ResetWait *reset = mem_alloc(sizeof *reset);
-    *reset = (ResetWait){
-        {.done = answer_when_counted}, consumer_stream(consumer), call, consumer->created_ns};
-    consumer_need_delta(consumer)->resets++; /* the answer comes before the first delivery */
-    stream_wait_for_turn(reset->stream, &reset->wait);
+static void answer_reset(Consumer *consumer, ApiCall *call) {
+    (void)consumer_hurry_count(consumer);
+    consumer_reply_when_counted(consumer, call, consumer_reply_reset);
 }
 
 void consumer_propose_reset(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call) {
     consumer_log_flush(consumer);
     if (!consumer->is_logged) {
-        reset_unlogged(consumer, seq, consumes, call);
+        take_reset(consumer, seq, consumes);
+        answer_reset(consumer, call);
         return;
     }
     DeltaWriter writer = {0};
@@ -427,7 +392,7 @@ static void apply_state(ConsumerSet *set, const Record *record, ApiCall *call, b
                 SLICE_ARG(account_name(set->stream->account)), SLICE_ARG(stream_name(set->stream)),
                 SLICE_ARG(record->subject), status_text(reader.status));
     if (call)
-        consumer_reply_reset(consumer, call);
+        answer_reset(consumer, call);
     if (!is_recovery && !consumer->is_gone)
         consumer_pump(consumer);
 }

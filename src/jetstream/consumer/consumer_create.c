@@ -8,6 +8,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_tier.h"
+#include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/origin_check.h"
@@ -281,7 +282,7 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
         consumer_take_change(consumer, config);
     if (consumer->is_paused)
         consumer_advise_pause(consumer);
-    consumer_reply_info(consumer, draft->call);
+    consumer_reply_when_counted(consumer, draft->call, consumer_reply_info);
     draft_free(draft);
 }
 
@@ -355,18 +356,17 @@ static void on_searched(void *set) {
     consumer_set_run_drafts(set);
 }
 
-/* Searches the stream in steps for what the consumer needs at its start. False: the search goes on.
- * A consumer with an entry searches when that is applied. */
-static bool prepare(ConsumerSet *set, ConsumerDraft *draft, const Consumer *existing) {
-    bool has_entry = existing ? consumer_changes_by_entry(existing)
-                              : consumer_set_will_log(set, draft->config) ||
-                                    consumer_set_enrolls(set, draft->config);
-    if (!existing && !draft->initial && !draft->search)
+/* Searches the stream in steps for the position of a new consumer. False: the search goes on. If
+ * the consumer has an entry, its last messages are those of the moment when that is applied. */
+static bool prepare(ConsumerSet *set, ConsumerDraft *draft) {
+    bool is_early = draft->config->deliver_policy == DELIVER_BY_START_TIME ||
+                    !consumer_set_will_log(set, draft->config);
+    if (!draft->initial && !draft->search)
         draft->initial = initial_list_begin(set, draft->config);
     if (draft->initial)
         return initial_list_is_whole(draft->initial);
-    if (!draft->search && !has_entry)
-        draft->search = start_search_begin(set, existing, draft->config, on_searched, set);
+    if (!draft->search && is_early && !consumer_set_enrolls(set, draft->config))
+        draft->search = start_search_begin(set, draft->config, 0, on_searched, set);
     return search_is_done(draft->search);
 }
 
@@ -392,7 +392,7 @@ static void decide(ConsumerSet *set, ConsumerDraft *draft) {
     uint32_t host =
         draft->config && !existing ? hosting_choose(set, draft->config, draft->call) : 0;
     if (must_wait(set, draft, existing) ||
-        (draft->config && !host && !prepare(set, draft, existing)))
+        (draft->config && !existing && !host && !prepare(set, draft)))
         list_push_back(&set->drafts, &draft->link);
     else if (!draft->config)
         delete_existing(existing, draft);

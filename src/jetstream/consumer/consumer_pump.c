@@ -68,7 +68,8 @@ static bool is_searching(const Consumer *consumer) {
 /* Whether anything may go out, leaving aside what there is to send. */
 static bool may_send(Consumer *consumer) {
     if (!consumer->is_started || consumer->is_paused || consumer_is_resetting(consumer) ||
-        consumer->is_fetching || consumer->is_gone || is_searching(consumer))
+        consumer->is_fetching || consumer->is_gone || consumer->owes_reply ||
+        is_searching(consumer))
         return false;
     if (consumer->pacing && consumer->pacing->due_ns > consumer->home->now_ns)
         return false;

@@ -3,11 +3,12 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/consumer_delta.h"
+#include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/start_search.h"
 #include "journal/raft/replica.h"
 #include "proto/json.h"
+#include "proto/json_members.h"
 
 static const Slice put_words[] = {LIT("create"), LIT("update"), LIT("pause")};
 
@@ -19,6 +20,11 @@ void consumer_set_propose_put(ConsumerSet *set, PutKind kind, Slice name,
                "{\"op\":\"%.*s\",\"created\":%lld,\"config\":", SLICE_ARG(put_words[kind]),
                (long long)created_ns);
     consumer_config_write(&payload, config, false);
+    const uint64_t no_match_below = kind == PUT_CREATE && call && consumer_set_logs(set, config)
+                                        ? start_search_no_match_below(set->stream, config)
+                                        : 0;
+    if (no_match_below)
+        json_add_u64(&payload, "no_match_below", no_match_below);
     buf_append_char(&payload, '}');
     ConsumerProposal proposal = {
         .type = RECORD_CONSUMER_PUT, .name = name, .payload = buf_slice(&payload), .call = call};
@@ -33,10 +39,10 @@ void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
         return;
     if (consumer_set_is_local(set) && !journal_leader(&set->stream->group))
         consumer_skip_to(consumer, stream_first_unaged(set->stream));
-    consumer_start(consumer, false);
+    consumer_start(consumer, !consumer->initial); /* that list is up to date only now */
     hosting_on_change(consumer);
     if (call)
-        consumer_reply_info(consumer, call);
+        consumer_reply_when_counted(consumer, call, consumer_reply_info);
     consumer_advise_action(consumer, true);
     consumer_advise_leader(consumer);
     if (consumer->is_paused)
@@ -80,6 +86,7 @@ typedef struct Put {
     PutKind kind;
     int64_t created_ns;
     ConsumerConfig *config;
+    uint64_t no_match_below;
 } Put;
 
 static Status parse_kind(Slice value, PutKind *out_kind) {
@@ -123,6 +130,8 @@ static Status parse_put(Slice payload, Put *out_put) {
             status = parse_kind(value, &put.kind);
         else if (slice_equal(key, LIT("created")))
             status = slice_parse_i64(value, &put.created_ns);
+        else if (slice_equal(key, LIT("no_match_below")))
+            status = slice_parse_u64(value, &put.no_match_below);
         else if (slice_equal(key, LIT("config")) && put.config == NULL)
             status = consumer_config_parse_stored(value, &put.config);
     }
@@ -134,6 +143,11 @@ static Status parse_put(Slice payload, Put *out_put) {
     }
     *out_put = put;
     return OK;
+}
+
+/* A roster repeats a creation after its memory stream has lost the messages. */
+static uint64_t no_match_below(const ConsumerSet *set, const Put *put) {
+    return consumer_set_logs(set, put->config) ? put->no_match_below : 0;
 }
 
 /* An entry that is parsed, and may wait for a search. */
@@ -149,18 +163,9 @@ static void prepare_put(ConsumerSet *set, const Record *record) {
     Put *put = &set->prepared->put;
     if (parse_put(record->payload, put) != OK)
         return;
-    const Consumer *existing = consumer_set_find(serving, record->subject);
-    if (put->kind == (existing ? PUT_UPDATE : PUT_CREATE))
-        set->prepared->search = start_search_begin(serving, existing, put->config, NULL, NULL);
-}
-
-/* Only entries change the consumers of this set, so the filters outlive the search. */
-static void prepare_reset(ConsumerSet *set, const Record *record) {
-    const Consumer *consumer = consumer_set_find(set, record->subject);
-    DeltaReader reader = delta_read(record->payload);
-    DeltaOp op;
-    if (consumer && consumer->is_logged && delta_next(&reader, &op) && op.kind == DELTA_RESET)
-        set->prepared->search = start_search_reset(consumer, op.sseq);
+    if (put->kind == PUT_CREATE && !consumer_set_find(serving, record->subject))
+        set->prepared->search =
+            start_search_begin(serving, put->config, no_match_below(set, put), NULL, NULL);
 }
 
 static bool is_ready(PreparedPut *prepared, const Record *record) {
@@ -170,7 +175,6 @@ static bool is_ready(PreparedPut *prepared, const Record *record) {
 
 bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
     Stream *stream = set->stream;
-    const bool is_put = record->type == RECORD_CONSUMER_PUT;
     if (set->prepared && set->prepared->index == record->index)
         return is_ready(set->prepared, record);
     consumer_set_forget_prepared(set);
@@ -178,10 +182,7 @@ bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
         return true;
     set->prepared = mem_zalloc(sizeof *set->prepared);
     set->prepared->index = record->index;
-    if (is_put)
-        prepare_put(set, record);
-    else
-        prepare_reset(set, record);
+    prepare_put(set, record);
     return is_ready(set->prepared, record);
 }
 
@@ -200,11 +201,11 @@ static void apply_put(ConsumerSet *set, Slice name, const Put *put, ApiCall *cal
     Consumer *consumer = consumer_set_find(set, name);
     if (put->kind == PUT_CREATE) {
         ConsumerCreation creation = {name, consumer_set_logs(set, put->config), put->created_ns,
-                                     NULL};
+                                     NULL, no_match_below(set, put)};
         if (consumer == NULL && (creation.is_logged || !is_recovery))
             consumer_set_install(set, put->config, &creation, call);
         else if (call && consumer)
-            consumer_reply_info(consumer, call);
+            consumer_reply_when_counted(consumer, call, consumer_reply_info);
         return;
     }
     if (consumer == NULL) {
@@ -225,7 +226,7 @@ static void apply_put(ConsumerSet *set, Slice name, const Put *put, ApiCall *cal
     if (consumer->is_paused)
         consumer_advise_pause(consumer);
     if (call)
-        consumer_reply_info(consumer, call);
+        consumer_reply_when_counted(consumer, call, consumer_reply_info);
 }
 
 void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *call,

@@ -1,7 +1,8 @@
 /* RECORD_CONSUMER_PUT: the entry that creates, updates or pauses a consumer, and its effects. A
  * consumer that is not logged gets the same effects without an entry.
  *
- * The payload is {"op":"create"|"update"|"pause","created":<unix ns>,"config":{...}}. */
+ * The payload is {"op":"create"|"update"|"pause","created":<unix ns>,"config":{...}}. A
+ * creation may also have "no_match_below" (ConsumerCreation). */
 #pragma once
 
 #include "jetstream/consumer/consumer.h"

@@ -81,10 +81,16 @@ typedef enum RemovalKind {
 } RemovalKind;
 /* A message is about to be removed by a limit, an expiry, a delete, a purge or its retention. */
 void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind);
+/* A purge removes count messages of the subject: seq, and others below consumer_set_alike_until. */
+void consumer_set_on_removed_many(ConsumerSet *set, uint64_t seq, Slice subject, uint64_t count);
+/* From seq to below the result, no message awaits an ack, and each consumer has passed either all
+ * or none. The result may be too low. O(consumers that are behind), up to a limit. */
+uint64_t consumer_set_alike_until(const ConsumerSet *set, uint64_t seq);
 /* The disk does not give a live message: nobody awaits it; or it gives it again. */
 void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool is_damaged);
-/* A purge of those messages (filter may be empty) is over: positions move to what is left. */
-void consumer_set_on_purged(ConsumerSet *set, Slice filter);
+/* A purge of those messages (filter may be empty) is over: positions move to what is left.
+ * first_kept: the first message that filter still covers; 0 = none. */
+void consumer_set_on_purged(ConsumerSet *set, Slice filter, uint64_t first_kept);
 /* Everything below first_seq went at once (purge of all): cheaper than one by one. */
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq);
 /* Of the set that entries tell of (stream->consumers). Whether a consumer still needs seq
@@ -102,8 +108,8 @@ void consumer_set_on_config(ConsumerSet *set);
  * were done when made: is_recovery says to do them now. ack_replies: see ConsumerProposal. */
 void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, Slice ack_replies,
                         bool is_recovery);
-/* Of stream->consumers, before a RECORD_CONSUMER_PUT or a reset is applied in a running server:
- * searches the stream for what the consumer will ask. False: that goes on; the entry is to wait. */
+/* Of stream->consumers, before a RECORD_CONSUMER_PUT is applied in a running server:
+ * searches the stream for a new consumer's position. False: that goes on; the entry is to wait. */
 bool consumer_set_prepare(ConsumerSet *set, const Record *record);
 /* The entry is applied: frees what was prepared. */
 void consumer_set_forget_prepared(ConsumerSet *set);

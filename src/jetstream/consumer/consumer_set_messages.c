@@ -17,6 +17,8 @@ enum {
     VISITS_PER_ENTRY = 32,
     /* So few consumers are asked about a message as quickly without marks. */
     CONSUMERS_FEW = 16,
+    /* If more are behind, a purge does not ask each where it stands. */
+    ALIKE_CONSUMERS_MAX = 1024,
 };
 
 /* A message that was stored. */
@@ -92,11 +94,12 @@ static bool is_awaited(const Consumer *consumer, uint64_t seq, Slice subject) {
     return seq >= consumer->next_seq && filters_match(&filters, subject);
 }
 
-static void on_removed(Consumer *consumer, uint64_t seq, Slice subject, bool has_advisory) {
+static void on_removed(Consumer *consumer, uint64_t seq, Slice subject, uint64_t count,
+                       bool has_advisory) {
     PendingEntry *entry = consumer->acks ? pending_find(&consumer->acks->pending, seq) : NULL;
     if (is_awaited(consumer, seq, subject) && !stream_is_damaged(consumer->set->stream, seq)) {
-        ASSERT(consumer->num_pending > 0);
-        consumer->num_pending--;
+        ASSERT(consumer->num_pending >= count);
+        consumer->num_pending -= count;
     }
     if (entry && has_advisory)
         consumer_advise_terminated(consumer, entry->dseq, seq, entry->deliveries,
@@ -107,16 +110,17 @@ static void on_removed(Consumer *consumer, uint64_t seq, Slice subject, bool has
         consumer_pump_soon(consumer);
 }
 
-/* A message that goes. */
+/* A message that goes, or count messages that are alike. */
 typedef struct Removal {
     uint64_t seq;
     Slice subject;
+    uint64_t count;
     bool has_advisory;
     size_t slots; /* of the nodes that cover subject */
 } Removal;
 
 static void pass_removed(Consumer *consumer, const Removal *removal) {
-    on_removed(consumer, removal->seq, removal->subject, removal->has_advisory);
+    on_removed(consumer, removal->seq, removal->subject, removal->count, removal->has_advisory);
     if (consumer_is_caught_up(consumer)) /* not started: as far as it was told of deliveries */
         consumer_leave_lagging(consumer);
 }
@@ -142,14 +146,15 @@ static bool pass_removed_to_node(void *cookie, FilterNode *node) {
 
 /* To those that are behind, or to those whose filters cover the subject: whichever are fewer.
  * A message that all have finished with concerns none. */
-static void tell_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind) {
+static void tell_removed(ConsumerSet *set, uint64_t seq, Slice subject, uint64_t count,
+                         RemovalKind kind) {
     if (!list_is_empty(&set->initial_lists))
         initial_lists_on_removed(set, seq);
     if (list_is_empty(&set->behind))
         return;
     if (set->is_started)
         consumer_set_note_time(set);
-    Removal removal = {seq, subject, kind == REMOVAL_ADVISED, 0};
+    Removal removal = {seq, subject, count, kind == REMOVAL_ADVISED, 0};
     bool is_covered_known =
         set->outside_filters_count == 0 && subject.len > 0 && set->lagging_count > 1;
     if (is_covered_known && set->lagging_count > CONSUMERS_FEW &&
@@ -169,9 +174,45 @@ static void tell_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalK
 
 void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind) {
     ASSERT_HOME(set);
-    tell_removed(set, seq, subject, kind);
+    tell_removed(set, seq, subject, 1, kind);
     if (set->local)
-        tell_removed(set->local, seq, subject, kind == REMOVAL_UNNEEDED ? REMOVAL_SILENT : kind);
+        tell_removed(set->local, seq, subject, 1, kind == REMOVAL_UNNEEDED ? REMOVAL_SILENT : kind);
+}
+
+void consumer_set_on_removed_many(ConsumerSet *set, uint64_t seq, Slice subject, uint64_t count) {
+    ASSERT_HOME(set);
+    for (; set; set = set->local)
+        tell_removed(set, seq, subject, count, REMOVAL_SILENT);
+}
+
+static void lower_to(uint64_t *until, uint64_t seq) {
+    *until = seq < *until ? seq : *until;
+}
+
+static uint64_t alike_until(const Consumer *consumer, uint64_t seq) {
+    uint64_t until = consumer->next_seq > seq ? consumer->next_seq : UINT64_MAX;
+    if (consumer->initial && seq <= consumer->initial_upto)
+        return seq;
+    if (!consumer->acks)
+        return until;
+    const PendingEntry *pending = pending_above(&consumer->acks->pending, seq - 1);
+    const MaxDelivered *given_up = max_delivered_above(&consumer->acks->max_delivered, seq - 1);
+    lower_to(&until, pending ? pending->sseq : UINT64_MAX);
+    lower_to(&until, given_up ? given_up->sseq : UINT64_MAX);
+    return until;
+}
+
+uint64_t consumer_set_alike_until(const ConsumerSet *set, uint64_t seq) {
+    uint64_t until = UINT64_MAX;
+    for (; set; set = set->local) {
+        if (!list_is_empty(&set->initial_lists) || set->lagging_count > ALIKE_CONSUMERS_MAX)
+            return seq;
+        if (set->seen_seq >= seq)
+            lower_to(&until, set->seen_seq + 1);
+        LIST_FOR_EACH(link, &set->behind)
+        lower_to(&until, alike_until(CONTAINER_OF(link, Consumer, behind), seq));
+    }
+    return until;
 }
 
 void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool is_damaged) {
@@ -195,6 +236,7 @@ void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool
 
 typedef struct Purged {
     Slice filter;
+    uint64_t first_kept;
     Map64 told; /* consumers with several filters, which several nodes may have */
 } Purged;
 
@@ -204,18 +246,18 @@ static bool pass_purged_to_node(void *cookie, FilterNode *node) {
         Consumer *consumer = node->slots.at[i].owner;
         if (consumer &&
             (!consumer->links || !map64_put(&purged->told, (uintptr_t)consumer, consumer)))
-            consumer_pass_purged(consumer, purged->filter);
+            consumer_pass_purged(consumer, purged->filter, purged->first_kept);
     }
     return false;
 }
 
-void consumer_set_on_purged(ConsumerSet *set, Slice filter) {
+void consumer_set_on_purged(ConsumerSet *set, Slice filter, uint64_t first_kept) {
     ASSERT_HOME(set);
-    Purged purged = {.filter = filter};
+    Purged purged = {.filter = filter, .first_kept = first_kept};
     (void)filter_index_visit_overlaps(&set->index, filter, pass_purged_to_node, &purged);
     map64_done(&purged.told);
     if (set->local)
-        consumer_set_on_purged(set->local, filter);
+        consumer_set_on_purged(set->local, filter, first_kept);
 }
 
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq) {

@@ -96,7 +96,7 @@ static bool is_in_use(Consumer *consumer) {
 static bool tick_inactive(Consumer *consumer, uint64_t now_ns, uint64_t *next_ns) {
     uint64_t due_ns = inactive_due(consumer);
     if (due_ns != 0 && due_ns <= now_ns &&
-        (is_in_use(consumer) || consumer_stream(consumer)->is_unserved)) {
+        (is_in_use(consumer) || consumer->owes_reply || consumer_stream(consumer)->is_unserved)) {
         consumer->inactive_ns = now_ns;
         due_ns = inactive_due(consumer);
     }
@@ -122,7 +122,7 @@ void consumer_on_timer(Timer *timer) {
         tick_pause(consumer);
         sooner(&next_ns, acks_due_ns);
         sooner(&next_ns, tick_position(consumer, now_ns));
-        sooner(&next_ns, consumer->push ? push_tick(consumer, now_ns) : 0);
+        sooner(&next_ns, consumer->push && !consumer->owes_reply ? push_tick(consumer, now_ns) : 0);
         sooner(&next_ns, priority_tick(consumer, now_ns));
     }
     consumer->is_pumping = false;

@@ -25,6 +25,7 @@ jetstream_sources += files(
   'consumer_state.c',
   'consumer_subject.c',
   'consumer_timer.c',
+  'counted_reply.c',
   'hosting.c',
   'hosting_call.c',
   'hosting_report.c',

@@ -1,14 +1,15 @@
-/* The search (stream_search.h) that makes the creation of a consumer quick, or its change to other
- * filters, or its count when its stream starts. */
+/* The searches (stream_search.h) that a consumer needs in a large stream: for its position before
+ * it is created, and for its num_pending afterwards. */
 #pragma once
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/message/stream_search.h"
 
-/* As search_begin. existing: NULL for a new consumer. config outlives the search. */
-Search *start_search_begin(const ConsumerSet *set, const Consumer *existing,
-                           const ConsumerConfig *config, void (*done)(void *cookie), void *cookie);
+/* As search_begin. config outlives the search. no_match_below: as in ConsumerCreation. */
+Search *start_search_begin(const ConsumerSet *set, const ConsumerConfig *config,
+                           uint64_t no_match_below, void (*done)(void *cookie), void *cookie);
 /* The same for consumer_recount. The consumer is the cookie. */
 Search *start_search_recount(Consumer *consumer, void (*done)(void *consumer));
-/* The same for consumer_reset to seq; nobody is told of its end. */
-Search *start_search_reset(const Consumer *consumer, uint64_t seq);
+
+/* ConsumerCreation.no_match_below, as far as it is known without a further search. */
+uint64_t start_search_no_match_below(Stream *stream, const ConsumerConfig *config);

@@ -66,7 +66,10 @@ static void send_as(TouchFeed *feed, uint64_t seq, Slice status) {
 }
 
 void touch_feed_send(TouchFeed *feed, uint64_t seq) {
-    send_as(feed, seq, LIT("100 Touched"));
+    if (feed->consumer->owes_reply) /* the mirror does not know this consumer yet */
+        vec_push(&feed->earlier, seq);
+    else
+        send_as(feed, seq, LIT("100 Touched"));
 }
 
 uint64_t touch_feed_tick(TouchFeed *feed, uint64_t now_ns) {

@@ -4,6 +4,9 @@
 
 #include "base/mem.h"
 #include "jetstream/index/subject_base.h"
+#include "store/index_file/index_columns.h"
+
+enum { WHOLE_PAGE_MIN = 48 }; /* fewer slots are read sooner one at a time */
 
 static void skip_empty_pages(MsgBase *base) {
     while (base->head < base->len && base->pages[base->head].count == 0)
@@ -33,7 +36,8 @@ MsgBase *msg_base_new(IndexStack *stack, const SubjectIndex *subjects) {
 void msg_base_free(MsgBase *base) {
     if (!base)
         return;
-    map64_done_with_values(&base->edits);
+    map64_done(&base->edits);
+    arena_free(base->edit_arena);
     map64_done(&base->moved);
     map64_done(&base->frozen);
     mem_free(base->segments);
@@ -94,8 +98,8 @@ uint64_t msg_base_moved(const MsgBase *base, size_t page, unsigned i) {
     return at->has_moves ? moved_place(base, at->number * MSG_PAGE_SLOTS + i) : 0;
 }
 
-static MsgSlot slot_of(const MsgBase *base, size_t page, unsigned i,
-                       const IndexFileMessage *message) {
+static inline MsgSlot slot_of(const MsgBase *base, size_t page, unsigned i,
+                              const IndexFileMessage *message) {
     const uint64_t moved = msg_base_moved(base, page, i);
     return (MsgSlot){.place = moved ? moved : message->place,
                      .time_ns = message->time_ns,
@@ -125,6 +129,26 @@ MsgSlot *msg_base_slot_as_stored(MsgBase *base, size_t page, unsigned i) {
     return copy;
 }
 
+void msg_base_get_many(MsgBase *base, size_t page, const MsgBits *bits, MsgSlot *out_slots) {
+    IndexFileMessage messages[MSG_PAGE_SLOTS];
+    const IndexFileMessage *message = messages;
+    const bool is_whole = msg_bits_count(bits) >= WHOLE_PAGE_MIN;
+    const uint64_t *visited = is_whole ? index_stack_page(base->stack, page)->has : bits->words;
+
+    if (is_whole)
+        index_stack_page_messages(base->stack, page, messages);
+    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
+        for (uint64_t rest = visited[word]; rest; rest &= rest - 1, message++) {
+            const unsigned i = word * 64 + (unsigned)__builtin_ctzll(rest);
+            if (!index_file_bit(bits->words, i))
+                continue;
+            if (is_whole && !find_edit(base, page, i))
+                *out_slots++ = slot_of(base, page, i, message);
+            else
+                *out_slots++ = *msg_base_slot_as_stored(base, page, i);
+        }
+}
+
 MsgSlot *msg_base_slot(MsgBase *base, size_t page, unsigned i) {
     MsgSlot *edit = find_edit(base, page, i);
     if (edit) {
@@ -140,7 +164,10 @@ MsgSlot *msg_base_edit(MsgBase *base, size_t page, unsigned i) {
     MsgSlot *edit = find_edit(base, page, i);
     if (edit)
         return edit;
-    edit = mem_alloc(sizeof *edit);
+    if (!base->edit_arena)
+        base->edit_arena = arena_new_small();
+    edit = base->spare_edit ? base->spare_edit : arena_alloc(base->edit_arena, sizeof *edit);
+    base->spare_edit = NULL;
     read_slot(base, page, i, edit);
     map64_put(&base->edits, base->pages[page].number * MSG_PAGE_SLOTS + i, edit);
     base->pages[page].has_edits = true;
@@ -156,15 +183,21 @@ void msg_base_settle(MsgBase *base) {
     }
 }
 
-void msg_base_remove(MsgBase *base, size_t page, unsigned i) {
+void msg_base_remove(MsgBase *base, size_t page, unsigned word, uint64_t bits) {
     MsgBasePage *at = &base->pages[page];
-    if (at->has_edits)
-        mem_free(map64_remove(&base->edits, at->number * MSG_PAGE_SLOTS + i));
-    if (at->has_moves && base->moved.len)
-        (void)map64_remove(&base->moved, at->number * MSG_PAGE_SLOTS + i);
-    at->live[i / 64] &= ~(1ull << (i % 64));
-    at->count--;
-    base->removed++;
+    const unsigned count = bits_count(bits);
+    for (uint64_t rest = bits; rest && (at->has_edits || at->has_moves); rest &= rest - 1) {
+        const uint64_t seq =
+            at->number * MSG_PAGE_SLOTS + word * 64 + (unsigned)__builtin_ctzll(rest);
+        MsgSlot *edit = at->has_edits ? map64_remove(&base->edits, seq) : NULL;
+        if (edit)
+            base->spare_edit = edit;
+        if (at->has_moves && base->moved.len)
+            (void)map64_remove(&base->moved, seq);
+    }
+    at->live[word] &= ~bits;
+    at->count -= count;
+    base->removed += count;
     if (!at->has_removals)
         vec_push(&base->thinned, page);
     at->has_removals = true;

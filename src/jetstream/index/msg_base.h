@@ -7,8 +7,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/map.h"
-#include "jetstream/index/msg_index.h"
+#include "jetstream/index/msg_bits.h"
 #include "jetstream/index/subject_index.h"
 #include "store/index_file/index_stack.h"
 
@@ -30,6 +31,11 @@ struct MsgBase {
     uint64_t removed;
     VEC(size_t) thinned; /* the pages with has_removals */
     Map64 edits;         /* seq -> MsgSlot, which counts instead of what the index file says */
+    /* Has those slots; NULL until the first. If millions were freed one by one, on whichever
+     * thread, malloc would merge them all in one call, and stall the worker for up to a second. */
+    Arena *edit_arena;
+    MsgSlot
+        *spare_edit; /* NULL, or of a removed message: an overwrite edits one, then removes it */
     /* seq -> place that counts instead of what the index file says; of live ones, and in frozen of
      * others too. What is in frozen does not change while a new index file is made of it. */
     Map64 moved, frozen;
@@ -57,7 +63,10 @@ MsgSlot *msg_base_slot(MsgBase *base, size_t page, unsigned i);
 MsgSlot *msg_base_edit(MsgBase *base, size_t page, unsigned i);
 /* For msg_index_get_as_stored. */
 MsgSlot *msg_base_slot_as_stored(MsgBase *base, size_t page, unsigned i);
-void msg_base_remove(MsgBase *base, size_t page, unsigned i);
+/* For msg_index_get_many. */
+void msg_base_get_many(MsgBase *base, size_t page, const MsgBits *bits, MsgSlot *out_slots);
+/* Removes live messages of one word of the page. */
+void msg_base_remove(MsgBase *base, size_t page, unsigned word, uint64_t bits);
 /* Adds the pages that have lost messages to patch, in any order. */
 void msg_base_list_removals(const MsgBase *base, IndexPatch *patch);
 

@@ -279,13 +279,22 @@ MsgSlot *msg_index_add(MsgIndex *index, uint64_t seq) {
     return &page->slots[slot];
 }
 
+static void note_removed(MsgAside *aside, MsgWord word) {
+    if (!aside || word.first >= aside->cut || !word.bits)
+        return;
+    MsgWord *last = aside->removed.len ? &aside->removed.at[aside->removed.len - 1] : NULL;
+    if (last && last->first == word.first)
+        last->bits |= word.bits;
+    else
+        vec_push(&aside->removed, word);
+}
+
 void msg_index_remove(MsgIndex *index, uint64_t seq) {
     size_t at;
     unsigned i = seq % MSG_PAGE_SLOTS;
-    if (index->aside && seq < index->aside->cut)
-        vec_push(&index->aside->removed, seq);
+    note_removed(index->aside, (MsgWord){seq - i % 64, 1ull << (i % 64)});
     if (is_in_base(index, seq, &at)) {
-        msg_base_remove(index->base, at, i);
+        msg_base_remove(index->base, at, i / 64, 1ull << (i % 64));
         index->live--;
         return;
     }
@@ -590,12 +599,79 @@ uint64_t msg_index_base_end(const MsgIndex *index) {
     return base && base->len ? (base->pages[base->len - 1].number + 1) * MSG_PAGE_SLOTS : 0;
 }
 
+static void note_dead(MsgAside *aside, MsgDead dead) {
+    MsgDead *last = aside->dead.len ? &aside->dead.at[aside->dead.len - 1] : NULL;
+    if (last && log_position_segment(last->place) == log_position_segment(dead.place))
+        last->bytes += dead.bytes;
+    else
+        vec_push(&aside->dead, dead);
+}
+
 void msg_index_drop_bytes(MsgIndex *index, uint64_t seq, uint64_t place, uint64_t bytes) {
     size_t page;
     if (index->aside && seq < index->aside->cut)
-        vec_push(&index->aside->dead, ((MsgDead){place, bytes}));
+        note_dead(index->aside, (MsgDead){place, bytes});
     if (is_in_base(index, seq, &page))
         msg_base_drop_bytes(index->base, place, bytes);
+}
+
+/* ---- a page at a time ---- */
+
+bool msg_index_bits_from(const MsgIndex *index, uint64_t from, MsgBits *out_bits) {
+    const uint64_t seq = msg_index_next(index, from);
+    if (!seq)
+        return false;
+    const unsigned first_word = seq % MSG_PAGE_SLOTS / 64;
+    const uint64_t *live = live_at(index, lower_of_both(index, seq / MSG_PAGE_SLOTS));
+    out_bits->number = seq / MSG_PAGE_SLOTS;
+    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
+        out_bits->words[word] = word < first_word ? 0 : live[word];
+    out_bits->words[first_word] &= ~bits_below(seq % 64);
+    return true;
+}
+
+IndexFile *msg_index_file_of(const MsgIndex *index, const MsgBits *bits,
+                             const IndexFilePage **out_page) {
+    size_t at;
+    if (!in_base(index, lower_of_both(index, bits->number), &at))
+        return NULL;
+    *out_page = index_stack_page(index->base->stack, at);
+    return index_stack_level_of_page(index->base->stack, at)->file;
+}
+
+void msg_index_get_many(const MsgIndex *index, const MsgBits *bits, MsgSlot *out_slots) {
+    size_t at;
+    if (in_base(index, lower_of_both(index, bits->number), &at)) {
+        msg_base_get_many(index->base, at, bits, out_slots);
+        return;
+    }
+    MsgPage *page = index->pages[at].page;
+    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
+        for (uint64_t rest = bits->words[word]; rest; rest &= rest - 1) {
+            const unsigned i = word * 64 + (unsigned)__builtin_ctzll(rest);
+            *out_slots++ = *settled(index, page, &page->slots[page_slot_at(page, i)]);
+        }
+}
+
+void msg_index_remove_many(MsgIndex *index, const MsgBits *bits) {
+    const unsigned count = msg_bits_count(bits);
+    size_t at;
+    const bool is_of_base = in_base(index, lower_of_both(index, bits->number), &at);
+
+    if (!is_of_base && (count < index->pages[at].page->count || bits->number == index->tail)) {
+        for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
+            for (uint64_t rest = bits->words[word]; rest; rest &= rest - 1)
+                msg_index_remove(index, msg_bits_seq(bits, word, rest));
+        return;
+    }
+    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++) {
+        note_removed(index->aside, (MsgWord){msg_bits_seq(bits, word, 1), bits->words[word]});
+        if (is_of_base)
+            msg_base_remove(index->base, at, word, bits->words[word]);
+    }
+    if (!is_of_base)
+        remove_page(index, at);
+    index->live -= count;
 }
 
 /* ---- setting aside ---- */

@@ -129,6 +129,11 @@ void msg_index_drop_bytes(MsgIndex *index, uint64_t seq, uint64_t place, uint64_
 
 enum { MSG_ASIDE_COPIES = 32 };
 
+/* Some of the 64 sequences from first on, which is a multiple of 64. */
+typedef struct MsgWord {
+    uint64_t first, bits;
+} MsgWord;
+
 typedef struct MsgDead {
     uint64_t place, bytes;
 } MsgDead;
@@ -143,9 +148,11 @@ struct MsgAside {
     const struct SubjectIndex *subjects;
     MsgPage **pages; /* those of the heap, as they were; owned */
     size_t page_count;
-    VEC(uint64_t) edited, removed; /* in base too; an edited one may be gone */
-    VEC(MsgDead) dead;             /* records of these that are live no longer */
-    VEC(MsgMove) moved;            /* likewise */
+    VEC(uint64_t) edited; /* in base too; an edited one may be gone */
+    VEC(MsgMove) moved;   /* likewise */
+    /* The last item of these two may still grow, so they are taken from the end. */
+    VEC(MsgWord) removed;
+    VEC(MsgDead) dead; /* records of these that are live no longer */
     MsgSlot copies[MSG_ASIDE_COPIES];
     unsigned copy_at;
 };

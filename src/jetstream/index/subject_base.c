@@ -38,7 +38,8 @@ void subject_base_free(SubjectBase *base) {
 
 void subject_base_take(SubjectBase *base, uint32_t ordinal, SubjectId id) {
     base->changed[ordinal / 64] |= 1ull << (ordinal % 64);
-    map64_put(&base->taken, ordinal, (void *)(uintptr_t)id);
+    if (id)
+        map64_put(&base->taken, ordinal, (void *)(uintptr_t)id);
 }
 
 SubjectId subject_base_taken(const SubjectBase *base, uint32_t ordinal) {

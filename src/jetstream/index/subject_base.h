@@ -42,6 +42,7 @@ void subject_base_drop_orders(SubjectBase *base);
 static inline bool subject_base_is_changed(const SubjectBase *base, uint32_t ordinal) {
     return base->changed[ordinal / 64] >> (ordinal % 64) & 1;
 }
+/* id 0: the subject has no message any more. */
 void subject_base_take(SubjectBase *base, uint32_t ordinal, SubjectId id);
 /* Of one that was taken over. */
 SubjectId subject_base_taken(const SubjectBase *base, uint32_t ordinal);
@@ -53,3 +54,7 @@ SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal);
 SubjectEntry *subject_base_copy_as(SubjectBase *base, uint32_t ordinal, Slice text);
 /* Only the text; good until the next call on base. */
 Slice subject_base_text(SubjectBase *base, uint32_t ordinal);
+
+/* A subject that is only in the base has lost all its messages. Unlike subject_index_own and
+ * subject_index_emptied, this takes no memory. */
+void subject_index_drop_of_base(SubjectIndex *index, SubjectId id);

@@ -33,30 +33,41 @@ uint64_t subject_chain_next(const MsgIndex *index, uint64_t seq, const MsgSlot *
     return 0;
 }
 
-uint64_t subject_chain_seek(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
-                            uint64_t from) {
+bool subject_chain_seek_within(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
+                               uint64_t from, uint64_t *steps, uint64_t *out_seq) {
     id = subject_index_settle(subjects, id);
     const SubjectEntry *entry = subject_index_entry(subjects, id);
-    if (entry->count == 0 || from > entry->last)
-        return 0;
-    if (from <= entry->first)
-        return entry->first;
-
+    if (entry->count == 0 || from > entry->last || from <= entry->first) {
+        *out_seq = entry->count && from <= entry->first ? entry->first : 0;
+        return true;
+    }
     const MsgSlot *before = msg_index_get(index, from - 1);
-    if (before && before->subject == id)
-        return subject_chain_next(index, from - 1, before);
+    if (before && before->subject == id) {
+        *out_seq = subject_chain_next(index, from - 1, before);
+        return true;
+    }
 
     MsgScan scan;
     uint64_t chained = entry->first, scanned;
     msg_scan_up(&scan, index, from);
-    for (;;) {
+    for (; *steps; --*steps) {
         const MsgSlot *slot = msg_scan_next_up(&scan, &scanned);
-        if (slot && slot->subject == id)
-            return scanned;
-        chained = subject_chain_next(index, chained, msg_index_get(index, chained));
-        if (chained == 0 || chained >= from)
-            return chained;
+        chained = slot && slot->subject == id
+                      ? scanned
+                      : subject_chain_next(index, chained, msg_index_get(index, chained));
+        if (chained == 0 || chained >= from) {
+            *out_seq = chained;
+            return true;
+        }
     }
+    return false;
+}
+
+uint64_t subject_chain_seek(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
+                            uint64_t from) {
+    uint64_t seq = 0;
+    (void)subject_chain_seek_within(index, subjects, id, from, &(uint64_t){UINT64_MAX}, &seq);
+    return seq;
 }
 
 uint64_t subject_chain_upto(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,

@@ -29,6 +29,10 @@ uint64_t subject_chain_seek(const MsgIndex *index, const SubjectIndex *subjects,
 uint64_t subject_chain_upto(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
                             uint64_t upto);
 
+/* subject_chain_seek, which gives up (false) after *steps steps. *steps is what is left of them. */
+bool subject_chain_seek_within(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
+                               uint64_t from, uint64_t *steps, uint64_t *out_seq);
+
 /* How many are at or above from. entry is that of id. */
 uint64_t subject_chain_count(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
                              const SubjectEntry *entry, uint64_t from);

@@ -295,6 +295,13 @@ SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
     return is_surely_own(index, id) ? id : take_over(index, id);
 }
 
+void subject_index_drop_of_base(SubjectIndex *index, SubjectId id) {
+    if (index->below)
+        vec_push(&index->taken, id);
+    subject_base_take(index->base, id & ~SUBJECT_OF_BASE, 0);
+    index->changes++;
+}
+
 SubjectId subject_index_settle(const SubjectIndex *index, SubjectId id) {
     if (id & SUBJECT_OF_BASE) {
         uint32_t ordinal = id & ~SUBJECT_OF_BASE;

@@ -52,9 +52,9 @@ WRAP(void, consumer_on_stream_config, Consumer *consumer) {
     __real_consumer_on_stream_config(consumer);
 }
 
-WRAP(void, consumer_pass_purged, Consumer *consumer, Slice filter) {
+WRAP(void, consumer_pass_purged, Consumer *consumer, Slice filter, uint64_t first_kept) {
     consumers_told++;
-    __real_consumer_pass_purged(consumer, filter);
+    __real_consumer_pass_purged(consumer, filter, first_kept);
 }
 
 /* Each counts twice, so that one turn may not tell all CONSUMERS. */

@@ -17,6 +17,7 @@ world_tests += files(
   'consumer_turns_test.c',
   'crowd_test.c',
   'failed_checkpoints_test.c',
+  'large_stream_test.c',
   'list_costs_test.c',
   'long_lists_test.c',
   'search_turns_test.c',

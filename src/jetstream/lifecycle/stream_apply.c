@@ -156,9 +156,7 @@ static bool may_take_steps(const Entry *entry, const Stream *stream) {
 
 /* False: a search comes first. */
 static bool apply_prepared(Stream *stream, const Entry *entry) {
-    const RecordType type = entry->record->type;
-    bool is_reset = type == RECORD_CONSUMER_STATE && entry->context && entry->context->pointer;
-    if ((type == RECORD_CONSUMER_PUT || is_reset) && may_take_steps(entry, stream) &&
+    if (entry->record->type == RECORD_CONSUMER_PUT && may_take_steps(entry, stream) &&
         !consumer_set_prepare(stream->consumers, entry->record))
         return false;
     apply_consumer(stream, entry->record, entry->context);
@@ -386,6 +384,9 @@ static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Sta
 
     if (call->endpoint->on_refused)
         call->endpoint->on_refused(call, stream, record, why);
+    else if (why == ERR_LEAD_LOST && !stream->is_leaving &&
+             stream_keep_purge_call(stream, record, call))
+        return;
     else if (why == ERR_LEAD_LOST)
         api_on_lead_lost(call, is_repeatable ? &(Record){0} : record);
     else if (why == ERR_CLOSED)

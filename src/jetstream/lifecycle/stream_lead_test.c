@@ -172,7 +172,7 @@ static void nothing_is_refused_without_an_entry(void **state) {
 /* It runs, unlike a start that replays. */
 static void a_long_purge_goes_in_steps_on_followers_too(void **state) {
     (void)state;
-    enum { MESSAGES = 2 * STREAM_DROPS_PER_TURN + 1 };
+    enum { MESSAGES = 8 * STREAM_DROPS_PER_TURN + 1 };
     Stream *stream = replicated_stream(PLAIN);
     for (int i = 0; i < MESSAGES; i++)
         world_request(stream, "s.a", NULL, "x");

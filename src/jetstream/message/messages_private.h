@@ -39,8 +39,9 @@ typedef struct Messages {
     List waits[WAIT_EVENTS];
     Task turn_task, input_task;
     size_t state_wait_count, lead_wait_count;
-    List searches, found; /* Search: the first of those that wait takes steps; finished ones */
-    size_t search_count;  /* of searches */
+    /* Of Search. The first of searches and the first of scans take a step in each turn. */
+    List searches, scans, found;
+    size_t search_count; /* of searches and scans */
     Task search_task;
     uint64_t looks; /* that scans of subjects and messages have taken, ever */
     List queries;   /* that wait for a turn's budget (msg_query.c) */
@@ -50,6 +51,9 @@ typedef struct Messages {
     RetainedMarks retained;
     Map64 blob_uses; /* seq -> BlobUse (blob_read.h) */
 } Messages;
+
+/* Of one seek along a subject's chain; beyond them, a search scans the pages. */
+enum { SEEK_STEPS_MAX = 2048 };
 
 /* What a search has found. */
 typedef struct Found {

@@ -193,6 +193,18 @@ static bool narrow(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
+/* Lowers *best (0 = none) to the subject's first message at or above from. False: that is not
+ * nearby, and look_max says that it has to be. */
+static bool seek_subject(Stream *stream, SubjectId id, uint64_t from, uint64_t look_max,
+                         uint64_t *best) {
+    uint64_t seq, steps = look_max <= LOOK_NEARBY ? SEEK_STEPS_MAX : UINT64_MAX;
+    if (!subject_chain_seek_within(stream->index, &stream->subjects, id, from, &steps, &seq))
+        return false;
+    if (seq && (!*best || seq < *best))
+        *best = seq;
+    return true;
+}
+
 /* Asks the subject index for the earliest possible match (*out_bound). True: *out_seq is the
  * answer; 0 = none. */
 static bool ask_subjects(Stream *stream, const Filters *filters, uint64_t from, unsigned look,
@@ -209,24 +221,21 @@ static bool ask_subjects(Stream *stream, const Filters *filters, uint64_t from, 
     *out_bound = jump.bound;
     if (jump.few > SUBJECTS_FEW)
         return false;
-    for (unsigned i = 0; i < jump.few; i++) {
-        uint64_t seq = subject_chain_seek(stream->index, &stream->subjects, jump.ids[i], from);
-        if (seq && (!*out_seq || seq < *out_seq))
-            *out_seq = seq;
-    }
+    for (unsigned i = 0; i < jump.few; i++)
+        if (!seek_subject(stream, jump.ids[i], from, look, out_seq))
+            return false;
     return true;
 }
 
-static uint64_t next_of_literals(Stream *stream, const Filters *filters, uint64_t from) {
-    SubjectIndex *subjects = &stream->subjects;
-    uint64_t best = 0;
+static bool next_of_literals(Stream *stream, const Filters *filters, uint64_t from,
+                             uint64_t look_max, uint64_t *out_seq) {
+    *out_seq = 0;
     for (size_t i = 0; i < filters->count; i++) {
-        SubjectId id = subject_index_find(subjects, filters->patterns[i]);
-        uint64_t seq = id ? subject_chain_seek(stream->index, subjects, id, from) : 0;
-        if (seq && (!best || seq < best))
-            best = seq;
+        SubjectId id = subject_index_find(&stream->subjects, filters->patterns[i]);
+        if (id && !seek_subject(stream, id, from, look_max, out_seq))
+            return false;
     }
-    return best;
+    return true;
 }
 
 /* False: the round of look_max has not found it. */
@@ -247,10 +256,8 @@ static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, 
         stream->messages->looks++;
         if (--left)
             continue;
-        if (!filters_have_wildcard(filters)) {
-            seq = next_of_literals(stream, filters, seq + 1);
-            break;
-        }
+        if (!filters_have_wildcard(filters))
+            return next_of_literals(stream, filters, seq + 1, look_max, out_seq);
         if (ask_subjects(stream, filters, seq + 1, look, out_seq, &bound))
             return true;
         if (look >= look_max)
@@ -271,11 +278,11 @@ static bool find_next(Stream *stream, const Filters *filters, uint64_t from, uin
         *out_seq = msg_index_next(stream->index, from);
     else if (from > stream->state.last_seq)
         *out_seq = 0;
-    else if (!filters->lookup && !filters_have_wildcard(filters))
-        *out_seq = next_of_literals(stream, filters, from);
     else if (!list_is_empty(&stream->messages->found) &&
              (found = search_found(stream, &(SearchWanted){SEARCH_NEXT, *filters, from})))
         *out_seq = found->first;
+    else if (!filters->lookup && !filters_have_wildcard(filters))
+        return next_of_literals(stream, filters, from, look_max, out_seq);
     else
         return next_by_scan(stream, filters, from, look_max, out_seq);
     return true;

@@ -81,6 +81,7 @@ struct Stream {
 
     /* What each room has of it; opened there only. */
     struct Messages *messages;            /* message/ */
+    struct MatchScan *scan;               /* likewise; NULL: none is under way */
     struct ConsumerSet *consumers;        /* consumer/: what entries tell */
     struct ConsumerSet *serving;          /* likewise: who delivers, and is asked. The same set, but
                                              while a replicated stream leads */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "jetstream/index/seq_sort.h"
 #include "jetstream/index/subject_chain.h"
+#include "jetstream/message/match_scan.h"
 #include "jetstream/message/messages_private.h"
 #include "proto/subject.h"
 
@@ -14,7 +15,9 @@ enum {
     SLOTS_PER_STEP = 512,
     SORTS_PER_LOOK = 2,
     LOOKS_PER_FILTER = 8,
-    LOOKS_PER_SEEK_MAX = 64,
+    LOOKS_PER_LINK = 4,     /* of a chain */
+    HOLDING_STEPS_MAX = 16, /* then a search becomes a scan, if it can */
+    LINKS_MAX = HOLDING_STEPS_MAX * LOOKS_PER_STEP / LOOKS_PER_LINK,
     RESTARTS_MAX = 3,  /* then the search takes one turn, however long */
     WAITING_MAX = 1024 /* further callers search in one turn, which slows them down */
 };
@@ -29,6 +32,7 @@ typedef struct Progress {
     SubjectCursor cursor;
     SubjectIdList chains; /* subjects that have messages on both sides of from */
     uint64_t chain_at;    /* in the last of them; 0 = it is not begun */
+    uint64_t links;       /* about so many are to be followed in the chains */
     uint64_t slot_at, slot_count;
     size_t wanted_lasts; /* at or above from */
     size_t lasts_cap;
@@ -36,13 +40,13 @@ typedef struct Progress {
 } Progress;
 
 struct Search {
-    Link link; /* in Messages.searches, or Messages.found when it is done */
+    Link link;   /* in queue */
+    List *queue; /* Messages.searches, .scans or .found */
     Stream *stream;
     SearchWanted wanted;
     FilterLookup *lookup; /* that it has made for them, or NULL */
     bool is_all;          /* the filters cover every subject */
-    bool is_done;
-    unsigned restarts;
+    unsigned steps, restarts;
     void (*done)(void *cookie);
     void *cookie;
     Progress progress;
@@ -93,6 +97,12 @@ static void note_first(Found *found, uint64_t seq) {
 
 /* ---- by subjects ---- */
 
+/* The messages of the subject on the shorter side of from, if they are evenly spread. */
+static uint64_t guess_links(const SubjectEntry *entry, uint64_t from) {
+    const double share = (double)(from - entry->first) / (double)(entry->last - entry->first);
+    return (uint64_t)(entry->count * (share < 0.5 ? share : 1 - share));
+}
+
 static void visit_from(Search *search, SubjectId id, const SubjectEntry *entry) {
     const uint64_t from = search->wanted.from;
     if (entry->last < from)
@@ -102,6 +112,8 @@ static void visit_from(Search *search, SubjectId id, const SubjectEntry *entry) 
         note_first(&search->found, entry->first);
     } else {
         vec_push(&search->progress.chains, id);
+        if (search->wanted.what == SEARCH_COUNT && entry->count < search->stream->state.messages)
+            search->progress.links += guess_links(entry, from);
     }
 }
 
@@ -190,8 +202,10 @@ static uint64_t begin_chain(Search *search, SubjectId id) {
         search->found.count += entry.count;
         return entry.first;
     }
-    uint64_t seq = subject_chain_seek(stream->index, &stream->subjects, id, from);
-    spend(&search->progress, entry.count < LOOKS_PER_SEEK_MAX ? entry.count : LOOKS_PER_SEEK_MAX);
+    uint64_t seq = 0, steps = SEEK_STEPS_MAX;
+    if (!subject_chain_seek_within(stream->index, &stream->subjects, id, from, &steps, &seq))
+        search->progress.links += LINKS_MAX; /* too many */
+    spend(&search->progress, (SEEK_STEPS_MAX - steps) * LOOKS_PER_LINK);
     note_first(&search->found, seq);
     return is_counted ? seq : 0;
 }
@@ -200,7 +214,7 @@ static uint64_t begin_chain(Search *search, SubjectId id) {
 static uint64_t walk_chain(Search *search, uint64_t seq) {
     const MsgIndex *index = search->stream->index;
     uint64_t next = subject_chain_next(index, seq, msg_index_get(index, seq));
-    spend(&search->progress, 1);
+    spend(&search->progress, LOOKS_PER_LINK);
     if (seq >= search->wanted.from) {
         search->found.count++;
         return next;
@@ -214,13 +228,15 @@ static uint64_t walk_chain(Search *search, uint64_t seq) {
 
 static bool walk_chains(Search *search) {
     Progress *progress = &search->progress;
-    while (progress->chain_at || progress->chains.len) {
+    while (progress->links < LINKS_MAX) {
+        if (!progress->chain_at && !progress->chains.len)
+            return true;
         if (progress->looks == 0)
             return false;
         progress->chain_at = progress->chain_at ? walk_chain(search, progress->chain_at)
                                                 : begin_chain(search, vec_pop(&progress->chains));
     }
-    return true;
+    return false;
 }
 
 static bool sort_lasts(Search *search) {
@@ -271,6 +287,7 @@ static bool walk_slots(Search *search) {
 /* True: it was the last. */
 static bool step(Search *search) {
     search->progress.looks = LOOKS_PER_STEP;
+    search->steps++;
     if (is_of_lasts(search))
         return scan_subjects(search) && (search->wanted.what != SEARCH_LASTS || sort_lasts(search));
     if (search->wanted.what == SEARCH_COUNT)
@@ -278,27 +295,48 @@ static bool step(Search *search) {
     return walk_slots(search) || (scan_subjects(search) && walk_chains(search));
 }
 
+static bool should_scan(const Search *search) {
+    return (search->wanted.what == SEARCH_NEXT || search->wanted.what == SEARCH_COUNT) &&
+           (search->steps >= HOLDING_STEPS_MAX || search->progress.links >= LINKS_MAX);
+}
+
 static void note_done(Search *search) {
-    search->is_done = true;
     if (search->wanted.what == SEARCH_LAST)
         search->found.count = search->found.first != 0;
     vec_done(&search->progress.chains);
-    list_push_back(&search->stream->messages->found, &search->link);
+    search->queue = &search->stream->messages->found;
+    list_push_back(search->queue, &search->link);
+}
+
+static void enter_queue(Search *search) {
+    Messages *messages = search->stream->messages;
+    search->queue = should_scan(search) ? &messages->scans : &messages->searches;
+    if (search->queue == &messages->scans)
+        vec_done(&search->progress.chains);
+    list_push_back(search->queue, &search->link);
+    messages->search_count++;
+    worker_run_next_turn(search->stream->group.home, &messages->search_task);
 }
 
 static void leave_queue(Search *search) {
     Messages *messages = search->stream->messages;
     if (messages->searches.next == &search->link)
         search->stream->is_searched = false;
+    if (messages->scans.next == &search->link)
+        match_scan_end(search->stream);
     list_remove(&search->link);
-    messages->search_count--;
-    if (list_is_empty(&messages->searches))
+    if (--messages->search_count == 0)
         task_cancel(&messages->search_task);
 }
 
-static void on_turn(Task *task) {
-    Messages *messages = CONTAINER_OF(task, Messages, search_task);
-    Search *search = CONTAINER_OF(messages->searches.next, Search, link);
+static void finish(Search *search) {
+    leave_queue(search);
+    note_done(search);
+    if (search->done)
+        search->done(search->cookie);
+}
+
+static void advance_search(Search *search) {
     Stream *stream = search->stream;
     if (!is_current(search) ||
         subject_cursor_is_stale(&search->progress.cursor, &stream->subjects)) {
@@ -306,14 +344,38 @@ static void on_turn(Task *task) {
         start(search);
     }
     stream->is_searched = true;
-    worker_run_next_turn(stream->group.home, task);
-    while (!step(search))
+    while (!step(search)) {
+        if (should_scan(search)) {
+            leave_queue(search);
+            enter_queue(search);
+            return;
+        }
         if (search->restarts < RESTARTS_MAX)
             return;
-    leave_queue(search);
-    note_done(search);
-    if (search->done)
-        search->done(search->cookie);
+    }
+    finish(search);
+}
+
+/* A purge of everything ends the stream's scan, which then begins again. */
+static void advance_scan(Search *search) {
+    Stream *stream = search->stream;
+    const SearchWanted *wanted = &search->wanted;
+    if (!stream->scan)
+        match_scan_begin(stream, &wanted->filters, wanted->from, wanted->what == SEARCH_COUNT);
+    if (!match_scan_step(stream->scan, &search->found.first, &search->found.count))
+        return;
+    search->progress.state = stream->state;
+    search->is_all = false;
+    finish(search);
+}
+
+static void on_turn(Task *task) {
+    Messages *messages = CONTAINER_OF(task, Messages, search_task);
+    worker_run_next_turn(messages->stream->group.home, task);
+    if (!list_is_empty(&messages->scans))
+        advance_scan(CONTAINER_OF(messages->scans.next, Search, link));
+    if (!list_is_empty(&messages->searches))
+        advance_search(CONTAINER_OF(messages->searches.next, Search, link));
 }
 
 bool stream_is_large(const Stream *stream) {
@@ -327,10 +389,10 @@ static bool is_quick(Stream *stream, const SearchWanted *wanted) {
         return true;
     switch (wanted->what) {
     case SEARCH_NEXT:
-        return !filters_have_wildcard(filters) || stream_covers_all(stream, filters);
+        return stream_covers_all(stream, filters);
     case SEARCH_COUNT:
         return wanted->from > stream->state.last_seq - SLOTS_PER_STEP ||
-               stream_covers_all(stream, filters);
+               stream_covers_all(stream, filters) || search_found(stream, wanted);
     case SEARCH_LAST:
         return stream_last_nearby(stream, filters, &seq);
     default:
@@ -349,18 +411,15 @@ Search *search_begin(Stream *stream, const SearchWanted *wanted, void (*done)(vo
         search->wanted.filters.lookup = search->lookup =
             filter_lookup_new(wanted->filters.patterns, wanted->filters.count);
     start(search);
-    if (step(search)) {
+    if (step(search))
         note_done(search);
-        return search;
-    }
-    list_push_back(&messages->searches, &search->link);
-    messages->search_count++;
-    worker_run_next_turn(stream->group.home, &messages->search_task);
+    else
+        enter_queue(search);
     return search;
 }
 
 void search_hurry(Search *search) {
-    Link *first = search->stream->messages->searches.next;
+    Link *first = search->queue->next;
     if (first == &search->link)
         return;
     list_remove(&search->link);
@@ -368,13 +427,13 @@ void search_hurry(Search *search) {
 }
 
 bool search_is_done(const Search *search) {
-    return search == NULL || search->is_done;
+    return search == NULL || search->queue == &search->stream->messages->found;
 }
 
 void search_free(Search *search) {
     if (search == NULL)
         return;
-    if (search->is_done)
+    if (search_is_done(search))
         list_remove(&search->link);
     else
         leave_queue(search);
@@ -385,6 +444,7 @@ void search_free(Search *search) {
 
 void searches_init(Stream *stream) {
     list_init(&stream->messages->searches);
+    list_init(&stream->messages->scans);
     list_init(&stream->messages->found);
     task_init(&stream->messages->search_task, on_turn);
 }

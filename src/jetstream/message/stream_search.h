@@ -3,7 +3,9 @@
  * once. So a search changes no result, and replicas need not agree on whether they make one.
  *
  * The searches of a stream take their steps one after the other. The stream's entries wait for the
- * search that is under way, and get a turn before the next. */
+ * search that is under way, and get a turn before the next. A long SEARCH_NEXT or SEARCH_COUNT
+ * leaves that queue after a few steps and becomes a scan (match_scan.h), for which nothing waits.
+ */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -4,6 +4,7 @@
 # replica/: Snapshots and repairs of a replica's messages.
 # batch/: Atomic and fast batches, and transactions in a cluster.
 # counter/: Counters.
+# purge/: Finding and removing the messages of a purge or a large rollup.
 # schedule/: Scheduled messages.
 # object/: The chunks of objects: reading them, and removing those that nobody needs.
 jetstream_sources += files(
@@ -19,7 +20,6 @@ jetstream_sources += files(
   'puback.c',
   'puback_current.c',
   'publish_queue.c',
-  'purge_walk.c',
   'remains.c',
   'republish.c',
   'roster.c',
@@ -75,6 +75,8 @@ jetstream_sources += files(
   'object/piece_sweep.c',
   'object/upload.c',
   'object/version_guard.c',
+  'purge/page_drop.c',
+  'purge/purge_walk.c',
   'replica/stream_fill_read.c',
   'replica/stream_fill_write.c',
   'replica/stream_repair.c',

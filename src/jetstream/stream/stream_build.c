@@ -304,10 +304,11 @@ static void carry_move(StreamBuild *build, const MsgMove *move) {
         msg_base_move(build->next, page, move->seq % MSG_PAGE_SLOTS, move->to);
 }
 
-static void carry_removal(StreamBuild *build, uint64_t seq) {
+/* The snapshot has all that was removed since. */
+static void carry_removals(StreamBuild *build, MsgWord word) {
     size_t page;
-    if (find_next(build->next, seq, &page))
-        msg_base_remove(build->next, page, seq % MSG_PAGE_SLOTS);
+    if (find_next(build->next, word.first + (unsigned)__builtin_ctzll(word.bits), &page))
+        msg_base_remove(build->next, page, word.first % MSG_PAGE_SLOTS / 64, word.bits);
 }
 
 /* Copies what the index file lacks of a message: its current flags, the next message of its
@@ -347,15 +348,15 @@ static void carry_subject(StreamBuild *build, SubjectId id) {
 
 /* False: there is nothing more to be carried over. */
 static bool carry_one(StreamBuild *build) {
-    const MsgAside *aside = build->aside;
+    MsgAside *aside = build->aside;
     const SubjectIdList *taken = &build->stream->subjects.taken;
     if (build->moved_at < aside->moved.len) { /* moves come before removals */
         carry_move(build, &aside->moved.at[build->moved_at++]);
-    } else if (build->removed_at < aside->removed.len) {
-        carry_removal(build, aside->removed.at[build->removed_at++]);
-    } else if (build->dead_at < aside->dead.len) {
-        const MsgDead *dead = &aside->dead.at[build->dead_at++];
-        msg_base_drop_bytes(build->next, dead->place, dead->bytes);
+    } else if (aside->removed.len) {
+        carry_removals(build, vec_pop(&aside->removed));
+    } else if (aside->dead.len) {
+        const MsgDead dead = vec_pop(&aside->dead);
+        msg_base_drop_bytes(build->next, dead.place, dead.bytes);
     } else if (build->taken_at < taken->len) {
         carry_subject(build, taken->at[build->taken_at++]);
     } else if (build->edited_at < aside->edited.len) {

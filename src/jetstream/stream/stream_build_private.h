@@ -48,7 +48,7 @@ struct StreamBuild {
     /* The new base, and how many of the changes since the snapshot it has. */
     MsgBase *next;
     SubjectBase *next_subjects;
-    size_t heap_at, moved_at, removed_at, edited_at, dead_at, taken_at;
+    size_t heap_at, moved_at, edited_at, taken_at;
     Buf text;
 
     /* Progress of PHASE_TAKING_BACK. */

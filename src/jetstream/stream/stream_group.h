@@ -32,6 +32,9 @@ void stream_apply_batch(Stream *stream, const Entry *entry);
 void stream_apply_delete(Stream *stream, const Record *record, ApiCall *call);
 /* False: it is to be applied again, as there is more to remove (never unless is_live). */
 bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, bool is_live);
+/* This server has lost the leadership. If the record is a purge that it has begun to apply, that is
+ * committed: the stream takes call, answers it at the end of the purge, and returns true. */
+bool stream_keep_purge_call(Stream *stream, const Record *record, ApiCall *call);
 /* config_retry.c: proposes a config; its entry was refused, or applied. */
 void stream_append_config(Stream *stream, Slice json, ApiCall *call);
 void stream_retry_config(Stream *stream, Slice json);

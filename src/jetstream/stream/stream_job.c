@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "jetstream/stream/purge_walk.h"
+#include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_parts.h"
 
 typedef struct StreamJob StreamJob;
@@ -128,11 +128,11 @@ void stream_job_add_steps(Stream *stream, bool (*step)(Stream *stream)) {
 /* ---- rollups ---- */
 
 static bool roll_up(Stream *stream, StreamJob *job) {
-    return purge_walk_go_on(job->walk, stream, STREAM_DROPS_PER_TURN);
+    return purge_walk_step(job->walk);
 }
 
 void stream_job_add_rollup(Stream *stream, Slice filter, uint64_t seq) {
-    add(stream, roll_up, 0)->walk = purge_walk_new(filter, seq, 0);
+    add(stream, roll_up, 0)->walk = purge_walk_new(stream, filter, seq, 0);
 }
 
 /* ---- messages that no consumer needs ---- */

@@ -4,7 +4,9 @@
 
 #include "base/mem.h"
 #include "jetstream/index/msg_base.h"
+#include "jetstream/message/match_scan.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
@@ -116,7 +118,7 @@ void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes) {
     stream->state.bytes = bytes;
 }
 
-static void update_first(Stream *stream) {
+void stream_update_first(Stream *stream) {
     StreamState *state = &stream->state;
     uint64_t first = msg_index_next(stream->index, state->first_seq);
     state->first_seq = first ? first : state->last_seq + 1;
@@ -136,6 +138,32 @@ static void tell_watches(Stream *stream, uint64_t seq, const MsgSlot *slot, size
     }
 }
 
+void stream_forget_message(Stream *stream, uint64_t seq, const MsgSlot *slot, size_t subject_len) {
+    StreamParts *parts = stream->parts;
+    if (parts->expiry.given.len)
+        (void)map64_remove(&parts->expiry.given, seq);
+    tell_watches(stream, seq, slot, subject_len);
+    if (slot->place & MSG_IN_HEAP)
+        drop_bytes(stream, slot, subject_len);
+    if (slot->place & MSG_REF)
+        stream_blob_dropped(stream, seq);
+    else
+        stream_forget_payload(stream, seq);
+    if (slot->size & MSG_HAS_TTL)
+        parts->expiry.ttl_live--;
+    if (slot->size & MSG_DAMAGED)
+        stream->state.damaged--;
+}
+
+void stream_on_subject_shrunk(Stream *stream, SubjectId id) {
+    if (stream->config->object_value_size_max > 0)
+        forget_object(stream->parts, id);
+    if (subject_index_entry(&stream->subjects, id)->count == 0) {
+        stream->state.num_subjects--;
+        subject_index_emptied(&stream->subjects, id);
+    }
+}
+
 static void drop_one(Stream *stream, uint64_t seq, RemovalKind kind, bool is_by_subject_limit) {
     StreamParts *parts = stream->parts;
     const MsgSlot *found = msg_index_get(stream->index, seq);
@@ -147,44 +175,35 @@ static void drop_one(Stream *stream, uint64_t seq, RemovalKind kind, bool is_by_
 
     retained_on_removed(stream, seq, id ? subject_index_entry(&stream->subjects, id)->first : 0,
                         is_by_subject_limit);
-    if (parts->expiry.given.len)
-        (void)map64_remove(&parts->expiry.given, seq);
     if (stream->leases)
         stream->js->leases->forget(stream, seq);
-    tell_watches(stream, seq, &slot, subject.len);
+    if (stream->scan)
+        match_scan_on_removed(stream->scan, seq, subject, 1);
+    if (parts->paused_walk)
+        purge_walk_on_removed(parts->paused_walk, seq, &slot);
     consumer_set_on_removed(stream->consumers, seq, subject, kind);
     if (stream->serving != stream->consumers) /* that set was not asked */
         consumer_set_on_removed(stream->serving, seq, subject,
                                 kind == REMOVAL_UNNEEDED ? REMOVAL_SILENT : kind);
     stream_count_live(stream, subject, slot.size, -1);
-    drop_bytes(stream, &slot, subject.len);
-    if (slot.place & MSG_REF)
-        stream_blob_dropped(stream, seq);
-    else
-        stream_forget_payload(stream, seq);
-    if (!(slot.place & MSG_IN_HEAP) && !(slot.size & MSG_UNSEEN))
-        msg_index_drop_bytes(stream->index, seq, slot.place & ~MSG_REF,
-                             stream_live_bytes(subject.len, slot.place, slot.size));
-    if (slot.size & MSG_HAS_TTL)
-        parts->expiry.ttl_live--;
-    if (slot.size & MSG_DAMAGED)
-        stream->state.damaged--;
+    stream_forget_message(stream, seq, &slot, subject.len);
+    if (!(slot.place & MSG_IN_HEAP) && !(slot.size & MSG_UNSEEN)) {
+        const size_t bytes = stream_live_bytes(subject.len, slot.place, slot.size);
+        stream_note_drop(stream, slot.place & ~MSG_REF, bytes);
+        msg_index_drop_bytes(stream->index, seq, slot.place & ~MSG_REF, bytes);
+    }
     if (id) {
         if (stream->config->allow_msg_counter)
             counters_on_removed(stream, id, subject, seq);
         if (parts->schedules)
             schedules_on_removed(stream, subject, seq);
         subject_chain_remove(stream->index, &stream->subjects, seq, &slot);
-        if (stream->config->object_value_size_max > 0)
-            forget_object(parts, id);
     }
     msg_index_remove(stream->index, seq);
-    if (id && subject_index_entry(&stream->subjects, id)->count == 0) {
-        stream->state.num_subjects--;
-        subject_index_emptied(&stream->subjects, id);
-    }
+    if (id)
+        stream_on_subject_shrunk(stream, id);
     if (seq == stream->state.first_seq)
-        update_first(stream);
+        stream_update_first(stream);
 }
 
 void stream_drop(Stream *stream, uint64_t seq, bool has_advisory) {
@@ -211,6 +230,7 @@ static void drop_messages(Stream *stream, uint64_t next_seq) {
         while ((slot = msg_scan_next_up(&scan, &seq)))
             tell_watches(stream, seq, slot, stream_slot_subject(stream, slot).len);
     }
+    match_scan_end(stream);
     bool is_put_off = state->messages >= REMAINS_MIN;
     if (!is_put_off) {
         msg_scan_up(&scan, stream->index, msg_index_base_end(stream->index));

@@ -1,6 +1,7 @@
 /* Creates, configures, starts and frees a stream's StreamParts. */
 #include "jetstream/stream/stream_parts.h"
 #include "base/mem.h"
+#include "jetstream/call/call.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
@@ -10,7 +11,7 @@
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
-#include "jetstream/stream/purge_walk.h"
+#include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_group.h"
@@ -111,6 +112,9 @@ void stream_parts_abandon(Stream *stream) {
 }
 
 void stream_parts_leave(Stream *stream) {
+    if (stream->parts->purge_call)
+        api_drop(stream->parts->purge_call);
+    stream->parts->purge_call = NULL;
     expected_search_free(stream);
     stream_keys_done(stream);
     config_retry_done(stream);

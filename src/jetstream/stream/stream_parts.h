@@ -144,6 +144,8 @@ struct StreamParts {
     struct StreamRepair *repair;       /* NULL until the first */
     struct ExpectedSearch *expected;   /* of the entry that is being applied; NULL: none */
     struct PurgeWalk *purge;           /* that is being applied; NULL: none */
+    ApiCall *purge_call;               /* its request, once this server has lost the leadership */
+    struct PurgeWalk *paused_walk;     /* of a purge or rollup, between two steps */
 
     /* Checkpoints. */
     uint64_t heap_count;         /* live messages that are kept in memory */
@@ -159,6 +161,13 @@ void stream_count_live(Stream *stream, Slice subject, uint32_t slot_size, int si
  * (INT64_MAX: it has none). */
 void stream_link(Stream *stream, SubjectId subject, uint64_t seq, MsgSlot *slot);
 void stream_await_ttl(Stream *stream, uint64_t seq, int64_t due_ns);
+/* The parts of a removal that stream_drop and PageDrop share. Releases all that is kept for the
+ * message except its slot and its record. */
+void stream_forget_message(Stream *stream, uint64_t seq, const MsgSlot *slot, size_t subject_len);
+/* The count of the subject, which is on the heap, has fallen. */
+void stream_on_subject_shrunk(Stream *stream, SubjectId id);
+/* The first message has been removed. */
+void stream_update_first(Stream *stream);
 /* Sets what is counted, without looking at messages. */
 void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes);
 

@@ -2,7 +2,7 @@
 #include "base/bytes.h"
 #include "jetstream/call/call.h"
 #include "jetstream/stream/object/write_receipts.h"
-#include "jetstream/stream/purge_walk.h"
+#include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -122,8 +122,9 @@ static ApiError begin_purge(Stream *stream, const Record *record) {
     if (!api_failed(error) && record->payload.len != PURGE_BYTES)
         error = api_error(JSBadRequestErr);
     if (!api_failed(error))
-        stream->parts->purge = purge_walk_new(record->subject, bytes_get_u64(record->payload.ptr),
-                                              bytes_get_u64(record->payload.ptr + 8));
+        stream->parts->purge =
+            purge_walk_new(stream, record->subject, bytes_get_u64(record->payload.ptr),
+                           bytes_get_u64(record->payload.ptr + 8));
     return error;
 }
 
@@ -152,21 +153,29 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
             answer_purge(stream, record, call, error, 0);
         return true;
     }
-    while (!purge_walk_go_on(parts->purge, stream, STREAM_DROPS_PER_TURN))
+    while (!purge_walk_step(parts->purge))
         if (is_live)
             return false;
-    uint64_t purged = purge_walk_purged(parts->purge);
-    bool has_moved_consumers = purge_walk_has_dropped_all(parts->purge);
+    const PurgeResult result = purge_walk_result(parts->purge);
     purge_walk_free(parts->purge);
     parts->purge = NULL;
-    if (purged)
+    call = call ? call : parts->purge_call;
+    parts->purge_call = NULL;
+    if (result.purged)
         write_receipts_apply(stream, record->headers, record->time_ns);
-    if (!has_moved_consumers) {
-        consumer_set_on_purged(stream->consumers, record->subject);
+    if (!result.has_dropped_all) {
+        consumer_set_on_purged(stream->consumers, record->subject, result.first_kept);
         if (stream->serving != stream->consumers)
-            consumer_set_on_purged(stream->serving, record->subject);
+            consumer_set_on_purged(stream->serving, record->subject, result.first_kept);
     }
     if (call)
-        answer_purge(stream, record, call, API_OK, purged);
+        answer_purge(stream, record, call, API_OK, result.purged);
+    return true;
+}
+
+bool stream_keep_purge_call(Stream *stream, const Record *record, ApiCall *call) {
+    if (!stream->parts->purge || record->index != stream->group.index_applied + 1)
+        return false;
+    stream->parts->purge_call = call;
     return true;
 }

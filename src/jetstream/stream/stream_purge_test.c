@@ -71,12 +71,14 @@ static void the_count_of_a_subject_does_not_wrap(void **state) {
     stream_free(stream);
 }
 
-static uint64_t removed_before, steps;
+/* Removing the messages of a page together takes a fraction of the time. */
+enum { STEP_MESSAGES_MAX = 4 * STREAM_DROPS_PER_TURN + MSG_PAGE_SLOTS };
+
+static uint64_t messages_before, steps;
 
 static void count_step(Stream *stream) {
-    (void)stream;
-    assert_true(script.removed_count - removed_before <= STREAM_DROPS_PER_TURN);
-    removed_before = script.removed_count;
+    assert_in_range(messages_before - stream->state.messages, 0, STEP_MESSAGES_MAX);
+    messages_before = stream->state.messages;
     steps++;
 }
 
@@ -103,7 +105,7 @@ static void long_purges_go_in_steps(void **state) {
             world_publish(stream, subject, NULL, (Slice){0}, NULL);
             world_flush(stream);
         }
-        removed_before = script.removed_count;
+        messages_before = stream->state.messages;
         steps = 0;
         script.between_steps = count_step;
         stream_propose_purge(stream, slice_of_text(cases[i].filter), cases[i].seq, cases[i].keep,
@@ -115,7 +117,7 @@ static void long_purges_go_in_steps(void **state) {
         assert_string_equal(world_api_text(), want);
         assert_int_equal(stream->state.messages, 40000 - cases[i].purged);
         assert_int_equal(stream->state.first_seq, cases[i].first);
-        assert_true(steps >= cases[i].purged / STREAM_DROPS_PER_TURN);
+        assert_true(steps >= cases[i].purged / STEP_MESSAGES_MAX);
         stream_free(stream);
         script_teardown(NULL);
         script_setup(NULL);

@@ -12,6 +12,8 @@
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_order.h"
+#include "jetstream/message/match_scan.h"
+#include "proto/subject.h"
 #include "rig/world_index_file.h"
 #include "sim/disk_sim.h"
 
@@ -36,7 +38,8 @@ static void publish(Stream *stream, uint64_t count) {
     char text[TEXT_BYTES];
     for (; count && model.last + 1 < MESSAGES_MAX; count--) {
         const unsigned key = 1 + (unsigned)rand_below(&model.rand, model.key_count);
-        world_publish(stream, text_of(key, text).ptr, NULL, LIT("x"), NULL);
+        world_publish(stream, text_of(key, text).ptr, NULL,
+                      slice_from("0123456789", model.last % 11), NULL);
         world_flush(stream);
         model.key_of[++model.last] = key;
     }
@@ -66,6 +69,38 @@ static void delete_some(Stream *stream, uint64_t count) {
             if (model.key_of[other] == key)
                 delete_one(stream, other);
     }
+}
+
+static Slice some_filter(char *text) {
+    static const char *const patterns[] = {">", "s.*", "s.*.*", "s.k1.*", "*.k2.>", "s.*.7"};
+    const uint64_t i = rand_below(&model.rand, 8);
+    return i < 6 ? slice_of_text(patterns[i])
+                 : text_of(1 + (unsigned)rand_below(&model.rand, model.key_count), text);
+}
+
+static bool is_match(Slice filter, uint64_t seq) {
+    char text[TEXT_BYTES];
+    return model.key_of[seq] && subject_matches(filter, text_of(model.key_of[seq], text));
+}
+
+/* Up to `most` of the oldest matches, by a sequence or by a number to keep. */
+static void purge_some(Stream *stream, uint64_t most) {
+    char text[TEXT_BYTES];
+    const Slice filter = some_filter(text);
+    uint64_t left = rand_below(&model.rand, most), below = 1, keep = 0;
+    for (uint64_t seq = 1; seq <= model.last; seq++) {
+        if (is_match(filter, seq) && left) {
+            model.key_of[seq] = 0;
+            below = seq + 1;
+            left--;
+        }
+        keep += is_match(filter, seq);
+    }
+    const bool is_by_keep = rand_below(&model.rand, 2);
+    stream_propose_purge(stream, filter, is_by_keep ? 0 : below, is_by_keep ? keep : 0,
+                         world_call());
+    world_flush(stream);
+    buf_clear(&script.api);
 }
 
 static void on_moved(GroupMove *move) {
@@ -131,9 +166,27 @@ static void check_subjects(Stream *stream, const IndexFileSubject *states) {
     assert_int_equal(scanned, below);
 }
 
+static void check_scan(Stream *stream) {
+    char text[TEXT_BYTES];
+    const Slice filter = some_filter(text);
+    const uint64_t from = 1 + rand_below(&model.rand, model.last);
+    uint64_t first, count, true_first = 0, true_count = 0;
+    for (uint64_t seq = model.last; seq >= from; seq--) {
+        true_first = is_match(filter, seq) ? seq : true_first;
+        true_count += true_first == seq;
+    }
+    match_scan_begin(stream, &(Filters){&filter, 1}, from, true);
+    while (!match_scan_step(stream->scan, &first, &count)) {
+    }
+    match_scan_end(stream);
+    assert_int_equal(first, true_first);
+    assert_int_equal(count, true_count);
+}
+
 static void check(Stream *stream) {
     static IndexFileSubject states[KEYS_MAX + 1];
     char text[TEXT_BYTES];
+    uint64_t bytes = 0;
     memset(states, 0, sizeof states);
     for (uint64_t seq = model.last; seq; seq--) {
         IndexFileSubject *state = &states[model.key_of[seq]];
@@ -148,11 +201,15 @@ static void check(Stream *stream) {
         assert_true(stored->place == slot->place && stored->size == slot->size);
         assert_true(slice_equal(subject_index_text(&stream->subjects, stored->subject),
                                 slice_of_text(text)));
+        bytes += stream_accounted_bytes(stream, strlen(text), slot->size);
         state->first = seq;
         if (state->count++ == 0)
             state->last = seq;
     }
     check_subjects(stream, states);
+    assert_int_equal(stream->state.bytes, bytes);
+    assert_int_equal(stream->state.first_seq, msg_index_next(stream->index, 0));
+    check_scan(stream);
 }
 
 static void check_copy(Stream *copy, uint64_t seq) {
@@ -176,6 +233,7 @@ static void checkpoint_under_load(Stream *stream, uint64_t generation) {
     for (unsigned step = 0; stream->parts->build; step++) {
         publish(stream, step < 3 ? rand_below(&model.rand, 20) : 0);
         delete_some(stream, step < 3 ? rand_below(&model.rand, 5) : 0);
+        purge_some(stream, step < 3 ? 8 : 1);
         (void)world_run_ready();
     }
     assert_int_equal(freeze.status != OK, is_disk_full);
@@ -231,6 +289,7 @@ static void a_stream_on_several_files_is_as_the_model(void **state) {
             publish(stream, rand_below(&model.rand, 4) ? rand_below(&model.rand, 400) : 0);
             delete_some(stream, rand_below(&model.rand, 12));
             move_some(stream);
+            purge_some(stream, round % 4 == 3 ? 400 : 8);
             checkpoint_under_load(stream, round + 2);
             check(stream);
         }

@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/sort.h"
+#include "store/index_file/index_columns.h"
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_table.h"
 
@@ -49,22 +50,67 @@ static void add_loss(Subjects *subjects, uint32_t ordinal) {
         vec_push(&subjects->losses, ((Loss){ordinal, 1}));
 }
 
-static void find_losses(Subjects *subjects) {
-    IndexFileMerge *merge = subjects->merge;
-    const IndexPatch *changes = &merge->in->changes;
+/* The messages that the n-th page of the changes has lost. False: the base lacks that page. */
+static bool find_gone(const IndexFileMerge *merge, size_t n, size_t *out_page, uint64_t *out_gone) {
+    const IndexPagePatch *now = &merge->in->changes.pages.at[n];
+    if (!index_stack_find_page(merge->base, now->number, out_page))
+        return false;
+    index_stack_live(merge->base, *out_page, out_gone);
+    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
+        out_gone[word] &= ~now->live[word];
+    return true;
+}
 
-    for (size_t n = 0; n < changes->pages.len; n++) {
-        const IndexPagePatch *now = &changes->pages.at[n];
-        uint64_t before[INDEX_FILE_PAGE_WORDS];
-        size_t page;
-        if (!index_stack_find_page(merge->base, now->number, &page))
+static void add_each_loss(Subjects *subjects, size_t page, const uint64_t *gone) {
+    for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
+        for (uint64_t rest = gone[word]; rest; rest &= rest - 1)
+            add_loss(subjects, subject_of(subjects->merge, page,
+                                          word * 64 + (unsigned)__builtin_ctzll(rest)));
+}
+
+/* loss_of: for each ordinal as the files have it, the position of its loss + 1; 0 = it has none. */
+static void sum_up_losses(Subjects *subjects, size_t page, const uint64_t *gone,
+                          uint32_t *loss_of) {
+    const IndexLevel *level = index_stack_level_of_page(subjects->merge->base, page);
+    const IndexFilePage *written = index_stack_page(subjects->merge->base, page);
+    const uint32_t subject_count = index_file_subject_count(level->file);
+    uint32_t ordinals[INDEX_FILE_PAGE_SLOTS];
+
+    index_file_page_subjects(level->file, written, ordinals);
+    for (unsigned i = 0, rank = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
+        const uint32_t stored = index_file_bit(written->has, i) ? ordinals[rank++] : NONE;
+        if (stored >= subject_count || !index_file_bit(gone, i))
             continue;
-        index_stack_live(merge->base, page, before);
-        for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
-            for (uint64_t gone = before[word] & ~now->live[word]; gone; gone &= gone - 1)
-                add_loss(subjects,
-                         subject_of(merge, page, word * 64 + (unsigned)__builtin_ctzll(gone)));
+        uint32_t *loss = &loss_of[level->first_ordinal + stored];
+        if (*loss) {
+            subjects->losses.at[*loss - 1].count++;
+            continue;
+        }
+        const uint32_t current = subject_of(subjects->merge, page, i);
+        add_loss(subjects, current);
+        *loss = current == NONE ? 0 : (uint32_t)subjects->losses.len;
     }
+}
+
+/* Takes memory for each removed message or for each subject, whichever are fewer. */
+static void find_losses(Subjects *subjects) {
+    const IndexFileMerge *merge = subjects->merge;
+    const size_t pages = merge->in->changes.pages.len, ordinals = merge->base->ordinal_count;
+    uint64_t gone[INDEX_FILE_PAGE_WORDS], removed = 0;
+    size_t page;
+
+    for (size_t n = 0; n < pages; n++)
+        removed += find_gone(merge, n, &page, gone) ? index_file_count(gone) : 0;
+    uint32_t *loss_of = removed > ordinals ? mem_zalloc(ordinals * sizeof *loss_of) : NULL;
+    for (size_t n = 0; n < pages; n++) {
+        if (!find_gone(merge, n, &page, gone))
+            continue;
+        if (loss_of)
+            sum_up_losses(subjects, page, gone, loss_of);
+        else
+            add_each_loss(subjects, page, gone);
+    }
+    mem_free(loss_of);
     sort_vec(&subjects->losses, compare_u32);
 }
 

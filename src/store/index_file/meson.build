@@ -2,6 +2,7 @@
 # May include the log, whose positions they hold.
 store_sources += files(
   'index_cipher.c',
+  'index_columns.c',
   'index_file.c',
   'index_file_open.c',
   'index_file_salvage.c',

@@ -1,0 +1,244 @@
+/* A purge first asks the subject index how many messages its filter covers. If they are a small
+ * share of the stream, it follows the chains of their subjects; otherwise it sweeps the pages. */
+#include "jetstream/stream/purge/purge_walk.h"
+
+#include "base/mem.h"
+#include "jetstream/message/page_filter.h"
+#include "jetstream/stream/purge/page_drop.h"
+#include "jetstream/stream/stream_parts.h"
+#include "proto/subject.h"
+
+enum {
+    STEP_WORK = STREAM_DROPS_PER_TURN * STREAM_DROP_WORK,
+    SUBJECTS_PER_STEP = 16 * STREAM_DROPS_PER_TURN,
+    /* A sweep passes so many messages in the time that one single removal takes. */
+    SWEEP_SHARE = 128,
+};
+
+typedef enum PurgePhase { PURGE_NEW, PURGE_COUNT, PURGE_FOLLOW, PURGE_SWEEP } PurgePhase;
+
+/* The live messages that the filter covers. */
+typedef struct Matches {
+    uint64_t count;
+    uint64_t beyond; /* those from `below` on; counted only with keep */
+    uint64_t from;   /* none is below it */
+    TtlQueue firsts; /* of each subject, while they are few; all are due at 0 */
+} Matches;
+
+struct PurgeWalk {
+    Stream *stream;
+    Slice filter; /* in text */
+    uint64_t below, keep;
+    PurgePhase phase;
+    PurgeResult result;
+    Matches matches;
+    SubjectCursor cursor;
+    uint64_t subjects_per_step;
+    PageFilter *pages; /* NULL without a filter */
+    PageDrop *drop;
+    char text[];
+};
+
+PurgeWalk *purge_walk_new(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep) {
+    PurgeWalk *walk = mem_zalloc(sizeof *walk + filter.len);
+    if (filter.len)
+        memcpy(walk->text, filter.ptr, filter.len);
+    walk->stream = stream;
+    walk->filter = slice_from(walk->text, filter.len);
+    walk->below = below_seq;
+    walk->keep = below_seq && stream_all_filter(filter) ? 0 : keep;
+    return walk;
+}
+
+void purge_walk_free(PurgeWalk *walk) {
+    if (!walk)
+        return;
+    if (walk->stream->parts->paused_walk == walk)
+        walk->stream->parts->paused_walk = NULL;
+    ttl_queue_done(&walk->matches.firsts);
+    page_filter_free(walk->pages);
+    page_drop_free(walk->drop);
+    mem_free(walk);
+}
+
+PurgeResult purge_walk_result(const PurgeWalk *walk) {
+    return walk->result;
+}
+
+/* Whether the next count matches, of which seq is the last, are all to be removed. */
+static bool removes(const PurgeWalk *walk, uint64_t count, uint64_t seq) {
+    const uint64_t left = walk->matches.count - walk->matches.beyond;
+    return (!walk->below || seq < walk->below) && left >= count && left - count >= walk->keep;
+}
+
+static void note_purged(PurgeWalk *walk, uint64_t count) {
+    walk->matches.count -= count;
+    walk->result.purged += count;
+}
+
+/* ---- counting ---- */
+
+static bool are_few(const PurgeWalk *walk) {
+    return walk->matches.count <= walk->stream->state.messages / SWEEP_SHARE;
+}
+
+static bool add_subject(void *cookie, SubjectId id, SubjectEntry *entry) {
+    PurgeWalk *walk = cookie;
+    Matches *matches = &walk->matches;
+    const Stream *stream = walk->stream;
+
+    matches->count += entry->count;
+    if (!matches->from || entry->first < matches->from)
+        matches->from = entry->first;
+    if (are_few(walk))
+        ttl_queue_push(&matches->firsts, 0, entry->first);
+    if (walk->below && walk->keep)
+        matches->beyond +=
+            subject_chain_count(stream->index, &stream->subjects, id, entry, walk->below);
+    return true;
+}
+
+/* A count that has to start again takes longer steps, so that it ends. */
+static void begin_count(PurgeWalk *walk) {
+    walk->subjects_per_step =
+        walk->subjects_per_step ? 2 * walk->subjects_per_step : SUBJECTS_PER_STEP;
+    ttl_queue_done(&walk->matches.firsts);
+    walk->matches = (Matches){0};
+    walk->cursor = subject_cursor_at(&walk->stream->subjects, 0);
+    walk->phase = PURGE_COUNT;
+}
+
+/* False: it takes more steps. */
+static bool count_matches(PurgeWalk *walk) {
+    Stream *stream = walk->stream;
+    SubjectIndex *subjects = &stream->subjects;
+
+    if (stream_all_filter(walk->filter)) {
+        walk->matches.count = stream->state.messages;
+        return true;
+    }
+    if (!subject_has_wildcard(walk->filter))
+        return subject_index_scan(subjects, walk->filter, add_subject, walk);
+    if (subject_cursor_is_stale(&walk->cursor, subjects))
+        begin_count(walk);
+    uint64_t looks = walk->subjects_per_step;
+    return subject_index_scan_some(subjects, walk->filter, &walk->cursor, &looks, add_subject,
+                                   walk) == SCAN_WHOLE;
+}
+
+/* ---- few messages ---- */
+
+static void queue_next(PurgeWalk *walk, uint64_t seq, const MsgSlot *slot) {
+    const uint64_t next = subject_chain_next(walk->stream->index, seq, slot);
+    if (next)
+        ttl_queue_push(&walk->matches.firsts, 0, next);
+}
+
+static bool follow_chains(PurgeWalk *walk) {
+    TtlQueue *firsts = &walk->matches.firsts;
+    for (unsigned n = 0; firsts->len && n < STREAM_DROPS_PER_TURN; n++) {
+        const uint64_t seq = firsts->heap[0].seq;
+        const MsgSlot *slot = msg_index_get(walk->stream->index, seq);
+        ttl_queue_pop(firsts);
+        if (!slot)
+            continue;
+        if (!removes(walk, 1, seq)) {
+            walk->result.first_kept = seq;
+            return true;
+        }
+        queue_next(walk, seq, slot);
+        stream_drop(walk->stream, seq, false);
+        note_purged(walk, 1);
+    }
+    return firsts->len == 0;
+}
+
+/* ---- many messages ---- */
+
+static void begin_sweep(PurgeWalk *walk) {
+    ttl_queue_done(&walk->matches.firsts);
+    if (!stream_all_filter(walk->filter))
+        walk->pages = page_filter_new(walk->stream, &(Filters){&walk->filter, 1});
+    walk->drop = page_drop_new(walk->stream);
+    walk->phase = PURGE_SWEEP;
+}
+
+/* False: no message is left to remove. */
+static bool sweep_page(PurgeWalk *walk, PageWork *budget) {
+    MsgBits bits;
+    if (!msg_index_bits_from(walk->stream->index, walk->matches.from, &bits))
+        return false;
+    walk->matches.from = msg_bits_last(&bits) + 1;
+    if (walk->pages)
+        page_filter_apply(walk->pages, &bits, budget);
+    unsigned count = msg_bits_count(&bits);
+    for (; count && !removes(walk, count, msg_bits_last(&bits)); count--) {
+        walk->result.first_kept = msg_bits_last(&bits);
+        msg_bits_clear(&bits, walk->result.first_kept);
+    }
+    page_drop_add(walk->drop, &bits, budget);
+    note_purged(walk, count);
+    return walk->matches.count && !walk->result.first_kept;
+}
+
+static bool sweep(PurgeWalk *walk) {
+    bool has_more = true;
+    for (PageWork budget = STEP_WORK; has_more && budget > 0;)
+        has_more = sweep_page(walk, &budget);
+    page_drop_flush(walk->drop);
+    return !has_more;
+}
+
+/* ---- steps ---- */
+
+/* If below is beyond the last message, it becomes the stream's next sequence. */
+static bool drop_all_at_once(PurgeWalk *walk) {
+    const StreamState *state = &walk->stream->state;
+    const uint64_t below = walk->below ? walk->below : state->last_seq + 1;
+    if (!stream_all_filter(walk->filter) || walk->keep || below <= state->last_seq)
+        return false;
+    walk->result = (PurgeResult){.purged = state->messages, .has_dropped_all = true};
+    stream_drop_all(walk->stream, below);
+    return true;
+}
+
+/* A small purge goes through all phases in one step. */
+static bool step(PurgeWalk *walk) {
+    if (walk->phase == PURGE_NEW) {
+        if (drop_all_at_once(walk))
+            return true;
+        begin_count(walk);
+    }
+    if (walk->phase == PURGE_COUNT) {
+        if (!count_matches(walk))
+            return false;
+        if (are_few(walk))
+            walk->phase = PURGE_FOLLOW;
+        else
+            begin_sweep(walk);
+    }
+    return walk->phase == PURGE_FOLLOW ? follow_chains(walk) : sweep(walk);
+}
+
+bool purge_walk_step(PurgeWalk *walk) {
+    StreamParts *parts = walk->stream->parts;
+    parts->paused_walk = NULL;
+    if (step(walk))
+        return true;
+    parts->paused_walk = walk;
+    return false;
+}
+
+void purge_walk_on_removed(PurgeWalk *walk, uint64_t seq, const MsgSlot *slot) {
+    if (!stream_all_filter(walk->filter) &&
+        !subject_matches(walk->filter, stream_slot_subject(walk->stream, slot)))
+        return;
+    if (walk->phase <= PURGE_COUNT) {
+        walk->phase = PURGE_NEW;
+        return;
+    }
+    walk->matches.count--;
+    walk->matches.beyond -= walk->matches.beyond && seq >= walk->below;
+    if (walk->phase == PURGE_FOLLOW)
+        queue_next(walk, seq, slot);
+}
