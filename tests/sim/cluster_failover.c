@@ -165,6 +165,20 @@ static bool has_meta_leader_outside(unsigned region) {
     return false;
 }
 
+/* A restart can take a replica back to before its unfinished snapshot, and so make it whole. The
+ * ledger has to know that before the failover. */
+static void restart_if_filling(unsigned n) {
+    for (unsigned i = 0; i < ledger.book_count; i++) {
+        const Stream *stream = server_stream(n, ledger.books[i].name);
+        if (stream && stream->group.fill_index) {
+            server_end(n, (ServerEnd)pick(3));
+            server_start(n);
+            world_run(QUIET_MS);
+            return;
+        }
+    }
+}
+
 void failover_lose(unsigned region) {
     const bool does_crash = pick(2);
 
@@ -181,6 +195,9 @@ void failover_lose(unsigned region) {
          ms += POLL_MS)
         world_run(POLL_MS); /* it commits the changes of replicas that were under way */
     world_run(QUIET_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) != region)
+            restart_if_filling(n);
     go_back(region);
     for (unsigned n = 0; does_crash && n < world.count; n++)
         if (regions_of(n) == region)
