@@ -17,6 +17,8 @@ enum {
     LOOKS_PER_FILTER = 8,
     LOOKS_PER_LINK = 4,     /* of a chain */
     HOLDING_STEPS_MAX = 16, /* then a search becomes a scan, if it can */
+    /* The same for a count that needs no chains, which would take far longer as a scan. */
+    SUMMING_STEPS_MAX = 128,
     LINKS_MAX = HOLDING_STEPS_MAX * LOOKS_PER_STEP / LOOKS_PER_LINK,
     RESTARTS_MAX = 3,  /* then the search takes one turn, however long */
     WAITING_MAX = 1024 /* further callers search in one turn, which slows them down */
@@ -296,8 +298,12 @@ static bool step(Search *search) {
 }
 
 static bool should_scan(const Search *search) {
+    const Progress *progress = &search->progress;
+    const bool is_sum =
+        search->wanted.what == SEARCH_COUNT && !progress->chains.len && !progress->chain_at;
     return (search->wanted.what == SEARCH_NEXT || search->wanted.what == SEARCH_COUNT) &&
-           (search->steps >= HOLDING_STEPS_MAX || search->progress.links >= LINKS_MAX);
+           (search->steps >= (is_sum ? SUMMING_STEPS_MAX : HOLDING_STEPS_MAX) ||
+            progress->links >= LINKS_MAX);
 }
 
 static void note_done(Search *search) {
