@@ -65,7 +65,7 @@ def is_idle(servers: list[Server]) -> bool:
 
 
 def publish(wire: Wire) -> None:
-    wire.request("js.probe.0", "x", timeout=30)
+    wire.request("js.probe.0", "x")
 
 
 def api(wire: Wire, subject: str, body: dict[str, Any] | None = None) -> Any:
