@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "jetstream/catalog/route/stream_route.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/stream/expired.h"
 #include "journal/raft/replica_status.h"
 
@@ -25,6 +26,7 @@ enum {
     SLOW_DISK = 1 << 13,
     NO_CLOCK = 1 << 14,
     HAS_EXPIRED = 1 << 15,
+    CUT_OFF_READ_REPLICA = 1 << 16,
 };
 static unsigned facts;
 
@@ -51,6 +53,9 @@ bool stream_has_slow_fetch(const Stream *stream) {
 }
 bool stream_has_expired(Stream *stream) {
     return facts & HAS_EXPIRED;
+}
+bool stream_is_cut_off_read_replica(const Stream *stream) {
+    return facts & CUT_OFF_READ_REPLICA;
 }
 bool cluster_clock_is_awaited(const ClusterClock *clock) {
     return facts & NO_CLOCK;
@@ -106,6 +111,8 @@ static void only_who_knows_answers(void **state) {
         {FOLLOWS | LEADERLESS | REAPPLYING, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | IN_SNAPSHOT, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | BEHIND, {wait, wait, wait}},
+        {FOLLOWS | LEADERLESS | BEHIND | CUT_OFF_READ_REPLICA, {wait, wait, here}},
+        {FOLLOWS | LEADERLESS | DAMAGED | CUT_OFF_READ_REPLICA, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | DAMAGED, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | EMPTY, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | NO_CLOCK, {wait, wait, here}},
