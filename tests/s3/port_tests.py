@@ -315,9 +315,20 @@ grep -E "^    ($2)" run.log >printed
 . ./printed
 """
 
+# The printed commands are pasted at once, up to the loss of the east.
+TRY_REGIONS = r"""
+ip link set lo up
+./run --regions -sd "$PWD/data" 2>run.log &
+until grep -q 'Ctrl-C stops' run.log; do kill -0 $!; sleep 0.05; done
+sed -n '/^    east=/,/kill -STOP/p' run.log >printed
+. ./printed
+until fail_over --from east --to west --dry-run | grep -A1 'cannot be reached'; do sleep 0.2; done
+./run failover --help
+"""
 
-@test()
-def run_opens_a_free_port_and_prints_commands_that_work(context):
+
+def try_run(context, commands, *arguments):
+    """Returns what the commands print, and that with all logs."""
     unshare = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]
     trial = subprocess.run([*unshare, "ip", "link", "set", "lo", "up"], check=False, capture_output=True, text=True)
     if trial.returncode != 0:
@@ -331,12 +342,10 @@ def run_opens_a_free_port_and_prints_commands_that_work(context):
             (folder / "tools" / step).symlink_to(shutil.which("true"))
         (folder / "build/src/server").mkdir(parents=True)
         (folder / "build/src/server/holdwater").symlink_to(context.binary)
-        is_alone = context.servers == 1
-        arguments = ["", "curl|export AWS|aws|echo"] if is_alone else ["--cluster", "curl"]
         done = subprocess.run(
-            [*unshare, "bash", "-ec", TRY_RUN, "try", *arguments],
+            [*unshare, "bash", "-ec", commands, "try", *arguments],
             cwd=folder,
-            env=os.environ | {"HOME": name, "PATH": f"{os.path.dirname(sys.executable)}:{os.environ['PATH']}"},
+            env=os.environ | {"HOME": name, "PATH": f"{os.path.dirname(sys.executable)}:{ROOT}/.deps:{os.environ['PATH']}"},
             check=False,
             capture_output=True,
             text=True,
@@ -344,6 +353,20 @@ def run_opens_a_free_port_and_prints_commands_that_work(context):
         )
         told = done.stdout + done.stderr + (folder / "run.log").read_text()
         assert done.returncode == 0, told
-        assert re.findall(r"127.0.0.1:(\d+)", done.stdout.partition("\n")[0]) == ["9001", "9002", "9003"][: context.servers], told
-        assert "Hello, world" in done.stdout and "<Error>" not in done.stdout, told
-        assert not is_alone or "6 hello.txt" in done.stdout, told
+        return done.stdout, told
+
+
+@test()
+def run_opens_a_free_port_and_prints_commands_that_work(context):
+    is_alone = context.servers == 1
+    arguments = ["", "curl|export AWS|aws|echo"] if is_alone else ["--cluster", "curl"]
+    printed, told = try_run(context, TRY_RUN, *arguments)
+    assert re.findall(r"127.0.0.1:(\d+)", printed.partition("\n")[0]) == ["9001", "9002", "9003"][: context.servers], told
+    assert "Hello, world" in printed and "<Error>" not in printed, told
+    assert not is_alone or "6 hello.txt" in printed, told
+
+
+@test(servers=(3,))
+def run_with_regions_has_its_read_replica_before_the_east_is_lost(context):
+    printed, told = try_run(context, TRY_REGIONS)
+    assert "KV_flags: continues from west-" in printed and "usage: holdwater failover" in printed, told
