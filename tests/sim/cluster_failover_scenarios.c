@@ -316,6 +316,31 @@ static void promotion_without_a_replica_waits_for_the_region(void) {
     expect(regions_cluster_of(book) == WEST, "the stream has not failed over");
 }
 
+static void returning_servers_share_the_read_replicas(void) {
+    const Book *books[4];
+    unsigned on_first = 0;
+
+    lay_out("eewws");
+    for (unsigned i = 0; i < 4; i++)
+        books[i] = create(BOOK_LOG, "west");
+    failover_lose(EAST);
+    (void)force();
+    fault_heal_all();
+    server_end(1, END_KILL);
+    world_run(SILENCE_MS);
+    if (pick(2)) { /* the other one is late, and is not awaited for ever */
+        world_run(2 * SETTLE_MS);
+        expect(regions_read_server(books[0], EAST) == IN_EAST, "the east has no read replica");
+    } else {
+        failover_return(EAST, NULL);
+        watch_until_settled(SETTLE_MS);
+        for (unsigned i = 0; i < 4; i++)
+            on_first += regions_read_server(books[i], EAST) == IN_EAST;
+        expect(on_first < 4, "the first server to return has all read replicas");
+    }
+    finish_with_the_east();
+}
+
 const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(planned_failover_leads_there_and_back),
     SCENARIO(only_force_promotes_a_replica),
@@ -329,6 +354,7 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(stream_without_replica_never_begins_empty),
     SCENARIO(removed_region_brings_its_streams_back),
     SCENARIO(half_of_a_region_returns),
+    SCENARIO(returning_servers_share_the_read_replicas),
     SCENARIO(promotion_without_a_replica_waits_for_the_region),
     SCENARIO(restored_stream_fails_over_to_all_servers),
     {"failovers_meet_faults", cluster_run_failovers},

@@ -5,6 +5,7 @@
 
 /* Longer than a reboot takes: a new replica gets the whole stream from another region. */
 #define ABSENCE_NS ((uint64_t)300 * NS_PER_S)
+#define RETURN_NS  ((uint64_t)30 * NS_PER_S)
 
 typedef enum Verdict {
     VERDICT_KEEP,
@@ -17,6 +18,18 @@ typedef enum Verdict {
 static bool is_absent(const Catalog *catalog, const Member *member) {
     return member->missed_ns && catalog->js->home->now_ns - member->missed_ns >= ABSENCE_NS &&
            !catalog_is_online(catalog, member->server->number);
+}
+
+/* After a failover, a cluster gets all its read replicas at once. They wait a while for the rest of
+ * its servers, or the first one would get them all. */
+static bool is_returning(const Catalog *catalog, Slice cluster) {
+    const Member *member;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (member->state == MEMBER_LOST && slice_equal(member_cluster(member), cluster) &&
+            (!member->missed_ns || catalog->js->home->now_ns - member->missed_ns < RETURN_NS))
+            return true;
+    return false;
 }
 
 static bool is_any_in(const Catalog *catalog, const uint32_t *servers, size_t count,
@@ -134,7 +147,8 @@ void read_placement_repair(Catalog *catalog, Asset *asset) {
     }
     count = assignment_read_servers(&next, servers);
     for (size_t i = 0; i < wanted.count; i++)
-        if (!is_any_in(catalog, servers, count, wanted.at[i]))
+        if (!is_any_in(catalog, servers, count, wanted.at[i]) &&
+            !is_returning(catalog, wanted.at[i]))
             changes += add_in(catalog, asset, wanted.at[i], next.evacuated, &next) ||
                        add_in(catalog, asset, wanted.at[i], 0, &next);
     if (changes)
@@ -143,12 +157,14 @@ void read_placement_repair(Catalog *catalog, Asset *asset) {
 
 /* Returns whether it is absent. */
 static bool watch_member(const Catalog *catalog, Member *member) {
-    if (!member_is_staying(member) || catalog_is_online(catalog, member->server->number) ||
-        !super_cluster_is_reached(catalog, member))
+    const bool is_offline =
+        member_is_staying(member) && !catalog_is_online(catalog, member->server->number);
+
+    if (!(is_offline || member->state == MEMBER_LOST) || !super_cluster_is_reached(catalog, member))
         member->missed_ns = 0;
     else if (!member->missed_ns)
         member->missed_ns = catalog->js->home->now_ns;
-    return is_absent(catalog, member);
+    return is_offline && is_absent(catalog, member);
 }
 
 void read_placement_sweep(Catalog *catalog) {
