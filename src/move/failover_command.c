@@ -9,7 +9,8 @@
 
 enum {
     POLL_MS = 250,
-    STUCK_MS = 60 * 1000, /* it gives up when no stream could go on for so long */
+    STUCK_MS = 60 * 1000,  /* it gives up when no stream could go on for so long */
+    STALLED_MS = 5 * 1000, /* and says why after so long */
     PAGES_MAX = 10000,
 };
 enum { EXIT_DONE, EXIT_INCOMPLETE, EXIT_NOT_DONE };
@@ -127,10 +128,13 @@ static void print_stream(const json_t *stream) {
     Buf line = {0};
 
     buf_printf(&line, "  %s > %s: ", text_of(stream, "account"), text_of(stream, "name"));
+    if (is_set(stream, "writable") && text_of(stream, "problem")[0])
+        buf_append_lit(&line, "takes writes, ");
     if (has_state(stream, "stranded"))
         write_replica(&line, json_object_get(stream, "replica"));
     else if (has_state(stream, "offline"))
-        buf_append_lit(&line, "NO REPLICA, stays offline");
+        buf_append(&line, text_of(stream, "problem")[0] ? LIT("STAYS OFFLINE")
+                                                        : LIT("NO REPLICA, stays offline"));
     else
         buf_append(&line, has_state(stream, "moving") ? LIT("is moving") : LIT("to be moved"));
     if (text_of(stream, "problem")[0])
@@ -189,6 +193,21 @@ static size_t print_splits(const json_t *view) {
     return json_array_size(splits);
 }
 
+/* A cluster that is online in part can neither move all its streams, nor be given up. */
+static void print_missing_servers(const Run *run) {
+    const json_int_t online = number_of(run->view, "online");
+    const json_int_t servers = number_of(run->view, "servers");
+    const Counts counts = count_streams(run->view);
+
+    if (online > 0 && online < servers && counts.writable + counts.offline < counts.all)
+        (void)printf(
+            "Only %lld of the %lld servers of %s can be reached, and a stream needs a leader to "
+            "move.\n"
+            "Start the others. If you cannot, stop the rest of %s and run this command again:\n"
+            "the streams then continue from their read replicas.\n",
+            online, servers, run->from, run->from);
+}
+
 static void print_plan(const Run *run) {
     if (!is_set(run->view, "reachable"))
         (void)printf("Cluster %s cannot be reached.\n", run->from);
@@ -197,6 +216,7 @@ static void print_plan(const Run *run) {
     else
         (void)printf("Cluster %s is online: its streams move without a loss.\n", run->from);
     print_unfinished(run->view);
+    print_missing_servers(run);
     if (needs_force(run->view))
         (void)printf("The streams will lack the writes that only %s has, even acknowledged ones.\n"
                      "Make sure that no client still writes there: it may only be cut off.\n",
@@ -221,14 +241,24 @@ static bool give_up(Run *run) {
     const char *waiting = text_of(run->view, "waiting");
 
     print_unfinished(run->view);
+    print_missing_servers(run);
     (void)print_splits(run->view);
     return side_fail(&run->admin.side, "%s. Run this command again to continue",
-                     waiting[0] ? waiting : "these streams cannot go on: see `holdwater status`");
+                     waiting[0]
+                         ? waiting
+                         : "these streams have not finished their move: see `holdwater status`");
+}
+
+static void print_stall(const Run *run) {
+    (void)printf("No progress. It gives up after %d s without any; Ctrl-C is safe.\n",
+                 STUCK_MS / 1000);
+    print_unfinished(run->view);
+    print_missing_servers(run);
 }
 
 /* It has no time limit while a stream advances, as a large one may take hours. */
 static bool drive(Run *run, bool is_forced) {
-    int64_t advanced_ms = nats_Now();
+    int64_t advanced_ms = nats_Now(), told_ms = 0;
     bool was_waiting = false;
 
     for (Counts shown = {0}; update_view(run, is_forced ? "force" : "move"); nats_Sleep(POLL_MS)) {
@@ -247,11 +277,16 @@ static bool drive(Run *run, bool is_forced) {
                          counts.writable, run->to, counts.done);
             shown = counts;
         }
-        (void)fflush(stdout);
         if (!is_waiting && counts.advancing)
             advanced_ms = nats_Now();
-        else if (nats_Now() - advanced_ms > STUCK_MS)
+        const int64_t stalled_ms = nats_Now() - advanced_ms;
+        if (stalled_ms > STUCK_MS)
             return give_up(run);
+        if (!is_waiting && stalled_ms > STALLED_MS && told_ms < advanced_ms) {
+            told_ms = nats_Now();
+            print_stall(run);
+        }
+        (void)fflush(stdout);
     }
     return false;
 }
@@ -272,8 +307,8 @@ static int fail_over(Run *run) {
     (void)printf("Done: %zu of %zu streams are in %s, with all their replicas.\n", counts.done,
                  counts.all, run->to);
     if (counts.offline)
-        (void)printf("These wait until %s returns with its stores, or you delete them:\n",
-                     run->from);
+        (void)puts("These wait for the servers that have their data. Run this command again when "
+                   "those are back:");
     print_unfinished(run->view);
     const size_t splits = print_splits(run->view);
     if (is_forced)

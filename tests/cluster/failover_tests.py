@@ -14,7 +14,7 @@ import boto3
 import replicated
 from botocore.config import Config
 from regions import SuperCluster
-from replicas import administer, configure, create_filled, messages_of, until_on
+from replicas import administer, configure, create_filled, messages_of, until_on, wipe
 from rig import ask, store
 from run import test
 from server import HANG_S, until
@@ -40,12 +40,22 @@ def fail_over(server, *words, answer="", code=0, user="sys"):
     return end.stdout + end.stderr
 
 
+def interrupt_at(pattern, words):
+    """The command may also end by itself once it has printed that."""
+    with tempfile.NamedTemporaryFile() as log, subprocess.Popen(words, stdout=log, stderr=log) as process:
+        said = Path(log.name).read_text
+        try:
+            until(lambda: re.search(pattern, said(), re.S), said)
+        finally:
+            process.kill()
+
+
 def until_copied(wire, name, cluster, is_idle=True):
     def has_it(info):
         replicas = info.get("cluster", {}).get("read_replicas", [])
         return [one["cluster"] for one in replicas if one["current"] and not (is_idle and one["lag"])] == [cluster]
 
-    ask(wire, f"STREAM.INFO.{name}", wanted=has_it)
+    return ask(wire, f"STREAM.INFO.{name}", wanted=has_it)
 
 
 def until_unreachable(server, cluster):
@@ -139,8 +149,7 @@ def region_is_killed_under_load_fails_over_and_comes_back(context):
         plan = fail_over(w1, "east", "west", "--dry-run")
         shown = {name: int(seq) for name, seq in re.findall(r"KV_(\w+): continues from west-\d, at sequence (\d+)", plan)}
         before, began = load.acknowledged(), time.monotonic()
-        with running(command(w1, "east", "west", "--force")) as lines:  # it is interrupted
-            until(lambda: re.search(f"writable: {STREAMS + 1};|Done", str(lines)), lambda: lines)
+        interrupt_at(f"writable: {STREAMS + 1};|Done", command(w1, "east", "west", "--force"))
         print(f"{STREAMS + 1} streams take writes {time.monotonic() - began:.1f} s after the command")
         assert f"Done: {STREAMS + 1} of {STREAMS + 1}" in fail_over(w1, "east", "west")
         load.until_all_are_written()
@@ -227,6 +236,55 @@ def failover_asks_and_keeps_consumers_ttls_and_leases(context):
             regions.until_healthy()
             assert messages_of(west, "BARE") == [*bare, "both", "cut off"]
             assert store(east, "JOBS", "new")["seq"] == 12
+
+
+@test(only_ours=True)
+def failover_says_what_to_do_while_servers_are_missing(context):
+    with SuperCluster(context, {"east": 2, "west": 3}, jetstream=True) as regions:
+        e1, e2 = regions["east"]
+        regions.until_healthy()
+        with e1.wire() as east:
+            create_filled(east, "S", 2, metadata=IN_WEST)
+            reader = regions.server(until_copied(east, "S", "west")["cluster"]["read_replicas"][0]["name"])
+        other = next(server for server in regions["west"] if server is not reader)
+
+        def until_planned(text):
+            return until(lambda: text in (said := fail_over(other, "east", "west", "--dry-run")) and said, text)
+
+        e2.kill()
+        assert "stop the rest of east" in until_planned("Only 1 of the 2 servers of east")
+        e1.kill()
+        reader.kill()
+        assert "NO REPLICA" not in until_planned(f"its replica on {reader.name} is offline")
+        reader.start()
+        until_planned(f"continues from {reader.name}")
+        assert "Done: 1 of 1" in fail_over(other, "east", "west", "--force")
+
+        e1.start()
+        until(lambda: e1.health()[0] == 200, "the return of east-1")
+        interrupt_at("No progress.*S: takes writes, to be moved .east cannot take", command(e1, "west", "east"))
+        e2.start()
+        assert "Done: 1 of 1" in fail_over(e1, "west", "east")
+        with other.wire() as west:
+            until_on(west, "S", "east-1 east-2")
+
+
+@test(only_ours=True)
+def stream_that_was_lost_after_its_move_does_not_block_the_way_back(context):
+    with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True) as regions, regions["west"][0].wire() as west:
+        e1, w1 = regions
+        regions.until_healthy()
+        create_filled(west, "BARE", 1)
+        create_filled(west, "S", 1, metadata=IN_WEST)
+        fail_over(w1, "west", "east")
+        until_copied(west, "S", "west")
+        wipe(e1)
+        until_unreachable(w1, "east")
+        fail_over(w1, "east", "west", "--force", code=1)
+        e1.start()
+        until_copied(west, "S", "east")
+        said = fail_over(w1, "west", "east", code=1)
+        assert "Done: 1 of 2" in said and "BARE: STAYS OFFLINE (its replica on east-1 is lost)" in said, said
 
 
 @test(only_ours=True)

@@ -192,6 +192,7 @@ static void answer(ApiCall *call, Failover *failover) {
     api_begin(call, &out);
     json_add_bool(&out, "reachable", failover->from_servers.online > 0);
     json_add_u64(&out, "servers", failover->from_servers.members);
+    json_add_u64(&out, "online", failover->from_servers.online);
     if (awaited) {
         failover->action = FAILOVER_SHOW;
         json_add_text(&out, "waiting", slice_of_text(awaited));

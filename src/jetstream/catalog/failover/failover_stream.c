@@ -9,7 +9,7 @@ typedef enum StreamPhase {
     PHASE_UNCONCERNED,
     PHASE_MOVABLE,  /* it belongs in the old cluster, and can move without a loss */
     PHASE_STRANDED, /* its voters there are lost, and it has a replica elsewhere */
-    PHASE_OFFLINE,  /* they are lost, and it has none */
+    PHASE_OFFLINE,  /* they are lost, and it has none; or those in the new cluster are */
     PHASE_MOVING,
     PHASE_DONE,
 } StreamPhase;
@@ -22,7 +22,7 @@ static const Slice phase_names[] = {
 
 /* The voters that the stream has not given up. */
 typedef struct Voters {
-    unsigned all, in_old, lost_in_old, in_new;
+    unsigned all, in_old, lost_in_old, in_new, gone;
     const Member *offline; /* one that is wanted; NULL: none */
 } Voters;
 
@@ -41,11 +41,13 @@ bool failover_has_sent(const Failover *failover, const Asset *asset) {
            belongs_in(failover, asset, failover->to);
 }
 
+static bool is_gone(const Failover *failover, const Member *member) {
+    return member_is_gone(member) && !catalog_is_online(failover->catalog, member->server->number);
+}
+
 /* A cluster that returns with its stores does so server by server. */
 static bool is_lost(const Failover *failover, const Member *member) {
-    return failover->from_servers.online == 0 ||
-           (member_is_gone(member) &&
-            !catalog_is_online(failover->catalog, member->server->number));
+    return failover->from_servers.online == 0 || is_gone(failover, member);
 }
 
 static Voters count_voters(const Failover *failover, const Assignment *assignment) {
@@ -58,6 +60,7 @@ static Voters count_voters(const Failover *failover, const Assignment *assignmen
             continue;
         const bool is_old = is_in(failover, server, failover->from);
         voters.all++;
+        voters.gone += is_gone(failover, member);
         voters.in_old += is_old;
         voters.lost_in_old += is_old && is_lost(failover, member);
         voters.in_new += is_in(failover, server, failover->to);
@@ -100,6 +103,9 @@ static StreamPhase phase_of(const Failover *failover, const Asset *asset, Voters
     if (is_old)
         return PHASE_MOVABLE;
     const SurveyedReplica *leader = replica_survey_leader(failover->survey, asset->group);
+    if (!leader && voters.in_new == voters.all && voters.gone * 2 > voters.all &&
+        asset->assignment.rescue == RESCUE_NONE)
+        return PHASE_OFFLINE; /* an earlier failover has moved it, and then it was lost there */
     const bool has_arrived = !assignment_changes_voters(&asset->assignment) &&
                              voters.in_new == asset->config->num_replicas && leader &&
                              !leader->is_overdue;
@@ -230,10 +236,12 @@ static void write_unusable_replicas(const Failover *failover, const Asset *asset
     for (size_t i = 0; i < asset->assignment.count; i++) {
         const uint32_t server = replica_server(asset->assignment.replicas[i]);
         const Member *member = members_find(failover->catalog->members, server);
-        if (member && !is_in(failover, server, failover->from))
-            buf_printf(out, "%sits replica on %.*s is %s", out->len ? "; " : "",
-                       SLICE_ARG(member_name(member)),
-                       catalog_is_online(failover->catalog, server) ? "incomplete" : "offline");
+        if (!member || is_in(failover, server, failover->from))
+            continue;
+        const char *absence = member_is_gone(member) ? "lost" : "offline";
+        buf_printf(out, "%sits replica on %.*s is %s", out->len ? "; " : "",
+                   SLICE_ARG(member_name(member)),
+                   catalog_is_online(failover->catalog, server) ? "incomplete" : absence);
     }
 }
 
