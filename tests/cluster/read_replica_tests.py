@@ -142,6 +142,7 @@ def read_replicas_are_checked_kept_and_counted(context):
         assert named("UPDATE", metadata={KEY: ""}) == named("UPDATE") == "none"
         ask(wire, "INFO", wanted=lambda info: info.get("storage") == size)
         assert named("UPDATE", metadata={KEY: " east, west\n"}) == named("CREATE") == named("UPDATE") == " east, west\n"
+        assert named("UPDATE", metadata={"owner": "me"}) == named("UPDATE", metadata={}) == " east, west\n"
 
         first = until_current(wire, "S")
         administer(regions["east"][0], "SERVER.EVACUATE", {"peer": first})

@@ -10,7 +10,6 @@ static Slice default_of(const ApiCall *call) {
 void read_request_complete(const ApiCall *call, const Asset *existing, StreamConfig *config) {
     const Slice *own = read_clusters_text(config);
     const Slice *old = existing ? read_clusters_text(existing->config) : NULL;
-    const bool is_update = call_is_update(call);
 
     if (!call->js->catalog->members || !jetstream_has_level(call->js, READ_REPLICAS_LEVEL))
         return;
@@ -18,10 +17,9 @@ void read_request_complete(const ApiCall *call, const Asset *existing, StreamCon
         read_clusters_set(config, LIT("none"));
     if (own)
         return;
-    if (old &&
-        !(is_update && slice_starts_with(json_member(call->body, LIT("metadata")), LIT("{"))))
+    if (old)
         read_clusters_set(config, *old);
-    else if ((!existing || is_update) && stream_config_can_replicate(config))
+    else if ((!existing || call_is_update(call)) && stream_config_can_replicate(config))
         read_clusters_set(config, default_of(call));
 }
 

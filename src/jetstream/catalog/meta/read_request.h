@@ -4,8 +4,8 @@
 #include "jetstream/catalog/catalog_private.h"
 
 /* Completes a config that does not mention read replicas: with those of the existing stream (may be
- * NULL), or with the account's default. Many programs create or update their bucket at each start
- * and know no metadata, so only an update that has metadata removes the key. */
+ * NULL), or with the account's default. Many programs create or update their bucket at each start,
+ * and `nats kv edit --metadata` replaces all keys, so a missing key never deletes a copy. */
 void read_request_complete(const ApiCall *call, const Asset *existing, StreamConfig *config);
 /* Checks the clusters that the request adds. A single server ignores them, like a placement. */
 ApiError read_request_check(const ApiCall *call, const Asset *existing, const StreamConfig *config);
