@@ -11,11 +11,15 @@ from pathlib import Path
 
 import nats
 import patient  # noqa: F401
+from clocks import give_clock
+from disk_fault_tests import has_trouble, set_full
 from region_stream_tests import metric
 from regions import SuperCluster
 from replicas import administer, configure, create_filled, messages_of, until_on
+from replicated import SHORT_LOG, publish, publish_many
+from replicated import messages_of as direct_messages_of
 from rig import ask, store
-from run import test
+from run import Skip, test
 from server import until
 from takeover_tests import genuine, swap
 from watcher_tests import PROGRAMS, hosts_of, running
@@ -24,6 +28,7 @@ KEY = "holdwater.read_replicas"
 IN_WEST = {"metadata": {KEY: "west"}, "allow_direct": True}
 BUCKET = {"subjects": ["$KV.B.>"], "max_msgs_per_subject": 5, "allow_rollup_hdrs": True, "discard": "new", **IN_WEST}
 OBJECTS = {"subjects": ["$O.O.C.>", "$O.O.M.>"], "allow_rollup_hdrs": True, "discard": "new", **IN_WEST}
+KEPT_LOG_BYTES = (8 * 64 + 4 * 256) << 10  # with SHORT_LOG: eight checkpoints, and segments that are partly used
 
 
 def until_read_replica(wire, name, wanted):
@@ -38,6 +43,16 @@ def until_current(wire, name):
 
 def get(wire, stream, subject):
     return wire.request(f"$JS.API.DIRECT.GET.{stream}.{subject}", "")
+
+
+def connected_get(wire, stream, subject):
+    """Repeated while the stream has no leader."""
+
+    def attempt():
+        answer = wire.request(f"$JS.API.DIRECT.GET.{stream}.{subject}", timeout=3)
+        return answer and answer.data and "HW-No-Leader-Since" not in answer.headers and answer
+
+    return until(attempt, f"a get of {subject}")
 
 
 def until_cut_off(regions, count):
@@ -113,6 +128,50 @@ async def a_region_reads_from_its_read_replica_also_when_cut_off(context):
         regions.heal()
         until(lambda: all(f"all {newer}" in lines for lines in outputs), lambda: outputs)
         until(lambda: reader in hosts_of(east, "KV_B").values(), "the watchers in the leader's list")
+
+
+def outrun_read_replica(context, voters, fail, mend):
+    """Between fail and mend of its server, the stream gets many times the log that a leader keeps."""
+    if not context.layer:
+        raise Skip("needs --layer")
+    regions = SuperCluster(context, {"east": 3, "west": 2}, jetstream=True, rtt_s=0, room=SHORT_LOG)
+    for server in regions["west"]:
+        give_clock(server, context.layer)
+    with regions, regions["east"][0].wire() as east:
+        configure(east, "CREATE", "S", voters, subjects=["S.*"], max_msgs_per_subject=1, **IN_WEST)
+        publish_many(east, [("S.kept", "kept"), ("S.purged", "purged"), ("S.key", "old")])
+        reader = regions.server(until_current(east, "S"))
+
+        fail(reader)
+        for _ in range(200):
+            publish(east, "S.pad", os.urandom(40_000))
+        ask(east, "STREAM.PURGE.S", {"filter": "S.purged"})
+        publish(east, "S.key", "new")
+        until_read_replica(east, "S", lambda one: one["lag"] > 0 and not one["current"])
+        until(lambda: reader not in regions.running() or has_trouble(reader), "the full disk")
+        for server in regions["east"]:
+            assert (usage := server.until_at_rest())["log_bytes"] <= KEPT_LOG_BYTES, usage
+        for server in regions.running():
+            with server.wire() as wire:
+                assert connected_get(wire, "S", "S.key").data == b"new"
+
+        mend(reader)
+        assert until_current(east, "S") == reader.name
+        wanted = [data for _, data in direct_messages_of(east, "S")]
+        regions.cut("west")
+        until_cut_off(regions, 1)
+        with reader.wire() as wire:
+            assert [data for _, data in direct_messages_of(wire, "S")] == wanted and len(wanted) == 3
+
+
+@test(only_ours=True)
+def a_full_read_replica_pins_no_log_and_catches_up(context):
+    outrun_read_replica(context, 3, lambda server: set_full(server, True), lambda server: set_full(server, False))
+
+
+@test(only_ours=True)
+def an_absent_read_replica_pins_no_log_and_catches_up(context):
+    outrun_read_replica(context, 1, lambda server: server.kill(), lambda server: server.start())
 
 
 @test(only_ours=True)

@@ -85,6 +85,13 @@ static void read_replica_never_leads(void) {
     cluster_finish();
 }
 
+static void publish_without_the_west(void) {
+    const uint64_t before_ms = world.now_ms;
+    publish(a, book, 1);
+    if (world.now_ms - before_ms >= ROUND_TRIP_MS)
+        seed_fail("a publish takes %" PRIu64 " ms", world.now_ms - before_ms);
+}
+
 static void read_replica_delays_no_write(void) {
     begin_in_east(BOOK_LOG, one_or_three());
     if (pick(2))
@@ -92,10 +99,7 @@ static void read_replica_delays_no_write(void) {
     else
         regions_cut_off(WEST);
     for (unsigned i = 0; i < 100; i++) {
-        const uint64_t before_ms = world.now_ms;
-        publish(a, book, 1);
-        if (world.now_ms - before_ms >= ROUND_TRIP_MS)
-            seed_fail("a publish takes %" PRIu64 " ms", world.now_ms - before_ms);
+        publish_without_the_west();
         world_run(100);
     }
     expect_healthy(a);
@@ -309,6 +313,49 @@ static void leader_answers_for_a_failed_read_replica(void) {
     cluster_finish();
 }
 
+/* The ledger fails a get that lacks a write of more than a second ago, or the client's own. */
+static void write_and_get(unsigned rounds) {
+    while (rounds--) {
+        const unsigned via = world.servers[reader].is_up ? any_of_west() : other;
+        for (unsigned i = 0; i < 10; i++)
+            publish_without_the_west();
+        world_run(1000 + 3 * ROUND_TRIP_MS);
+        for (unsigned key = 0; key < KEYS; key++)
+            must(client_get(via, book, key), "a get");
+        must(client_publish_equal(via, book, 0, NULL), "a publish");
+        must(client_get(via, book, 0), "a get");
+    }
+}
+
+static void write_and_get_until_healed(void) {
+    write_and_get(1 + pick(12));
+    fault_heal_all();
+    write_and_get(3);
+    cluster_finish();
+}
+
+static void read_replica_has_a_full_disk(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    for (unsigned i = 0; server_stream(reader, book->name)->state.last_seq + 1 >= book->last_seq;
+         i++) {
+        if (i == 100)
+            seed_fail("a full read replica keeps up");
+        machine_enter(reader);
+        disk_sim_set_capacity(disk_sim_used());
+        write_and_get(1);
+    }
+    expect_healthy(a);
+    write_and_get_until_healed();
+}
+
+static void read_replica_is_away_for_a_while(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    server_end(reader, pick(2) ? END_STOP : END_POWER_CUT);
+    write_and_get_until_healed();
+}
+
 static void read_replica_outlasts_a_lost_quorum(void) {
     begin_in_east(BOOK_BUCKET, 3);
     write_all_keys();
@@ -336,6 +383,8 @@ const ClusterScenario cluster_read_replica_scenarios[] = {
     SCENARIO(read_replica_shows_writes_through_its_neighbour),
     SCENARIO(cut_off_read_replica_serves_its_cluster),
     SCENARIO(leader_answers_for_a_failed_read_replica),
+    SCENARIO(read_replica_has_a_full_disk),
+    SCENARIO(read_replica_is_away_for_a_while),
     SCENARIO(read_replica_outlasts_a_lost_quorum),
     SCENARIO(read_replica_is_stale_only_without_a_leader),
     {0},
