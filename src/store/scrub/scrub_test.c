@@ -435,11 +435,10 @@ static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     disk_close(writer);
     assert_true(index_file_is_whole(run->levels[0].file));
     flip("idx/7.3.run", INDEX_FILE_HEAD_BYTES + 1000);
-    /* What is encrypted is not mapped: it was decrypted when it was opened. */
-    assert_true(index_file_is_whole(run->levels[0].file) == is_encrypted);
+    assert_false(index_file_is_whole(run->levels[0].file));
     IndexInput input = {.folder = {runs, 7}, .generation = 4, .end = UINT64_MAX, .base = run};
-    assert_int_equal(index_stack_write(&input, &merged), is_encrypted ? OK : ERR_CORRUPT);
-    assert_true(exists("idx/7.4.run") == is_encrypted);
+    assert_int_equal(index_stack_write(&input, &merged), ERR_CORRUPT);
+    assert_false(exists("idx/7.4.run"));
     index_stack_free(run);
     index_stack_free(merged);
 }
