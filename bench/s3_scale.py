@@ -3,6 +3,7 @@
 
 upload   a multipart upload that a leader kill interrupts, resumed, and read by the nats tool
 listing  a large bucket listed in pages, at a tenth of its size and at its full size
+expiry   PUTs and GETs before and while a lifecycle rule removes half of a large bucket
 redis    copy-redis --follow of many keys under writes"""
 
 import argparse
@@ -12,9 +13,11 @@ import json
 import os
 import random
 import signal
+import statistics
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -115,6 +118,37 @@ def listing(servers: Any, options: argparse.Namespace) -> None:
     print(f"peak memory of a server: {server.peak_mb():.0f} MB")
 
 
+def expiry(servers: Any, options: argparse.Namespace) -> None:
+    client = servers.client()
+    client.create_bucket(Bucket="many")
+    add_empty_objects(servers, range(options.count))
+    for member in servers:
+        member.until_at_rest()
+    leader = servers.leader("many")
+    server = endpoint_of(servers, leader + 1)
+    requests = {"PUT": server.sign("PUT", "/many/probe", bytes(4096))}
+    requests["GET"] = server.sign("GET", "/many/probe")
+
+    def probe(what: str, is_over: Callable[[float], bool]) -> None:
+        began, took_ms = time.monotonic(), {method: list[float]() for method in requests}
+        while not is_over(time.monotonic() - began):
+            for method, request in [*requests.items()] * 50:
+                sent = time.monotonic()
+                server.send([request])
+                took_ms[method].append((time.monotonic() - sent) * 1000)
+        tails = [f"{m} {statistics.quantiles(ms, n=100)[-1]:.1f} ms" for m, ms in took_ms.items()]
+        print(f"{what}, for {time.monotonic() - began:.0f} s: p99 of {', '.join(tails)}")
+
+    probe("without a rule", lambda seconds: seconds > 10)
+    rule = {"Status": "Enabled", "Expiration": {"Date": "2020-01-01T00:00:00Z"}}
+    rules = {"Rules": [rule | {"Filter": {"Prefix": digit}} for digit in "01234"]}
+    client.put_bucket_lifecycle_configuration(Bucket="many", LifecycleConfiguration=rules)
+    probe("expiring", lambda s: s > 600 or "objects expired" in servers[leader].log_text())
+    first = client.list_objects_v2(Bucket="many", MaxKeys=1)["Contents"][0]["Key"]
+    if not first.startswith("500/"):
+        raise RuntimeError(f"the first object that is left is {first}")
+
+
 def redis(servers: Any, options: argparse.Namespace) -> None:
     from redis_server import Redis  # type: ignore[import-not-found]
 
@@ -141,7 +175,7 @@ def redis(servers: Any, options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    runs = {"upload": upload, "listing": listing, "redis": redis}
+    runs = {"upload": upload, "listing": listing, "expiry": expiry, "redis": redis}
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
