@@ -477,6 +477,19 @@ def while_the_server_waits_a_body_does_not_time_out_and_a_completion_sends_space
             assert connection.getresponse().status == 501
 
 
+@test(servers=(3,))
+def a_slow_completion_in_a_versioned_bucket_gets_no_early_200(context):
+    with context.start(s3=PUBLIC) as servers:
+        client = servers.client()
+        client.create_bucket(Bucket="box")
+        client.put_bucket_versioning(Bucket="box", VersioningConfiguration={"Status": "Enabled"})
+        member, completion = servers[servers.leader("box")], begin_completion(client)
+        connection = http.client.HTTPConnection("127.0.0.1", member.s3_port, timeout=HANG_S)
+        with contextlib.closing(connection), alone(member, servers):
+            connection.request("POST", *completion)
+            assert connection.getresponse().status in (500, 503)
+
+
 IMPLEMENTED = """AbortMultipartUpload CompleteMultipartUpload CopyObject CreateBucket CreateMultipartUpload DeleteBucket
 DeleteBucketCors DeleteBucketTagging DeleteObject DeleteObjectTagging DeleteObjects GetBucketAcl GetBucketCors
 GetBucketLocation GetBucketPolicy GetBucketTagging GetBucketVersioning GetObject GetObjectAcl GetObjectAttributes

@@ -3,6 +3,7 @@ s3_sources = files(
   's3_admission.c',
   's3_connection.c',
   's3_dispatch.c',
+  's3_early_head.c',
   's3_error.c',
   's3_minio.c',
   's3_options.c',

@@ -3,7 +3,6 @@
 
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_parser.h"
-#include "jetstream/object/bucket/bucket_ops.h"
 #include "jetstream/object/object_memory.h"
 
 enum { S3_REQUEST_ID_LEN = 16 };
@@ -22,6 +21,9 @@ typedef enum ResponseState {
     RESPONSE_FAILED, /* the error has yet to be written */
     RESPONSE_COMPLETE,
 } ResponseState;
+
+/* The status 200 that s3_keep_waiting sends before the outcome is known. */
+typedef enum EarlyHead { EARLY_HEAD_NONE, EARLY_HEAD_SCHEDULED, EARLY_HEAD_SENT } EarlyHead;
 
 /* A request with its response. It lies in the request's arena. */
 typedef struct Exchange {
@@ -53,9 +55,9 @@ typedef struct Exchange {
     Buf error_xml; /* the details; once it has failed, with code and message */
     uint64_t unsent_bytes;
     bool awaits_drain;
-    uint64_t space_ns;   /* when s3_keep_waiting sends its next space; 0: never */
-    bool has_early_head; /* s3_keep_waiting has sent it */
-    BucketOp *bucket;    /* NULL, or it asks before that whether the bucket is versioned */
+    uint64_t space_ns; /* when s3_keep_waiting sends its next space; 0: never */
+    EarlyHead early_head;
+    struct VersioningQuery *versioning_query; /* NULL unless it is on its way */
 } Exchange;
 
 typedef struct Connection {
@@ -103,3 +105,7 @@ void exchange_send_continue(Exchange *exchange);
 void exchange_send_error(Exchange *exchange);
 /* When space_ns has come. */
 void exchange_send_space(Exchange *exchange);
+
+/* s3_early_head.c. Moves space_ns to the time of the early head. */
+void exchange_schedule_early_head(Exchange *exchange);
+void exchange_cancel_early_head(Exchange *exchange);

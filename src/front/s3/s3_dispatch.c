@@ -112,8 +112,7 @@ void exchange_end_dispatch(Exchange *exchange) {
     S3Request *request = &exchange->request;
     if (request->ops && request->ops->on_end)
         request->ops->on_end(request);
-    if (exchange->bucket)
-        bucket_op_end(exchange->bucket);
+    exchange_cancel_early_head(exchange);
     s3_cors_end(request);
     s3_body_free(request->body);
     s3_login_end(request->connection->login);

@@ -3,7 +3,6 @@
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_xml.h"
 #include "io/clock.h"
-#include "jetstream/config/versioning.h"
 #include "proto/base64.h"
 #include "proto/timefmt.h"
 
@@ -152,7 +151,7 @@ static void enter(Exchange *exchange, ResponseState state) {
 }
 
 static void emit_xml(Exchange *exchange, Slice xml) {
-    if (exchange->has_early_head) {
+    if (exchange->early_head == EARLY_HEAD_SENT) {
         if (xml.len > 0)
             emit_chunk(exchange, xml);
         emit_chunk(exchange, LIT(""));
@@ -232,36 +231,13 @@ void s3_keep_waiting(S3Request *request) {
     connection_wake(connection_of(request));
 }
 
-static void on_bucket(BucketOp *op, ObjectResult result) {
-    enum { VERSIONED_WAIT_S = 24 }; /* SDKs and proxies wait 30 s or more for a head */
-    S3Request *request = CONTAINER_OF(op->access, S3Request, access);
-    const bool is_versioned =
-        versioning_parse(op->info.settings[BUCKET_VERSIONING]) == VERSIONING_ENABLED;
-    if (exchange_of(request)->response != RESPONSE_NONE)
-        return;
-    exchange_of(request)->space_ns =
-        request->home->now_ns + (is_versioned ? (uint64_t)VERSIONED_WAIT_S * NS_PER_S : 0);
-    connection_wake(connection_of(request));
-}
-
-/* An early head cannot have the id of the new version. */
-static void ask_for_versioning(Exchange *exchange) {
-    enum { ANSWER_WAIT_S = 4 };
-    S3Request *request = &exchange->request;
-    exchange->bucket = arena_alloc(request->arena, sizeof *exchange->bucket);
-    *exchange->bucket =
-        (BucketOp){.access = &request->access, .arena = request->arena, .done = on_bucket};
-    exchange->space_ns = request->home->now_ns + (uint64_t)ANSWER_WAIT_S * NS_PER_S;
-    bucket_peek(exchange->bucket);
-}
-
 /* XML allows nothing before its declaration, so that comes first. */
 void exchange_send_space(Exchange *exchange) {
-    if (!exchange->bucket)
-        return ask_for_versioning(exchange);
+    if (exchange->early_head == EARLY_HEAD_NONE)
+        return exchange_schedule_early_head(exchange);
     if (exchange->response == RESPONSE_NONE) {
         exchange->response = RESPONSE_WAITING;
-        exchange->has_early_head = true;
+        exchange->early_head = EARLY_HEAD_SENT;
         exchange->status = 200;
         write_header(&exchange->headers, LIT("Content-Type"), LIT("application/xml"));
         if (exchange->is_http_1_0)
