@@ -1,6 +1,7 @@
 #include "cluster/peer_port.h"
 
 #include "cluster/peer_private.h"
+#include "jetstream/catalog/route/commit_relay.h"
 #include "proto/subject.h"
 
 static bool carries_accounts(const PeerLink *link) {
@@ -154,6 +155,8 @@ static void on_up(void *cookie, PeerLink *link) {
     *lane_of(ports, link) = lane;
     for (size_t i = 0; i < ports->account_count; i++)
         announce(lane, i, false);
+    if (ports->home->jetstream)
+        commit_relay_repeat(ports->home->jetstream, peer_name(link_peer(link)));
 }
 
 static void set_relays(PeerLane *lane, bool relays) {

@@ -249,6 +249,20 @@ static void read_replica_shows_writes_through_its_neighbour(void) {
     cluster_finish();
 }
 
+/* The neighbour's link breaks with the commit on it. */
+static void read_replica_shows_writes_after_a_broken_link(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    link_sim_set_path(a, reader, (LinkPath){.delay_ms = 4 * ROUND_TRIP_MS});
+    link_sim_cut(other, reader, true);
+    must(client_publish_equal(other, book, 0, NULL), "a publish");
+    link_sim_break(other, reader);
+    link_sim_cut(other, reader, false);
+    for (unsigned i = 0; i < 50; i++, world_run(1 + i / 10))
+        (void)client_get(other, book, 0);
+    cluster_finish();
+}
+
 /* Also one that has heard of commits whose entries never came. */
 static void cut_off_read_replica_serves_its_cluster(void) {
     begin_in_east(BOOK_BUCKET, one_or_three());
@@ -381,6 +395,7 @@ const ClusterScenario cluster_read_replica_scenarios[] = {
     SCENARIO(cluster_is_restored_with_read_replicas),
     SCENARIO(read_replica_answers_under_steady_writes),
     SCENARIO(read_replica_shows_writes_through_its_neighbour),
+    SCENARIO(read_replica_shows_writes_after_a_broken_link),
     SCENARIO(cut_off_read_replica_serves_its_cluster),
     SCENARIO(leader_answers_for_a_failed_read_replica),
     SCENARIO(read_replica_has_a_full_disk),

@@ -151,6 +151,7 @@ void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
     if (ref) {
         waits_end(&ref->lead_waits, WAIT_GONE);
         remote_pulls_forget(ref);
+        mem_free(map64_remove(&js->passed_commits, ref->group));
     }
     mem_free(ref);
 }

@@ -83,6 +83,7 @@ struct JetStream {
     List catalog_waits;               /* they end with is_starting */
     struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
     Map64 owed_commits;               /* catalog/route/commit_relay.c; owns its values */
+    Map64 passed_commits;             /* likewise, by group */
     struct ObjectCalls *objects;      /* object/; NULL: the server starts or stops */
     struct KeyCache *keys;            /* catalog/keys/key_cache.h */
     struct Api *api;                  /* ports and counters of this worker */

@@ -329,6 +329,7 @@ static void free_on_worker(Worker *worker) {
     map64_done(&js->servers);
     map64_done(&js->server_clusters);
     map64_done_with_values(&js->owed_commits);
+    map64_done_with_values(&js->passed_commits);
     usage_table_free(js->held);
     frame_cache_free(js->frames);
     mem_free(js->usage);

@@ -8,12 +8,23 @@
 
 enum { OWED_GROUPS_MAX = 128 }; /* then they are sent without waiting for a message */
 
+/* By then a read replica has heard of the commit from its leader, or has given that leader up. */
+#define REPEAT_NS (2 * SERVER_SILENCE_NS)
+
 /* To one server, in one account. */
 typedef struct OwedCommits {
     const RemoteServer *server;
     size_t count;
     RelayedCommit at[OWED_GROUPS_MAX];
 } OwedCommits;
+
+/* The newest that this server has passed to a read replica. */
+typedef struct PassedCommit {
+    const RemoteServer *server;
+    Account *account;
+    RelayedCommit commit;
+    uint64_t until_ns;
+} PassedCommit;
 
 typedef struct CommitMail {
     Mail mail;
@@ -122,6 +133,31 @@ static void commit_arrived(Worker *here, Mail *mail) {
     mem_free(news);
 }
 
+static void remember(JetStream *js, Account *account, const RemoteServer *to,
+                     RelayedCommit commit) {
+    PassedCommit *passed = map64_get(&js->passed_commits, commit.group);
+    const uint64_t now_ns = js->home->now_ns;
+
+    if (!passed) {
+        passed = mem_zalloc(sizeof *passed);
+        map64_put(&js->passed_commits, commit.group, passed);
+    }
+    if (now_ns >= passed->until_ns || commit.index >= passed->commit.index)
+        *passed = (PassedCommit){to, account, commit, now_ns + REPEAT_NS};
+}
+
+void commit_relay_repeat(JetStream *js, Slice server) {
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; map64_next(&js->passed_commits, &at, &group, &value);) {
+        const PassedCommit *passed = value;
+        if (js->home->now_ns < passed->until_ns &&
+            slice_equal(remote_server_name(passed->server), server))
+            send_commits(js, passed->account, passed->server, &passed->commit, 1);
+    }
+}
+
 void commit_relay_pass(JetStream *js, Account *account, RelayedCommit commit) {
     const RemoteServer *to = jetstream_server(js, commit.server);
     Worker *home = to ? account_home(account) : jetstream_home_of(js->home, commit.group);
@@ -131,6 +167,7 @@ void commit_relay_pass(JetStream *js, Account *account, RelayedCommit commit) {
         worker_fence(js->home);
     } else if (to) {
         commit.server = 0; /* the receiver keeps it */
+        remember(js, account, to, commit);
         send_commits(js, account, to, &commit, 1);
     } else {
         note_commit(js, commit);

@@ -25,3 +25,6 @@ void commit_relay_pass(JetStream *js, Account *account, RelayedCommit commit);
  * js->owed_commits is empty. */
 void commit_relay_flush(JetStream *js, Account *account, Slice server);
 void commit_relay_on_request(JetStream *js, Account *account, const RemoteRequest *request);
+/* This worker has a new link to that server. The last commits may have been lost with the old one.
+ */
+void commit_relay_repeat(JetStream *js, Slice server);
