@@ -22,6 +22,11 @@ typedef struct Inspection {
 
 /* ---- servers ---- */
 
+/* The meta group went on without it. It asks for a new replica of that group, or is filling one. */
+static bool is_rejoining(const MemberStatus *status) {
+    return status->seat_request || (status->seat > 1 && status->last_index == 0);
+}
+
 static Fault fault_of_member(const Catalog *catalog, const Member *member) {
     const JetStream *js = catalog->js;
     const RemoteServer *server = member->server;
@@ -36,7 +41,7 @@ static Fault fault_of_member(const Catalog *catalog, const Member *member) {
         return is_replaced ? FAULT_OTHER_STORE : FAULT_OFFLINE;
     }
     if (member->status.is_damaged)
-        return FAULT_CORRUPT;
+        return is_rejoining(&member->status) ? FAULT_CATCHING_UP : FAULT_CORRUPT;
     bool is_unfit = (member->unfit_reason == UNFIT_DISK &&
                      js->home->now_ns < atomic_count_get(&server->unfit_until_ns)) ||
                     (server->number == members_own_number(catalog->members) &&
@@ -186,7 +191,9 @@ static const Holder *leader_of(const Inspection *all, const Asset *asset) {
     /* Another server may have restarted since it announced its lead. */
     if (fault == FAULT_NO_LEADER && server != members_own_number(all->catalog->members))
         return NULL;
-    return is_absent(fault) || fault == FAULT_CORRUPT ? NULL : holder;
+    return is_absent(fault) || fault == FAULT_CORRUPT || holder->fault == FAULT_CATCHING_UP
+               ? NULL
+               : holder;
 }
 
 /* During a rescue a server has several replicas of a stream. */
