@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Upgrades a cluster of an earlier release server by server under load: publishes, watchers, objects
 and transactions. In each mix of releases every server leads once. The level is pinned at first, and
-one server goes back; then the pin is lifted, and the earlier release is refused.
+one server goes back; then the pin is lifted, and the earlier release is refused. Two regions
+are upgraded too, and then fail over.
 
   rolling.py --earlier PATH --level OF_THE_EARLIER_ONE --binary PATH"""
 
@@ -9,19 +10,23 @@ import argparse
 import os
 import subprocess
 import sys
+from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from rig import ask, healthy_cluster, store  # isort: skip
 import runner
 from dedup_tests import blobs_of
+from failover_tests import IN_WEST, WEST, fail_over, until_copied, until_unreachable
 from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from load import Load
-from replicas import configure, create_filled, lead_from, messages_of, until_on, writing
+from regions import SuperCluster
+from replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
 from server import HANG_S
 from versions_store import check_refusal
 
 ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
+FAILOVER_LEVEL = 10  # and read replicas
 FLOOD = 5000  # more entries than lie between two digests
 
 
@@ -134,12 +139,54 @@ def upgrade(options):
         assert not alarms, "\n".join(alarms)
 
 
+def check_regions_refuse(upgraded, earlier):
+    """To a meta leader of the earlier release, read replicas are metadata like any other."""
+    for leader in earlier, upgraded:
+        lead_catalog_from(leader)
+        said = fail_over(upgraded, "east", "west", code=2)
+        assert f"needs cluster level {FAILOVER_LEVEL}" in said, said
+    with upgraded.wire() as wire:
+        config = ask(wire, "STREAM.INFO.S")["config"] | {"metadata": IN_WEST}
+        answer = ask(wire, "STREAM.UPDATE.S", config, lambda got: got.get("error", {}).get("err_code") != 10008)
+    assert f"read replicas need cluster level {FAILOVER_LEVEL}" in str(answer), answer
+
+
+def upgrade_regions(options):
+    earlier = SimpleNamespace(binary=options.earlier, is_ours=True)
+    with SuperCluster(earlier, {"east": 3, "west": 3}, jetstream=True) as regions:
+        e1, w1 = regions["east"][0], regions["west"][0]
+        with e1.wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            early = create_filled(wire, "EARLY", 3, metadata=IN_WEST)
+        for server in regions:
+            if server is regions["west"][-1] and options.level < FAILOVER_LEVEL:
+                check_regions_refuse(e1, server)
+            restart(regions, server, options.binary, None, messages)
+        until_level(regions, OWN_LEVEL)
+        with e1.wire() as wire:
+            with writing(w1, "S", messages):
+                configure(wire, "UPDATE", "S", 3, metadata=IN_WEST)
+                until_copied(wire, "S", "west", is_idle=False)
+            for name in "S", "EARLY":
+                until_copied(wire, name, "west")
+        for server in regions["east"]:
+            server.kill()
+        until_unreachable(w1, "east")
+        assert "Done: 2 of 2" in fail_over(w1, "east", "west", "--force")
+        with w1.wire() as wire:
+            until_on(wire, "S", WEST)
+            store(wire, "S", "in the west")
+            assert messages_of(wire, "S") == [*messages, "in the west"]
+            assert messages_of(wire, "EARLY") == early
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--earlier", required=True, type=os.path.abspath)
     parser.add_argument("--level", required=True, type=int)
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     runner.add("a cluster is upgraded server by server", upgrade)
+    runner.add("two regions are upgraded, and an old stream fails over", upgrade_regions)
     runner.add(
         "the earlier release refuses a store with a versioned bucket",
         lambda options: check_refusal(options.binary, options.earlier),

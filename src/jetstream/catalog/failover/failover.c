@@ -238,7 +238,8 @@ static GroupRange page_after(const Catalog *catalog, uint64_t after) {
     return range;
 }
 
-/* Without a meta leader, the client's server answers. */
+/* Without a meta leader, the client's server answers. So it does below the level, as a leader
+ * of an earlier release would not. */
 static void on_catalog(ApiCall *call) {
     Catalog *catalog = call->js->catalog;
     const RemoteServer *leader =
@@ -247,7 +248,8 @@ static void on_catalog(ApiCall *call) {
     Failover failover;
     uint64_t after = 0;
 
-    if (leader && catalog_is_online(catalog, leader->number) && call->hops == 0) {
+    if (leader && catalog_is_online(catalog, leader->number) && call->hops == 0 &&
+        jetstream_has_level(call->js, FAILOVER_LEVEL)) {
         api_pass_on(call, leader);
     } else if (read_request(call, &failover, &after)) {
         Pending *pending = mem_alloc(sizeof *pending);
