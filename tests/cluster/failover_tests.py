@@ -1,18 +1,22 @@
 """holdwater failover, and regions that return. FAILOVER_STREAMS=100 gives the first test its full size."""
 
 import contextlib
+import itertools
 import json
 import os
 import re
 import subprocess
 import sys
 import tempfile
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import boto3
 import replicated
 from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
 from regions import SuperCluster
 from replicas import administer, configure, create_filled, messages_of, until_on, wipe
 from rig import ask, store
@@ -62,8 +66,8 @@ def until_unreachable(server, cluster):
     until(lambda: f"holdwater failover --from {cluster}" in str(server.health("?details=true")), f"the loss of {cluster}")
 
 
-def s3_client(server):
-    config = Config(read_timeout=HANG_S, connect_timeout=HANG_S, retries={"max_attempts": 10})
+def s3_client(server, retries=10):
+    config = Config(read_timeout=HANG_S, connect_timeout=HANG_S, retries={"max_attempts": retries})
     login = {"aws_access_key_id": "a", "aws_secret_access_key": "a"}
     return boto3.client("s3", endpoint_url=f"http://127.0.0.1:{server.s3_port}", region_name="us-east-1", config=config, **login)
 
@@ -85,8 +89,50 @@ def check_bucket(s3, photo):
     assert [s3.get_object(Bucket="photos", Key="old", VersionId=one)["Body"].read() for one in ids] == [photo, b"draft"]
 
 
+class S3Load:
+    """Puts objects and reads each back. After a failure it turns to the next server."""
+
+    def __init__(self, stack, servers):
+        self.acknowledged, self.reads, self.stop = [], 0, threading.Event()
+        clients = itertools.cycle([s3_client(server, retries=0) for server in servers])
+        self.job = stack.enter_context(ThreadPoolExecutor(1)).submit(self.run, clients)
+        stack.callback(self.job.result)
+        stack.callback(self.stop.set)
+
+    @staticmethod
+    def read(s3, key):
+        assert s3.get_object(Bucket="photos", Key=key)["Body"].read() == key.encode() * 1000, key
+
+    def run(self, clients):
+        s3, numbers = next(clients), itertools.count()
+        while not self.stop.wait(0.2):
+            key = f"load/{next(numbers)}"
+            try:
+                s3.put_object(Bucket="photos", Key=key, Body=key.encode() * 1000)
+                self.acknowledged.append(key)
+                self.read(s3, key)
+                self.reads += 1
+            except (BotoCoreError, ClientError) as error:
+                if isinstance(error, ClientError) and error.response["ResponseMetadata"]["HTTPStatusCode"] < 500:
+                    raise
+                s3 = next(clients)
+
+    def until_written(self):
+        before = self.reads
+        until(lambda: self.job.result() if self.job.done() else self.reads > before + 1, "S3 puts and gets")
+
+    def check(self, s3, copied, in_east):
+        """Of the first `in_east` objects a prefix is left, of at least `copied`. All later ones are there."""
+        pages = s3.get_paginator("list_objects_v2").paginate(Bucket="photos", Prefix="load/")
+        stored = {one["Key"] for page in pages for one in page["Contents"]}
+        lost = [at for at, key in enumerate(self.acknowledged) if key not in stored]
+        assert lost and lost[0] >= copied and lost == list(range(lost[0], in_east)), (lost, copied, in_east)
+        for key in stored:
+            self.read(s3, key)
+
+
 class Load:
-    """A writer in each language that begins in the east, and a watcher of the bucket B in the west."""
+    """A writer in each language and one for S3 that begin in the east, and a watcher of the bucket B in the west."""
 
     def __init__(self, stack, regions, buckets):
         folder = stack.enter_context(tempfile.TemporaryDirectory())
@@ -100,8 +146,10 @@ class Load:
             urls = f"nats://{east.client_url},nats://{west.client_url}"
             self.writers.append(self.writing.enter_context(running([*writer, urls, *buckets])))
         until(lambda: all("ready" in lines for lines in self.watchers), "the watchers")
+        self.s3 = S3Load(self.writing, [regions["east"][0], regions["west"][0]])
 
     def until_all_are_written(self):
+        self.s3.until_written()
         for lines, before in [(lines, len(lines)) for lines in self.writers]:
             until(lambda lines=lines, before=before: {line.split()[0] for line in lines[before + 1 :]} == set(self.buckets), "puts")
 
@@ -140,6 +188,9 @@ def region_is_killed_under_load_fails_over_and_comes_back(context):
                 until_copied(east, name, "west")
         load = Load(stack, regions, buckets)
         load.until_all_are_written()
+        objects_copied = len(load.s3.acknowledged)
+        with e1.wire() as east:
+            until_copied(east, "OBJ_photos", "west")
         regions.cut("east")
         load.until_all_are_written()  # so each bucket loses something
         for server in regions["east"]:
@@ -149,6 +200,7 @@ def region_is_killed_under_load_fails_over_and_comes_back(context):
         plan = fail_over(w1, "east", "west", "--dry-run")
         shown = {name: int(seq) for name, seq in re.findall(r"KV_(\w+): continues from west-\d, at sequence (\d+)", plan)}
         before, began = load.acknowledged(), time.monotonic()
+        objects_in_east = len(load.s3.acknowledged)
         interrupt_at(f"writable: {STREAMS + 1};|Done", command(w1, "east", "west", "--force"))
         print(f"{STREAMS + 1} streams take writes {time.monotonic() - began:.1f} s after the command")
         assert f"Done: {STREAMS + 1} of {STREAMS + 1}" in fail_over(w1, "east", "west")
@@ -168,6 +220,7 @@ def region_is_killed_under_load_fails_over_and_comes_back(context):
             until(lambda archived=archived: any(archived in server.log_text() for server in regions["east"]), archived)
             until_copied(west, f"KV_{name}", "east", is_idle=False)
         assert "without a loss" in fail_over(w1, "west", "east")
+        load.s3.until_written()
         load.writing.close()
 
         with e1.wire() as east:
@@ -179,6 +232,7 @@ def region_is_killed_under_load_fails_over_and_comes_back(context):
         for name in buckets:
             kept = [seq for bucket, seq, _ in before & stored if bucket == name]
             assert min(seq for bucket, seq, _ in lost if bucket == name) > max([shown[name], *kept]), name
+        load.s3.check(s3_client(e1), objects_copied, objects_in_east)
         check_bucket(s3_client(e1), photo)
         assert s3_client(e1).get_object(Bucket="photos", Key="new")["Body"].read() == photo
 
