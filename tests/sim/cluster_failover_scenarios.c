@@ -341,6 +341,36 @@ static void returning_servers_share_the_read_replicas(void) {
     finish_with_the_east();
 }
 
+/* The east is back, but only one of its servers has a vote in the meta group yet. */
+static void region_is_lost_while_the_other_rejoins(void) {
+    lay_out("eeeww");
+    failover_lose(EAST);
+    (void)force();
+    world_run(SILENCE_MS);
+    fault_heal_all();
+    world.servers[1].is_disk_stalled = world.servers[2].is_disk_stalled = true;
+    world_run(SILENCE_MS);
+    failover_lose(WEST);
+    (void)failover_run(WEST, EAST, "force", NULL);
+    failover_return(WEST, NULL);
+    book = create(BOOK_LOG, "west");
+    cluster_finish();
+}
+
+/* Its server was down when the meta group was rescued, and has to join that again. */
+static void replica_of_a_rejoining_server_is_promoted(void) {
+    lay_out("eewws");
+    book = create(BOOK_LOG, "south");
+    failover_lose(EAST);
+    server_end(IN_SOUTH, END_KILL);
+    expect_text(force(), "its replica on n4 is offline");
+    server_start(IN_SOUTH);
+    for (unsigned i = 0; i < 50 && strstr(force(), "n4 is offline"); i++)
+        world_run(RETRY_MS);
+    expect(watch_leader_of(book) != NOBODY, "the failover ends without the stream");
+    finish_with_the_east();
+}
+
 const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(planned_failover_leads_there_and_back),
     SCENARIO(only_force_promotes_a_replica),
@@ -357,6 +387,8 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(returning_servers_share_the_read_replicas),
     SCENARIO(promotion_without_a_replica_waits_for_the_region),
     SCENARIO(restored_stream_fails_over_to_all_servers),
+    SCENARIO(region_is_lost_while_the_other_rejoins),
+    SCENARIO(replica_of_a_rejoining_server_is_promoted),
     {"failovers_meet_faults", cluster_run_failovers},
     {0},
 };

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/failover/replica_survey.h"
 
 #include "base/bytes.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "journal/raft/replica_renew.h"
 #include "journal/raft/replica_status.h"
@@ -94,8 +95,9 @@ static void visit_arrived(Worker *here, Mail *mail) {
     void *stream;
 
     if (js && visit->next_worker < here->count) {
-        for (size_t at = 0; !js->is_left_out && map64_next(&js->streams, &at, &group, &stream);)
-            describe(visit, stream);
+        for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
+            if (!js->is_left_out || stream_is_read_replica(stream)) /* a voter may be outdated */
+                describe(visit, stream);
         worker_post(here, here->all[++visit->next_worker % here->count], mail);
         return;
     }

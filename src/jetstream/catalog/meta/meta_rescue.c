@@ -66,6 +66,17 @@ static Voters count_voters(const Catalog *catalog) {
     return voters;
 }
 
+/* A failover's quorum is one of servers: those of a cluster that has just returned have no votes.
+ */
+static size_t count_present(const Catalog *catalog) {
+    const Member *member;
+    size_t count = 0;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        count += is_present(catalog, member);
+    return count;
+}
+
 static bool goes_before(const Member *a, const Member *b) {
     int order = last_entry_compare((LastEntry){a->status.last_term, a->status.last_index},
                                    (LastEntry){b->status.last_term, b->status.last_index});
@@ -157,7 +168,8 @@ bool meta_rescue_tick(Catalog *catalog) {
         return false;
     }
     Voters voters = count_voters(catalog);
-    bool is_requested = now_ns < seat->rescue_until_ns && voters.present >= seat->rescue_quorum;
+    size_t present = seat->rescue_without ? count_present(catalog) : voters.present;
+    bool is_requested = now_ns < seat->rescue_until_ns && present >= seat->rescue_quorum;
     bool is_safe = voters.present + voters.renewed == voters.all &&
                    voters.renewed * 2 <= voters.all &&
                    !restore_points_differ(catalog->cluster->restore_points);
