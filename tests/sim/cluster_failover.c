@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster_ambush.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
 #include "cluster_regions.h"
@@ -13,7 +14,7 @@
 #include "journal/raft/replica_renew.h"
 #include "link_sim.h"
 
-enum { PATIENCE_MS = 120 * 1000, POLL_MS = 500, FAULTS_MAX = 3, QUIET_MS = 8000, USES_MAX = 20 };
+enum { PATIENCE_MS = 120 * 1000, POLL_MS = 500, FAULTS_MAX = 6, QUIET_MS = 8000, USES_MAX = 20 };
 
 static Catalog *catalog_on(unsigned n) {
     return world.servers[n].all[0]->jetstream->catalog;
@@ -24,6 +25,93 @@ static unsigned any_server_outside(unsigned region) {
     while (regions_of(n) == region)
         n = (n + 1) % world.count;
     return n;
+}
+
+/* ---- faults meanwhile ---- */
+
+typedef struct Faults {
+    unsigned left;
+    unsigned spared; /* the region that is being left; REGIONS: none */
+    bool are_active;
+    uint64_t until_ms;     /* when the last ones end, or have ended */
+    int64_t clock_error_s; /* of clock_server */
+    unsigned clock_server;
+} Faults;
+
+/* The surviving replicas of some stream differ. A failover does not wait for one that is offline,
+ * and the ledger requires the newest. */
+static bool do_survivors_differ;
+
+static Faults plan_faults(bool has_any, unsigned spared) {
+    return (Faults){
+        .left = has_any ? pick(FAULTS_MAX + 1) : 0, .spared = spared, .until_ms = world.now_ms};
+}
+
+static bool is_lost(unsigned region) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) == region && world.servers[n].has_no_clients)
+            return true;
+    return false;
+}
+
+static void disturb_briefly(unsigned n, unsigned other) {
+    if (n != other && pick(3) == 0) {
+        link_sim_break(n, other);
+    } else if (pick(4) == 0) {
+        server_checkpoint(n);
+    } else {
+        server_end(n, (ServerEnd)pick(3));
+        server_start(n);
+    }
+}
+
+/* While the region is not lost, a cut would turn a planned failover into a forced one. */
+static void add_fault(Faults *faults, unsigned n) {
+    enum { DAY_S = 24 * 3600, SHORT_MS = 2000, LONG_MS = 20 * 1000 };
+
+    if (faults->spared != REGIONS && (!is_lost(faults->spared) || do_survivors_differ)) {
+        disturb_briefly(n, any_server_outside(faults->spared));
+        return;
+    }
+    if (pick(15) == 0) {
+        seed_tell("the disk of n%u is slow\n", n);
+        world.servers[n].disk_ms = 50 + pick(1000);
+    } else if (pick(15) == 0 && !faults->clock_error_s) {
+        faults->clock_server = n;
+        faults->clock_error_s = pick(2) ? DAY_S : -DAY_S;
+        fault_set_clock(n, faults->clock_error_s);
+    } else {
+        fault_any(n, UINT32_MAX);
+    }
+    faults->are_active = true;
+    faults->until_ms = world.now_ms + pick(pick(2) ? SHORT_MS : LONG_MS);
+}
+
+static void end_faults(Faults *faults) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) != faults->spared)
+            fault_heal(n);
+    if (faults->clock_error_s)
+        fault_set_clock(faults->clock_server, -faults->clock_error_s);
+    faults->clock_error_s = 0;
+    faults->are_active = false;
+}
+
+/* The time between two looks of the operator. */
+static void run_with_faults(Faults *faults) {
+    const unsigned n = ambush_run(pick(POLL_MS));
+    const bool is_ambushed = n != NOBODY && regions_of(n) != faults->spared;
+
+    if (faults->are_active && world.now_ms >= faults->until_ms) {
+        end_faults(faults);
+    } else if (faults->left && (is_ambushed || pick(4) == 0)) {
+        faults->left--;
+        add_fault(faults, is_ambushed ? n : any_server_outside(faults->spared));
+    } else {
+        return;
+    }
+    if (is_lost(faults->spared)) /* either may have mended its links */
+        regions_cut_off(faults->spared);
 }
 
 /* ---- the command ---- */
@@ -51,40 +139,23 @@ static bool has_ended(const char *answer) {
            count_of(answer, "\"state\":") == offline + held + count_of(answer, "\"done\"");
 }
 
-static void disturb(unsigned from) {
-    const unsigned n = any_server_outside(from), other = any_server_outside(from);
-
-    if (n != other && pick(3) == 0) {
-        link_sim_break(n, other);
-    } else if (pick(4) == 0) {
-        server_checkpoint(n);
-    } else {
-        server_end(n, (ServerEnd)pick(3));
-        server_start(n);
-    }
-}
-
 const char *failover_run(unsigned from, unsigned to, const char *action,
                          void (*use)(unsigned via)) {
-    const uint64_t until_ms = world.now_ms + PATIENCE_MS;
+    Faults faults = plan_faults(use != NULL, from);
 
-    for (unsigned faults = use ? pick(FAULTS_MAX + 1) : 0, round = 0;; round++) {
+    for (unsigned round = 0;; round++) {
         const Request *request = failover_ask(any_server_outside(from), from, to, action);
         const bool is_answered = client_wait(request);
         const char *answer = client_system_answer(request);
         seed_tell("failover: %s\n", answer);
-        const bool is_restarting = use && strstr(answer, " is offline");
-        if (is_answered && has_ended(answer) && !is_restarting)
+        const bool is_recovering = use && (faults.are_active || strstr(answer, " is offline"));
+        if (is_answered && has_ended(answer) && !is_recovering)
             return answer;
-        if (world.now_ms > until_ms)
+        if (world.now_ms > faults.until_ms + PATIENCE_MS)
             seed_fail("the failover does not end: %s", answer);
         if (use && round < USES_MAX)
             use(any_server_outside(from));
-        world_run(pick(POLL_MS));
-        if (faults && pick(4) == 0) {
-            faults--;
-            disturb(from);
-        }
+        run_with_faults(&faults);
     }
 }
 
@@ -135,9 +206,19 @@ static bool loses_messages(const Book *book, const Stream *survivor) {
     return survivor && survivor->state.last_seq < book->last_applied;
 }
 
+static bool has_older_replica(const Book *book, const Stream *survivor, unsigned region) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = regions_of(n) == region ? NULL : server_stream(n, book->name);
+        if (stream && stream->group.index_applied < survivor->group.index_applied)
+            return true;
+    }
+    return false;
+}
+
 static void go_back(unsigned region) {
     const Stream *survivors[BOOKS_MAX] = {0};
 
+    do_survivors_differ = false;
     for (unsigned i = 0; i < ledger.book_count; i++)
         survivors[i] = give_up_replicas(&ledger.books[i], region);
     for (unsigned i = ledger.book_count; i-- > 0;) { /* followers before their origins */
@@ -150,6 +231,7 @@ static void go_back(unsigned region) {
             follower_note_rollback(book, own, of_origin ? of_origin->state.last_seq : 0);
         if (!survivors[i])
             continue;
+        do_survivors_differ |= has_older_replica(book, survivors[i], region);
         watchers_stop_ahead(book, survivors[i]->state.last_seq);
         ledger_go_back_to(book, survivors[i]);
         watch_forget_group(book->group);
@@ -223,17 +305,14 @@ void failover_return(unsigned region, void (*use)(unsigned via)) {
         while (regions_of(n) == region && !catalog_is_shut_out(catalog_on(n)) &&
                !has_joined(n, region) && world.now_ms < until_ms)
             world_run(POLL_MS / 10);
+    Faults faults = plan_faults(use != NULL, REGIONS);
     for (unsigned n = 0, round = 0; n < world.count; n++) {
-        while (regions_of(n) == region && !has_joined(n, region)) {
-            if (world.now_ms > until_ms)
+        while (regions_of(n) == region && (faults.are_active || !has_joined(n, region))) {
+            if (world.now_ms > faults.until_ms + PATIENCE_MS)
                 seed_fail("n%u does not join again", n);
             if (use && round++ < USES_MAX)
                 use(any_server_outside(region));
-            world_run(pick(POLL_MS));
-            if (use && pick(30) == 0) {
-                server_end(n, (ServerEnd)pick(3));
-                server_start(n);
-            }
+            run_with_faults(&faults);
         }
     }
     world_run(POLL_MS);

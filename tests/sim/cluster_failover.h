@@ -7,7 +7,7 @@
 /* One META.FAILOVER. */
 Request *failover_ask(unsigned via, unsigned from, unsigned to, const char *action);
 /* Repeats it until no stream can go further, and returns the last answer. With `use`, servers
- * outside `from` crash and restart meanwhile. */
+ * outside `from` have faults meanwhile. */
 const char *failover_run(unsigned from, unsigned to, const char *action, void (*use)(unsigned via));
 
 /* The meta group has no quorum without that region. */
