@@ -20,6 +20,7 @@ cluster_sources = files(
   'peer_congestion.c',
   'peer_generation.c',
   'peer_interest.c',
+  'peer_lost.c',
   'peer_message.c',
   'peer_port.c',
   'peer_withdrawal.c',

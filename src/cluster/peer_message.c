@@ -272,6 +272,9 @@ static bool take_message(PeerLane *lane, Slice body, Shared *owner, unsigned rer
     lane->counts->in_bytes += frame.headers.len + frame.payload.len;
     peer->account->counts[lane->kind].in_msgs++;
     peer->account->counts[lane->kind].in_bytes += frame.headers.len + frame.payload.len;
+    const JetStream *js = peer->port.home->jetstream;
+    if (js && jetstream_is_super_cluster(js) && peer_may_be_outdated(lane))
+        return true;
     if (__builtin_expect(permissions == NULL, 1) || permissions_may_publish(permissions, frame.to))
         publish(peer, &frame, owner, reroutes);
     lane->unchecked_bytes += body.len + PEER_CHECK_BYTES_PER_MESSAGE;

@@ -73,6 +73,7 @@ struct PeerLane {
     uint64_t serial;  /* counts the lanes of this worker, from 1 */
     uint64_t generation_in, generation_out; /* of the last message in each direction */
     VEC(GenerationAsker) askers;            /* wait for FRAME_SYNCED; a silent link closes */
+    uint64_t loss_check_ns, drop_until_ns;  /* peer_lost.c */
 };
 
 /* An account on its home. */
@@ -143,3 +144,6 @@ void peer_end_syncs(PeerLane *lane);
 
 /* peer_withdrawal.c */
 void peer_on_withdrawal(PeerPort *peer, const InterestFrame *frame);
+
+/* peer_lost.c. For each message in a super-cluster with JetStream. True: drop it. */
+bool peer_may_be_outdated(PeerLane *lane);

@@ -137,6 +137,19 @@ static void returning_region_acknowledges_nothing(void) {
     finish_with_the_east();
 }
 
+/* The east gets the west's first publishes before it hears of the failover. */
+static void returning_region_does_not_answer_the_others(void) {
+    lay_out_any();
+    book = create(BOOK_LOG, "west");
+    failover_lose(EAST);
+    (void)force();
+    publish(IN_WEST, book, 3);
+    fault_heal_all();
+    for (unsigned i = 0; i < 150; i++, world_run(2))
+        (void)client_publish(IN_WEST, book);
+    finish_with_the_east();
+}
+
 /* The other of the two regions is behind. */
 static void newest_replica_wins_in_any_region(void) {
     const unsigned behind = pick(2) ? WEST : SOUTH;
@@ -377,6 +390,7 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(cut_off_minority_cannot_force),
     SCENARIO(returning_region_archives_what_was_lost),
     SCENARIO(returning_region_acknowledges_nothing),
+    SCENARIO(returning_region_does_not_answer_the_others),
     SCENARIO(newest_replica_wins_in_any_region),
     SCENARIO(offline_replica_that_is_ahead_is_archived),
     SCENARIO(watcher_that_is_ahead_misses_no_new_message),

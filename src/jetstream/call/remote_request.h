@@ -45,6 +45,7 @@ typedef struct RemoteServer {
     AtomicCount required_level; /* of all members, as the catalog has committed it; 0: none */
     AtomicCount is_refused;     /* its last report has offered less */
     AtomicCount has_left;       /* it is removed or replaced, or about to be removed */
+    AtomicCount is_failed_over; /* it was removed with its cluster, and has not joined again */
     AtomicCount min_replicas;   /* the option, as of its last report */
     AtomicCount encryption;     /* of its store (catalog/keys/s3_ports.h) */
     uint16_t name_len;

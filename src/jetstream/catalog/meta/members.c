@@ -91,6 +91,7 @@ static uint8_t level_of(const Member *member) {
 void member_share_level(const Member *member) {
     atomic_count_set(&member->server->level, member_is_gone(member) ? OWN_LEVEL : level_of(member));
     atomic_count_set(&member->server->has_left, !member_is_staying(member));
+    atomic_count_set(&member->server->is_failed_over, member->state == MEMBER_LOST);
 }
 
 /* One that is unseated gets no entries, and only a release of level 2 asks for a seat again. */
