@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer.h"
+#include "journal/raft/replica_renew.h"
 #include "machine_sim.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
@@ -144,8 +145,10 @@ void retention_end_entry(Stream *stream) {
     SubjectState of_subject;
     retention_catch_up();
     applying = NULL;
-    /* A start that reads a damaged log may number messages wrongly, and discards them. */
-    if (book && !is_replaying_replica(stream) && stream->state.last_seq > book->last_applied)
+    /* A start that reads a damaged log may number messages wrongly, and discards them. A stopped
+     * replica applies its uncommitted entries too, for its archive alone. */
+    if (book && !is_replaying_replica(stream) && !journal_is_stopped(&stream->group) &&
+        stream->state.last_seq > book->last_applied)
         book->last_applied = stream->state.last_seq;
     if (book && stream->config->max_age_ns > 0)
         book->max_age_ns = stream->config->max_age_ns;
