@@ -34,7 +34,8 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         runbook.until_symptom("n3 is offline")
         n3.start()
         until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong"), "the way out")
-        answer = runbook.run("Offline stream")
+        # Only n3 has the stream's tag, and the advice appears a moment before it has joined.
+        answer = until(lambda: "peer remap failed" not in (said := runbook.run("Offline stream")) and said, "n3")
         assert "success" in answer and "error" not in answer, answer
         runbook.run("Replace a disk")
         runbook.until_over()
