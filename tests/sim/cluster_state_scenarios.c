@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cluster_stage.h"
+#include "jetstream/catalog/catalog_takeover.h"
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
 /* Less than the shortest election time-out. */
@@ -544,7 +545,18 @@ static void messages_are_as_large_as_a_segment(void) {
     cluster_finish();
 }
 
+/* A server ends its takeover only then, and the meta leader may be the last to do so. */
+static void every_catalog_catches_up(void) {
+    begin(3);
+    world_run(FOLLOW_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (!catalog_has_caught_up(world.servers[n].all[0]->jetstream->catalog))
+            seed_fail("the catalog of n%u never catches up", n);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_state_scenarios[] = {
+    SCENARIO(every_catalog_catches_up),
     SCENARIO(follower_was_a_day_ahead),
     SCENARIO(late_follower_sees_no_clock_step),
     SCENARIO(two_resets_are_in_flight),

@@ -28,8 +28,9 @@ bool catalog_has_caught_up(const Catalog *catalog) {
     const Members *members = catalog->members;
     const Member *leader = members ? members_find(members, members_leader(members)) : NULL;
 
-    return leader && members_own_number(members) && leader->index_last &&
-           catalog->group.index_applied >= leader->index_last;
+    return leader && members_own_number(members) &&
+           (catalog_is_leading(catalog) ||
+            (leader->index_last && catalog->group.index_applied >= leader->index_last));
 }
 
 size_t catalog_stream_count(const Catalog *catalog) {

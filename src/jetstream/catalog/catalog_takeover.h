@@ -27,7 +27,7 @@ void catalog_takeover_tell(const Catalog *catalog, Slice server, Slice body);
 
 /* NULL before the bootstrap. */
 const Members *catalog_members(const Catalog *catalog);
-/* This server is a member, and has applied all that the meta leader had at its last report. */
+/* This server is the meta leader, or has applied all that the leader had at its last report. */
 bool catalog_has_caught_up(const Catalog *catalog);
 size_t catalog_stream_count(const Catalog *catalog);
 /* The stream has all replicas that it can get now. */
