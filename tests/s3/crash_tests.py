@@ -302,7 +302,10 @@ class Workloads:
                 await store.delete(key)
                 write.acknowledge()
             else:
-                data = (await store.get(key)).data  # from any replica, so it may be an older one
+                result = await store.get(key)  # from any replica, so it may be an older one
+                data = result.data
+                if connection.is_closed and len(data) < result.info.size:
+                    return False  # nats-py returns the chunks so far without an error
                 assert any(w.content and not w.is_refused and w.content.fits(len(data), None, data) for w in register.writes)
             return True
         finally:
