@@ -13,6 +13,7 @@ sourced-killed (more than 1,024 positions of sources, in the checkpoint and in t
 transferred-killed (behind the checkpoint, the streams went from another account to $G),
 stacked-killed (a bucket has several index files, and the checkpoint has removals and edits of the older ones),
 mirrored-stacked-killed (the same with positions files, so that it opens without its index files too; a mirror keeps a lease),
+key-indexed-killed, chacha-indexed-killed, indexed-killed (index files of many pages, by the release in the name),
 erasing-stopped (only the checkpoint tells of a pending erasure),
 reset-keeps-killed, reset-removes-killed (a reset skipped messages of an interest stream, before and since its entry removes them),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
@@ -402,14 +403,14 @@ def make(binary, name):
                 outnumber_sources(server)
             if "-objects-" in name:
                 store_objects(server)
-            if "-stacked-" in name:
+            if "-stacked-" in name or "-indexed-" in name:
                 stack_index_files(server)
             if "-erasing-" in name:
                 erase_without_cleaning(server)
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-", "-transferred-", "-stacked-")) else 5)
+                fill(wire, 1 if any(kind in name for kind in ("-key-", "-objects-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-", "-transferred-", "-stacked-", "-indexed-")) else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -435,6 +436,7 @@ def make(binary, name):
             if "-transferred-" in name:
                 answers = transfer_to_global(server)
             server.kill() if name.endswith("-killed") else server.stop()
+            assert "-indexed-" not in name or glob.glob(f"{server.dir}/store/*/idx/*.run"), "no index file"
             shutil.move(f"{server.dir}/store", f"{folder}/store")
         finally:
             server.close()

@@ -31,15 +31,17 @@ static inline const char *use_block(const IndexFile *index_file, IndexFileSectio
                    is_last ? sections[kind].bytes : offsets[block + 1]);
 }
 
+/* The columns' own head gives their length: releases before 0.3 wrote the last page's first. */
 static inline const char *slots_of(const IndexFile *index_file, const IndexFilePage *page) {
-    size_t count;
+    IndexFileSlotsHead head;
 
     if (!index_file_has_duties(index_file))
         return index_file->sections[INDEX_FILE_SLOTS] + page->at;
-    const IndexFilePage *pages = index_file_pages(index_file, &count);
-    const bool is_last = page + 1 == pages + count;
-    return prepare(index_file, INDEX_FILE_SLOTS, page->at,
-                   is_last ? index_file->head.sections[INDEX_FILE_SLOTS].bytes : page[1].at);
+    const uint64_t columns_at = page->at + sizeof head;
+    memcpy(&head, prepare(index_file, INDEX_FILE_SLOTS, page->at, columns_at), sizeof head);
+    const unsigned width =
+        head.place_width + head.time_width + head.size_width + head.subject_width + head.next_width;
+    return prepare(index_file, INDEX_FILE_SLOTS, page->at, columns_at + width * page->count);
 }
 
 const char *index_file_slots(const IndexFile *index_file, const IndexFilePage *page) {
