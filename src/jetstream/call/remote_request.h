@@ -28,7 +28,8 @@ enum {
     /* policies, lifecycle rules, versions, and the encryption header of objects */
     BUCKET_SETTINGS_LEVEL = 10,
     FAILOVER_LEVEL = 10, /* SERVER_LOSE, and the promotion of read replicas */
-    OWN_LEVEL = RECOVERY_LEVEL,
+    INTEGRITY_LEVEL = 11,
+    OWN_LEVEL = INTEGRITY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
 };

@@ -215,7 +215,7 @@ void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalC
         catalog_apply_member(catalog, record);
     else if (record->type == RECORD_SERVER_CLUSTER)
         super_cluster_apply(catalog, record);
-    else if (record->type >= RECORD_LEVEL && record->type <= RECORD_LEVEL_10)
+    else if (cluster_level_is_entry(record->type))
         cluster_level_apply(catalog, record);
     else if (record->type == RECORD_S3_KEY)
         catalog_apply_key(catalog, record, applied.call);

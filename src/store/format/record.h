@@ -85,6 +85,7 @@ typedef enum RecordType {
     RECORD_LEVEL_9 = 54,
     RECORD_LEVEL_10 = 55,
     RECORD_S3_KEY = 56, /* group 0. subject: an access key; payload: JSON, or empty to revoke it */
+    RECORD_LEVEL_11 = 57,
 } RecordType;
 
 /* A type that this version knows. */

@@ -8,6 +8,13 @@
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "journal/maintenance/share.h"
 
+enum { COMMITTED_LEVELS = OWN_LEVEL - COMMITTED_LEVEL_MIN + 1 };
+
+static const RecordType entry_types[] = {RECORD_LEVEL, RECORD_LEVEL_9, RECORD_LEVEL_10,
+                                         RECORD_LEVEL_11};
+static_assert(sizeof entry_types / sizeof *entry_types == COMMITTED_LEVELS,
+              "a new level needs a record type, and a version of the state");
+
 static uint8_t committed_level(const Catalog *catalog) {
     return catalog->members ? members_committed_level(catalog->members) : 0;
 }
@@ -56,9 +63,8 @@ void cluster_level_consider(Catalog *catalog) {
     const uint8_t level = lowest_offer(catalog);
     if (level < COMMITTED_LEVEL_MIN || level <= committed_level(catalog))
         return;
-    static_assert(OWN_LEVEL == 10, "a new level needs a record type, and a version of the state");
     catalog_append(catalog, catalog_new_proposal(catalog, NULL),
-                   (RecordType)(RECORD_LEVEL + level - REGIONS_LEVEL), (Slice){0},
+                   entry_types[level - COMMITTED_LEVEL_MIN], (Slice){0},
                    slice_from(&level, sizeof level));
     catalog->cluster->level_index = catalog->group.index_last;
 }
@@ -72,6 +78,13 @@ void cluster_level_raise(Catalog *catalog, uint8_t level) {
     journal_request_share(catalog->js->journal);
     if (catalog->is_started)
         LOG_INFO("JetStream cluster has a new level", "level=%u", level);
+}
+
+bool cluster_level_is_entry(RecordType type) {
+    for (size_t i = 0; i < COMMITTED_LEVELS; i++)
+        if (entry_types[i] == type)
+            return true;
+    return false;
 }
 
 void cluster_level_apply(Catalog *catalog, const Record *record) {

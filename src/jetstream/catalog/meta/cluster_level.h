@@ -15,7 +15,8 @@ void cluster_level_tick(Catalog *catalog);
 /* The meta leader proposes a higher level if all members offer it. Call it before the calls that
  * wait for a leader or a report, so that a new cluster has its level before its first stream. */
 void cluster_level_consider(Catalog *catalog);
-/* RECORD_LEVEL to RECORD_LEVEL_10. */
+/* Whether entries of that type commit a level. */
+bool cluster_level_is_entry(RecordType type);
 void cluster_level_apply(Catalog *catalog, const Record *record);
 /* An entry or a saved state has that level. */
 void cluster_level_raise(Catalog *catalog, uint8_t level);
