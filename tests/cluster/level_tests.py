@@ -14,10 +14,10 @@ OWN_LEVEL = 11
 TRANSACTION = {"ops": [{"stream": "S", "subject": "S", "text": "together"}]}
 
 
-def pin(member, level):
-    """For its next start or reload. None: no max_cluster_level."""
+def pin(member, level, more=""):
+    """For its next start or reload. None: no max_cluster_level. more: other options, each with its comma."""
     option = f"max_cluster_level: {level}" if level else ""
-    member.store = lambda: f'jetstream {{ store_dir: "{member.dir}/store", {option} }}\n'
+    member.store = lambda: f'jetstream {{ store_dir: "{member.dir}/store", {more} {option} }}\n'
 
 
 def lift_pin(member):

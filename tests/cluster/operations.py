@@ -3,7 +3,7 @@
 and waits for nothing but /healthz. Clients write meanwhile. No acknowledged message may be lost,
 unless the operator gave it up, and no publish may get two answers.
 
-  operations.py --binary PATH [--previous PATH] [--first SEED] [--seeds N] [--jobs N]
+  operations.py --binary PATH [--previous PATH ...] [--first SEED] [--seeds N] [--jobs N]
 
 Ten seeds in a row cover each form of routes with each kind of login. Seeds that divide by three
 wait for plain /healthz, as a startup probe does; the others add js-settled, as the manual says."""
@@ -183,9 +183,10 @@ def run_seed(options, seed):
         raise runner.Skip("no mount namespaces")
     size, is_upgrade = chance.choice((3, 3, 5)), chance.random() < 0.4 and options.previous
     is_upgrade = is_upgrade and route_form != "load balancer"  # behind one, 0.1.0 may form no cluster
-    steps = [f"{size} servers, {login}, {route_form}" + (", previous release" if is_upgrade else "")]
+    program = options.previous[seed // len(LOGINS) % len(options.previous)] if is_upgrade else options.binary
+    steps = [f"{size} servers, {login}, {route_form}, {program}"]
     try:
-        deployment = Deployment(options.previous if is_upgrade else options.binary, size, login, route_form)
+        deployment = Deployment(program, size, login, route_form)
         chance.shuffle(deployment.hosts)
         with deployment, Writers(deployment, []) as writers:
             Operator(deployment, writers, options.binary, chance, steps, seed % 3 == 0).work()
@@ -197,7 +198,7 @@ def run_seed(options, seed):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--binary", required=True, type=os.path.abspath)
-    parser.add_argument("--previous", type=os.path.abspath, help="a release that some clusters begin with")
+    parser.add_argument("--previous", action="append", type=os.path.abspath, help="a release that some clusters begin with; may be repeated")
     parser.add_argument("--first", type=int, default=1)
     parser.add_argument("--seeds", type=int, default=10)
     options = runner.parse(parser, jobs=4)

@@ -2,11 +2,13 @@
 """Upgrades a cluster of an earlier release server by server under load: publishes, watchers, objects
 and transactions. In each mix of releases every server leads once. The level is pinned at first, and
 one server goes back; then the pin is lifted, and the earlier release is refused. Two regions
-are upgraded too, and then fail over.
+are upgraded too, and then fail over. So is an encrypted cluster whose streams have index files.
 
-  rolling.py --earlier PATH --level OF_THE_EARLIER_ONE --binary PATH"""
+  rolling.py --earlier LEVEL=PATH [--earlier ...] --binary PATH"""
 
 import argparse
+import base64
+import glob
 import os
 import subprocess
 import sys
@@ -21,12 +23,14 @@ from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from load import Load
 from regions import SuperCluster
 from replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
-from server import HANG_S
+from server import HANG_S, until
 from versions_store import check_refusal
 
 ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
-FAILOVER_LEVEL = 10  # and read replicas
+FAILOVER_LEVEL = 10  # and read replicas, and versions
+KEY = "key: secret, "
+LARGE, SUBJECTS = 12_000, 3000  # several pages of an index file
 FLOOD = 5000  # more entries than lie between two digests
 
 
@@ -68,12 +72,12 @@ def use_each_leader(cluster, messages):
             assert messages_of(wire, "S") == messages
 
 
-def restart(cluster, member, binary, level, messages):
-    """level: its max_cluster_level, or None."""
+def restart(cluster, member, binary, level, messages, more=""):
+    """level: its max_cluster_level, or None. more: other options of JetStream."""
     with writing(next(other for other in cluster if other is not member), "S", messages):
         assert member.stop() == 0
         member.binary = binary
-        pin(member, level)
+        pin(member, level, more)
         member.start()
         cluster.until_healthy()
 
@@ -129,14 +133,74 @@ def upgrade(options):
             load.check()
         print("n2 has gone back to the earlier release, and is upgraded again", flush=True)
         use_new_level(cluster, load, messages)
-        refuse_earlier(cluster, options.earlier, options.level)
+        if options.level < OWN_LEVEL:
+            refuse_earlier(cluster, options.earlier, options.level)
         load.check()
         with cluster["n2"].wire() as wire:
             assert messages_of(wire, "S") == messages
         print(f"{load.revision} revisions, {load.objects} objects, {load.transfers} transactions", flush=True)
-        alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line for alarm in ALARMS)]
-        alarms += [line for member in cluster for line in member.damage_lines()]
-        assert not alarms, "\n".join(alarms)
+        check_logs(cluster)
+
+
+def check_logs(cluster):
+    alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line for alarm in ALARMS)]
+    alarms += [line for member in cluster for line in member.damage_lines()]
+    assert not alarms, "\n".join(alarms)
+
+
+def grow_large(member, last):
+    """Each message has its sequence as its data. Returns the new last sequence."""
+    with member.wire() as wire:
+
+        def has_grown():
+            stored = ask(wire, "STREAM.INFO.LARGE")["state"]["last_seq"]
+            for seq in range(stored + 1, min(stored + 1000, last + LARGE) + 1):
+                wire.pub(f"large.{seq % SUBJECTS}", str(seq), headers={"Nats-Expected-Last-Sequence": str(seq - 1)})
+            return stored == last + LARGE
+
+        until(has_grown, "the messages of LARGE")
+    return last + LARGE
+
+
+def check_large(member, last):
+    """Reads from each page of its replica, by sequence and by subject."""
+    with member.wire() as wire:
+        lead_from(wire, "LARGE", member.name)
+        assert ask(wire, "STREAM.INFO.LARGE")["state"]["messages"] == last
+        queries = [(seq, {"seq": seq}) for seq in range(1, last, 499)]
+        queries += [(seq, {"last_by_subj": f"large.{seq % SUBJECTS}"}) for seq in range(last, last - SUBJECTS, -199)]
+        for seq, query in queries:
+            message = ask(wire, "STREAM.MSG.GET.LARGE", query, lambda got: got.get("error", {}).get("err_code") != 10008)["message"]
+            assert (message["seq"], base64.b64decode(message["data"])) == (seq, b"%d" % seq)
+
+
+def upgrade_encrypted(options):
+    """Each release reads the index files that the other has written, and adds to them."""
+    with healthy_cluster(options.earlier, room=KEY) as cluster, Load(cluster) as load:
+        with cluster["n1"].wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            configure(wire, "CREATE", "LARGE", 3, subjects=["large.*"])
+        last = grow_large(cluster["n1"], 0)
+        load.check()
+        for member in cluster:
+            check_large(member, last)
+            restart(cluster, member, options.earlier, None, messages, KEY)
+            assert glob.glob(f"{member.dir}/store/**/idx/*", recursive=True), "the stop has left no index file"
+        pinned = [(member, options.binary, options.level) for member in cluster]
+        unpinned = [(member, options.binary, None) for member in cluster]
+        for restarts in pinned, [(cluster["n2"], options.earlier, None)], unpinned:
+            for member, binary, level in restarts:
+                restart(cluster, member, binary, level, messages, KEY)
+                check_large(member, last)
+                load.check()
+            last = grow_large(cluster["n1"], last)
+        until_level(cluster, OWN_LEVEL)
+        restart(cluster, cluster["n3"], options.binary, None, messages, KEY)
+        for member in cluster:
+            check_large(member, last)
+        with cluster["n2"].wire() as wire:
+            assert messages_of(wire, "S") == messages
+        check_logs(cluster)
 
 
 def check_regions_refuse(upgraded, earlier):
@@ -180,18 +244,25 @@ def upgrade_regions(options):
             assert messages_of(wire, "EARLY") == early
 
 
+def add_tests(release):
+    def add(name, test):
+        runner.add(f"{name} (level {release.level})", lambda _: test(release))
+
+    add("a cluster is upgraded server by server", upgrade)
+    add("an encrypted cluster with index files is upgraded", upgrade_encrypted)
+    add("two regions are upgraded, and an old stream fails over", upgrade_regions)
+    if release.level < FAILOVER_LEVEL:
+        add("the earlier release refuses a store with a versioned bucket", lambda _: check_refusal(release.binary, release.earlier))
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--earlier", required=True, type=os.path.abspath)
-    parser.add_argument("--level", required=True, type=int)
+    parser.add_argument("--earlier", required=True, action="append", metavar="LEVEL=PATH", help="a released server, with its cluster level")
     parser.add_argument("--binary", required=True, type=os.path.abspath)
-    runner.add("a cluster is upgraded server by server", upgrade)
-    runner.add("two regions are upgraded, and an old stream fails over", upgrade_regions)
-    runner.add(
-        "the earlier release refuses a store with a versioned bucket",
-        lambda options: check_refusal(options.binary, options.earlier),
-    )
-    return runner.run(runner.parse(parser, jobs=1))
+    options = runner.parse(parser, jobs=2)
+    for level, path in (word.split("=", 1) for word in options.earlier):
+        add_tests(SimpleNamespace(earlier=os.path.abspath(path), level=int(level), binary=options.binary))
+    return runner.run(options)
 
 
 if __name__ == "__main__":

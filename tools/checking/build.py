@@ -1,4 +1,4 @@
-"""The builds: the test programs, the server of ./run, two with sanitizers, the previous release."""
+"""The builds: the test programs, the server of ./run, two with sanitizers, released servers."""
 
 import json
 import os
@@ -17,12 +17,28 @@ SANITIZE = {
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
     "TSAN_OPTIONS": "halt_on_error=1",
 }
+CLUSTERS = "-Dclusters=enabled"
 # Lines of code suffice in a backtrace, and -O1 builds in half the time of a release.
-QUICK = ("--buildtype=debug", "-Doptimization=1", "-Dc_args=-g1", "-Dwerror=true")
+QUICK = ("--buildtype=debug", "-Doptimization=1", "-Dc_args=-g1", "-Dwerror=true", CLUSTERS)
 SERVER = "src/server/holdwater"
 LAYER = "tests/faults/libfaults.so"
-# The release that upgrades are tested from, and its cluster level.
-PREVIOUS_COMMIT, PREVIOUS_LEVEL = "2de2281e49a294712c1cc060d43780c7a144d9c5", 9
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "holdwater"
+
+
+@dataclass(frozen=True)
+class Release:
+    name: str
+    commit: str
+    level: int  # of its clusters; 0: it has none
+
+
+# The oldest first.
+RELEASES = (
+    Release("preview", "ecb7fcf1ed27d718a8c8691d5388258cd59e1e8e", 0),
+    Release("0.1.0", "5313a7571088d508218d0b4e2d9dce514e292b04", 6),
+    Release("0.2.0", "2de2281e49a294712c1cc060d43780c7a144d9c5", 9),
+    Release("0.3.0", "527cd0160c2b9e9040d48932de987ab71125639d", 10),
+)
 
 
 def llvm(tool: str) -> str:
@@ -74,8 +90,7 @@ class Build:
         env = {"CC": f"ccache {compiler}" if adds_ccache else compiler}
         if run([*compiler.split(), "-fuse-ld=mold", "-Wl,--version"]).code == 0:
             env["CC_LD"] = "mold"
-        words = ["meson", "setup", self.name, *self.options, "-Dclusters=enabled"]
-        return self._run("set up", words, env)
+        return self._run("set up", ["meson", "setup", self.name, *self.options], env)
 
     def set_up(self) -> bool:
         with self._turn:
@@ -113,23 +128,52 @@ class ClangBuild(Build):
         return llvm("clang")
 
 
-class PreviousBuild(Build):
-    """Of sources from the git history. Its first option is the folder for them."""
+class EarlierBuild(Build):
+    """A released server, from the git history. The user's cache folder keeps its programs."""
+
+    def __init__(self, tally: Tally, release: Release) -> None:
+        self._commit = release.commit
+        self._sources = ROOT / f"build-{release.name}"
+        self._kept = CACHE / "releases" / release.commit[:8] / "holdwater"
+        cheapest = ("--buildtype=plain", "-Dc_args=-w", "-Dwerror=false")
+        features = (CLUSTERS, "-Dconsole=disabled") if release.level else ()
+        super().__init__(
+            tally, f"{self._sources.name}/build", (str(self._sources), *cheapest, *features)
+        )
 
     def is_possible(self) -> bool:
-        return run(["git", "cat-file", "-e", PREVIOUS_COMMIT]).code == 0
+        return self._is_kept() or run(["git", "cat-file", "-e", self._commit]).code == 0
 
-    def _set_up(self) -> bool:
-        return (self.folder / "build.ninja").exists() or (self._unpack() and super()._set_up())
+    def server(self) -> str | None:
+        return str(self._kept) if self._is_kept() or self.make(SERVER) else None
+
+    def _is_kept(self) -> bool:
+        """An upgrade of the system may have removed a library that it needs."""
+        return run([str(self._kept), "--version"]).code == 0
+
+    def _make(self, targets: tuple[str, ...]) -> bool:
+        if not (self._unpack() and super()._make(targets)):
+            return False
+        self._kept.parent.mkdir(parents=True, exist_ok=True)
+        # Another checkout may look at any moment, so the server appears whole, and last.
+        for program in (*self.folder.glob(f"{SERVER}-client"), self.folder / SERVER):
+            copy = shutil.copy(program, self._kept.with_name(f"new-{os.getpid()}"))
+            os.replace(copy, self._kept.with_name(program.name))
+        shutil.rmtree(self._sources)
+        return True
 
     def _unpack(self) -> bool:
-        sources = ROOT / self.options[0]
-        sources.mkdir(parents=True, exist_ok=True)
+        self._sources.mkdir(exist_ok=True)
         with tempfile.NamedTemporaryFile(suffix=".tar") as tar:
-            pack = ["git", "archive", "-o", tar.name, PREVIOUS_COMMIT]
-            # With their old times, cargo would take the engine that it built last for theirs.
-            unpack = ["tar", "--touch", "-xf", tar.name, "-C", str(sources)]
-            return self._run("git archive", pack) and self._run("tar", unpack)
+            pack = ["git", "archive", "-o", tar.name, self._commit]
+            unpack = ["tar", "-xf", tar.name, "-C", str(self._sources)]
+            if not (self._run("git archive", pack) and self._run("tar", unpack)):
+                return False
+        # With their own scripts, releases may take each other's engine from cargo's shared folder.
+        script = "src/consensus/build.sh"
+        if (self._sources / script).exists():
+            shutil.copy(ROOT / script, self._sources / script)
+        return True
 
 
 class ReleaseBuild(Build):
@@ -146,7 +190,7 @@ class Builds:
     release: Build
     asan: Build
     tsan: Build
-    previous: PreviousBuild
+    earlier: dict[Release, EarlierBuild]
 
 
 def builds(tally: Tally) -> Builds:
@@ -154,12 +198,10 @@ def builds(tally: Tally) -> Builds:
         options = (*QUICK, "-Db_lundef=false", f"-Db_sanitize={sanitizers}", *more)
         return ClangBuild(tally, name, options)
 
-    sources = f"build-previous/{PREVIOUS_COMMIT[:8]}"
-    cheapest = ("--buildtype=debug", "-Dc_args=-g1", "-Dconsole=disabled")
     return Builds(
         plain=PlainBuild(tally, "build-check", QUICK),
-        release=ReleaseBuild(tally, "build", ("-Dclusters=enabled",)),
+        release=ReleaseBuild(tally, "build", (CLUSTERS,)),
         asan=sanitized("build-asan", "address,undefined", "-Dfuzz=true"),
         tsan=sanitized("build-tsan", "thread"),
-        previous=PreviousBuild(tally, f"{sources}/build", (sources, *cheapest)),
+        earlier={release: EarlierBuild(tally, release) for release in RELEASES},
     )

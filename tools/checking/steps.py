@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from checking.build import LAYER, PREVIOUS_LEVEL, SANITIZE, Build, llvm
+from checking.build import LAYER, RELEASES, SANITIZE, Build, Release, llvm
 from checking.command import DEPS, PYTHON, ROOT
 from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
 from checking.tally import say
@@ -22,6 +22,7 @@ GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
 LONG_FACTOR = 5  # of the seeds of a long run
 SEARCH_BATCH = 20
+ROLLING_FROM = RELEASES[-2:]
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits, where five minutes must do
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
@@ -278,24 +279,36 @@ def s3(context: Context) -> None:
     _server_step(context, "s3", "tests/s3/run.py", _layer(context), "--binary")
 
 
-def _previous(context: Context, step: str) -> str | None:
-    if not context.builds.previous.is_possible():
-        context.tally.skip(step, "previous release", "not in the git history")
-        return None
-    # Ours first: both share cargo's folder, which goes by the times of files.
-    return _server(context, step) and context.builds.previous.server()
+def _released(context: Context, step: str, wanted: Sequence[Release]) -> dict[Release, str]:
+    """Their servers. The tally is told of each one that is missing."""
+    servers = {}
+    for release in wanted:
+        build = context.builds.earlier[release]
+        if not build.is_possible():
+            context.tally.skip(step, f"release {release.name}", "not in the git history")
+        elif server := build.server():
+            servers[release] = server
+    return servers
+
+
+def releases(context: Context) -> None:
+    """Builds the released servers, and says where they are."""
+    for release, server in _released(context, "releases", RELEASES[::-1]).items():
+        say(f"   {release.name}: {server}")
+        context.tally.count("releases")
 
 
 def operations(context: Context) -> None:
-    previous = _previous(context, "operations")
-    words = ["tests/cluster/operations.py", *(["--previous", previous] if previous else [])]
+    servers = _released(context, "operations", ROLLING_FROM).values()
+    words = ["tests/cluster/operations.py", *(f"--previous={server}" for server in servers)]
     _server_step(context, "operations", *words, "--binary")
 
 
 def rolling(context: Context) -> None:
-    if previous := _previous(context, "rolling"):
-        words = ["tests/upgrade/rolling.py", "--earlier", previous, f"--level={PREVIOUS_LEVEL}"]
-        _server_step(context, "rolling", *words, "--binary")
+    servers = _released(context, "rolling", ROLLING_FROM)
+    words = [f"--earlier={release.level}={server}" for release, server in servers.items()]
+    if servers:
+        _server_step(context, "rolling", "tests/upgrade/rolling.py", *words, "--binary")
 
 
 def _rounds(context: Context, variable: str, most: int) -> str:
@@ -480,7 +493,7 @@ WITH_SERVERS = _by_name(
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos),
     *(s3, quick, suites, asan_servers, outside, console, tsan_servers, logins, planted),
 )
-TEST_PROGRAMS = _by_name(unit, sim, asan, tsan, asan_sim)
+TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
 COMPUTING = _by_name(tidy, sim_seeds, search, format, lint, alerts, analyse, arm64, fuzz)
 STEPS = {**TEST_PROGRAMS, **WITH_SERVERS, **COMPUTING}
 
@@ -488,6 +501,6 @@ BASIC = ("unit", "sim", "blackbox", "cluster", "upgrade", "examples")  # of a pl
 NEED_NO_MORE_TOOLS = (
     *BASIC,
     *("genuine", "oracle", "crash", "faults", "interop", "operations", "rolling", "chaos"),
-    *("tidy", "sim-seeds", "search"),
+    *("tidy", "sim-seeds", "search", "releases"),
 )
 ON_REQUEST = ("genuine", "suites", "search")  # not part of --all

@@ -1,5 +1,6 @@
 """What passed, failed or was skipped, and the verdict."""
 
+import os
 import re
 import threading
 from collections import Counter, defaultdict
@@ -30,11 +31,11 @@ ALLOWED_SKIPS = (
     r"cluster: without the engine .*: it was built with the engine",
     # These suites are not part of the repository.
     r"(quick|suites|outside): \w+: not beside this checkout",
-    # A shallow clone or a tarball cannot build the previous release.
-    r"(rolling|operations): previous release: not in the git history",
     # These tests run in other steps, without a sanitizer.
     r"[at]san-servers: .*: .*(sanitizer|--layer).*",
 )
+# A shallow clone or a tarball cannot build the releases. CI has to fetch the whole history.
+ALLOWED_OUTSIDE_CI = (r"\w+: release \S+: not in the git history",)
 
 
 @dataclass
@@ -74,7 +75,8 @@ class Tally:
 
     def skip(self, step: str, name: str, why: str) -> None:
         line = f"{step}: {name}: {why}"
-        if self.allows_any_skip or any(re.fullmatch(allowed, line) for allowed in ALLOWED_SKIPS):
+        allowed = (*ALLOWED_SKIPS, *(() if os.environ.get("CI") else ALLOWED_OUTSIDE_CI))
+        if self.allows_any_skip or any(re.fullmatch(pattern, line) for pattern in allowed):
             say(f"skipped {line}")
             with self._lock:
                 self.skipped[step] += 1
