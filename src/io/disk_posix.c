@@ -24,6 +24,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/disk_dry_run.h"
 #include "io/file_owner.h"
 #include "io/io_memory.h"
 #include "io/process.h"
@@ -47,6 +48,12 @@ struct DiskFile {
 
 /* The system does not know RWF_DSYNC, or a filter of system calls forbids it. */
 static atomic_bool is_flag_refused;
+
+static bool is_dry_run;
+
+void disk_begin_dry_run(void) {
+    is_dry_run = true;
+}
 
 static Status status_of_errno(void) {
     switch (errno) {
@@ -101,6 +108,10 @@ static int open_retrying(const char *path, int os_flags) {
 }
 
 Status disk_open(const char *path, int flags, DiskFile **out_file) {
+    if (is_dry_run && flags & ~(DISK_READ | DISK_DIRECT)) {
+        path = access(path, F_OK) == 0 ? path : "/dev/null";
+        flags = DISK_READ;
+    }
     int os_flags = open_flags(flags);
     bool is_direct = flags & DISK_DIRECT;
     int fd = open_retrying(path, is_direct ? os_flags | O_DIRECT : os_flags);
@@ -210,7 +221,7 @@ static Status write_parts(DiskFile *file, struct iovec *parts, int count, uint64
 static Status write_all(DiskFile *file, const struct iovec *parts, int part_count, uint64_t offset,
                         int flags) {
     struct iovec some[PARTS_AT_ONCE];
-    while (part_count > 0) {
+    while (part_count > 0 && !is_dry_run) {
         int count = part_count < PARTS_AT_ONCE ? part_count : PARTS_AT_ONCE;
         size_t bytes = 0;
         for (int i = 0; i < count; i++) {
@@ -233,7 +244,7 @@ Status disk_write(DiskFile *file, const struct iovec *parts, int part_count, uin
 }
 
 Status disk_sync(DiskFile *file) {
-    if (fdatasync(file->fd) == 0)
+    if (is_dry_run || fdatasync(file->fd) == 0)
         return OK;
     return status_of_errno() == ERR_FULL ? ERR_FULL : ERR_IO;
 }
@@ -337,7 +348,7 @@ uint64_t disk_birth_ns(DiskFile *file) {
 }
 
 Status disk_cut(DiskFile *file, uint64_t bytes) {
-    return ftruncate(file->fd, (off_t)bytes) == 0 ? OK : ERR_IO;
+    return is_dry_run || ftruncate(file->fd, (off_t)bytes) == 0 ? OK : ERR_IO;
 }
 
 static Status sync_parent(const char *path) {
@@ -366,6 +377,8 @@ static Status write_zeros(DiskFile *file, uint64_t bytes) {
 }
 
 Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how) {
+    if (is_dry_run)
+        return OK;
     DiskFile *file;
     /* Through the page cache, zeros would cost more than all that is written over them later. */
     int direct = bytes % DISK_ALIGN == 0 ? DISK_DIRECT : 0;
@@ -413,14 +426,16 @@ uint64_t disk_unwritten_from(DiskFile *file, uint64_t offset) {
 /* Names. */
 
 Status disk_rename(const char *from, const char *to) {
-    return rename(from, to) == 0 ? OK : status_of_errno();
+    return is_dry_run || rename(from, to) == 0 ? OK : status_of_errno();
 }
 
 Status disk_remove(const char *path) {
-    return remove(path) == 0 ? OK : status_of_errno();
+    return is_dry_run || remove(path) == 0 ? OK : status_of_errno();
 }
 
 static Status make_dir(const char *path) {
+    if (is_dry_run)
+        return OK;
     if (mkdir(path, DIR_MODE) == 0) {
         file_owner_on_made(path);
         return sync_parent(path);
@@ -453,6 +468,8 @@ Status disk_make_dirs(const char *path) {
 }
 
 Status disk_sync_dir(const char *path) {
+    if (is_dry_run)
+        return OK;
     int fd = open_retrying(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return status_of_errno();
@@ -499,21 +516,28 @@ Status disk_free_bytes(const char *path, uint64_t *out_free, uint64_t *out_total
 }
 
 /* Locks belong to the open file, so that another open in this process is refused too. */
+static Status take_lock(int fd) {
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    if (is_dry_run) /* a lock that cannot be seen may be there */
+        return fcntl(fd, F_OFD_GETLK, &whole) == 0 && whole.l_type == F_UNLCK ? OK : ERR_BUSY;
+    int failed = fcntl(fd, F_OFD_SETLK, &whole);
+    if (failed && errno != EAGAIN && errno != EACCES) /* not supported here */
+        failed = flock(fd, LOCK_EX | LOCK_NB);
+    if (!failed)
+        return OK;
+    return errno == EAGAIN || errno == EACCES ? ERR_BUSY : ERR_IO;
+}
+
 Status disk_lock(const char *path, DiskFile **out_lock) {
     DiskFile *file;
     Status status = disk_open(path, DISK_READ | DISK_WRITE | DISK_CREATE, &file);
     if (status != OK)
         return status;
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int failed = fcntl(file->fd, F_OFD_SETLK, &whole);
-    if (failed && errno != EAGAIN && errno != EACCES) /* not supported here */
-        failed = flock(file->fd, LOCK_EX | LOCK_NB);
-    if (!failed) {
+    status = take_lock(file->fd);
+    if (status == OK)
         *out_lock = file;
-        return OK;
-    }
-    status = errno == EAGAIN || errno == EACCES ? ERR_BUSY : ERR_IO;
-    disk_close(file);
+    else
+        disk_close(file);
     return status;
 }
 
@@ -574,6 +598,8 @@ static Status write_new_file(const char *path, Slice bytes, unsigned mode) {
 }
 
 Status disk_write_file(const char *path, Slice bytes, unsigned mode) {
+    if (is_dry_run)
+        return OK;
     char temporary[PATH_MAX];
     int n = snprintf(temporary, sizeof temporary, "%s.%ld.tmp", path, (long)getpid());
     if (n < 0 || (size_t)n >= sizeof temporary) {

@@ -86,6 +86,7 @@ server_sources = files(
   'command/signal_command.c',
   'command/store_command.c',
   'command/stream_search.c',
+  'command/trial_start.c',
   'init/arguments.c',
   'init/authority.c',
   'init/folder.c',

@@ -224,9 +224,20 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
     return OK;
 }
 
+static const JournalRecovery CALLBACKS = {
+    .find = find_group, .damaged = on_damage, .role = role_of_store};
+
+Status jetstream_open_once(const JetStreamOptions *options, Worker **all,
+                           JournalStore **out_store) {
+    JournalRecovery callbacks = CALLBACKS;
+    const Status status = try_open(options, all, &callbacks, out_store);
+    vec_done(&callbacks.false_headers);
+    return status;
+}
+
 /* Each try has one checkpoint fewer, or believes fewer damaged headers. */
 Status jetstream_open(const JetStreamOptions *options, Worker **all, JournalStore **out_store) {
-    JournalRecovery callbacks = {.find = find_group, .damaged = on_damage, .role = role_of_store};
+    JournalRecovery callbacks = CALLBACKS;
     Status status;
     do
         status = try_open(options, all, &callbacks, out_store);

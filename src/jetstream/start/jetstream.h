@@ -10,6 +10,9 @@
  * stays the caller's and must live on. Logs what recovery found. The same errors as log_open. */
 MUST_CHECK Status jetstream_open(const JetStreamOptions *options, Worker **all,
                                  JournalStore **out_store);
+/* The same, but ERR_AGAIN where it would give up a checkpoint or a record and begin again. */
+MUST_CHECK Status jetstream_open_once(const JetStreamOptions *options, Worker **all,
+                                      JournalStore **out_store);
 /* The buses have more accounts, or the options' limits or account_is_enabled have changed, both as
  * long as the buses' accounts are many. While the workers do not run. An account whose streams were
  * not opened at the start, since it had no JetStream then, is disabled again: it waits for the next

@@ -10,6 +10,7 @@
 #include "jetstream/stream/roster.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "server/command/trial_start.h"
 #include "server/store_needs.h"
 
 /* --- names of streams --- */
@@ -126,6 +127,15 @@ static const char *super_word(const StoreCheck *check) {
     return check->is_super_lost ? "lost" : check->is_super_half ? "half" : "whole";
 }
 
+static const struct {
+    const char *word, *line;
+} START_TEXTS[] = {
+    [START_NOT_TRIED] = {"not tried", "no start was tried"},
+    [START_IN_USE] = {"not tried", "no start was tried: a server has the store open"},
+    [START_WORKS] = {"works", "a trial start works"},
+    [START_FAILS] = {"fails", "damaged: a trial start fails or needs a repair"},
+};
+
 static void write_json(Buf *out, const StoreCheck *check, const Names *names) {
     buf_printf(out,
                "{\"whole\":%s,\"segments\":%llu,\"blocks\":%llu,\"records\":%llu,"
@@ -139,6 +149,7 @@ static void write_json(Buf *out, const StoreCheck *check, const Names *names) {
     write_numbers(out, &check->bad_checkpoints);
     buf_append_char(out, ']');
     write_json_losses(out, check, names);
+    buf_printf(out, ",\"start\":\"%s\"", START_TEXTS[check->start].word);
     buf_append_lit(out, ",\"unknown_files\":[");
     for (size_t i = 0; i < check->unknown.len; i++) {
         if (i)
@@ -200,6 +211,7 @@ static void write_text(Buf *out, const StoreCheck *check, const Names *names,
         buf_printf(out, "damaged: checkpoint.%llu\n",
                    (unsigned long long)check->bad_checkpoints.at[i]);
     write_text_damages(out, check, names);
+    buf_printf(out, "%s\n", START_TEXTS[check->start].line);
     buf_append(out, store_check_is_whole(check) ? LIT("whole\n") : LIT("damaged\n"));
 }
 
@@ -231,6 +243,19 @@ Status check_command_find_losses(const char *dir, Slice key, bool is_json,
     return status;
 }
 
+/* A backup is restored, not started, and damage that is known needs no further proof. */
+static Status try_start(const char *dir, Slice key, const StoreSummary *summary,
+                        StoreCheck *check) {
+    const bool lacks_key = summary->cipher != CIPHER_NONE && key.len == 0;
+    if (summary->is_backup || lacks_key || !store_check_is_whole(check))
+        return OK;
+    const Status status = trial_start(dir, key);
+    if (status != OK && status != ERR_BUSY && status != ERR_CORRUPT)
+        return status;
+    check->start = status == OK ? START_WORKS : status == ERR_BUSY ? START_IN_USE : START_FAILS;
+    return OK;
+}
+
 Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code) {
     StoreCheck check;
     Names names = {0};
@@ -242,6 +267,7 @@ Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code
     }
     StoreSummary summary;
     const bool has_summary = store_summary_read(dir, key, NULL, &summary) == OK;
+    status = try_start(dir, key, &summary, &check);
     if (is_json) {
         write_json(&out, &check, &names);
         if (summary.time_ns)
@@ -252,11 +278,13 @@ Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code
         write_text(&out, &check, &names, has_summary ? &summary : NULL);
     }
     store_summary_done(&summary);
-    (void)fwrite(out.ptr, 1, out.len, stdout);
-    (void)fflush(stdout);
-    *out_code = store_check_is_whole(&check) ? STORE_WHOLE : STORE_DAMAGED;
+    if (status == OK) {
+        (void)fwrite(out.ptr, 1, out.len, stdout);
+        (void)fflush(stdout);
+        *out_code = store_check_is_whole(&check) ? STORE_WHOLE : STORE_DAMAGED;
+    }
     buf_done(&out);
     store_check_done(&check);
     names_done(&names);
-    return OK;
+    return status;
 }

@@ -333,7 +333,7 @@ bool store_check_is_whole(const StoreCheck *check) {
         if (check->runs.at[i].damage)
             return false;
     return check->damages.len == 0 && check->bad_checkpoints.len == 0 && !check->is_super_half &&
-           !check->is_super_lost;
+           !check->is_super_lost && check->start != START_FAILS;
 }
 
 void store_check_done(StoreCheck *check) {

@@ -17,7 +17,10 @@ typedef struct StoreIndexFile {
     bool is_rebuildable; /* set by store_needs_check: all its positions can still be read */
 } StoreIndexFile;
 
+typedef enum StoreStart { START_NOT_TRIED, START_IN_USE, START_WORKS, START_FAILS } StoreStart;
+
 typedef struct StoreCheck {
+    StoreStart start; /* set by the caller that has tried one */
     uint64_t segments, blocks, records, last_block;
     uint64_t torn_bytes; /* an end that was never acknowledged, or is being written */
     bool is_super_half, is_super_lost;
