@@ -10,7 +10,7 @@
 
 /* A manifest is text. Checksums and fingerprints have 16 hexadecimal digits.
  *
- *   holdwater backup 1
+ *   holdwater backup <version>
  *   <name> <parent> <end_ns> <last_block>
  *   members <folder> <folder> ...                                 optional
  *   <path> <fingerprint> <damages> <first_block> <last_block>     for each file,
@@ -60,7 +60,7 @@ static bool cut_path(Slice *rest, char separator, char slash, char *out) {
     for (size_t i = 0; MANIFEST_SMALL_FILES[i]; i++)
         if (strcmp(out, MANIFEST_SMALL_FILES[i]) == 0)
             return true;
-    return kept_file_parse(out, &(KeptFile){0});
+    return kept_file_parse(out, &(KeptFile){0}) || kept_file_parse_positions(out, &(KeptFile){0});
 }
 
 void checksum_line_append(Buf *text) {
@@ -158,8 +158,15 @@ uint64_t manifest_file_segment(const ManifestFile *file) {
     return path_number_of(file->path, "log/", ".log", &number) ? number : 0;
 }
 
+static unsigned lowest_version(const Manifest *manifest) {
+    for (size_t i = 0; i < manifest->files.len; i++)
+        if (kept_file_parse_positions(manifest->files.at[i].path, &(KeptFile){0}))
+            return 2;
+    return 1;
+}
+
 void manifest_write(Buf *out, const Manifest *manifest) {
-    buf_append_lit(out, MAGIC "1\n");
+    buf_printf(out, MAGIC "%u\n", lowest_version(manifest));
     backup_name_write(out, &manifest->name);
     buf_printf(out, " %" PRIu64 " %" PRId64 " %" PRIu64 "\n", manifest->parent, manifest->end_ns,
                manifest->last_block);
@@ -220,7 +227,7 @@ Status manifest_parse(Slice text, Manifest *out_manifest) {
     if (!checksum_line_cut(&text) || !slice_ends_with(text, LIT("\n")) ||
         !slice_cut(&text, '\n', &line) || !slice_starts_with(line, LIT(MAGIC)))
         return ERR_CORRUPT;
-    if (!slice_equal(line, LIT(MAGIC "1")))
+    if (!slice_equal(line, LIT(MAGIC "1")) && !slice_equal(line, LIT(MAGIC "2")))
         return ERR_VERSION;
     bool is_good = slice_cut(&text, '\n', &line) && parse_head(line, &manifest);
     while (is_good && text.len && slice_cut(&text, '\n', &line))

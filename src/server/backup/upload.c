@@ -251,7 +251,8 @@ static Status send_open_file(Upload *upload, const SnapshotFile *from) {
     const bool is_checkpoint = from->name.kind == KEPT_CHECKPOINT;
     file.damages = is_checkpoint
                        ? checkpoint_check_head(buf_slice(part), from->bytes, &checksum) != OK
-                       : store_check_index_file(upload->scan->dir, &from->name) == ERR_CORRUPT;
+                       : from->name.kind == KEPT_INDEX_FILE &&
+                             store_check_index_file(upload->scan->dir, &from->name) == ERR_CORRUPT;
     HashSum *sum = hash_sum_new();
     hash_sum_begin(sum);
     while (status == OK && file.bytes < from->bytes &&

@@ -12,6 +12,7 @@
 #include "store/format/path.h"
 #include "store/tool/backup_mark.h"
 #include "store/tool/backup_recall.h"
+#include "store/tool/needed_positions.h"
 #include "store/tool/store_check_files.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
@@ -163,6 +164,9 @@ static Status copy_index_files(Backup *backup) {
     if (status == OK)
         status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
                                         &backup->report->bytes_written);
+    if (status == OK)
+        status =
+            needed_positions_copy(backup->scan.dir, backup->target, &backup->report->bytes_written);
     if (status == OK)
         status = count_damaged_index_files(backup);
     return status == OK ? OK : fail(backup, status, "index file not copied");

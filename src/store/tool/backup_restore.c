@@ -15,6 +15,7 @@
 #include "store/index_file/index_positions.h"
 #include "store/tool/backup.h"
 #include "store/tool/kept_file.h"
+#include "store/tool/needed_positions.h"
 #include "store/tool/store_scan.h"
 
 /* Where the log is cut: everything from here on is left out. */
@@ -512,7 +513,7 @@ static Status write_point(const Restoring *restoring) {
     return restored_file_write(restoring->dir, &file);
 }
 
-/* A backup has no positions files. A corrupt index file gets none, and is reported later. */
+/* Those that the backup has left out. A corrupt index file gets none, and is reported later. */
 static Status write_positions(const char *dir) {
     CLEANUP(path_free) char *index_dir = path_join(dir, "idx");
     KeptFiles files = {0};
@@ -555,6 +556,8 @@ static Status run(Restoring *restoring) {
     uint64_t bytes = 0;
     if (status == OK && restoring->checkpoint)
         status = store_scan_copy_folder(&restoring->scan, "idx", restoring->dir, &bytes);
+    if (status == OK && restoring->checkpoint)
+        status = needed_positions_copy(restoring->scan.dir, restoring->dir, &bytes);
     if (status == OK)
         status = write_positions(restoring->dir);
     if (status == OK)

@@ -12,6 +12,8 @@ void kept_file_write(Buf *out, const KeptFile *file) {
         buf_printf(out, "log/%llu.log", number);
     else if (file->kind == KEPT_CHECKPOINT)
         buf_printf(out, "checkpoint.%llu", number);
+    else if (file->kind == KEPT_POSITIONS)
+        buf_printf(out, "positions.%llu.%llu", (unsigned long long)file->group, number);
     else
         buf_printf(out, "idx/%llu.%llu.run", (unsigned long long)file->group, number);
 }
@@ -31,6 +33,15 @@ bool kept_file_parse(const char *path, KeptFile *out_file) {
         return true;
     out_file->kind = KEPT_CHECKPOINT;
     return path_number_of(path, "checkpoint.", "", &out_file->number);
+}
+
+bool kept_file_parse_positions(const char *path, KeptFile *out_file) {
+    const Slice prefix = LIT("positions.");
+    if (!slice_starts_with(slice_of_text(path), prefix) ||
+        !kept_file_parse_index_name(path + prefix.len, "", out_file))
+        return false;
+    out_file->kind = KEPT_POSITIONS;
+    return true;
 }
 
 char *kept_file_path(const char *target, const KeptFile *file) {

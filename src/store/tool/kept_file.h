@@ -5,11 +5,11 @@
 #include "base/status.h"
 #include "base/vec.h"
 
-typedef enum KeptKind { KEPT_SEGMENT, KEPT_CHECKPOINT, KEPT_INDEX_FILE } KeptKind;
+typedef enum KeptKind { KEPT_SEGMENT, KEPT_CHECKPOINT, KEPT_INDEX_FILE, KEPT_POSITIONS } KeptKind;
 
 typedef struct KeptFile {
     KeptKind kind;
-    uint64_t group;  /* of an index file */
+    uint64_t group;  /* of an index file or a positions file */
     uint64_t number; /* or generation */
     uint64_t bytes;  /* of a segment. 0 for the others, which hold their own length */
 } KeptFile;
@@ -20,6 +20,8 @@ void kept_file_write(Buf *out, const KeptFile *file);
 bool kept_file_parse(const char *path, KeptFile *out_file);
 /* "<group>.<generation><suffix>". */
 bool kept_file_parse_index_name(const char *name, const char *suffix, KeptFile *out_file);
+/* kept_file_parse leaves these out, since BACKUP does not list them. */
+bool kept_file_parse_positions(const char *path, KeptFile *out_file);
 /* Owned; path_free. */
 char *kept_file_path(const char *target, const KeptFile *file);
 

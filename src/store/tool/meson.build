@@ -6,6 +6,7 @@ store_sources += files(
   'backup_recall.c',
   'backup_restore.c',
   'kept_file.c',
+  'needed_positions.c',
   'store_access.c',
   'store_check.c',
   'store_check_files.c',

@@ -2,6 +2,7 @@
 
 #include "io/clock.h"
 #include "store/format/path.h"
+#include "store/tool/needed_positions.h"
 
 enum { ATTEMPTS_MAX = 20, TEXT_BYTES_MAX = 64 * 1024 * 1024 };
 
@@ -39,6 +40,14 @@ static Status open_files(const StoreScan *scan, StoreSnapshot *snapshot) {
     return status == OK || status == ERR_NOT_FOUND ? opening.status : status;
 }
 
+static Status open_positions(const StoreScan *scan, const KeptFiles *files,
+                             StoreSnapshot *snapshot) {
+    Opening opening = {scan->dir, snapshot, OK};
+    for (size_t i = 0; i < files->len; i++)
+        open_file(&opening, files->at[i]);
+    return opening.status;
+}
+
 static bool are_equal(const ScanNumbers *a, const ScanNumbers *b) {
     return slice_equal(slice_from(a->at, a->len * sizeof *a->at),
                        slice_from(b->at, b->len * sizeof *b->at));
@@ -46,11 +55,13 @@ static bool are_equal(const ScanNumbers *a, const ScanNumbers *b) {
 
 /* The store keeps all that its checkpoints need, so equal listings before and after prove that
  * nothing is missing. */
-static Status try_once(StoreScan *scan, StoreSnapshot *snapshot) {
+static Status try_once(StoreScan *scan, const KeptFiles *positions, StoreSnapshot *snapshot) {
     snapshot->durable = scan->super.durable;
     Status status = store_scan_list(scan);
     if (status == OK)
         status = open_files(scan, snapshot);
+    if (status == OK)
+        status = open_positions(scan, positions, snapshot);
     ScanNumbers checkpoints = scan->checkpoints;
     snapshot->segments = scan->segments;
     scan->checkpoints = scan->segments = (ScanNumbers){0};
@@ -76,11 +87,14 @@ static Status read_text(const char *dir, const char *name, StoreSnapshot *snapsh
 Status store_snapshot_open(StoreScan *scan, const char *const *small_files,
                            StoreSnapshot *out_snapshot) {
     StoreSnapshot snapshot = {0};
-    Status status = ERR_AGAIN;
+    KeptFiles positions = {0};
+    const Status listed = needed_positions_list(scan->dir, &positions); /* too slow for each try */
+    Status status = listed == OK ? ERR_AGAIN : listed;
     for (int i = 0; i < ATTEMPTS_MAX && status == ERR_AGAIN; i++) {
         store_snapshot_close(&snapshot);
-        status = try_once(scan, &snapshot);
+        status = try_once(scan, &positions, &snapshot);
     }
+    vec_done(&positions);
     for (size_t i = 0; small_files[i] && status == OK; i++)
         status = read_text(scan->dir, small_files[i], &snapshot);
     if (status == OK)
