@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/disk_dry_run.h"
+#include "io/file_limit.h"
 #include "io/file_owner.h"
 #include "io/io_memory.h"
 #include "io/process.h"
@@ -64,8 +65,10 @@ static Status status_of_errno(void) {
     case ENOSPC:
     case EDQUOT:
     case EFBIG:
+        return ERR_FULL;
     case EMFILE:
     case ENFILE:
+        file_limit_report(SHORTAGE_OF_FILE);
         return ERR_FULL;
     default:
         return ERR_IO;

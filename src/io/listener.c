@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/file_limit.h"
 #include "io/thread.h"
 
 enum {
@@ -36,6 +37,7 @@ struct Listener {
     Timer pause;
     void (*on_accept)(Listener *listener, int fd);
     void *cookie;
+    bool is_preferred;
     uint16_t port;
     char host[INET6_ADDRSTRLEN];
 };
@@ -179,8 +181,14 @@ static void on_pause_over(Timer *timer) {
 static void on_ready(Watch *watch, uint32_t events) {
     (void)events;
     Listener *listener = CONTAINER_OF(watch, Listener, watch);
+    const uint64_t fd_end = file_limit() - file_limit_kept() / (listener->is_preferred ? 2 : 1);
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
         int fd = accept4(watch->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd >= 0 && (uint64_t)fd >= fd_end) {
+            (void)close(fd);
+            file_limit_report(SHORTAGE_OF_CONNECTION);
+            continue;
+        }
         if (fd >= 0) {
             int on = 1;
             (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -195,6 +203,10 @@ static void on_ready(Watch *watch, uint32_t events) {
         }
         /* Otherwise it is the waiting connection that failed; the next one may be well. */
     }
+}
+
+void listener_prefer(Listener *listener) {
+    listener->is_preferred = true;
 }
 
 void *listener_cookie(const Listener *listener) {

@@ -16,6 +16,9 @@ typedef struct Listener Listener;
 MUST_CHECK Status listener_open(Worker *worker, const char *host, int port,
                                 void (*on_accept)(Listener *, int fd), void *cookie,
                                 Listener **out_listener);
+/* A listener closes new connections when descriptors run short (file_limit.h). After this call it
+ * does so later than those for clients. */
+void listener_prefer(Listener *listener);
 void *listener_cookie(const Listener *listener);
 uint16_t listener_port(const Listener *listener);
 /* The address as bound: "127.0.0.1", "0.0.0.0", "::". */

@@ -147,6 +147,7 @@ static Status open_listener(Server *server) {
                status == ERR_NOT_FOUND ? "no such host" : server_os_error(reason));
         return is_needed ? status : OK;
     }
+    listener_prefer(server->cluster_listener);
     server->varz.cluster_port = server->facts.cluster_port =
         listener_port(server->cluster_listener);
     return OK;
@@ -165,6 +166,7 @@ static Status open_gateway_listener(Server *server) {
                status == ERR_NOT_FOUND ? "no such host" : server_os_error(reason));
         return status;
     }
+    listener_prefer(server->gateway_listener);
     server->varz.gateway_port = server->facts.gateway_port =
         listener_port(server->gateway_listener);
     return OK;

@@ -69,6 +69,7 @@ Status http_server_open(Worker *main, const char *host, int port, Slice base_pat
         mem_free(server);
         return status;
     }
+    listener_prefer(server->listener);
     *out_server = server;
     return OK;
 }

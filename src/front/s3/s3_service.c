@@ -5,7 +5,7 @@
 #include "front/client/request_client.h"
 #include "front/s3/auth/s3_login.h"
 #include "front/s3/s3_connection.h"
-#include "io/process.h"
+#include "io/file_limit.h"
 #include "tls/tls_names.h"
 
 /* Refused connections that wait for their 503. Any more are closed without one. */
@@ -63,8 +63,8 @@ static const RequestClientOps CLIENT_OPS = {
     .describe = describe, .close = close_now, .close_when_idle = close_when_idle, .resume = resume};
 
 void s3_service_init(S3Service *service, Worker *home, const S3Options *options) {
-    *service =
-        (S3Service){.home = home, .options = options, .files_max = process_raise_file_limit()};
+    *service = (S3Service){
+        .home = home, .options = options, .files_max = file_limit() - file_limit_kept()};
     list_init(&service->connections);
     list_init(&service->waiting.connections);
     list_init(&service->waiting_anonymous.connections);

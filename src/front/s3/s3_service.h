@@ -17,7 +17,7 @@ typedef struct S3Service {
     struct Pages *pages;      /* the main worker's */
     List connections;
     S3Waiting waiting, waiting_anonymous;
-    uint64_t files_max; /* of the process; 0: unknown */
+    uint64_t files_max; /* that clients may have */
     bool is_closed;
 } S3Service;
 

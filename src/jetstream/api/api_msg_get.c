@@ -87,6 +87,10 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
         answer_expired(call, stream);
     } else if (status == ERR_NOT_FOUND) {
         api_reply_error(call, api_error(JSNoMessageFoundErr));
+    } else if (status == ERR_IO) {
+        api_reply_error(
+            call, api_error_with(api_arena(call), JSStreamGeneralErrorF,
+                                 LIT("the message cannot be read now; see the server's log")));
     } else {
         api_reply_error(call, api_error_with_u64(api_arena(call), JSStreamMsgDamagedErrF, seq));
     }

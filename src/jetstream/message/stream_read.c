@@ -147,9 +147,11 @@ static void note_unreadable(Stream *stream, uint64_t seq, Status status) {
         trouble = add_unreadable(messages, seq);
         LOG_ERR("message not read",
                 "account=%.*s stream=%.*s seq=%llu why=%s "
-                "next=\"check the disk; the message counts as corrupt if this persists\"",
+                "next=\"%s\"",
                 SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
-                (unsigned long long)seq, status_text(status));
+                (unsigned long long)seq, status_text(status),
+                status == ERR_IO ? "check the disk; the message counts as corrupt if this persists"
+                                 : "the next read tries again");
     }
     trouble->until_ns = clock_mono_ns() + UNREADABLE_NS;
     if (status != ERR_IO || ++trouble->tries < UNREADABLE_TRIES_MAX)

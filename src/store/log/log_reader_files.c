@@ -1,5 +1,6 @@
 /* LogReader: the open files of segments. */
 #include "base/mem.h"
+#include "io/file_limit.h"
 #include "store/format/path.h"
 #include "store/log/log_reader_private.h"
 
@@ -28,6 +29,12 @@ DiskFile **reader_file_slot(SegmentFile *file, bool is_direct) {
     return is_direct ? &file->direct : &file->file;
 }
 
+/* All readers together take a quarter of the kept descriptors at most, two for each file. */
+static size_t files_max(const LogReader *reader) {
+    const uint64_t share = file_limit_kept() / 4 / 2 / (reader->home ? reader->home->count : 1);
+    return share < READER_FILES_MAX ? share : READER_FILES_MAX;
+}
+
 /* Takes file. head: NULL when the segment is not encrypted. */
 SegmentFile *reader_file_add(LogReader *reader, uint64_t segment, DiskFile *file, bool is_direct,
                              uint64_t bytes, const CipherHead *head) {
@@ -40,7 +47,8 @@ SegmentFile *reader_file_add(LogReader *reader, uint64_t segment, DiskFile *file
             *slot = file;
         return known;
     }
-    for (size_t i = 0; i < reader->files.len && reader->files.len >= READER_FILES_MAX;) {
+    const size_t max = files_max(reader);
+    for (size_t i = 0; i < reader->files.len && reader->files.len >= max;) {
         SegmentFile *old = reader->files.at[i];
         if (old->users) {
             i++;

@@ -130,9 +130,7 @@ static bool read_pages(DiskFile *file, char *to, uint64_t offset, size_t len) {
 
 /* What is behind the last whole page cannot be read past the page cache. */
 static bool read_tail(Scrub *scrub, char *to, uint64_t offset, size_t len) {
-    if (scrub->tail == NULL && disk_open(scrub->path, DISK_READ, &scrub->tail) != OK)
-        scrub->tail = NULL;
-    if (scrub->tail && disk_read(scrub->tail, to, len, offset) == OK)
+    if (disk_read(scrub->tail, to, len, offset) == OK)
         return true;
     memset(to, 0, len);
     return false;
@@ -170,11 +168,16 @@ bool scrub_is_there(const Scrub *scrub) {
 
 /* ---- SUPER, checkpoints ---- */
 
+/* ERR_FULL says that there was no descriptor, and nothing about the file. */
+static bool is_damage(Status status) {
+    return status != OK && status != ERR_FULL;
+}
+
 /* It may just be written: then it is there at the second look. */
 static void check_key(Scrub *scrub, const Super *super) {
     WrappedKey key;
     if (super->key.kind != CIPHER_NONE && key_file_read(scrub->dir, &key) != OK &&
-        key_file_read(scrub->dir, &key) != OK)
+        is_damage(key_file_read(scrub->dir, &key)))
         scrub_note(scrub, &scrub->current, 0, sizeof key, "copy of the key", NULL);
 }
 
@@ -188,7 +191,7 @@ static void check_super(Scrub *scrub) {
         return;
     /* It may just be written. */
     status = super_read(scrub->dir, &super, &is_half);
-    if (status != OK || is_half)
+    if (status == OK ? is_half : is_damage(status))
         scrub_note(scrub, &scrub->current, 0, SUPER_BYTES,
                    status == OK ? "one of two copies" : "both copies", NULL);
 }
@@ -235,6 +238,8 @@ static Status open_file(Scrub *scrub) {
     scrub->path = path_of(scrub, &scrub->current);
     scrub->piece = io_memory_new(SCRUB_BUFFER_BYTES);
     Status status = disk_open(scrub->path, DISK_READ | DISK_DIRECT, &scrub->file);
+    if (status == OK) /* later, a failure to open it would look like a bad sector */
+        status = disk_open(scrub->path, DISK_READ, &scrub->tail);
     if (status == OK)
         status = disk_size(scrub->file, &scrub->size);
     /* Bytes after a segment's seal are not part of the log. */
