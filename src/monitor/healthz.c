@@ -208,11 +208,11 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
         buf_printf(&warning, "%sJetStream store is out of space", warning.len ? "; " : "");
     for (Storage storage = 0; all && storage < sizeof all->is_over_limit; storage++)
         if (all->is_over_limit[storage])
-            buf_printf(
-                &warning,
-                "%sJetStream holds more than %s, so streams that this server leads refuse writes",
-                warning.len ? "; " : "",
-                storage == STORAGE_FILE ? "max_file_store" : "max_memory_store");
+            buf_printf(&warning,
+                       "%sJetStream holds or reserves more than %s, so streams that this server "
+                       "leads refuse writes",
+                       warning.len ? "; " : "",
+                       storage == STORAGE_FILE ? "max_file_store" : "max_memory_store");
     if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);

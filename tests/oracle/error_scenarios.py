@@ -137,8 +137,10 @@ def error_server_is_full(trial):
         for i in range(8):
             trial.request(f"{'st'[i % 2]}.x", "x" * size)
         trial.state("S", "messages", "last_seq"), trial.state("T", "messages", "last_seq")
-        trial.note(outcome_of(trial.main.api("STREAM.CREATE.U", {"name": "U", "storage": storage, "max_bytes": 601}))), trial.note(outcome_of(trial.main.api("STREAM.CREATE.U", {"name": "U", "storage": storage, "max_bytes": 10})))
-        trial.main.api("STREAM.PURGE.S"), trial.request("t.x", "again"), trial.main.api("STREAM.DELETE.S"), trial.main.api("STREAM.DELETE.T"), trial.main.api("STREAM.DELETE.U")
+        trial.note(outcome_of(trial.main.api("STREAM.CREATE.U", {"name": "U", "storage": storage, "max_bytes": 601})))
+        trial.main.api("STREAM.PURGE.S"), trial.request("t.x", "again")
+        trial.note(outcome_of(trial.main.api("STREAM.CREATE.U", {"name": "U", "storage": storage, "max_bytes": 10})))  # only nats-server reserves filled room
+        trial.main.api("STREAM.DELETE.S"), trial.main.api("STREAM.DELETE.T"), trial.main.api("STREAM.DELETE.U")
 
 
 @scenario()

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 from deployments import error_of
+from full_tests import until_level_11
 from programs import Programs
 from run import test
 from server import until
@@ -164,3 +165,36 @@ def a_backup_has_versions_and_rules_and_a_copy_of_it_no_rules(context):
         assert error_of(s3.get_bucket_lifecycle_configuration, Bucket="copy") == "NoSuchLifecycleConfiguration"
         s3.delete_object(Bucket="copy", Key="k", VersionId=marker)
         assert s3.get_object(Bucket="copy", Key="k")["Body"].read() == b"old"
+
+
+@test(servers=(3,))
+def rules_expire_the_objects_of_a_full_versioned_bucket(context):
+    with context.start() as servers:
+        until_level_11(servers)
+        s3 = versioned_bucket(servers)
+        for key in "abc":
+            put(s3, b"x", key)
+        assert "error" not in update(servers, max_bytes=100)
+        put_rules(s3, [rule(Expiration=PAST)])
+        until(lambda: count_versions(s3) == (3, 3), lambda: listed(s3))
+
+
+@test()
+async def the_next_leader_frees_the_chunks_of_young_versions_that_a_rule_has_removed(context):
+    def restart_leader():
+        leader = servers[servers.leader("one")]
+        leader.kill()
+        leader.start()
+        servers.until_ready()
+
+    with context.start() as servers:
+        s3 = versioned_bucket(servers)
+        async with servers.jetstream() as js:
+            for body in b"1", b"2", b"3", b"4":
+                await (await js.object_store("one")).put("k", body)
+        restart_leader()  # a new leader does not sweep for some seconds
+        put_rules(s3, [rule(NoncurrentVersionExpiration={"NewerNoncurrentVersions": 1})])
+        until(lambda: count_versions(s3) == (2, 0), lambda: listed(s3))
+        restart_leader()
+        until_chunks(servers, "one", 1, 1)
+        assert history(s3) == [b"4", b"3"]

@@ -272,6 +272,7 @@ def versions_can_be_deleted_from_a_full_bucket_or_account(context):
         for member in servers:
             member.start()
         servers.until_ready()
+        assert s3.delete_object(**KEY)["DeleteMarker"]
         assert error_of(s3.delete_object, **KEY) == "InsufficientStorage"
         for _, version, _ in listed(s3):
             s3.delete_object(**KEY, VersionId=version)

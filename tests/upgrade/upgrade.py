@@ -32,6 +32,7 @@ level10-cluster-placeholders (a region of nats-server is yet to be taken over),
 level10-cluster-failover (a forced failover before the checkpoints and one behind them; the lost clusters return),
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
+deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
 versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams. repository-target has chunks and manifests.
@@ -44,6 +45,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "fault
 from layer import FaultyServer  # noqa: E402
 import archive  # noqa: E402
 import cluster_store  # noqa: E402
+import deletes_store  # noqa: E402
 import failover_store  # noqa: E402
 import keys_store  # noqa: E402
 import placeholders_store  # noqa: E402
@@ -496,6 +498,11 @@ def make_versions(binary, name):
         pack(name, folder, versions_store.make(binary, f"{folder}/store"))
 
 
+def make_deletes(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, deletes_store.make(binary, name, f"{folder}/store"))
+
+
 def pack(name, folder, answers):
     """folder: has the store."""
     os.makedirs(FIXTURES, exist_ok=True)
@@ -604,6 +611,8 @@ def check_fixture(binary, file):
     if "-cluster-" in name:
         stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
+    elif "-deletes-" in name:
+        wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")
     elif "-versions-" in name:
         wrong = list(versions_store.check(binary, f"{FIXTURES}/{file}", differences))
     else:
@@ -618,7 +627,7 @@ def main():
     options = runner.parse(parser, jobs=4)
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
-        (make_versions if "-versions-" in options.make else maker)(options.binary, options.make)
+        (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0
     for file in sorted(os.listdir(FIXTURES)):
         if file.endswith(".tar.xz"):

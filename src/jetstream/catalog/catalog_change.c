@@ -18,6 +18,7 @@
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/versioning.h"
 #include "jetstream/stream/roster.h"
+#include "jetstream/stream/usage.h"
 #include "proto/timefmt.h"
 
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
@@ -122,6 +123,33 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                                     : is_over(all.reserved, more, server_max)))
         return api_error(is_memory ? JSMemoryResourcesExceededErr : JSStorageResourcesExceededErr);
     return API_OK;
+}
+
+/* A reservation cannot have room that other streams have filled: it would stop them, and protect
+ * nothing. In a cluster, placement sees to new streams. asset: NULL for those. */
+static ApiError check_free_room(const ApiCall *call, const StreamConfig *config,
+                                const Asset *asset) {
+    const Catalog *catalog = call->js->catalog;
+    const bool is_memory = config->storage == STORAGE_MEMORY;
+    const int64_t wanted = (int64_t)stream_config_reserves(config);
+    const int64_t before = asset ? (int64_t)stream_config_reserves(asset->config) : 0;
+    bool has_room = true;
+
+    if (wanted <= before)
+        return API_OK;
+    if (catalog->members) {
+        has_room = !asset || catalog_may_grow(catalog, asset, (uint64_t)wanted);
+    } else if (!asset || before) { /* else its own messages, of unknown size, count as others' */
+        const JetStreamOptions *options = call->js->options;
+        const uint64_t taken =
+            (uint64_t)sum_taken(call->js->catalog, NULL, config->storage).reserved +
+            usage_unreserved(call->js, config->storage);
+        has_room = !is_over((int64_t)taken, wanted - before,
+                            is_memory ? options->max_memory : options->max_file);
+    }
+    return has_room ? API_OK
+                    : api_error(is_memory ? JSMemoryResourcesExceededErr
+                                          : JSStorageResourcesExceededErr);
 }
 
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
@@ -240,7 +268,8 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
                                                              : api_error(JSStreamNameExistErr);
     if (api_failed(error = read_request_check(call, NULL, config)) ||
         api_failed(error = bucket_settings_check(call, config, NULL)) ||
-        api_failed(error = catalog_check_limits(call, config, NULL)))
+        api_failed(error = catalog_check_limits(call, config, NULL)) ||
+        api_failed(error = check_free_room(call, config, NULL)))
         return error;
     return catalog_overlaps(call->js->catalog, account_name(call->account), config)
                ? api_error(JSStreamSubjectOverlapErr)
@@ -276,7 +305,7 @@ void catalog_on_stream_create(ApiCall *call) {
         catalog_tell_shown(catalog, existing, call);
     } else {
         AssetFacts facts = {.created_ns = catalog_creation_time(call->js, config)};
-        error = catalog_assign(call, config, 0, &facts);
+        error = catalog_assign(call, config, stream_config_reserves(config), &facts);
         if (api_failed(error)) {
             catalog_refuse(call, error);
         } else {
@@ -309,7 +338,9 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     if (!slice_list_equal(config->subjects, config->subject_count, asset->config->subjects,
                           asset->config->subject_count))
         error = tombstones_check(call, config);
-    return api_failed(error) ? error : catalog_check_limits(call, config, asset->config);
+    if (!api_failed(error))
+        error = catalog_check_limits(call, config, asset->config);
+    return api_failed(error) ? error : check_free_room(call, config, asset);
 }
 
 /* The replicas stay. Takes call. */

@@ -347,6 +347,8 @@ typedef struct ServerLoad {
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
 /* Each server of the asset can reserve so many bytes more. */
 bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes);
+/* The other streams of its servers, by their last known sizes, leave it room to grow to bytes. */
+bool catalog_may_grow(const Catalog *catalog, const Asset *asset, uint64_t bytes);
 void catalog_free_loads(Catalog *catalog);
 /* Adds (1) or subtracts (-1) the asset's replicas to or from the loads of their servers. */
 void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change);

@@ -8,6 +8,7 @@
 #include "jetstream/extension/stream_refresh.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/stream_subjects.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "proto/subject.h"
 
 enum { ENDS_PER_TICK = 1000, QUEUE_SLACK = 1024 };
@@ -106,6 +107,7 @@ static void propose_end(Stream *stream, const Lease *lease) {
     PubHeaders ask;
     PubVerdict verdict;
     pub_headers_parse(draft.headers, &ask);
+    draft.flags = delete_marker_flag_of(stream, &draft, &ask);
     if (!stream_is_crowded(stream) && stream_fits(stream, &draft) &&
         stream_admit(stream, &draft, &ask, &verdict))
         stream_submit(stream, &draft, &(ProposalContext){.kind = PROPOSED_PUBLISH});

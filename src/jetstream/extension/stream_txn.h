@@ -30,6 +30,7 @@ typedef struct TxnPart {
     uint64_t current_seq;
     Buf members; /* as they will be stored */
     bool is_memory;
+    bool is_delete; /* each of them is, so they pass the storage limits */
     uint64_t bytes; /* what they take of the account's limit */
 
     /* For storing. */

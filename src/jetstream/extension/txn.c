@@ -110,11 +110,13 @@ static void let_all_go(Txn *txn) {
 static void append_entry(Txn *txn) {
     JetStream *js = txn->js;
     Buf payload = {0};
+    bool is_delete = true;
     for (size_t i = 0; i < txn->part_count; i++) {
         TxnPart *part = txn->parts[i];
         PartHead head = {.group = part->group, .len = part->members.len};
         if (!head.len)
             continue;
+        is_delete &= part->is_delete;
         buf_append_bytes(&payload, &head, sizeof head);
         part->members_at = payload.len;
         buf_append(&payload, buf_slice(&part->members));
@@ -122,7 +124,7 @@ static void append_entry(Txn *txn) {
     Record draft = {
         .type = RECORD_TRANSACTION, .time_ns = clock_wall_ns(), .payload = buf_slice(&payload)};
     ProposalContext context = {.pointer = txn};
-    journal_append_past_pause(js->journal, catalog_group(js->catalog), &draft, &context, false);
+    journal_append_past_pause(js->journal, catalog_group(js->catalog), &draft, &context, is_delete);
     buf_done(&payload);
 }
 

@@ -10,6 +10,7 @@
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_decide.h"
 #include "jetstream/stream/batch/txn_state.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "journal/raft/replica.h"
 #include "proto/json_members.h"
 
@@ -390,6 +391,7 @@ static void propose_operations(Stream *stream, ApiCall *call, TxnStep *step) {
     ApiError error = write_operations(stream, step, draft.time_ns, &headers, &messages, &failed_op);
     draft.headers = buf_slice(&headers);
     draft.payload = buf_slice(&messages);
+    draft.flags = delete_marker_flag_of_batch(stream, &draft);
     if (!api_failed(error))
         error = check_entry(stream, &draft);
     if (api_failed(error))

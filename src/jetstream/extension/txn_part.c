@@ -1,6 +1,7 @@
 /* A transaction's part on the home of one stream: decides it, then stores or drops it. */
 #include "jetstream/extension/stream_txn.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/usage.h"
 
 static Stream *stream_of(const Worker *here, const TxnPart *part) {
@@ -28,41 +29,55 @@ static void fail(TxnPart *part, const TxnOp *op, ApiError error, uint64_t curren
     part->current_seq = current_seq;
 }
 
-static ApiError add_op(Stream *stream, TxnPart *part, TxnOp *op, BatchView *view) {
-    const uint64_t stored_before = view->messages;
-    Record member;
-    ApiError error = op->is_write ? txn_draft_member(stream, op, part->time_ns, &member) : API_OK;
-    if (!api_failed(error))
-        error = txn_decide_op(stream, op, &member, view, stream->group.home->turn);
-    if (api_failed(error) || !op->is_write)
-        return error;
-    part->is_memory = stream->group.is_memory;
-    part->bytes += view->messages > stored_before ? usage_of_record(stream, &member) : 0;
-    record_append(&part->members, &member);
-    return API_OK;
+static void draft_members(Stream *stream, TxnPart *part) {
+    for (const TxnOp *op = part->ops; op < part->ops + part->op_count && !part->error_code; op++) {
+        Record member;
+        if (!op->is_write)
+            continue;
+        const ApiError error = txn_draft_member(stream, op, part->time_ns, &member);
+        if (api_failed(error))
+            fail(part, op, error, op->seq);
+        else
+            record_append(&part->members, &member);
+    }
+}
+
+static void decide_ops(Stream *stream, TxnPart *part, const Record *entry) {
+    BatchView view;
+    size_t at = 0;
+
+    batch_view_init(&view, part->op_count);
+    for (TxnOp *op = part->ops; op < part->ops + part->op_count && !part->error_code; op++) {
+        const uint64_t stored_before = view.messages;
+        Record member = {0};
+        if (op->is_write && batch_next_member(entry, 0, &at, &member, &(LogPosition){0}))
+            member.flags |= entry->flags;
+        const ApiError error = txn_decide_op(stream, op, &member, &view, stream->group.home->turn);
+        if (api_failed(error))
+            fail(part, op, error, op->seq);
+        else if (view.messages > stored_before && !part->is_delete)
+            part->bytes += usage_of_record(stream, &member);
+    }
+    batch_view_done(&view);
 }
 
 /* Nothing is in flight and nothing can come in: the state is what it will be when it is stored. */
 static void agree(JournalGroup *group, void *cookie) {
     Stream *stream = (Stream *)group;
     TxnPart *part = cookie;
-    BatchView view;
 
     stream_expire_quietly(stream, part->time_ns);
-    batch_view_init(&view, part->op_count);
-    for (size_t i = 0; i < part->op_count && !part->error_code; i++) {
-        TxnOp *op = &part->ops[i];
-        ApiError error = add_op(stream, part, op, &view);
-        if (api_failed(error))
-            fail(part, op, error, op->seq);
-    }
+    draft_members(stream, part);
+    Record entry = {.type = RECORD_TXN, .payload = buf_slice(&part->members)};
+    entry.flags = delete_marker_flag_of_batch(stream, &entry);
+    part->is_delete = record_is_delete(&entry);
+    part->is_memory = stream->group.is_memory;
+    decide_ops(stream, part, &entry);
     if (!part->error_code && part->members.len) {
-        const Record entry = {.payload = buf_slice(&part->members)};
         ApiError error = stream_check_server(stream, &entry);
         if (api_failed(error))
             fail(part, &part->ops[0], error, 0);
     }
-    batch_view_done(&view);
     send_back(part);
 }
 

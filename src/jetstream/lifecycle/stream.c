@@ -31,20 +31,12 @@
 #include "journal/raft/replica.h"
 #include "journal/retire.h"
 
-static uint64_t *reserved_of(Stream *stream) {
-    JetStreamUsage *usage = stream->usage;
-    return stream->config->storage == STORAGE_FILE ? &usage->reserved_storage
-                                                   : &usage->reserved_memory;
-}
-
 StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
     StreamConfig *old = stream->config;
     sources_finish_change(stream);
-    *reserved_of(stream) += stream_config_reserves(config);
-    *reserved_of(stream) -= stream_config_reserves(old);
-    usage_count(stream, -(int64_t)stream->state.bytes); /* it may change its tier */
+    usage_count_stream(stream, -1); /* it may change its tier and its reservation */
     stream->config = config;
-    usage_count(stream, (int64_t)stream->state.bytes);
+    usage_count_stream(stream, 1);
     stream_subjects_on_config(stream);
     stream_parts_configure(stream);
     stream_blobs_configure(stream);
@@ -105,7 +97,7 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
     if (config->compression_s2 && stream_is_file(stream))
         journal_ask_pack(js->journal, false);
     stream->usage->streams++;
-    *reserved_of(stream) += stream_config_reserves(config);
+    usage_count_stream(stream, 1);
     journal_add_group(js->journal, &stream->group);
     map64_put(&js->streams, group, stream);
     if (is_replicated)
@@ -235,10 +227,9 @@ void stream_reveal(Stream *stream) {
 static void count_in_usage(Stream *stream, int sign) {
     JetStreamUsage *usage = stream->usage;
     const uint64_t times = (uint64_t)sign;
-    usage_count(stream, sign * (int64_t)stream->state.bytes);
+    usage_count_stream(stream, sign);
     usage->messages += times * stream->state.messages;
     usage->streams += times * !stream->is_hidden;
-    *reserved_of(stream) += times * stream_config_reserves(stream->config);
 }
 
 static void set_account(Stream *stream, Account *account) {

@@ -16,6 +16,7 @@ enum {
     SOURCE_OF_MIRROR = 1,   /* keeps sequence and time of the origin */
     SOURCE_OF_SOURCE = 2,   /* gets the next sequence, and the time of the record */
     SOURCE_LEASED = 4,      /* of a mirror: it keeps the lease of the headers for its promotion */
+    SOURCE_DELETES = 4,     /* without a lease in the headers: it passes the stream's limits */
     SOURCE_NOTHING = 8,     /* has a sequence in the origin, is not stored */
     SOURCE_ROLLS_UP = 0x20, /* as RECORD_ROLLS_UP */
     SOURCE_KEEPS_POSITIONS = 0x40, /* a new position evicts none of a source in the config */

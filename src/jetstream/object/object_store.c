@@ -8,6 +8,7 @@
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_closing.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/usage.h"
 #include "proto/subject.h"
@@ -115,6 +116,8 @@ static void try_load(const Load *load, Slice subject) {
         result = (ObjectResult){OBJECT_NOT_DONE, LIT("the bucket is too busy")};
     else if (status == ERR_NOT_FOUND)
         result.status = OBJECT_NOT_FOUND;
+    else if (status == ERR_IO) /* a commit would replace a damaged version without keeping it */
+        result = OBJECT_NOT_READ;
     else if (status != OK)
         result = (ObjectResult){OBJECT_CORRUPT, LIT("a message of the bucket is damaged")};
     step->seq = status == ERR_NOT_FOUND ? 0 : seq;
@@ -257,14 +260,17 @@ static ObjectResult write_operations(Stream *stream, const TxnOp *ops, size_t co
 
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                         size_t count) {
-    object_store_commit(step, call, stream, ops, count, &(WriteReceipt){0});
+    object_store_commit(step, call, stream, ops, count, &(WriteReceipt){0}, false);
 }
 
 void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
-                         size_t count, const WriteReceipt *receipt) {
+                         size_t count, const WriteReceipt *receipt, bool is_delete) {
     if (!begin_entry(step, call, stream))
         return;
-    Record draft = {.type = RECORD_TXN, .time_ns = stream_clock(stream)};
+    const bool makes_room = frees_room(stream, ops, count);
+    Record draft = {.type = RECORD_TXN,
+                    .flags = is_delete || makes_room ? delete_marker_flag(stream) : 0,
+                    .time_ns = stream_clock(stream)};
     Buf headers = {0}, messages = {0};
     const ObjectResult refusal =
         object_store_is_closed(stream)
@@ -276,7 +282,7 @@ void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const 
         draft.headers = buf_slice(&headers);
     }
     if (!refusal.status)
-        txn_state_propose_alone(stream, &draft, call, frees_room(stream, ops, count));
+        txn_state_propose_alone(stream, &draft, call, makes_room);
     buf_done(&headers);
     buf_done(&messages);
     if (refusal.status)

@@ -10,6 +10,10 @@
 
 #define OBJECT_PRIVATE_PREFIX "$HW."
 
+/* The disk has refused a read, and may still have the bytes. */
+#define OBJECT_NOT_READ                                                                            \
+    ((ObjectResult){OBJECT_NOT_DONE, LIT("The server cannot read its disk now.")})
+
 /* The bucket as the stream's subjects name it: a mirror may have those of its origin, also after
  * its promotion. Borrowed for the turn. */
 Slice object_store_token(Stream *stream);
@@ -38,9 +42,10 @@ void object_store_load(ObjectStep *step, ApiCall *call, Stream *stream, Slice su
  * stored. */
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                         size_t count);
-/* The same, and the transaction leaves receipt if that has an id. */
+/* The same, and the transaction leaves receipt if that has an id. is_delete: it replaces an object
+ * by a marker, and so passes the storage limits. */
 void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
-                         size_t count, const WriteReceipt *receipt);
+                         size_t count, const WriteReceipt *receipt, bool is_delete);
 /* Removes the messages that match filter; with before_seq, only those below it. */
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq);

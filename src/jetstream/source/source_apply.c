@@ -44,6 +44,10 @@ static bool follows(const SourceOrigin *source, const SourceEntry *entry) {
            (entry->before == position || (entry->before > position && may_have_lost_entry(source)));
 }
 
+static bool is_delete(const Record *copy, const PubHeaders *ask) {
+    return copy->flags & SOURCE_DELETES && ask && !ask->lease.len;
+}
+
 static SourceVerdict decide(Stream *stream, const SourceEntry *entry, const Record *message,
                             PubHeaders *ask, bool is_live) {
     const StreamConfig *config = stream->config;
@@ -55,7 +59,8 @@ static SourceVerdict decide(Stream *stream, const SourceEntry *entry, const Reco
         return SOURCE_PASS;
     if (stream_passes_by(stream, message->subject))
         return SOURCE_SKIP;
-    if (config->discard == DISCARD_NEW && stream_check_discard_new(stream, message, NULL))
+    if (config->discard == DISCARD_NEW && !is_delete(message, ask) &&
+        stream_check_discard_new(stream, message, NULL))
         return SOURCE_REFUSE;
     if (config->allow_msg_counter && !counters_fit(stream, message, is_live))
         return SOURCE_DETACHED;
@@ -95,7 +100,8 @@ static void set_position(Sources *sources, SourceEntry entry) {
 
 /* The message replaces the lease that its subject had. */
 static void store_mirrored(Stream *stream, StoreMsg store, const Entry *applied) {
-    const bool is_leased = applied->record->flags & SOURCE_LEASED;
+    const bool is_leased =
+        applied->record->flags & SOURCE_LEASED && !is_delete(applied->record, store.ask);
     const uint64_t before = stream->leases ? stream_last_of(stream, store.subject) : 0;
 
     stream_store_and_notify(stream, &store, applied->context);

@@ -5,6 +5,7 @@
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/usage.h"
 #include "proto/headers.h"
@@ -172,6 +173,17 @@ static bool is_leased(const Stream *stream, Slice headers) {
     return stream_copy_is_leased(stream, &ask);
 }
 
+/* Deletes take a bucket beyond its max_bytes, and a copy with the same limit has to follow. */
+static bool passes_as_delete(Stream *stream, const Record *draft) {
+    const StreamConfig *config = stream->config;
+    PubHeaders ask;
+    if (config->discard != DISCARD_NEW || config->discard_new_per_subject || config->sealed ||
+        !draft->headers.len)
+        return false;
+    pub_headers_parse(draft->headers, &ask);
+    return delete_marker_flag_of(stream, draft, &ask);
+}
+
 static void append(SourceOrigin *source, const Message *message, const Delivered *delivered) {
     Sources *sources = source->sources;
     Stream *stream = sources->stream;
@@ -193,8 +205,12 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
         draft.flags |= SOURCE_ROLLS_UP;
     if (source->is_mirror && is_leased(stream, draft.headers))
         draft.flags |= SOURCE_LEASED;
+    const bool is_delete = passes_as_delete(stream, &draft);
+    if (is_delete)
+        draft.flags |= SOURCE_DELETES;
     /* A lower limit that is on its way could pass over a message which the origin then removes. */
-    if (is_full(stream, &draft) || (source->acks_by_flow && stream_awaits_config(stream))) {
+    if ((!is_delete && is_full(stream, &draft)) ||
+        (source->acks_by_flow && stream_awaits_config(stream))) {
         source_origin_restart(source);
         return;
     }

@@ -75,6 +75,7 @@ jetstream_sources += files(
   'object/piece_sweep.c',
   'object/upload.c',
   'object/version_guard.c',
+  'purge/delete_marker.c',
   'purge/page_drop.c',
   'purge/purge_walk.c',
   'replica/stream_fill_read.c',

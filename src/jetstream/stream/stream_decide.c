@@ -8,6 +8,7 @@
 #include "jetstream/stream/usage.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
+#include "store/format/delete_flag.h"
 
 /* SubjectEntry.count has 32 bits; the rest of them is for what is in flight. */
 static const uint64_t SUBJECT_MESSAGES_MAX = 4000ull * 1000 * 1000;
@@ -325,6 +326,8 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
         config->max_msgs_per_subject > 0 && of_subject >= (uint64_t)config->max_msgs_per_subject;
     if (is_full && config->discard_new_per_subject && !stream_record_rolls_up(message))
         return SUBJECT_IS_FULL;
+    if (record_is_delete(message))
+        return NULL;
     if (view)
         is_full = false;
     if (exceeds_msgs && !is_full)
@@ -399,9 +402,10 @@ bool stream_is_subject_full(Stream *stream, Slice subject) {
 /* What depends on more than this stream's entries can only be refused at the door. */
 static ApiError check_server(Stream *stream, const Record *entry) {
     Status health = stream_is_file(stream) ? journal_health(stream->js->journal) : OK;
-    if (health == ERR_FULL)
+    const bool is_delete = entry && record_is_delete(entry);
+    if (health == ERR_FULL && !is_delete)
         return api_error(JSStorageResourcesExceededErr);
-    if (health)
+    if (health && health != ERR_FULL)
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("write error on the log"));
     if (stream->lacks_replicas ||
@@ -413,7 +417,7 @@ static ApiError check_server(Stream *stream, const Record *entry) {
     if (entry && stream_is_subject_full(stream, entry->subject))
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               slice_of_text(SUBJECT_IS_FULL));
-    return usage_check(stream, entry);
+    return is_delete ? API_OK : usage_check(stream, entry);
 }
 
 ApiError stream_check_server(Stream *stream, const Record *entry) {
@@ -459,6 +463,6 @@ bool stream_would_store(Stream *stream, const Record *draft, const PubHeaders *a
     stream_decide(&(PubCase){stream, draft, ask, NULL, stream->group.home->turn}, out_verdict);
     bool is_late = api_failed(out_verdict->error) && is_late_verdict(out_verdict);
     if (!out_verdict->is_duplicate && (is_late || !api_failed(out_verdict->error)))
-        out_verdict->error = stream_check_server(stream, NULL);
+        out_verdict->error = stream_check_server(stream, record_is_delete(draft) ? draft : NULL);
     return !out_verdict->is_duplicate && !api_failed(out_verdict->error);
 }

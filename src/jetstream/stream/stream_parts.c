@@ -159,6 +159,7 @@ void stream_parts_free(Stream *stream) {
     ttl_queue_done(&parts->expiry.ttls);
     ttl_queue_done(&parts->clock_step.dues);
     map64_done(&parts->expiry.given);
+    map64_done(&parts->intake.deletes);
     transform_free(parts->intake.transform);
     transform_free(parts->republish.transform);
     buf_done(&parts->last_msg_id);

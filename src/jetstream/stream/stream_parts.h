@@ -59,6 +59,8 @@ typedef struct Intake {
     struct PublishQueue *queue; /* NULL: no publish has been costly */
     struct Handoff *handoff;    /* NULL: no step-down is under way */
     uint64_t bytes;             /* of messages in flight */
+    uint64_t accounted_bytes;   /* the same, as the server's limit counts them */
+    Map64 deletes;              /* hash of a subject -> how many deletes of it are in flight */
     uint64_t max, bytes_max;
     uint64_t lead_ns; /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
     /* After a handoff, lead_ns is when it heard of the seal. It also takes the publishes from this

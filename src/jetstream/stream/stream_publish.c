@@ -9,6 +9,7 @@
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/puback_current.h"
 #include "jetstream/stream/publish_queue.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/sub_set.h"
 #include "jetstream/stream/update_race.h"
@@ -23,6 +24,8 @@ static Arena *turn_of(const Stream *stream) {
 void stream_note_flight(Stream *stream, const Record *record) {
     stream->parts->intake.bytes += record_bytes(record);
     usage_propose(stream, record);
+    if (record_is_delete(record))
+        delete_marker_note_entry(stream, record, 1);
     if (stream_is_object_store(stream))
         upload_note_entry(stream, record, 1);
     if (stream->parts->race)
@@ -32,6 +35,8 @@ void stream_note_flight(Stream *stream, const Record *record) {
 void stream_note_completed(Stream *stream, const Record *record) {
     stream->parts->intake.bytes -= record_bytes(record);
     usage_complete(stream, record);
+    if (record_is_delete(record))
+        delete_marker_note_entry(stream, record, -1);
     if (stream_is_object_store(stream))
         upload_note_entry(stream, record, -1);
     if (stream->parts->race)
@@ -176,10 +181,12 @@ Record stream_draft(Stream *stream, const Message *message, const PubHeaders *as
 
 void stream_submit(Stream *stream, const Record *draft, const ProposalContext *context) {
     uint64_t index_before = stream->group.index_last;
+    const bool is_delete = record_is_delete(draft);
     note_small_put(stream, draft);
     stream_note_flight(stream, draft);
-    if (!stream_may_blob(stream, draft->payload.len) || !stream_blob_submit(stream, draft, context))
-        journal_append(stream->js->journal, &stream->group, draft, context, false);
+    if (is_delete || !stream_may_blob(stream, draft->payload.len) ||
+        !stream_blob_submit(stream, draft, context))
+        journal_append(stream->js->journal, &stream->group, draft, context, is_delete);
     if (stream->parts->race)
         update_race_on_appended(stream, draft, index_before);
 }
@@ -231,6 +238,8 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
         return;
     }
     Record draft = stream_draft(stream, message, ask);
+    if (ask)
+        draft.flags |= delete_marker_flag_of(stream, &draft, ask);
     if (__builtin_expect(message->trace != NULL, 0) && message->trace->is_only) {
         decide_one(stream, message, &draft, ask);
         return;

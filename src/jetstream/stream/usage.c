@@ -6,7 +6,16 @@
 #include "jetstream/stream/stream_parts.h"
 
 enum { FILE_OVERHEAD = 22 + 8, FILE_HEADERS_OVERHEAD = 4, MEMORY_OVERHEAD = 16 };
-enum { OF_SERVER, OF_ACCOUNTS, ROWS_OF_ACCOUNT = 1 + JETSTREAM_TIERS };
+enum {
+    UNRESERVED,   /* the messages of the server's streams without a reservation */
+    RESERVED,     /* those of the others */
+    RESERVATIONS, /* what the others may hold */
+    OF_ACCOUNTS,
+    ROWS_OF_ACCOUNT = 1 + JETSTREAM_TIERS,
+};
+/* Streams without a reservation overshoot their room by what other leaders have in flight. Streams
+ * with one make up for that: they may exceed the server's limit by this share, or so many bytes. */
+enum { OVERSHOOT_SHARE = 10, OVERSHOOT_BYTES_MIN = 16 * 1024 * 1024 };
 
 typedef struct UsageSum {
     AtomicCount bytes;          /* held by the streams at home here */
@@ -16,7 +25,7 @@ typedef struct UsageSum {
 } UsageSum;
 
 struct UsageTable {
-    UsageSum rows[0][2]; /* OF_SERVER, then each account with its tiers; by Storage */
+    UsageSum rows[0][2]; /* the server's, then each account with its tiers; by Storage */
 };
 
 static size_t row_at(size_t account, unsigned tier) {
@@ -49,6 +58,10 @@ static size_t row_of(const Stream *stream) {
     return row_at(account_index(stream->account), 0);
 }
 
+static size_t server_row_of(const Stream *stream) {
+    return stream_config_reserves(stream->config) ? RESERVED : UNRESERVED;
+}
+
 static unsigned tier_of(const Stream *stream) {
     return jetstream_tier_of(stream->config->num_replicas);
 }
@@ -74,7 +87,7 @@ void usage_count(Stream *stream, int64_t bytes) {
 
     *total += (uint64_t)bytes;
     usage->bytes += (uint64_t)bytes;
-    add(&table->rows[OF_SERVER][kind], bytes);
+    add(&table->rows[server_row_of(stream)][kind], bytes);
     if (stream->is_surplus)
         return;
     add(&table->rows[row][kind], bytes);
@@ -89,16 +102,31 @@ void usage_set_surplus(Stream *stream, bool is_surplus) {
 
 static void note(Stream *stream, uint64_t bytes) {
     UsageTable *table = stream->js->held;
-    table->rows[OF_SERVER][kind_of(stream)].in_flight += bytes;
+    table->rows[server_row_of(stream)][kind_of(stream)].in_flight += bytes;
     table->rows[row_of(stream)][kind_of(stream)].in_flight += bytes;
 }
 
+void usage_count_stream(Stream *stream, int sign) {
+    const int64_t reservation = sign * (int64_t)stream_config_reserves(stream->config);
+    JetStreamUsage *usage = stream->usage;
+
+    usage_count(stream, sign * (int64_t)stream->state.bytes);
+    note(stream, (uint64_t)sign * stream->parts->intake.accounted_bytes);
+    add(&stream->js->held->rows[RESERVATIONS][kind_of(stream)], reservation);
+    *(kind_of(stream) == STORAGE_FILE ? &usage->reserved_storage : &usage->reserved_memory) +=
+        (uint64_t)reservation;
+}
+
 void usage_propose(Stream *stream, const Record *record) {
-    note(stream, usage_of_record(stream, record));
+    const uint64_t bytes = usage_of_record(stream, record);
+    stream->parts->intake.accounted_bytes += bytes;
+    note(stream, bytes);
 }
 
 void usage_complete(Stream *stream, const Record *record) {
-    note(stream, 0 - usage_of_record(stream, record));
+    const uint64_t bytes = usage_of_record(stream, record);
+    stream->parts->intake.accounted_bytes -= bytes;
+    note(stream, 0 - bytes);
 }
 
 /* On all workers, and on its way here. */
@@ -126,7 +154,11 @@ uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, St
 }
 
 uint64_t usage_of_server(const JetStream *js, Storage storage) {
-    return held(js, OF_SERVER, storage);
+    return held(js, UNRESERVED, storage) + held(js, RESERVED, storage);
+}
+
+uint64_t usage_unreserved(const JetStream *js, Storage storage) {
+    return held(js, UNRESERVED, storage);
 }
 
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
@@ -155,9 +187,36 @@ static ApiError check_tier(const JetStream *js, size_t account, unsigned tier, u
                : API_OK;
 }
 
+static uint64_t server_limit(const JetStream *js, Storage storage) {
+    const int64_t max = storage == STORAGE_FILE ? js->options->max_file : js->options->max_memory;
+    return (uint64_t)(max < 0 ? INT64_MAX : max);
+}
+
+static bool exceeds(uint64_t bytes, uint64_t room, bool did_exceed) {
+    return bytes > (did_exceed ? room - room / 10 : room);
+}
+
+/* If the limit has been lowered below the sum of the reservations, none of them counts. */
 bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack) {
-    int64_t max = storage == STORAGE_FILE ? js->options->max_file : js->options->max_memory;
-    return max >= 0 && held(js, OF_SERVER, storage) > (uint64_t)(did_lack ? max - max / 10 : max);
+    const uint64_t max = server_limit(js, storage), reservations = held(js, RESERVATIONS, storage);
+    const uint64_t unreserved = held(js, UNRESERVED, storage);
+
+    return exceeds(unreserved + held(js, RESERVED, storage), max, did_lack) ||
+           (reservations <= max && exceeds(unreserved, max - reservations, did_lack));
+}
+
+static bool server_has_room(const Stream *stream) {
+    const JetStream *js = stream->js;
+    const Storage storage = stream->config->storage;
+
+    if (!usage_lacks_room(js, storage, false))
+        return true;
+    const uint64_t max = server_limit(js, storage), bytes = usage_of_server(js, storage);
+    const uint64_t share = max / OVERSHOOT_SHARE;
+    if (stream->is_hidden) /* a restore or a takeover brings data that existed beside the others */
+        return bytes <= max;
+    return server_row_of(stream) == RESERVED && held(js, RESERVATIONS, storage) <= max &&
+           bytes <= max + (share > OVERSHOOT_BYTES_MIN ? share : OVERSHOOT_BYTES_MIN);
 }
 
 /* What the account holds once all replicas have the record, and the messages before it. */
@@ -182,7 +241,7 @@ ApiError usage_check(Stream *stream, const Record *record) {
     unsigned kind = kind_of(stream);
     bool is_file = kind == STORAGE_FILE;
 
-    if (usage_lacks_room(js, kind, false))
+    if (!server_has_room(stream))
         return api_error(JSInsufficientResourcesErr);
     const JetStreamAccountLimits *mine = jetstream_limits(options, account_index(stream->account));
     int64_t max = is_file ? mine->max_file : mine->max_memory;

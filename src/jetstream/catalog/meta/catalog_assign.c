@@ -104,6 +104,32 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
     return true;
 }
 
+static uint64_t limit_of(const Catalog *catalog, uint32_t server, Storage storage) {
+    const Member *member = members_find(catalog->members, server);
+    return storage == STORAGE_MEMORY ? member->max_memory : member->max_file;
+}
+
+/* Neither reserved nor filled. */
+static uint64_t free_room(const Catalog *catalog, uint32_t server, Storage storage) {
+    const uint64_t max = limit_of(catalog, server, storage);
+    const uint64_t taken = catalog_load_of(catalog, server).taken[storage];
+    return max > taken ? max - taken : 0;
+}
+
+bool catalog_may_grow(const Catalog *catalog, const Asset *asset, uint64_t bytes) {
+    const Storage storage = asset->config->storage;
+    const Servers servers = list_servers(catalog, storage);
+    const uint64_t reserved = stream_config_reserves(asset->config);
+    const uint64_t taken = asset->bytes > reserved ? asset->bytes : reserved;
+
+    for (size_t i = 0; bytes > taken && i < servers.count; i++)
+        if (servers.at[i].is_online &&
+            free_room(catalog, servers.numbers[i], storage) < bytes - taken &&
+            assignment_find(&asset->assignment, servers.numbers[i]) >= 0)
+            return false;
+    return true;
+}
+
 /* A stream does not overflow while servers are joining: they may be those that it lacks. */
 static void choose_clusters(const Catalog *catalog, const PlacementGoal *goal, PlacementAsk *ask) {
     size_t count = 0;
@@ -131,9 +157,7 @@ static void note_full_servers(const Catalog *catalog, Servers servers, const Str
     const uint64_t bytes = asset ? asset->bytes : goal->needed_bytes;
 
     for (size_t i = 0; i < servers.count; i++) {
-        const Member *member = members_find(catalog->members, servers.numbers[i]);
-        const uint64_t max =
-            config->storage == STORAGE_MEMORY ? member->max_memory : member->max_file;
+        const uint64_t max = limit_of(catalog, servers.numbers[i], config->storage);
         const uint64_t taken = catalog_load_of(catalog, servers.numbers[i]).taken[config->storage];
         if ((taken <= max && bytes <= max - taken) ||
             (asset && assignment_find(&asset->assignment, servers.numbers[i]) >= 0))
@@ -217,7 +241,8 @@ static void put_leader_first(const ApiCall *call, const Servers *all, uint32_t *
 }
 
 /* The client's error is that of nats-server, which has no figures. */
-static void log_lack_of_room(const Servers *all, Slice account, const StreamConfig *config) {
+static void log_lack_of_room(const Catalog *catalog, const Servers *all, Slice account,
+                             const StreamConfig *config) {
     const uint64_t bytes = stream_config_reserves(config);
     Buf free_bytes = {0};
     size_t lacking = 0;
@@ -228,11 +253,11 @@ static void log_lack_of_room(const Servers *all, Slice account, const StreamConf
             continue;
         lacking += server->lacks_storage || server->free_bytes < bytes;
         buf_printf(&free_bytes, " %.*s=%llu", SLICE_ARG(server->name),
-                   (unsigned long long)server->free_bytes);
+                   (unsigned long long)free_room(catalog, all->numbers[i], config->storage));
     }
     if (lacking)
         LOG_WARNING("Too few servers have room for a stream:",
-                    "account=%.*s stream=%.*s replicas=%lld max_bytes=%llu; unreserved bytes:%s; "
+                    "account=%.*s stream=%.*s replicas=%lld max_bytes=%llu; free bytes:%s; "
                     "lower max_bytes or raise %s",
                     SLICE_ARG(account), SLICE_ARG(config->name), (long long)config->num_replicas,
                     (unsigned long long)bytes, buf_text(&free_bytes),
@@ -255,7 +280,7 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_
     Servers all = list_servers(call->js->catalog, config->storage);
     ApiError error = choose_among(call->js->catalog, all, config, &goal, servers);
     if (api_failed(error)) {
-        log_lack_of_room(&all, goal.account, config);
+        log_lack_of_room(call->js->catalog, &all, goal.account, config);
         return error;
     }
     put_leader_first(call, &all, servers, goal.count);

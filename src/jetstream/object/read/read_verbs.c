@@ -50,7 +50,8 @@ struct Reading {
 };
 
 static const ObjectResult MALFORMED = {OBJECT_INVALID, LIT("The internal request is malformed.")};
-static const ObjectResult DAMAGED = {OBJECT_CORRUPT, LIT("The object is damaged on disk.")};
+static const ObjectResult DAMAGED = {OBJECT_CORRUPT,
+                                     LIT("The object is damaged or cannot be read from disk.")};
 
 void chunk_cursor_write(Buf *out, const ChunkCursor *cursor) {
     packed_write_u64(out, cursor->last_seq);
@@ -288,6 +289,8 @@ static void look_up(Reading *reading) {
     const Status status = read_description(reading, &msg);
     if (status == ERR_AGAIN) {
         stream_fetch(reading->stream, reading->description_seq, &reading->wait);
+    } else if (status == ERR_IO) {
+        fail(reading, OBJECT_NOT_READ);
     } else if (status != OK) {
         set_report(reading, &(ObjectInfo){.is_deleted = true});
         fail(reading,

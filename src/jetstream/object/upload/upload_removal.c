@@ -21,7 +21,7 @@ static void purge_next(UploadRequest *request, ObjectResult result) {
         const TxnOp check = {.subject = upload_subject(session->stream, session->id, SUBJECT_HEAD)};
         removal->abort_id = (WriteId){0};
         object_store_commit(upload_request_step(request, purge_next), request->call,
-                            session->stream, &check, 1, &receipt);
+                            session->stream, &check, 1, &receipt, false);
         return;
     }
     const Slice filter = upload_subject(session->stream, session->id, removal->next++);

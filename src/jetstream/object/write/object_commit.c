@@ -79,14 +79,28 @@ static const WriteReceipt *final_receipt(Commit *commit) {
         commit->wanted.kind == COMMIT_OBJECT || commit->wanted.kind == COMMIT_DELETE;
 
     commit->receipt.replaced = replaces && nuid.len ? hash_checksum(nuid.ptr, nuid.len) : 0;
+    /* Only a receipt tells the next leader that these chunks are not an upload in progress. */
+    if (!write_id_is_set(commit->receipt.id) && commit->released.len &&
+        piece_sweep_needs_release(commit->stream, commit->released)) {
+        Rand *rand = &commit->stream->group.home->rand;
+        commit->receipt.id.high = rand_u64(rand);
+        commit->receipt.id.low = rand_u64(rand);
+    }
     commit_receipt_set_report(&commit->receipt, &commit->owner->report);
     return &commit->receipt;
+}
+
+/* A marker on a marker or on an absent key would let a full bucket grow without end. */
+static bool deletes_object(const Commit *commit) {
+    const Form *current = commit_current(commit);
+    return commit->wanted.kind == COMMIT_DELETE && !commit->wanted.version &&
+           current->state != FORM_ABSENT && current->state != FORM_MARKER;
 }
 
 static void write_with_receipt(Commit *commit, TxnOps *ops, StepEnd *then) {
     commit->step.then = then;
     object_store_commit(&commit->step, commit->call, commit->stream, ops->at, ops->len,
-                        final_receipt(commit));
+                        final_receipt(commit), deletes_object(commit));
     vec_done(ops);
 }
 
@@ -112,6 +126,7 @@ static void release_replaced(const Commit *commit) {
 
 /* ---- a delete without room for its marker ----
  *
+ * This happens below INTEGRITY_LEVEL, and if the marker exceeds max_msg_size.
  * Purges pass all limits. So the description is purged, and then the chunks. That makes room for
  * the marker, which only watchers need. */
 

@@ -10,6 +10,7 @@
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/purge/delete_marker.h"
 #include "proto/headers.h"
 #include "proto/json.h"
 
@@ -260,6 +261,7 @@ static void commit(Stream *stream, OpenBatch *batch, bool is_marked, Slice reply
     write_members(batch, entry.time_ns, is_marked, &members);
     close_batch(stream, batch);
     entry.payload = buf_slice(&members);
+    entry.flags = delete_marker_flag_of_batch(stream, &entry);
     if (trace && trace->is_only)
         only_decide(stream, &entry, reply, trace);
     else

@@ -3,6 +3,7 @@
 #include "bus/trace.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/puback.h"
+#include "store/format/delete_flag.h"
 
 bool batch_next_member(const Record *batch, LogPosition place, size_t *at, Record *out_member,
                        LogPosition *out_place) {
@@ -54,6 +55,7 @@ void stream_decide_batch(Stream *stream, const Record *batch, Arena *texts,
          !api_failed(verdict->error) && batch_next_member(batch, 0, &at, &member, &place);) {
         const PubHeaders *ask = parse(&member, &out_verdict->ask);
         out_verdict->subject = member.subject;
+        member.flags |= batch->flags & RECORD_DELETES;
         stream_decide(&(PubCase){stream, &member, ask, &view, texts}, verdict);
         batch_view_note(stream, &view, &member, ask, verdict->is_unwanted);
     }

@@ -10,6 +10,7 @@
 #include "jetstream/stream/batch/fast_control.h"
 #include "jetstream/stream/held_message.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/purge/delete_marker.h"
 
 enum {
     FAST_PER_STREAM = 1000,
@@ -443,7 +444,7 @@ static void submit(Stream *stream, FastBatch *batch, const FastControl *control,
     if (!stream_is_crowded(stream)) {
         Record draft = stream_draft(stream, message, ask);
         ProposalContext context = {.kind = PROPOSED_FAST, .pointer = event};
-        draft.flags |= RECORD_FAST;
+        draft.flags |= RECORD_FAST | delete_marker_flag_of(stream, &draft, ask);
         if (message->trace) {
             trace_hold(message->trace);
             event->trace = message->trace;

@@ -10,6 +10,7 @@
 #include "jetstream/stream/object/write_receipts.h"
 #include "journal/lock_wait.h"
 #include "proto/json_members.h"
+#include "store/format/delete_flag.h"
 #include "store/log/log_traces.h"
 
 /* A held stream asks for the outcome this often. */
@@ -239,7 +240,7 @@ static void append_operations(Stream *stream, const Record *draft, ApiCall *call
     call->wait.mark = id;
     stream_note_flight(stream, draft);
     journal_append(stream->js->journal, &stream->group, draft, &context,
-                   frees_room || draft->payload.len == 0);
+                   frees_room || record_is_delete(draft) || draft->payload.len == 0);
 }
 
 void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call, bool frees_room) {
@@ -359,6 +360,7 @@ static ApiError decide(Stream *stream, const Record *record, Slice *ops, TxnOp *
         if (!out_op->subject.len)
             out_op->subject = member.subject;
         out_op->has_any_subject = record->type == RECORD_TXN_PRIVATE;
+        member.flags |= record->flags & RECORD_DELETES;
         error = txn_decide_op(stream, out_op, &member, &view, texts);
         if (!out_seqs)
             continue;

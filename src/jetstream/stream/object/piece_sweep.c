@@ -158,12 +158,15 @@ static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) 
         upload_purge(stream, msg->subject, msg->seq + 1);
 }
 
+static void read_receipt(const Stream *stream, uint64_t number, Map64 *released) {
+    const WriteReceipt *receipt = write_receipts_at(stream, number);
+    if (receipt && receipt->replaced)
+        map64_put(released, receipt->replaced, (void *)(uintptr_t)receipt->seq);
+}
+
 static void read_receipts(struct Sweep *sweep) {
-    for (unsigned n = 0; n < RECEIPTS_PER_TURN && sweep->receipts_at < sweep->receipts_end; n++) {
-        const WriteReceipt *receipt = write_receipts_at(sweep->stream, sweep->receipts_at++);
-        if (receipt && receipt->replaced)
-            map64_put(&sweep->released, receipt->replaced, (void *)(uintptr_t)receipt->seq);
-    }
+    for (unsigned n = 0; n < RECEIPTS_PER_TURN && sweep->receipts_at < sweep->receipts_end; n++)
+        read_receipt(sweep->stream, sweep->receipts_at++, &sweep->released);
 }
 
 /* ---- what is named ---- */
@@ -443,6 +446,10 @@ void piece_sweep_start(Stream *stream) {
               state->started_ns + piece_sweep_interval_ns(stream));
     if (stream->state.messages == 0)
         return;
+    /* After a long stop the first write drops all receipts, before the sweep has begun. */
+    for (uint64_t at = write_receipts_first(stream), end_at = write_receipts_end(stream);
+         at < end_at; at++)
+        read_receipt(stream, at, &state->released);
     state->rested_ns += (uint64_t)(OBJECT_PIN_NEW_LEADER_MS + REST_MS) * NS_PER_MS;
     piece_sweep_request(stream);
 }
@@ -466,6 +473,16 @@ void piece_sweep_release(Stream *stream, Slice nuid) {
     if (state->released.len < RELEASES_MAX)
         map64_put(&state->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)seq);
     schedule_releases(stream);
+}
+
+bool piece_sweep_needs_release(Stream *stream, Slice nuid) {
+    Buf subject = {0};
+    if (slice_starts_with(nuid, LIT(OPEN_PUT_PREFIX)))
+        return false;
+    object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, nuid);
+    const uint64_t seq = stream_last_of(stream, buf_slice(&subject));
+    buf_done(&subject);
+    return seq && !is_older(stream, seq, piece_sweep_timeout_ns(stream));
 }
 
 void piece_sweep_on_full(Stream *stream) {

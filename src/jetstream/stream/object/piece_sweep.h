@@ -46,6 +46,8 @@ void piece_sweep_request(Stream *stream);
 /* A sweep begins within a minute, and removes the chunks of nuid unless a description names them.
  */
 void piece_sweep_release(Stream *stream, Slice nuid);
+/* A sweep that knows of no release would take the chunks of nuid for an upload in progress. */
+bool piece_sweep_needs_release(Stream *stream, Slice nuid);
 /* A write lacks room: requests a sweep, unless one is under way or has just ended. */
 void piece_sweep_on_full(Stream *stream);
 /* A multipart upload has been removed: requests a sweep if one has spared garbage for an upload. */
