@@ -11,12 +11,15 @@ static void check_name(void *cookie, const TargetEntry *entry) {
     char path[MANIFEST_PATH_BYTES];
     BackupName name;
     Chunk chunk;
+    HistoryMark mark;
     Buf again = {0};
     assert(slice_find(entry->name, '/') == entry->name.len);
     if (backup_name_parse(entry->name, &name))
         backup_name_write(&again, &name);
     else if (chunk_name_parse(entry->name, path, &chunk))
         chunk_name_write(&again, path, &chunk);
+    else if (history_mark_parse(entry->name, &mark))
+        history_mark_write(&again, &mark);
     assert(again.len == 0 || slice_equal(buf_slice(&again), entry->name));
     buf_done(&again);
 }

@@ -40,6 +40,7 @@ static void free_main(Cluster *cluster) {
     greetings_free(cluster);
     tunnels_free(cluster);
     missing_links_free(main->missing);
+    buf_done(&main->duplicate.warning);
     routes_free(cluster);
     timer_cancel(cluster->home, &main->news_timer);
     for (size_t i = 0; i < main->members.len; i++)

@@ -37,6 +37,8 @@ typedef struct ClusterFacts {
     void (*on_name)(void *cookie, Slice name);
     /* On the main worker; may be NULL. A peer's count of that account's connections has changed. */
     void (*on_count)(void *cookie, Slice account);
+    /* On the main worker; may be NULL. Another running server has this one's name. */
+    void (*on_duplicate)(void *cookie);
     void *cookie;
     Offload *offload; /* hashes passwords */
     Offload *lookups; /* looks up names */

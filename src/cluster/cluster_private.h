@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "cluster/cluster.h"
+#include "cluster/duplicate_name.h"
 #include "cluster/hello.h"
 #include "io/clock.h"
 #include "io/conn.h"
@@ -257,6 +258,7 @@ struct ClusterMain {
     VEC(Greeting *) greetings;
     VEC(Tunnel *) tunnels;
     MissingLinks *missing;
+    DuplicateName duplicate;
     uint64_t last_session, last_route;
     uint64_t jetstream_id; /* this server's */
     uint64_t served_id;    /* the JetStream that its clients reach: its own, or that of members */

@@ -418,8 +418,7 @@ bool greeting_is_name_taken(const Greeting *greeting, Buf *out_reason) {
         member_doubt(other);
     if (!is_taken && !slice_equal(hello->server_name, cluster->facts->server_name))
         return false;
-    buf_printf(out_reason, "Remote server has a duplicate name: \"%.*s\"",
-               SLICE_ARG(hello->server_name));
+    buf_printf(out_reason, DUPLICATE_NAME_ERROR ": \"%.*s\"", SLICE_ARG(hello->server_name));
     return true;
 }
 
@@ -569,6 +568,8 @@ static void on_line(Greeting *greeting, Slice line, Slice rest) {
         Buf reason = {0};
         buf_printf(&reason, "%s Error %.*s", WORDS[greeting->kind].link,
                    SLICE_ARG(slice_from_at(line, error.len)));
+        if (greeting_is_dialled(greeting) && strstr(buf_text(&reason), DUPLICATE_NAME_ERROR))
+            duplicate_name_on_received(greeting->cluster);
         greeting_fail(greeting, buf_text(&reason));
         buf_done(&reason);
     } else if (slice_starts_with(line, info)) { /* nats-server may begin so */

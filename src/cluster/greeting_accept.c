@@ -143,6 +143,7 @@ void greeting_on_connect(Greeting *greeting, Slice json, Slice early) {
         greeting_leave(greeting); /* the dialling side sees it, too */
     } else if (!reason && greeting_is_name_taken(greeting, &text)) {
         reason = buf_text(&text);
+        duplicate_name_on_given(cluster, hello->server_id, hello->server_name, greeting->ip);
     } else if (!reason && hello->tunnel_to.len) {
         on_tunnel_request(greeting, early);
     } else if (!reason && !hello->is_lane) {

@@ -231,6 +231,9 @@ static void on_first_info(Greeting *greeting) {
     } else {
         consider_tunnel(greeting);
         reason = reason_to_leave(greeting, &text);
+        if (slice_equal(hello->server_name, cluster->facts->server_name) &&
+            !slice_equal(hello->server_id, cluster->facts->server_id))
+            duplicate_name_on_met(cluster);
     }
     if (reason) {
         greeting_fail(greeting, reason);

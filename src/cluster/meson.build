@@ -3,6 +3,7 @@ cluster_sources = files(
   'cluster.c',
   'connection_counts.c',
   'remote_calls.c',
+  'duplicate_name.c',
   'gateways.c',
   'greeting.c',
   'greeting_accept.c',

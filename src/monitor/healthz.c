@@ -1,6 +1,7 @@
 /* /healthz: whether the server, an account's stream or its consumer is healthy. */
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/duplicate_name.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
@@ -223,6 +224,7 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
         buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",
                    warning.len ? "; " : "", (double)all->clock_skew_ns / NS_PER_S);
     cluster_write_missing_links(page->home->cluster, &warning);
+    duplicate_name_write_warning(page->home->cluster, &warning);
     if (all && all->diagnosis.len)
         buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
                    SLICE_ARG(buf_slice(&all->diagnosis)));

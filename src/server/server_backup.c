@@ -7,6 +7,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/server_summary.h"
+#include "jetstream/catalog/meta/cluster_history.h"
 #include "proto/json_members.h"
 #include "server/backup/membership.h"
 #include "server/command/check_command.h"
@@ -150,7 +151,8 @@ static void visit_catalog(Gather *visit, Worker *here) {
     membership_write(&backup->members, members);
     backup->identity = (BackupIdentity){.cluster_id = members ? members_cluster(members) : 0,
                                         .has_streams = catalog_stream_count(catalog) > 0,
-                                        .members = buf_slice(&backup->members)};
+                                        .members = buf_slice(&backup->members),
+                                        .history = cluster_history_of(catalog)};
     server_summary_set_backup(buf_slice(&backup->shared));
 }
 

@@ -6,6 +6,7 @@
 #include "journal/raft/consensus.h"
 #include "server/config/version.h"
 #include "server/server_check.h"
+#include "server/server_duplicate.h"
 #include "server/server_private.h"
 
 /* Streams of a cluster need the engine that orders them. */
@@ -237,6 +238,7 @@ Status server_open_cluster(Server *server) {
         .on_members = on_members,
         .on_name = on_name,
         .on_count = on_count,
+        .on_duplicate = server_on_duplicate,
         .cookie = server,
         .offload = server->offload,
         .lookups = server->lookups,

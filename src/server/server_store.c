@@ -15,6 +15,7 @@
 #include "io/service_manager.h"
 #include "io/thread.h"
 #include "jetstream/catalog/catalog.h"
+#include "server/server_duplicate.h"
 #include "server/server_private.h"
 #include "server/store_dir.h"
 #include "store/format/server_file.h"
@@ -250,6 +251,8 @@ Status server_begin_store(Server *server) {
     Status status = server_find_store(server, buf_text(&path));
     js->journal.log.dir = server->store_dir;
     buf_done(&path);
+    if (status == OK)
+        status = server_check_duplicate(server);
     if (status != OK)
         return status;
 

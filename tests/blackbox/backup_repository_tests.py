@@ -220,7 +220,8 @@ def a_repair_says_which_backups_it_does_not_cover(context):
         site.run("restore", TO, site.store)
         flip(site.files("log-*")[0], 100)
         assert "1 of 2 backups are not repaired" in site.back_up("--repair", code=1)["error"]
-        site.back_up("--repair", *KEEP_TWO)
+        site.run("backup", "--remove-history", site.backups()[0]["history"], TO)
+        site.back_up("--repair")
         site.run("backup", "--verify", TO)
 
 
@@ -339,12 +340,14 @@ def a_server_that_restarts_empty_neither_removes_nor_hides_its_backups(context):
         assert first["time"] == time and site.restored("--at", last["time"]) == site.values
         site.back_up(to=TO + "-new")
         site.lose_store()
-        assert f"from before, add --at {time}" in site.run("restore", TO, site.store, code=2)
+        assert f"--history {first['history']}" in site.run("restore", TO, site.store, code=2)
         site.run("restore", TO, site.store, "--at", time)
         site.server.start()
         site.back_up()
         assert len({one["series"] for one in site.backups()}) == 3 and site.restored() == values
-        site.back_up(*KEEP_TWO)
+        assert site.back_up(*KEEP_TWO)["backups_removed"] == 0
+        for ended in first, last:
+            site.run("backup", "--remove-history", ended["history"], TO)
         assert len({path.parent for path in site.files("SUPER*")}) == 1
 
 
@@ -403,3 +406,24 @@ def a_backup_fails_if_another_writer_changes_its_target(context):
         with site.s3.intercepted(lambda request: request.command == "PUT" and "manifests" in request.path and clones.touch()):
             assert "another server" in site.back_up(code=2)["error"]
         assert site.files("*_ok") == [manifest, clones]
+
+
+@test()
+def a_restored_or_empty_server_expires_only_its_own_backups(context):
+    with new_site(context) as site, Server(context.binary, "server_name: n1\n") as empty:
+        site.put("a")
+        times = {site.back_up()["time"] for _ in range(4)}
+        copy = site.store.with_name("copy")
+        site.run("restore", TO, copy)
+        for _ in range(3):
+            site.run("backup", copy, TO, *KEEP_TWO)
+            site.run("backup", f"{empty.dir}/store", TO, *KEEP_TWO, code=1)
+            (copy / "HISTORY").unlink(missing_ok=True)  # the target still knows
+        assert times < {one["time"] for one in site.backups()} and len(site.backups()) == 8
+        site.put("b")
+        assert site.back_up(*KEEP_TWO)["backups_removed"] == 3
+        assert site.restored("--history", site.backups()[0]["history"]) == site.values
+        assert site.run("backup", "--verify", TO).count("\nn1 ") == 3
+        for wrong, said in ("1", "hexadecimal"), ("f" * 16, "has no"):
+            assert said in site.run("restore", TO, copy.with_name("new"), "--history", wrong, code=2)
+            assert said in site.run("backup", TO, "--remove-history", wrong, code=2)

@@ -37,6 +37,7 @@ typedef enum CatalogMessageType {
     CATALOG_ASK_SETTLED = 31,   /* settled_check.h */
     CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
     CATALOG_RESTORE_POINT = 41, /* restore_points.h */
+    CATALOG_HISTORY = 42,       /* cluster_history.h */
     CATALOG_ASK_KEYS = 50,      /* revocation.h */
     CATALOG_S3_PORT = 51,       /* s3_ports.h */
     CATALOG_ASK_REPLICAS = 60,  /* replica_survey.h */

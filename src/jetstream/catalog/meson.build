@@ -61,6 +61,7 @@ jetstream_sources += files(
   'meta/catalog_promise.c',
   'meta/catalog_take.c',
   'meta/census.c',
+  'meta/cluster_history.c',
   'meta/cluster_level.c',
   'meta/cluster_usage.c',
   'meta/disk_watch.c',

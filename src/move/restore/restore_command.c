@@ -9,9 +9,9 @@ enum { RESTORED, INCOMPLETE, NOT_RESTORED };
 enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 
 /* These go on to export-stream as they are. */
-static const char *const passed_flags[] = {"--config",   "--at",       "--from",
-                                           "--key-file", "--work-dir", "--endpoint",
-                                           "--region",   "--ca-file",  "--credentials-file"};
+static const char *const passed_flags[] = {
+    "--config",   "--at",     "--from",    "--key-file",         "--work-dir",
+    "--endpoint", "--region", "--ca-file", "--credentials-file", "--history"};
 enum { PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0], PASSED_CONFIG = 0 };
 
 typedef struct Command {
@@ -31,6 +31,7 @@ static int usage(void) {
         "  --at TIME           as it was then, such as 2026-12-01T09:00:00Z\n"
         "  --account NAME      its account in the backup (default: that of the login)\n"
         "  --from SERVER       reads only that server's backup\n"
+        "  --history ID        where the backups are of several histories\n"
         "  --replicas N        with so many replicas, on any servers\n"
         "  --work-dir DIR      has room for two stores (default: $TMPDIR or /var/tmp)\n"
         "  --key-file FILE     the key of an encrypted store (HOLDWATER_KEY)\n"

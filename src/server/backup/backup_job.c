@@ -1,5 +1,7 @@
 #include "server/backup/backup_job.h"
 
+#include <inttypes.h>
+
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "io/disk.h"
@@ -8,6 +10,7 @@
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/backup/membership.h"
+#include "server/backup/repository_index.h"
 #include "server/backup/retention.h"
 #include "server/backup/upload.h"
 #include "server/backup/verify.h"
@@ -26,7 +29,8 @@ typedef struct Run {
     StoreScan scan;
     Series series;
     BackupIdentity identity;
-    Buf members; /* of an identity that was read from the store */
+    uint64_t origin, history_key; /* 0: the store is not examined yet */
+    Buf members;                  /* of an identity that was read from the store */
     bool is_restoring, has_lost_files;
 } Run;
 
@@ -84,10 +88,43 @@ static Status examine_store(Run *run) {
                                       status_text(status));
 }
 
-static void complete_name(const Run *run, BackupName *name) {
+/* The marks of its series stand in for a file that the store has lost. */
+static Status find_history(Run *run) {
+    History *history = &run->identity.history, filed = {0};
+    const History marked = repository_history_at(&run->repository, run->series, UINT64_MAX);
+    const Status status = history_file_read(run->scan.dir, &filed);
+    if (filed.id > history->id)
+        *history = filed;
+    if (marked.id > history->id)
+        *history = marked;
+    if (status != OK && !history->id)
+        return target_fail(
+            run->target, status,
+            "cannot read %s/HISTORY: %s. Remove it, and back up to a new folder or prefix",
+            run->scan.dir, status_text(status));
+    run->origin = run->identity.cluster_id ? run->identity.cluster_id : run->series.store;
+    run->history_key = history->id ? history->id : run->origin;
+    return OK;
+}
+
+static bool is_own(const Run *run, const BackupName *backup) {
+    return backup->owner == run->history_key || series_equal(backup->series, run->series);
+}
+
+/* A series begins after all backups. Other histories leave no gaps in it, as retention reads a
+ * manifest for each gap. */
+static uint64_t next_number(const Run *run) {
     const BackupNames *all = &run->repository.backups;
-    name->number = all->len ? all->at[all->len - 1].number + 1 : 1;
-    name->origin = run->identity.cluster_id ? run->identity.cluster_id : run->series.store;
+    const bool is_first = !repository_newest(&run->repository, run->series);
+    for (size_t i = all->len; i-- > 0;)
+        if (is_first || is_own(run, &all->at[i]))
+            return all->at[i].number + 1;
+    return 1;
+}
+
+static void complete_name(const Run *run, BackupName *name) {
+    name->number = next_number(run);
+    name->origin = run->origin;
     if (run->is_restoring)
         name->state = BACKUP_RESTORING;
     else if (run->has_lost_files)
@@ -116,12 +153,25 @@ static Status check_alone(Run *run, const BackupName *name) {
     Status status = repository_list(&run->repository);
     for (size_t i = 0; i < run->repository.backups.len && status == OK; i++) {
         const BackupName *other = &run->repository.backups.at[i];
-        if (other->number >= name->number && other->time_ns != name->time_ns)
+        if (is_own(run, other) && other->number >= name->number && other->time_ns != name->time_ns)
             status =
                 target_fail(run->target, ERR_EXISTS,
                             "another server writes backups to %s: give each its own name or target",
                             buf_text(&run->result->target));
     }
+    return status;
+}
+
+/* Writes what must be there before a manifest is. */
+static Status prepare_series(Run *run, uint64_t number) {
+    Repository *repository = &run->repository;
+    const HistoryMark mark = {run->series, number, run->identity.history};
+    Status status = repository_index_mark_folder(repository);
+    if (status == OK && !repository_newest(repository, run->series))
+        status = repository_index_write(repository, run->series, &repository->backups);
+    if (status == OK &&
+        repository_history_at(repository, run->series, number).id != mark.history.id)
+        status = target_put(run->target, repository_mark_path(repository, &mark), LIT(""));
     return status;
 }
 
@@ -132,8 +182,8 @@ static Status commit(Run *run, const Manifest *manifest) {
     Status status = check_alone(run, name);
     if (status == OK)
         status = check_chunks(run, manifest);
-    if (status == OK && repository->backups.len == 0)
-        status = repository_write_index(repository, &repository->backups);
+    if (status == OK)
+        status = prepare_series(run, name->number);
     if (status != OK)
         return status;
     manifest_write(&text, manifest);
@@ -164,17 +214,33 @@ static Buf *begin_problem(BackupResult *result) {
     return &result->error;
 }
 
+/* The last backup with data of another cluster or store, before this one had any. */
+static const BackupName *find_earlier_origin(const Run *run) {
+    const BackupNames *all = &run->repository.backups;
+    const BackupName *found = NULL;
+    for (size_t i = 0; i < all->len && !run->identity.history.id; i++) {
+        if (!backup_has_data(&all->at[i]))
+            continue;
+        if (all->at[i].root == run->origin)
+            break;
+        found = &all->at[i];
+    }
+    return found;
+}
+
 static void report_earlier_origin(Run *run) {
-    const BackupName *earlier = retention_find_earlier_origin(&run->repository.backups);
+    const BackupName *earlier = find_earlier_origin(run);
     if (!earlier)
         return;
     Buf *out = begin_problem(run->result);
     buf_append_lit(out, "this server began without the data in its backups up to ");
     time_write(out, earlier->time_ns);
-    buf_append_lit(
+    buf_printf(
         out,
         ", which are kept. To get that data back, stop all servers, move their stores away and run "
-        "`holdwater restore`. To go on without it, set backup { to } to a new folder or prefix");
+        "`holdwater restore`. To go on without it, set backup { to } to a new folder or prefix, or "
+        "delete it with `holdwater backup --remove-history %016" PRIx64 "`",
+        earlier->owner);
 }
 
 static void report_unrepaired(Run *run) {
@@ -202,6 +268,8 @@ static Status back_up(Run *run) {
     const UploadRequest request = {&run->repository, &run->scan, run->series, run->job->is_repair};
     Manifest manifest;
     Status status = examine_store(run);
+    if (status == OK)
+        status = find_history(run);
     if (status == OK)
         status = upload_run(&request, &result->bytes_written, &manifest);
     if (status != OK)
@@ -239,7 +307,11 @@ static void back_up_and_expire(Run *run) {
         buf_append(&result->error, slice_of_text(target_error(run->target)));
     if (run->repository.backups.len == 0 || status == ERR_EXISTS)
         return;
-    status = retention_run(&run->repository, run->series, rule, &result->backups_removed);
+    const RetentionRequest request = {&run->repository, run->history_key, run->series, rule};
+    if (status != OK) /* the listing may be partial or outdated */
+        status = repository_list(&run->repository);
+    if (status == OK)
+        status = retention_run(&request, &result->backups_removed);
     if (result->code == STORE_NOT_DONE || status == ERR_CLOSED)
         return;
     if (status != OK)

@@ -4,12 +4,14 @@
 
 #include "server/backup/target.h"
 #include "store/format/cipher.h"
+#include "store/format/history_file.h"
 
 /* What the store's catalog says. A restore tells by it which backups belong together. */
 typedef struct BackupIdentity {
     uint64_t cluster_id; /* members_cluster; 0: the catalog has no members */
     bool has_streams;    /* in any account, on any server */
     Slice members;       /* of membership_write; borrowed */
+    History history;     /* counts if it is later than that of the store's file */
 } BackupIdentity;
 
 typedef struct BackupJob {

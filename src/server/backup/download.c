@@ -4,6 +4,7 @@
 
 #include "io/disk.h"
 #include "proto/timefmt.h"
+#include "server/backup/repository_index.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/tool/store_scan.h"
@@ -91,6 +92,8 @@ static Status mark_as_backup(Download *download, const Manifest *manifest, const
     status = super_write(folder, &super, true);
     if (status == OK)
         status = backup_mark_write(folder, &mark);
+    if (status == OK && manifest->name.history.id)
+        status = history_file_write(folder, manifest->name.history);
     backup_mark_done(&mark);
     return status;
 }
@@ -112,6 +115,7 @@ static Status restore_to(Download *download, const char *folder, RestorePoint po
     point.key = download->key;
     point.needs_key = download->needs_key;
     point.cluster_ns = download->choice.is_shared ? download->choice.time_ns : 0;
+    point.is_latest = !download->choice.is_time_given;
     point.is_download = true;
     return backup_restore(folder, download->dir, &point, &download->report);
 }
@@ -196,14 +200,21 @@ static Status restore_into_dir(Download *download, const Manifest *manifest) {
     return status;
 }
 
+static bool is_of_other_history(const Download *download, Series series) {
+    const RestoreChoice *choice = &download->choice;
+    const BackupName *newest = repository_newest(download->repository, series);
+    return newest && newest->owner != (choice->after ? choice->after : choice->before)->owner;
+}
+
 /* Names the lost manifests that the choice would have considered. */
 static Status note_lost(Download *download) {
     const RestoreChoice *choice = &download->choice;
     Repository *repository = download->repository;
     BackupNames lost = {0};
-    Status status = tolerate(download, repository_find_lost(repository, &lost));
+    Status status = tolerate(download, repository_index_find_lost(repository, &lost));
     for (size_t i = 0; i < lost.len; i++)
-        if ((!choice->before || lost.at[i].number > choice->before->number) &&
+        if (!is_of_other_history(download, lost.at[i].series) &&
+            (!choice->before || lost.at[i].number > choice->before->number) &&
             (choice->is_latest || !choice->after || lost.at[i].number < choice->after->number))
             buf_printf(&download->damages, "%s/%s is missing\n", target_name(repository->target),
                        repository_manifest_path(repository, &lost.at[i]));
@@ -213,7 +224,7 @@ static Status note_lost(Download *download) {
 
 static void suggest_earlier(Download *download, const BackupName *name) {
     while (name > download->repository->backups.at)
-        if ((--name)->state == BACKUP_OK) {
+        if ((--name)->state == BACKUP_OK && !is_of_other_history(download, name->series)) {
             add_line(&download->warnings, "for the last good backup before it, use --at ",
                      name->time_ns, "");
             return;

@@ -99,7 +99,7 @@ void backup_name_write(Buf *out, const BackupName *name) {
 }
 
 bool backup_name_parse(Slice text, BackupName *out_name) {
-    BackupName name;
+    BackupName name = {0};
     Slice series;
     if (!slice_cut(&text, '_', &series) || !series_parse(series, &name.series) ||
         !cut_number(&text, '_', &name.number) || !cut_time(&text, '_', &name.time_ns) ||
@@ -111,6 +111,24 @@ bool backup_name_parse(Slice text, BackupName *out_name) {
             return true;
         }
     return false;
+}
+
+bool history_key_parse(Slice text, uint64_t *out_key) {
+    return cut_hex(&text, ' ', out_key) && !text.ptr && *out_key;
+}
+
+void history_mark_write(Buf *out, const HistoryMark *mark) {
+    buf_append_lit(out, "history_");
+    series_write(out, mark->series);
+    buf_printf(out, "_%" PRIu64 "_", mark->number);
+    history_write(out, mark->history);
+}
+
+bool history_mark_parse(Slice text, HistoryMark *out_mark) {
+    Slice word;
+    return slice_cut(&text, '_', &word) && slice_equal(word, LIT("history")) &&
+           slice_cut(&text, '_', &word) && series_parse(word, &out_mark->series) &&
+           cut_number(&text, '_', &out_mark->number) && history_parse(text, &out_mark->history);
 }
 
 void chunk_name_write(Buf *out, const char *path, const Chunk *chunk) {

@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/vec.h"
+#include "store/format/history_file.h"
 
 enum {
     CHUNK_BYTES_MAX = 4 * 1024 * 1024,
@@ -28,12 +29,25 @@ typedef enum BackupState {
 /* The name of a manifest's file, so that a listing is enough to choose a backup. */
 typedef struct BackupName {
     Series series;
-    uint64_t number; /* rises with each backup of the server, whatever its clock does */
+    uint64_t
+        number; /* rises with each backup of the server in one history, whatever its clock does */
     int64_t time_ns;
     uint64_t origin; /* the cluster's id, or that of a single server's store */
     uint64_t bytes;
     BackupState state;
+
+    /* Not in the name: repository_list adds these. */
+    History history; /* of the store at that time */
+    uint64_t root; /* the origin; for a single server that has joined a cluster since, that one's */
+    uint64_t owner; /* the history key of the last backup of its series, as they share chunks */
 } BackupName;
+
+/* An empty file beside the manifests: from that backup on, the series is in that history. */
+typedef struct HistoryMark {
+    Series series;
+    uint64_t number;
+    History history;
+} HistoryMark;
 
 typedef struct Chunk {
     uint64_t since; /* no backup with a lower number has it */
@@ -67,6 +81,21 @@ bool series_parse(Slice text, Series *out_series);
 const char *backup_state_name(BackupState state);
 void backup_name_write(Buf *out, const BackupName *name);
 bool backup_name_parse(Slice text, BackupName *out_name);
+
+static inline bool backup_has_data(const BackupName *name) {
+    return name->state > BACKUP_RESTORING;
+}
+
+/* A key tells the histories in a target apart, also the first ones of two clusters. */
+static inline uint64_t backup_history_key(const BackupName *name) {
+    return name->history.id ? name->history.id : name->root;
+}
+static inline uint64_t backup_parent_key(const BackupName *name) {
+    return name->history.parent ? name->history.parent : name->root;
+}
+bool history_key_parse(Slice text, uint64_t *out_key);
+void history_mark_write(Buf *out, const HistoryMark *mark);
+bool history_mark_parse(Slice text, HistoryMark *out_mark);
 
 void chunk_name_write(Buf *out, const char *path, const Chunk *chunk);
 /* A name does not have the chunk's size. */

@@ -24,23 +24,30 @@ void repository_done(Repository *repository) {
     mem_free(repository->folder);
     vec_done(&repository->backups);
     vec_done(&repository->unknown);
+    vec_done(&repository->marks);
     buf_done(&repository->path);
 }
 
-static const char *path_of(Repository *repository, const char *name) {
+const char *repository_path(Repository *repository, const char *name) {
     buf_clear(&repository->path);
     buf_printf(&repository->path, "%s/%s", repository->folder, name);
     return buf_text(&repository->path);
 }
 
 const char *repository_manifest_path(Repository *repository, const BackupName *name) {
-    (void)path_of(repository, "manifests/");
+    (void)repository_path(repository, "manifests/");
     backup_name_write(&repository->path, name);
     return buf_text(&repository->path);
 }
 
+const char *repository_mark_path(Repository *repository, const HistoryMark *mark) {
+    (void)repository_path(repository, "manifests/");
+    history_mark_write(&repository->path, mark);
+    return buf_text(&repository->path);
+}
+
 const char *repository_chunk_path(Repository *repository, Series series, Slice chunk_name) {
-    (void)path_of(repository, "chunks/");
+    (void)repository_path(repository, "chunks/");
     series_write(&repository->path, series);
     buf_printf(&repository->path, "/%.*s", SLICE_ARG(chunk_name));
     return buf_text(&repository->path);
@@ -58,10 +65,13 @@ static Status refuse_file(Repository *repository, Status status) {
 static void on_manifest(void *cookie, const TargetEntry *entry) {
     Repository *repository = cookie;
     BackupName name;
+    HistoryMark mark;
     if (entry->is_folder || slice_ends_with(entry->name, LIT(".tmp")))
         return;
     if (backup_name_parse(entry->name, &name))
         vec_push(&repository->backups, name);
+    else if (history_mark_parse(entry->name, &mark))
+        vec_push(&repository->marks, mark);
     else if (series_parse(slice_first(entry->name, slice_find(entry->name, '_')), &name.series))
         vec_push(&repository->unknown, name.series);
 }
@@ -75,9 +85,11 @@ static int compare_backups(const void *left, const void *right) {
 Status repository_list(Repository *repository) {
     vec_clear(&repository->backups);
     vec_clear(&repository->unknown);
-    Status status =
-        target_list(repository->target, path_of(repository, "manifests/"), on_manifest, repository);
-    sort_vec(&repository->backups, compare_backups);
+    vec_clear(&repository->marks);
+    Status status = target_list(repository->target, repository_path(repository, "manifests/"),
+                                on_manifest, repository);
+    backup_names_sort(&repository->backups);
+    repository_assign_histories(repository);
     return status;
 }
 
@@ -88,19 +100,57 @@ const BackupName *repository_newest(const Repository *repository, Series series)
     return NULL;
 }
 
-uint64_t backups_origin_of(const BackupNames *backups, uint64_t store) {
-    size_t i = backups->len - 1;
-    while (backups->at[i].series.store != store)
-        i--;
-    return backups->at[i].origin;
+History repository_history_at(const Repository *repository, Series series, uint64_t number) {
+    History history = {0};
+    for (size_t i = 0; i < repository->marks.len; i++) {
+        const HistoryMark *mark = &repository->marks.at[i];
+        if (series_equal(mark->series, series) && mark->number <= number &&
+            mark->history.id > history.id)
+            history = mark->history;
+    }
+    return history;
 }
 
-static bool has_name(const BackupNames *names, const BackupName *name) {
-    return names->len && bsearch(name, names->at, names->len, sizeof *name, compare_backups);
+/* The first backup that was given with these two numbers. */
+static const BackupName *first_with(Map64 *seen, uint64_t a, uint64_t b, BackupName *backup) {
+    const uint64_t pair[] = {a, b}, key = hash_checksum(pair, sizeof pair);
+    if (!map64_get(seen, key))
+        map64_put(seen, key, backup);
+    return map64_get(seen, key);
 }
 
-bool repository_has(const Repository *repository, const BackupName *name) {
-    return has_name(&repository->backups, name);
+void repository_assign_histories(Repository *repository) {
+    Map64 of_store = {0}, of_series = {0};
+    for (size_t i = repository->backups.len; i-- > 0;) {
+        BackupName *backup = &repository->backups.at[i];
+        const Series series = backup->series;
+        backup->history = repository_history_at(repository, series, backup->number);
+        backup->root = first_with(&of_store, series.store, backup->history.id, backup)->origin;
+        backup->owner =
+            backup_history_key(first_with(&of_series, series.store, series.copy, backup));
+    }
+    map64_done(&of_store);
+    map64_done(&of_series);
+}
+
+void backup_names_sort(BackupNames *names) {
+    sort_vec(names, compare_backups);
+}
+
+bool backup_names_have(const BackupNames *sorted, const BackupName *name) {
+    return sorted->len && bsearch(name, sorted->at, sorted->len, sizeof *name, compare_backups);
+}
+
+bool series_list_has(const SeriesList *list, Series series) {
+    for (size_t i = 0; i < list->len; i++)
+        if (series_equal(list->at[i], series))
+            return true;
+    return false;
+}
+
+void series_list_add(SeriesList *list, Series series) {
+    if (!series_list_has(list, series))
+        vec_push(list, series);
 }
 
 Status repository_read_manifest(Repository *repository, const BackupName *name,
@@ -114,7 +164,9 @@ Status repository_read_manifest(Repository *repository, const BackupName *name,
             manifest_done(out_manifest);
             status = ERR_CORRUPT;
         }
-        if (status != OK)
+        if (status == OK)
+            out_manifest->name.history = name->history;
+        else
             (void)refuse_file(repository, status);
     }
     buf_done(&text);
@@ -153,7 +205,7 @@ Status repositories_list(Target *target, Repositories *out) {
     for (size_t i = out->len; status == OK && i-- > 0;) {
         bool is_repository;
         out->at[i].target = target;
-        status = repository_is_at(target, path_of(&out->at[i], ""), &is_repository);
+        status = repository_is_at(target, repository_path(&out->at[i], ""), &is_repository);
         if (status == OK && is_repository) {
             status = repository_list(&out->at[i]);
         } else {
@@ -217,11 +269,11 @@ static void on_series(void *cookie, const TargetEntry *entry) {
     SeriesList *list = cookie;
     Series series;
     if (entry->is_folder && series_parse(entry->name, &series))
-        vec_push(list, series);
+        series_list_add(list, series);
 }
 
 Status repository_list_series(Repository *repository, SeriesList *out) {
-    return target_list(repository->target, path_of(repository, "chunks/"), on_series, out);
+    return target_list(repository->target, repository_path(repository, "chunks/"), on_series, out);
 }
 
 /* disk_write_file calls them "<name>.<pid>.tmp". */
@@ -231,18 +283,20 @@ static void on_unfinished(void *set, const TargetEntry *entry) {
         return;
     const char *dot = memrchr(entry->name.ptr, '.', entry->name.len - strlen(".tmp"));
     const Slice name = slice_first(entry->name, dot ? (size_t)(dot - entry->name.ptr) : 0);
-    if (slice_equal(name, LIT("INDEX")) || backup_name_parse(name, &(BackupName){0}) ||
+    if (slice_ends_with(name, LIT("INDEX")) || backup_name_parse(name, &(BackupName){0}) ||
         chunk_name_parse(name, path, &(Chunk){0}))
         on_chunk(set, entry);
 }
 
-static Status remove_unfinished_in(Target *target, const char *folder) {
+static Status remove_unfinished_in(Target *target, const char *folder, Slice prefix) {
     ChunkSet names = {0};
     Slice name;
     void *unused;
     Status status = target_list(target, folder, on_unfinished, &names);
     for (size_t at = 0; status == OK && map_next(&names, &at, &name, &unused);) {
         Buf path = {0};
+        if (!slice_starts_with(name, prefix))
+            continue;
         buf_printf(&path, "%s%.*s", folder, SLICE_ARG(name));
         status = target_remove(target, buf_text(&path));
         buf_done(&path);
@@ -255,57 +309,15 @@ Status repository_remove_unfinished(Repository *repository, Series series) {
     Target *target = repository->target;
     if (target_is_s3(slice_of_text(target_name(target))))
         return OK;
+    Buf own = {0};
+    series_write(&own, series);
     Status status =
-        remove_unfinished_in(target, repository_chunk_path(repository, series, LIT("")));
+        remove_unfinished_in(target, repository_chunk_path(repository, series, LIT("")), LIT(""));
     if (status == OK)
-        status = remove_unfinished_in(target, path_of(repository, "manifests/"));
-    return status == OK ? remove_unfinished_in(target, path_of(repository, "")) : status;
-}
-
-/* ---- INDEX ---- */
-
-Status repository_write_index(Repository *repository, const BackupNames *names) {
-    Buf text = {0};
-    for (size_t i = 0; i < names->len; i++) {
-        backup_name_write(&text, &names->at[i]);
-        buf_append_char(&text, '\n');
-    }
-    checksum_line_append(&text);
-    Status status = target_put(repository->target, path_of(repository, "INDEX"), buf_slice(&text));
-    buf_done(&text);
-    return status;
-}
-
-static Status read_index(Repository *repository, BackupNames *out) {
-    Buf text = {0};
-    BackupName name;
-    Status status =
-        target_get(repository->target, path_of(repository, "INDEX"), MANIFEST_BYTES_MAX, &text);
-    Slice rest = buf_slice(&text), line;
-    if (status == OK && !checksum_line_cut(&rest))
-        status = refuse_file(repository, ERR_CORRUPT);
-    while (status == OK && slice_cut(&rest, '\n', &line))
-        if (backup_name_parse(line, &name))
-            vec_push(out, name);
-    buf_done(&text);
-    return status;
-}
-
-/* A name enters INDEX after its manifest is written, and leaves before that is removed. */
-Status repository_find_lost(Repository *repository, BackupNames *out) {
-    BackupNames before = {0}, after = {0};
-    Repository now;
-    repository_init(&now, repository->target, slice_of_text(repository->folder));
-    Status status = read_index(&now, &before);
+        status = remove_unfinished_in(target, repository_path(repository, "manifests/"),
+                                      buf_slice(&own));
     if (status == OK)
-        status = repository_list(&now);
-    if (status == OK)
-        status = read_index(&now, &after);
-    for (size_t i = 0; status == OK && i < before.len; i++)
-        if (has_name(&after, &before.at[i]) && !repository_has(&now, &before.at[i]))
-            vec_push(out, before.at[i]);
-    repository_done(&now);
-    vec_done(&before);
-    vec_done(&after);
+        status = remove_unfinished_in(target, repository_path(repository, ""), buf_slice(&own));
+    buf_done(&own);
     return status;
 }

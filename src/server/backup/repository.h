@@ -2,7 +2,8 @@
  *
  *   <server>/chunks/<series>/<chunk>   parts of the store's files; immutable
  *   <server>/manifests/<name>          one for each backup, written after its chunks; immutable
- *   <server>/INDEX                     the manifests that must be there, so that a loss shows
+ *   <server>/manifests/history_...     HistoryMark
+ *   <server>/<series>.INDEX            repository_index.h
  *
  * A backup reuses only the chunks of the one before it in its series. So the backups that have a
  * chunk follow each other, from the first whose number is at least Chunk.since.
@@ -17,12 +18,19 @@
 typedef VEC(BackupName) BackupNames;
 typedef VEC(Series) SeriesList;
 
+void backup_names_sort(BackupNames *names);
+bool backup_names_have(const BackupNames *sorted, const BackupName *name);
+/* Unless it has it. */
+void series_list_add(SeriesList *list, Series series);
+bool series_list_has(const SeriesList *list, Series series);
+
 typedef struct Repository {
     Target *target;      /* borrowed */
     char *folder;        /* the server's name, escaped */
     BackupNames backups; /* by number */
-    SeriesList unknown;  /* these have manifests whose names this release cannot read */
-    Buf path;            /* of the file that was used last */
+    VEC(HistoryMark) marks;
+    SeriesList unknown; /* these have manifests whose names this release cannot read */
+    Buf path;           /* of the file that was used last */
 } Repository;
 typedef VEC(Repository) Repositories;
 
@@ -34,10 +42,10 @@ void repository_done(Repository *repository);
 MUST_CHECK Status repository_list(Repository *repository);
 /* NULL: the series has no backup. */
 const BackupName *repository_newest(const Repository *repository, Series series);
-bool repository_has(const Repository *repository, const BackupName *name);
-/* The origin of a store that has one of these backups. A store that has joined a cluster belongs to
- * it with its earlier backups too. */
-uint64_t backups_origin_of(const BackupNames *backups, uint64_t store);
+/* The last part of repository_list: sets history, root and owner of the backups by the marks. */
+void repository_assign_histories(Repository *repository);
+/* By the marks. */
+History repository_history_at(const Repository *repository, Series series, uint64_t number);
 
 /* Adds those of all servers, listed and by name. Also after a failure repositories_done is due. */
 MUST_CHECK Status repositories_list(Target *target, Repositories *out);
@@ -46,6 +54,8 @@ void repositories_done(Repositories *all);
 MUST_CHECK Status repository_is_at(Target *target, const char *folder, bool *out_is);
 
 /* Paths in the target, borrowed until the next call with the repository. */
+const char *repository_path(Repository *repository, const char *name);
+const char *repository_mark_path(Repository *repository, const HistoryMark *mark);
 const char *repository_manifest_path(Repository *repository, const BackupName *name);
 const char *repository_chunk_path(Repository *repository, Series series, Slice chunk_name);
 
@@ -68,7 +78,3 @@ MUST_CHECK Status repository_list_chunks(Repository *repository, Series series, 
 MUST_CHECK Status repository_list_series(Repository *repository, SeriesList *out);
 /* Removes the temporary files that a killed backup has left in a folder. */
 MUST_CHECK Status repository_remove_unfinished(Repository *repository, Series series);
-
-MUST_CHECK Status repository_write_index(Repository *repository, const BackupNames *names);
-/* Adds the manifests that INDEX has and the target lacks. Backups may run meanwhile. */
-MUST_CHECK Status repository_find_lost(Repository *repository, BackupNames *out);

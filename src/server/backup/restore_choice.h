@@ -2,15 +2,19 @@
  * only on the names of the manifests, so all hosts of a cluster come to the same point. No I/O. */
 #pragma once
 
-#include "server/backup/repository.h"
+#include "server/backup/histories.h"
 
 typedef struct RestoreWish {
     bool has_time;
     int64_t time_ns;
-    bool is_alone; /* the other servers do not matter */
+    bool is_alone;    /* the other servers do not matter */
+    uint64_t history; /* its key; 0: the one that has not ended */
 } RestoreWish;
 
 typedef struct RestoreChoice {
+    KnownHistory history;
+    bool has_other_histories;
+    bool is_time_given;
     int64_t time_ns;
     bool is_latest; /* no later point is to be had */
     bool is_shared; /* with the other members of a cluster */
@@ -20,7 +24,7 @@ typedef struct RestoreChoice {
 } RestoreChoice;
 
 /* The cluster or single store whose data that server had last. It must have a backup. */
-uint64_t restore_origin(const Repositories *all, const Repository *own);
+uint64_t restore_origin(const Repository *own);
 
 /* own is one of all. ERR_NOT_FOUND: it has no backup. ERR_EXISTS: the operator must choose between
  * two histories. out_error says so. */

@@ -1,59 +1,25 @@
 #include "server/backup/retention.h"
 
+#include "server/backup/repository_index.h"
+
 typedef struct Retention {
     Repository *repository;
+    uint64_t history;
     Series own;
-    BackupNames kept;
-    VEC(char *) unused; /* paths of chunks */
+    BackupNames owned, kept;
+    SeriesList series;  /* of the history */
+    VEC(char *) unused; /* paths of chunks and marks */
 } Retention;
 
-typedef VEC(size_t) Ranks;
-
-/* For each backup, the index of its origin's first backup with data; backups->len if it has none.
- */
-static Ranks rank_origins(const BackupNames *backups) {
-    const BackupName *all = backups->at;
-    VEC(uint64_t) origins = {0};
-    Ranks ranks = {0};
-    for (size_t i = 0; i < backups->len; i++) {
-        const uint64_t store = all[i].series.store;
-        const uint64_t origin = i && store == all[i - 1].series.store
-                                    ? origins.at[i - 1]
-                                    : backups_origin_of(backups, store);
-        vec_push(&origins, origin);
-    }
-    for (size_t i = 0, rank = 0; i < origins.len; i++) {
-        if (i && origins.at[i] != origins.at[i - 1])
-            rank = 0;
-        while (rank < origins.len &&
-               (origins.at[rank] != origins.at[i] || all[rank].state == BACKUP_EMPTY))
-            rank++;
-        vec_push(&ranks, rank);
-    }
-    vec_done(&origins);
-    return ranks;
-}
-
-const BackupName *retention_find_earlier_origin(const BackupNames *backups) {
-    Ranks ranks = rank_origins(backups);
-    const BackupName *found = NULL;
-    for (size_t i = 0; i < ranks.len; i++)
-        if (ranks.at[i] < ranks.at[ranks.len - 1] && backups->at[i].state != BACKUP_EMPTY)
-            found = &backups->at[i];
-    vec_done(&ranks);
-    return found;
-}
-
-/* The index from which on the backups of that rank and state are kept. */
-static size_t first_kept(const BackupNames *backups, const Ranks *ranks, RetentionRule rule,
-                         size_t rank, BackupState state) {
+/* The index from which on the backups of that state are kept. */
+static size_t first_kept(const BackupNames *backups, RetentionRule rule, BackupState state) {
     const uint64_t step_ns_max =
         rule.every_ns ? 2 * (uint64_t)rule.every_ns : (uint64_t)rule.keep_ns / 4 + 1;
     int64_t later_ns = 0;
     uint64_t span_ns = 0;
-    for (size_t i = ranks->len; rule.keep_ns && i-- > 0;) {
+    for (size_t i = backups->len; rule.keep_ns && i-- > 0;) {
         const BackupName *backup = &backups->at[i];
-        if (backup->state < state || ranks->at[i] > rank)
+        if (backup->state < state)
             continue;
         const uint64_t step_ns =
             later_ns > backup->time_ns ? (uint64_t)(later_ns - backup->time_ns) : 0;
@@ -66,16 +32,16 @@ static size_t first_kept(const BackupNames *backups, const Ranks *ranks, Retenti
 }
 
 void retention_choose(const BackupNames *backups, RetentionRule rule, BackupNames *out_kept) {
-    Ranks ranks = rank_origins(backups);
     size_t first[BACKUP_STATES];
-    for (size_t i = 0; i < ranks.len; i++) {
-        if (i == 0 || ranks.at[i] != ranks.at[i - 1])
-            for (BackupState state = 0; state < BACKUP_STATES; state++)
-                first[state] = first_kept(backups, &ranks, rule, ranks.at[i], state);
+    for (BackupState state = 0; state < BACKUP_STATES; state++)
+        first[state] = first_kept(backups, rule, state);
+    for (size_t i = 0; i < backups->len; i++)
         if (i >= first[backups->at[i].state])
             vec_push(out_kept, backups->at[i]);
-    }
-    vec_done(&ranks);
+}
+
+static void add_unused(Retention *retention, const char *path) {
+    vec_push(&retention->unused, mem_copy(path, strlen(path)));
 }
 
 /* Of the chunks that were written after backup `from` and up to the manifest's, notes those that
@@ -90,9 +56,8 @@ static void note_unused(Retention *retention, const ChunkSet *chunks, uint64_t f
         if (!chunk_name_parse(name, path, &chunk) || chunk.since <= from ||
             chunk.since > manifest->name.number || manifest_has_chunk(manifest, path, &chunk))
             continue;
-        const char *file =
-            repository_chunk_path(retention->repository, manifest->name.series, name);
-        vec_push(&retention->unused, mem_copy(file, strlen(file)));
+        add_unused(retention,
+                   repository_chunk_path(retention->repository, manifest->name.series, name));
     }
 }
 
@@ -119,25 +84,35 @@ static Status find_unused_in(Retention *retention, Series series, const ChunkSet
         }
         previous = backup->number;
     }
-    if (previous == 0 && !series_equal(series, retention->own))
-        note_unused(retention, chunks, 0, &(Manifest){.name = {series, UINT64_MAX}});
+    if (previous || series_equal(series, retention->own))
+        return OK;
+    note_unused(retention, chunks, 0, &(Manifest){.name = {series, UINT64_MAX}});
+    for (size_t i = 0; i < repository->marks.len; i++)
+        if (series_equal(repository->marks.at[i].series, series))
+            add_unused(retention, repository_mark_path(repository, &repository->marks.at[i]));
     return OK;
 }
 
+static size_t count_in(const BackupNames *names, Series series) {
+    size_t count = 0;
+    for (size_t i = 0; i < names->len; i++)
+        count += series_equal(names->at[i].series, series);
+    return count;
+}
+
 /* Another store's series is left alone until something of it expires. One without manifests goes
- * when any backup does. Should its first upload still run, that notices the loss and fails. */
+ * when any backup does, unless another history is here. Should its first upload still run, that
+ * notices the loss and fails. */
 static bool is_due(const Retention *retention, Series series) {
     const Repository *repository = retention->repository;
-    size_t count = 0, kept = 0;
-    for (size_t i = 0; i < repository->unknown.len; i++)
-        if (series_equal(repository->unknown.at[i], series))
-            return false;
-    for (size_t i = 0; i < repository->backups.len; i++)
-        count += series_equal(repository->backups.at[i].series, series);
-    for (size_t i = 0; i < retention->kept.len; i++)
-        kept += series_equal(retention->kept.at[i].series, series);
-    return series_equal(series, retention->own) ||
-           (count ? kept < count : retention->kept.len < repository->backups.len);
+    if (series_list_has(&repository->unknown, series))
+        return false;
+    if (series_equal(series, retention->own))
+        return true;
+    if (repository_newest(repository, series))
+        return count_in(&retention->kept, series) < count_in(&retention->owned, series);
+    return retention->kept.len < retention->owned.len &&
+           retention->owned.len == repository->backups.len;
 }
 
 static Status find_unused(Retention *retention) {
@@ -158,14 +133,13 @@ static Status find_unused(Retention *retention) {
     return status;
 }
 
-/* The newest first, so that an interruption leaves the origins in their order. */
+/* The oldest first, so that after an interruption a series still has the same owner. */
 static Status remove_expired(Retention *retention, uint64_t *out_removed) {
     Repository *repository = retention->repository;
-    const Repository kept = {.backups = retention->kept};
     Status status = OK;
-    for (size_t i = repository->backups.len; status == OK && i-- > 0;) {
-        const BackupName *backup = &repository->backups.at[i];
-        if (repository_has(&kept, backup))
+    for (size_t i = 0; status == OK && i < retention->owned.len; i++) {
+        const BackupName *backup = &retention->owned.at[i];
+        if (backup_names_have(&retention->kept, backup))
             continue;
         status = target_remove(repository->target, repository_manifest_path(repository, backup));
         *out_removed += status == OK;
@@ -175,23 +149,51 @@ static Status remove_expired(Retention *retention, uint64_t *out_removed) {
     return status;
 }
 
-Status retention_run(Repository *repository, Series own, RetentionRule rule,
-                     uint64_t *out_removed) {
-    Retention retention = {repository, own};
-    Status status = repository_list(repository);
-    if (status != OK)
-        return status;
-    retention_choose(&repository->backups, rule, &retention.kept);
-    /* A full target takes INDEX only after the removals. */
-    const bool is_indexed = repository_write_index(repository, &retention.kept) == OK;
-    status = find_unused(&retention);
-    if (status == OK)
-        status = remove_expired(&retention, out_removed);
-    if (status == OK && !is_indexed)
-        status = repository_write_index(repository, &retention.kept);
-    for (size_t i = 0; i < retention.unused.len; i++)
-        mem_free(retention.unused.at[i]);
-    vec_done(&retention.unused);
-    vec_done(&retention.kept);
+static Status write_indexes(Retention *retention) {
+    Status status = OK;
+    for (size_t i = 0; i < retention->series.len && status == OK; i++)
+        status = repository_index_write(retention->repository, retention->series.at[i],
+                                        &retention->kept);
     return status;
+}
+
+static void find_owned(Retention *retention) {
+    const BackupNames *all = &retention->repository->backups;
+    for (size_t i = 0; i < all->len; i++)
+        if (all->at[i].owner == retention->history ||
+            series_equal(all->at[i].series, retention->own)) {
+            vec_push(&retention->owned, all->at[i]);
+            series_list_add(&retention->series, all->at[i].series);
+        }
+}
+
+/* Removes what is owned and not kept, and frees the lists. */
+static Status finish(Retention *retention, uint64_t *out_removed) {
+    /* A full target takes an index only after the removals. */
+    const bool is_indexed = write_indexes(retention) == OK;
+    Status status = find_unused(retention);
+    if (status == OK)
+        status = remove_expired(retention, out_removed);
+    if (status == OK && !is_indexed)
+        status = write_indexes(retention);
+    for (size_t i = 0; i < retention->unused.len; i++)
+        mem_free(retention->unused.at[i]);
+    vec_done(&retention->unused);
+    vec_done(&retention->series);
+    vec_done(&retention->owned);
+    vec_done(&retention->kept);
+    return status;
+}
+
+Status retention_run(const RetentionRequest *request, uint64_t *out_removed) {
+    Retention retention = {request->repository, request->history, request->own};
+    find_owned(&retention);
+    retention_choose(&retention.owned, request->rule, &retention.kept);
+    return finish(&retention, out_removed);
+}
+
+Status retention_remove_history(Repository *repository, uint64_t history, uint64_t *out_removed) {
+    Retention retention = {repository, history};
+    find_owned(&retention);
+    return finish(&retention, out_removed);
 }

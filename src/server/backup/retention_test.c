@@ -9,8 +9,7 @@
 static void backups_expire_by_the_time_that_later_ones_span(void **state) {
     static const struct {
         int64_t keep_ns, times_ns[8];
-        const char *states, *kept, *stores, *origins;
-        bool has_earlier_origin;
+        const char *states, *kept;
     } cases[] = {
         {30, {10, 20, 30, 40, 50, 60}, "oooooo", "2345"},
         {0, {10, 20, 30, 40, 50, 60}, "oooooo", "012345"},
@@ -22,12 +21,6 @@ static void backups_expire_by_the_time_that_later_ones_span(void **state) {
         {10, {10, 20, 30, 40, 50, 60}, "oorrrr", "0145"},
         {10, {10, 20, 30, 40, 50, 60}, "odddee", "02345"},
         {10, {10, 20, 30, 40, 50, 60}, "oeddoo", "45"},
-        {10, {10, 20, 30, 40, 50, 60}, "oooooo", "1245", "aaabbb", "XXXYYY", true},
-        {10, {10, 20, 30, 40, 50, 60}, "oooooo", "45", "aaabbb", "XXXXXX"},  /* a new disk */
-        {10, {10, 20, 30, 40, 50, 60}, "oooooo", "45", "aaaabb", "aaXXXX"},  /* grown first */
-        {10, {10, 20, 30, 40, 50, 60}, "oooooo", "145", "aabbba", "XXYYYX"}, /* restored */
-        {10, {10, 20, 30, 40, 50, 60}, "oooooo", "45", "aabbaa", "XXYYXX"},
-        {10, {10, 20, 30, 40, 50, 60}, "eeoooo", "45", "aabbbb", "XXYYYY"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         BackupNames all = {0}, kept = {0};
@@ -36,17 +29,12 @@ static void backups_expire_by_the_time_that_later_ones_span(void **state) {
             BackupName name = {.number = k, .time_ns = cases[i].times_ns[k]};
             while (backup_state_name(name.state)[0] != cases[i].states[k])
                 name.state++;
-            if (cases[i].stores) {
-                name.series.store = (uint8_t)cases[i].stores[k];
-                name.origin = (uint8_t)cases[i].origins[k];
-            }
             vec_push(&all, name);
         }
         retention_choose(&all, (RetentionRule){cases[i].keep_ns, .every_ns = 10}, &kept);
         for (size_t k = 0; k < kept.len; k++)
             numbers[k] = (char)('0' + kept.at[k].number);
         assert_string_equal(numbers, cases[i].kept);
-        assert_int_equal(retention_find_earlier_origin(&kept) != NULL, cases[i].has_earlier_origin);
         vec_done(&all);
         vec_done(&kept);
     }

@@ -1,5 +1,7 @@
 #include "server/backup/verify.h"
 
+#include "server/backup/repository_index.h"
+
 typedef struct Verifying {
     Repository *repository;
     Verified *verified;
@@ -41,7 +43,7 @@ static Status verify_chunk(Verifying *verifying, const BackupName *name, const c
     return status;
 }
 
-static Status verify_backup(Verifying *verifying, const BackupName *name) {
+static Status verify_backup(Verifying *verifying, const BackupName *name, bool *out_is_intact) {
     Manifest manifest = {0};
     Status status =
         judge(verifying, name, repository_read_manifest(verifying->repository, name, &manifest));
@@ -54,13 +56,13 @@ static Status verify_backup(Verifying *verifying, const BackupName *name) {
         }
     }
     manifest_done(&manifest);
-    vec_push(&verifying->verified->is_intact, is_intact);
+    *out_is_intact = is_intact;
     return repository_is_damage(status) ? OK : status;
 }
 
 static Status verify_index(Repository *repository, Buf *damages) {
     BackupNames lost = {0};
-    Status status = repository_find_lost(repository, &lost);
+    Status status = repository_index_find_lost(repository, &lost);
     if (repository_is_damage(status))
         buf_printf(damages, "%s\n", target_error(repository->target));
     for (size_t i = 0; i < lost.len; i++)
@@ -74,14 +76,19 @@ Status verify_repository(Repository *repository, Verified *verified) {
     Verifying verifying = {repository, verified};
     const BackupNames *backups = &repository->backups;
     Status status = OK;
-    for (size_t i = 0; i < backups->len && status == OK; i++) {
-        status = verify_backup(&verifying, &backups->at[i]);
-        if (status != OK || i + 1 == backups->len ||
-            !series_equal(backups->at[i].series, backups->at[i + 1].series)) {
-            map_done_with_values(&verifying.good);
-            map_done_with_values(&verifying.bad);
-        }
+    SeriesList all = {0};
+    for (size_t i = 0; i < backups->len; i++) {
+        series_list_add(&all, backups->at[i].series);
+        vec_push(&verified->is_intact, false);
     }
+    for (size_t k = 0; k < all.len; k++) {
+        for (size_t i = 0; i < backups->len && status == OK; i++)
+            if (series_equal(backups->at[i].series, all.at[k]))
+                status = verify_backup(&verifying, &backups->at[i], &verified->is_intact.at[i]);
+        map_done_with_values(&verifying.good);
+        map_done_with_values(&verifying.bad);
+    }
+    vec_done(&all);
     buf_done(&verifying.bytes);
     return status == OK ? verify_index(repository, &verified->damages) : status;
 }

@@ -9,7 +9,9 @@
 #include "io/process.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/manifest.h"
 #include "server/command/check_command.h"
+#include "server/command/repository_command.h"
 #include "server/command/store_command.h"
 #include "server/command/stream_search.h"
 #include "server/config/command_line.h"
@@ -18,7 +20,7 @@
 
 typedef struct Export {
     StreamSearch search;
-    Slice config_file, at, key_file, work_dir; /* whole arguments */
+    Slice config_file, at, history, key_file, work_dir; /* whole arguments */
     Options *options;
     char *key;
     Buf error;
@@ -42,6 +44,7 @@ static void parse(Export *export, int argc, char **argv) {
         {"--from", &search->server},
         {"--config", &export->config_file},
         {"--at", &export->at},
+        {"--history", &export->history},
         {"--key-file", &export->key_file},
         {"--work-dir", &export->work_dir},
         {"--endpoint", &search->target.endpoint},
@@ -99,6 +102,8 @@ static bool prepare(Export *export) {
         return fail(export, "holdwater restore --stream needs a target and a stream");
     if (point->has_time && time_parse(export->at, &point->time_ns) != OK)
         return fail(export, "--at takes a time such as 2026-12-01T09:00:00Z");
+    if (export->history.ptr && !history_key_parse(export->history, &export->search.history))
+        return fail(export, HISTORY_KEY_EXPECTED);
     if (store_command_read_key(export->key_file.ptr, &export->key) != OK)
         return fail(export, "the key file holds no key");
     if (export->key)

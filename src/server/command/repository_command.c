@@ -12,33 +12,21 @@
 #include "proto/url.h"
 #include "server/backup/download.h"
 #include "server/backup/membership.h"
-#include "server/backup/verify.h"
 #include "server/command/check_command.h"
+#include "server/command/repository_private.h"
 #include "server/command/restore_plan.h"
 #include "store/format/path.h"
 #include "store/format/server_file.h"
 #include "store/tool/store_path.h"
 
-/* An open target. */
-typedef struct Source {
-    const RepositoryCommand *command;
-    Arena *arena;
-    Target *target;
-    Repositories all;
-    Repository *chosen; /* those that the command is about */
-    size_t chosen_count;
-    bool is_one_server; /* the command names it */
-    Buf missing;        /* of find_missing: a line for each server without a backup */
-} Source;
-
-static Slice server_of(const Source *source, const Repository *repository) {
+Slice open_target_server(const OpenTarget *source, const Repository *repository) {
     return url_unescape(slice_of_text(repository->folder), false, source->arena);
 }
 
-static void write_servers(const Source *source, Buf *out) {
+static void write_servers(const OpenTarget *source, Buf *out) {
     for (size_t i = 0; i < source->all.len; i++) {
         buf_append(out, i ? LIT(", ") : LIT(""));
-        json_go_quote(out, server_of(source, &source->all.at[i]));
+        json_go_quote(out, open_target_server(source, &source->all.at[i]));
     }
 }
 
@@ -61,12 +49,12 @@ Status repository_command_resolve(BackupJob *job, Arena *arena, Buf *out_error) 
     return status;
 }
 
-static Status choose_server(Source *source, Slice server, Buf *out_error) {
+static Status choose_server(OpenTarget *source, Slice server, Buf *out_error) {
     source->is_one_server = server.len > 0;
     source->chosen = source->all.at;
     source->chosen_count = server.len ? 0 : source->all.len;
     for (size_t i = 0; i < source->all.len; i++)
-        if (slice_equal(server, server_of(source, &source->all.at[i]))) {
+        if (slice_equal(server, open_target_server(source, &source->all.at[i]))) {
             source->chosen = &source->all.at[i];
             source->chosen_count = 1;
         }
@@ -82,10 +70,9 @@ static Status choose_server(Source *source, Slice server, Buf *out_error) {
     return ERR_NOT_FOUND;
 }
 
-/* source_close is due in any case. */
-static Status source_open(const RepositoryCommand *command, Buf *out_error, Source *source) {
+Status open_target_init(const RepositoryCommand *command, Buf *out_error, OpenTarget *source) {
     BackupJob job = command->job;
-    *source = (Source){command, arena_new_small()};
+    *source = (OpenTarget){command, arena_new_small()};
     Status status =
         job.server.len ? OK : repository_command_resolve(&job, source->arena, out_error);
     if (status == OK)
@@ -98,7 +85,7 @@ static Status source_open(const RepositoryCommand *command, Buf *out_error, Sour
     return status == OK ? choose_server(source, job.server, out_error) : status;
 }
 
-static Status find_missing(Source *source, Buf *out_error) {
+Status open_target_find_missing(OpenTarget *source, Buf *out_error) {
     Buf folders = {0};
     Status status = OK;
     if (!source->is_one_server)
@@ -116,7 +103,7 @@ static Status find_missing(Source *source, Buf *out_error) {
     return status;
 }
 
-static void source_close(Source *source) {
+void open_target_done(OpenTarget *source) {
     buf_done(&source->missing);
     repositories_done(&source->all);
     target_close(source->target);
@@ -149,9 +136,12 @@ bool repository_command_is_for(const char *target) {
            search.is_found;
 }
 
-/* Each line with that label, or as the JSON member `name`. */
-static void write_lines(Buf *out, bool is_json, const char *name, const char *label,
-                        const Buf *lines) {
+void report_history_key(Buf *out, const char *member, uint64_t key) {
+    json_add_name(out, member);
+    buf_printf(out, "\"%016" PRIx64 "\"", key);
+}
+
+void report_lines(Buf *out, bool is_json, const char *name, const char *label, const Buf *lines) {
     VEC(Slice) list = {0};
     for (Slice rest = buf_slice(lines), line; rest.len && slice_cut(&rest, '\n', &line);)
         vec_push(&list, line);
@@ -173,7 +163,7 @@ static void write_result(Buf *out, const BackupResult *result) {
                result->bytes, result->bytes_written, result->backups_removed);
     if (result->is_on_same_file_system)
         buf_append_lit(out, "warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n");
-    write_lines(out, false, NULL, "error", &result->error);
+    report_lines(out, false, NULL, "error", &result->error);
 }
 
 int repository_command_back_up(const RepositoryCommand *command, Buf *out) {
@@ -198,87 +188,6 @@ int repository_command_back_up(const RepositoryCommand *command, Buf *out) {
     return result.code;
 }
 
-/* ---- --list and --verify ---- */
-
-static void write_backup(Buf *out, bool is_json, Slice server, const BackupName *name,
-                         bool is_intact) {
-    const char *state = is_intact ? backup_state_name(name->state) : "corrupt";
-    Buf time = {0}, series = {0};
-    time_write(&time, name->time_ns);
-    series_write(&series, name->series);
-    if (is_json) {
-        buf_append(out, slice_ends_with(buf_slice(out), LIT("[")) ? LIT("{") : LIT(",{"));
-        json_add_text(out, "server", server);
-        json_add_text(out, "time", buf_slice(&time));
-        json_add_u64(out, "bytes", name->bytes);
-        json_add_text(out, "state", slice_of_text(state));
-        json_add_text(out, "series", buf_slice(&series));
-        buf_append_char(out, '}');
-    } else {
-        buf_printf(out, "%-12.*s %-30s %14" PRIu64 "  %-9s %s\n", SLICE_ARG(server),
-                   buf_text(&time), name->bytes, state, buf_text(&series));
-    }
-    buf_done(&time);
-    buf_done(&series);
-}
-
-static Status list_server(const Source *source, Repository *repository, Verified *verified,
-                          Buf *out) {
-    const BackupNames *backups = &repository->backups;
-    const Slice server = server_of(source, repository);
-    Status status = verified ? verify_repository(repository, verified) : OK;
-    for (size_t i = 0; i < backups->len && status == OK; i++)
-        write_backup(out, source->command->is_json, server, &backups->at[i],
-                     !verified || verified->is_intact.at[i]);
-    if (!verified)
-        return OK;
-    if (backups->len && backups->at[backups->len - 1].state == BACKUP_DAMAGED)
-        buf_printf(&verified->damages, "server \"%.*s\" had a damaged store at its last backup\n",
-                   SLICE_ARG(server));
-    vec_done(&verified->is_intact);
-    return status;
-}
-
-/* verified NULL: it only lists. */
-static int list(const Source *source, Verified *verified, Buf *out) {
-    const bool is_json = source->command->is_json;
-    if (is_json)
-        buf_append_lit(out, "{\"done\":true,\"backups\":[");
-    else
-        buf_printf(out, "%-12s %-30s %14s  %-9s %s\n", "SERVER", "TIME", "BYTES", "STATE",
-                   "SERIES");
-    for (size_t i = 0; i < source->chosen_count; i++)
-        if (list_server(source, &source->chosen[i], verified, out) != OK) {
-            buf_clear(out);
-            buf_append(out, slice_of_text(target_error(source->target)));
-            return STORE_NOT_DONE;
-        }
-    buf_append(out, is_json ? LIT("]") : LIT(""));
-    write_lines(out, is_json, "missing_servers", "error: no complete backup of server",
-                &source->missing);
-    const bool is_whole = !source->missing.len && !(verified && verified->damages.len);
-    if (verified) {
-        buf_printf(out, is_json ? ",\"bytes_read\":%" PRIu64 : "%" PRIu64 " bytes read\n",
-                   verified->bytes);
-        write_lines(out, is_json, "errors", "error", &verified->damages);
-        if (!is_json && is_whole)
-            buf_append_lit(out, "no file is missing or corrupt\n");
-    }
-    buf_append(out, is_json ? LIT("}\n") : LIT(""));
-    return is_whole ? STORE_WHOLE : STORE_DAMAGED;
-}
-
-int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out) {
-    Source source;
-    Verified verified = {0};
-    const int code = source_open(command, out, &source) == OK && find_missing(&source, out) == OK
-                         ? list(&source, is_verify ? &verified : NULL, out)
-                         : STORE_NOT_DONE;
-    buf_done(&verified.damages);
-    source_close(&source);
-    return code;
-}
-
 /* ---- restore --plan ---- */
 
 static void write_option(Buf *out, const char *name, Slice value) {
@@ -288,7 +197,8 @@ static void write_option(Buf *out, const char *name, Slice value) {
     restore_plan_write_word(out, value);
 }
 
-static void write_command(Buf *out, const Source *source, Slice server, int64_t time_ns) {
+static void write_command(Buf *out, const OpenTarget *source, Slice server,
+                          const RestoreChoice *choice) {
     const TargetSettings *settings = &source->command->job.target;
     buf_append_lit(out, "holdwater restore");
     if (source->command->config_file) {
@@ -303,15 +213,18 @@ static void write_command(Buf *out, const Source *source, Slice server, int64_t 
         write_option(out, "--ca-file", settings->ca_file);
         write_option(out, "--credentials-file", settings->credentials_file);
     }
+    if (choice->has_other_histories)
+        buf_printf(out, " --history %016" PRIx64, choice->history.key);
     buf_append_lit(out, " --at ");
-    time_write(out, time_ns);
+    time_write(out, choice->time_ns);
 }
 
 /* False: the server does not reach the point, or its store was damaged. */
-static bool write_step(Buf *out, const Source *source, Slice server, const RestoreChoice *choice) {
+static bool write_step(Buf *out, const OpenTarget *source, Slice server,
+                       const RestoreChoice *choice) {
     const BackupName *name = choice->after ? choice->after : choice->before;
     Buf command = {0};
-    write_command(&command, source, server, choice->time_ns);
+    write_command(&command, source, server, choice);
     if (source->command->is_json) {
         buf_append(out, out->len ? LIT(",{") : LIT("{"));
         json_add_text(out, "server", server);
@@ -334,20 +247,20 @@ static bool write_step(Buf *out, const Source *source, Slice server, const Resto
 }
 
 /* A plan is for one cluster: that of the configuration's server, or else the only one. */
-static Status choose_cluster(Source *source, Buf *out_error) {
+static Status choose_cluster(OpenTarget *source, Buf *out_error) {
     const Repository *first = NULL, *own = NULL;
     for (size_t i = source->chosen_count; i-- > 0;) {
         if (source->chosen[i].backups.len == 0)
             continue;
         first = &source->chosen[i];
-        if (slice_equal(server_of(source, first), source->command->own_server))
+        if (slice_equal(open_target_server(source, first), source->command->own_server))
             own = first;
     }
-    const uint64_t origin = first ? restore_origin(&source->all, own ? own : first) : 0;
+    const uint64_t origin = first ? restore_origin(own ? own : first) : 0;
     size_t count = 0;
     for (size_t i = 0; first && i < source->chosen_count; i++) {
         const Repository one = source->chosen[i];
-        if (one.backups.len == 0 || restore_origin(&source->all, &source->chosen[i]) == origin) {
+        if (one.backups.len == 0 || restore_origin(&source->chosen[i]) == origin) {
             source->chosen[i] = source->chosen[count];
             source->chosen[count++] = one;
         } else if (!own) {
@@ -362,19 +275,27 @@ static Status choose_cluster(Source *source, Buf *out_error) {
     return OK;
 }
 
-static int plan(Source *source, Buf *steps, Buf *out) {
+static int plan(OpenTarget *source, Buf *steps, Buf *out) {
     const Buf *missing = &source->missing;
-    if (choose_cluster(source, out) != OK || find_missing(source, out) != OK)
+    if (choose_cluster(source, out) != OK || open_target_find_missing(source, out) != OK)
         return STORE_NOT_DONE;
     int64_t time_ns = 0;
     bool is_whole = true;
     for (size_t i = 0; i < source->chosen_count; i++) {
         RestoreChoice choice;
-        if (source->chosen[i].backups.len == 0 && (steps->len || i + 1 < source->chosen_count))
+        const RestoreWish wish = {.history = source->command->history};
+        const Status status = restore_choose(&source->all, &source->chosen[i], wish, out, &choice);
+        if (status == ERR_NOT_FOUND && (steps->len || i + 1 < source->chosen_count)) {
+            buf_clear(out);
+            if (source->chosen[i].backups.len) /* all are of other histories */
+                buf_printf(&source->missing, "%.*s\n",
+                           SLICE_ARG(open_target_server(source, &source->chosen[i])));
             continue;
-        if (restore_choose(&source->all, &source->chosen[i], (RestoreWish){0}, out, &choice) != OK)
+        }
+        if (status != OK)
             return STORE_NOT_DONE;
-        is_whole &= write_step(steps, source, server_of(source, &source->chosen[i]), &choice);
+        is_whole &=
+            write_step(steps, source, open_target_server(source, &source->chosen[i]), &choice);
         time_ns = choice.time_ns > time_ns ? choice.time_ns : time_ns;
     }
     if (source->command->is_json) {
@@ -386,31 +307,37 @@ static int plan(Source *source, Buf *steps, Buf *out) {
         time_write(out, time_ns);
         buf_printf(out, "\n" RESTORE_PLAN_STEPS "\n%s", buf_text(steps));
     }
-    write_lines(out, source->command->is_json, "missing_servers", "no backup, start it empty",
-                missing);
+    report_lines(out, source->command->is_json, "missing_servers", "no backup, start it empty",
+                 missing);
     buf_append(out, source->command->is_json ? LIT("}\n") : LIT(""));
     return is_whole && missing->len == 0 ? STORE_WHOLE : STORE_DAMAGED;
 }
 
 int repository_command_plan(const RepositoryCommand *command, Buf *out) {
-    Source source;
+    OpenTarget source;
     Buf steps = {0};
     const int code =
-        source_open(command, out, &source) == OK ? plan(&source, &steps, out) : STORE_NOT_DONE;
+        open_target_init(command, out, &source) == OK ? plan(&source, &steps, out) : STORE_NOT_DONE;
     buf_done(&steps);
-    source_close(&source);
+    open_target_done(&source);
     return code;
 }
 
 /* ---- restore ---- */
 
-static void write_point(Buf *out, const Source *source, const RestoreChoice *choice) {
-    const Slice server = server_of(source, source->chosen);
+static void write_point(Buf *out, const OpenTarget *source, const RestoreChoice *choice) {
+    const Slice server = open_target_server(source, source->chosen);
     if (source->command->is_json) {
         buf_append_lit(out, ",\"server\":");
         json_write_string(out, server);
         json_add_time(out, "time", choice->time_ns);
+        report_history_key(out, "history", choice->history.key);
         return;
+    }
+    if (choice->has_other_histories) {
+        buf_append_lit(out, "history ");
+        known_history_write(out, &choice->history);
+        buf_append_lit(out, "; `holdwater backup --list` shows the others\n");
     }
     buf_printf(out, "server \"%.*s\", point in time: ", SLICE_ARG(server));
     time_write(out, choice->time_ns);
@@ -431,7 +358,7 @@ static void write_failure(Buf *out, Status status, const Download *download) {
     buf_append_char(out, '\n');
 }
 
-static int restore(const Source *source, RestoreWish wish, Download *download, Buf *out) {
+static int restore(const OpenTarget *source, RestoreWish wish, Download *download, Buf *out) {
     if (source->chosen_count > 1) {
         buf_append_lit(out, "choose a server with --server: ");
         write_servers(source, out);
@@ -446,17 +373,17 @@ static int restore(const Source *source, RestoreWish wish, Download *download, B
         write_point(out, source, &download->choice);
     else
         write_failure(out, status, download);
-    write_lines(out, is_json, "errors", "error", &download->damages);
-    write_lines(out, is_json, "warnings", "warning", &download->warnings);
+    report_lines(out, is_json, "errors", "error", &download->damages);
+    report_lines(out, is_json, "warnings", "warning", &download->warnings);
     out->len -= status != OK; /* a reason has no line end */
     return status != OK ? STORE_NOT_DONE : download->damages.len ? STORE_DAMAGED : STORE_WHOLE;
 }
 
 int repository_command_restore(const RepositoryCommand *command, const char *dir,
                                const RestorePoint *point, RestoreReport *out_report, Buf *out) {
-    const RestoreWish wish = {point->has_time, point->time_ns, point->needs_key};
+    const RestoreWish wish = {point->has_time, point->time_ns, point->needs_key, command->history};
     Download download = {.dir = dir, .key = point->key, .needs_key = point->needs_key};
-    Source source;
+    OpenTarget source;
     if (point->last_block) {
         buf_append_lit(out, "--seq is for plain backups: use --at");
         return STORE_NOT_DONE;
@@ -466,13 +393,13 @@ int repository_command_restore(const RepositoryCommand *command, const char *dir
                    download.report.why ? download.report.why : strerror(errno));
         return STORE_NOT_DONE;
     }
-    const int code = source_open(command, out, &source) == OK
+    const int code = open_target_init(command, out, &source) == OK
                          ? restore(&source, wish, &download, out)
                          : STORE_NOT_DONE;
     *out_report = download.report;
     out_report->why = NULL;
     buf_done(&download.warnings);
     buf_done(&download.damages);
-    source_close(&source);
+    open_target_done(&source);
     return code;
 }

@@ -10,8 +10,12 @@ typedef struct RepositoryCommand {
     BackupJob job;           /* but for a backup, only target, server and key count */
     const char *config_file; /* that they are from; may be NULL */
     Slice own_server;        /* whose file that is */
+    uint64_t history;        /* the key of the one to restore or remove; 0: none is named */
     bool is_json;
 } RepositoryCommand;
+
+#define HISTORY_KEY_EXPECTED                                                                       \
+    "a history has 16 hexadecimal digits, as `holdwater backup --list` shows"
 
 /* It is in S3, or is a folder with repositories and no plain backup. */
 bool repository_command_is_for(const char *target);
@@ -20,6 +24,7 @@ MUST_CHECK Status repository_command_resolve(BackupJob *job, Arena *arena, Buf *
 
 int repository_command_back_up(const RepositoryCommand *command, Buf *out);
 int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out);
+int repository_command_remove_history(const RepositoryCommand *command, Buf *out);
 int repository_command_plan(const RepositoryCommand *command, Buf *out);
 /* out gets only what *out_report lacks, as lines or as JSON members that each begin with a comma.
  * With point->needs_key the other servers do not matter. */

@@ -15,6 +15,7 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/manifest.h"
 #include "server/command/check_command.h"
 #include "server/command/import_command.h"
 #include "server/command/repository_command.h"
@@ -35,7 +36,7 @@ typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
     bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_bad;
-    const char *at, *seq, *key_file;
+    const char *at, *seq, *key_file, *history, *removed_history;
     const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
     const RepositoryCommand *repository; /* NULL: the target is a plain backup */
     Slice key;
@@ -58,6 +59,7 @@ static int usage(void) {
     (void)fprintf(
         stderr, "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
                 "       holdwater backup --list | --verify TARGET [--json]\n"
+                "       holdwater backup --remove-history ID TARGET [--json]\n"
                 "       holdwater backup --cluster [URL] [--region NAME] [--json]\n"
                 "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
                 "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
@@ -68,6 +70,7 @@ static int usage(void) {
                 "       holdwater check-store DIR [--key-file FILE] [--json]\n"
                 "TARGET is a folder or s3://bucket/prefix, with [--server NAME] [--endpoint URL]\n"
                 "[--region NAME] [--ca-file FILE] [--credentials-file FILE].\n"
+                "restore takes --history ID where the backups are of several histories.\n"
                 "-c FILE takes TARGET, DIR and these from a server's configuration.\n");
     return STORE_NOT_DONE;
 }
@@ -392,10 +395,12 @@ static int list_plain(const Words *words, const char *dir) {
     return status == OK ? conclude(words, STORE_WHOLE, &out) : not_done(words, status, NULL);
 }
 
-static int list_or_verify(const Words *words) {
+static int act_on_target(const Words *words) {
     Buf out = {0};
     if (words->count != 2 || words->is_repair || words->keep)
         return usage();
+    if (words->removed_history)
+        return conclude(words, repository_command_remove_history(words->repository, &out), &out);
     if (words->repository)
         return conclude(words, repository_command_list(words->repository, words->is_verify, &out),
                         &out);
@@ -485,6 +490,8 @@ static Words parse(int argc, char **argv) {
     } flags[] = {
         {"--at", &words.at},
         {"--seq", &words.seq},
+        {"--history", &words.history},
+        {"--remove-history", &words.removed_history},
         {"--key-file", &words.key_file},
         {"-c", &words.config_file},
         {"--config", &words.config_file},
@@ -565,8 +572,13 @@ static int back_up_to_repository(const Words *words, const char *dir) {
     return conclude(words, repository_command_back_up(&command, &out), &out);
 }
 
+/* How many flags make `backup` work on a target alone. */
+static int count_target_actions(const Words *words) {
+    return (words->is_list || words->is_verify) + (words->removed_history != NULL);
+}
+
 static bool makes_backup(const Words *words) {
-    return strcmp(words->words[0], "backup") == 0 && !words->is_list && !words->is_verify;
+    return strcmp(words->words[0], "backup") == 0 && !count_target_actions(words);
 }
 
 /* Which word is TARGET. */
@@ -583,8 +595,8 @@ static int run(const Words *words) {
         return decrypt_archive(words);
     if (strcmp(words->words[0], "restore") == 0)
         return words->is_plan ? plan(words) : restore(words);
-    if (words->is_list || words->is_verify)
-        return list_or_verify(words);
+    if (count_target_actions(words))
+        return act_on_target(words);
     bool is_backup = makes_backup(words);
     if (words->count != (is_backup ? 3 : 2))
         return usage();
@@ -612,7 +624,7 @@ static bool read_keep(Slice text, int64_t *out_ns) {
 
 /* Flags go before the block. */
 static int run_on_repository(Words words, const BackupBlock *block, Slice server) {
-    const bool is_about_all = words.is_list || words.is_verify || words.is_plan;
+    const bool is_about_all = count_target_actions(&words) || words.is_plan;
     RepositoryCommand command = {
         .config_file = words.config_file, .own_server = server, .is_json = words.is_json};
     BackupJob *job = &command.job;
@@ -634,13 +646,16 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
     }
     if (words.keep && !read_keep(slice_of_text(words.keep), &job->keep_ns))
         return not_done(&words, ERR_SYNTAX, "--keep takes a duration such as 36h or 14d");
+    const char *history = words.history ? words.history : words.removed_history;
+    if (history && !history_key_parse(slice_of_text(history), &command.history))
+        return not_done(&words, ERR_SYNTAX, HISTORY_KEY_EXPECTED);
     words.repository = &command;
     return run(&words);
 }
 
 /* The options give TARGET and the key, and DIR unless the command line has one. */
 static int run_with_options(Words words, const Options *options) {
-    const bool has_dir = !words.is_list && !words.is_verify && !words.is_plan;
+    const bool has_dir = !count_target_actions(&words) && !words.is_plan;
     /* A server without a name in its file may have one from --name, so no report expects this. */
     const Slice name = options->server_name.len || !has_dir ? options->server_name : LIT("server");
     CLEANUP(path_free) char *target = slice_to_text(options->backup.to);
@@ -683,11 +698,13 @@ static int choose_target_and_run(const Words *words) {
         return run_with_config_file(words);
     if (!target || (has_s3_flags && !target_is_s3(slice_of_text(target))))
         return usage();
-    if (!words->keep && !words->server && !repository_command_is_for(target))
+    const bool needs_repository =
+        words->keep || words->server || words->history || words->removed_history;
+    if (!needs_repository && !repository_command_is_for(target))
         return run(words);
     if (store_path_may_have(target) && !target_is_s3(slice_of_text(target)))
         return not_done(words, ERR_EXISTS,
-                        "--keep and --server are not for a store or a plain backup");
+                        "these options are for a repository, not for a store or a plain backup");
     return run_on_repository(*words, &(BackupBlock){0}, (Slice){0});
 }
 
@@ -696,8 +713,10 @@ int store_command_run(int argc, char **argv) {
     if (words.is_bad || words.count == 0)
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if ((!is_restore && (words.at || words.seq || words.is_plan || words.is_standalone)) ||
-        ((words.is_repair || words.is_list || words.is_verify || words.keep) &&
+    if ((!is_restore &&
+         (words.at || words.seq || words.is_plan || words.is_standalone || words.history)) ||
+        count_target_actions(&words) > 1 ||
+        ((words.is_repair || count_target_actions(&words) || words.keep) &&
          strcmp(words.words[0], "backup") != 0))
         return usage();
     char *key;

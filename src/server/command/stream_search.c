@@ -46,10 +46,16 @@ static bool is_whole(const StreamCopy *copy) {
     return !copy->is_store_damaged && !copy->facts.corrupt_messages && !copy->facts.problems.len;
 }
 
-/* Times go first, since a cluster that was set back uses sequences again. */
-static bool is_ahead(const StoredStreamFacts *a, const StoredStreamFacts *b) {
+/* A side that was given up may have written last. Times go before sequences, since a cluster that
+ * was set back may use those again. */
+static bool is_ahead(const StreamCopy *one, const StreamCopy *other) {
+    const StoredStreamFacts *a = &one->facts, *b = &other->facts;
+    if (one->history_id != other->history_id)
+        return one->history_id > other->history_id;
     if (a->created_ns != b->created_ns)
         return a->created_ns > b->created_ns;
+    if (one->rescue_epoch != other->rescue_epoch)
+        return one->rescue_epoch > other->rescue_epoch;
     if (a->last_time_ns != b->last_time_ns)
         return a->last_time_ns > b->last_time_ns;
     return a->last_seq != b->last_seq ? a->last_seq > b->last_seq : a->index > b->index;
@@ -58,8 +64,7 @@ static bool is_ahead(const StoredStreamFacts *a, const StoredStreamFacts *b) {
 static bool is_better(const StreamCopy *a, const StreamCopy *b) {
     if (is_whole(a) != is_whole(b))
         return is_whole(a);
-    return is_ahead(&a->facts, &b->facts) ||
-           (!is_ahead(&b->facts, &a->facts) && a->time_ns > b->time_ns);
+    return is_ahead(a, b) || (!is_ahead(b, a) && a->time_ns > b->time_ns);
 }
 
 /* Leaves the other one in copy. */
@@ -69,7 +74,7 @@ static void keep_better(StreamSearch *search, StreamCopy *copy) {
         search->best = *copy;
         *copy = worse;
     }
-    if (copy->stream && is_ahead(&copy->facts, &search->best.facts))
+    if (copy->stream && is_ahead(copy, &search->best))
         note(&search->problems, copy, LIT("its copy is newer, but incomplete. --from chooses it"));
 }
 
@@ -108,6 +113,12 @@ static void open_copy(StreamSearch *search, StreamCopy *copy) {
     else if (status != OK)
         buf_printf(&search->problems, "backup of %s: cannot open its store in %s: %s\n",
                    copy->server, search->work_dir, status_text(status));
+    for (size_t i = 0; i < summary.streams.len; i++) {
+        const StreamSummary *stream = summary.streams.at[i];
+        if (slice_equal(stream->account, search->account) &&
+            slice_equal(stream->name, search->name))
+            copy->rescue_epoch = stream->assignment.rescue_epoch;
+    }
     store_summary_done(&summary);
     if (copy->facts.corrupt_messages)
         buf_printf(&search->problems, "backup of %s: %llu messages of the stream are corrupt\n",
@@ -171,18 +182,24 @@ static void on_folder(void *cookie, const char *name, bool is_dir) {
         search_plain(search, path, name);
 }
 
-static void search_repository(StreamSearch *search, const Repositories *all, Repository *own) {
-    const RestoreWish wish = {search->point.has_time, search->point.time_ns, .is_alone = true};
+/* False: the operator must choose a history. */
+static bool search_repository(StreamSearch *search, const Repositories *all, Repository *own) {
+    const RestoreWish wish = {search->point.has_time, search->point.time_ns, .is_alone = true,
+                              search->history};
     StreamCopy copy = copy_begin(search, own->folder);
     Download download = {own, .dir = copy.dir, .key = search->point.key, .needs_key = true};
     const RestoreChoice *choice = &download.choice;
     Buf why = {0};
 
     Status status = restore_choose(all, own, wish, &why, &download.choice);
+    const bool is_ambiguous = status == ERR_EXISTS;
     note(status == ERR_NOT_FOUND ? &search->absences : &search->problems, &copy, buf_slice(&why));
     if (status == OK) {
         status = download_run(&download);
         copy.time_ns = (choice->after ? choice->after : choice->before)->time_ns;
+        copy.history_id = (choice->after ? choice->after : choice->before)->history.id;
+        if (copy.history_id > (uint64_t)choice->time_ns) /* it began after the point */
+            copy.history_id = choice->before ? choice->before->history.id : 0;
         copy.is_store_damaged = download.damages.len > 0;
         note(&search->problems, &copy, buf_slice(&download.damages));
         examine(search, &copy, status, &download.report);
@@ -191,6 +208,7 @@ static void search_repository(StreamSearch *search, const Repositories *all, Rep
     buf_done(&download.warnings);
     buf_done(&download.damages);
     copy_done(&copy);
+    return !is_ambiguous;
 }
 
 static void search_repositories(StreamSearch *search) {
@@ -206,8 +224,12 @@ static void search_repositories(StreamSearch *search) {
         buf_printf(&search->problems, "%s\n", target_error(target));
     search->server = job.server;
     for (size_t i = 0, count = search->problems.len ? 0 : all.len; i < count; i++)
-        if (is_wanted(search, all.at[i].folder))
-            search_repository(search, &all, &all.at[i]);
+        if (is_wanted(search, all.at[i].folder) && !search_repository(search, &all, &all.at[i])) {
+            copy_done(&search->best);
+            search->best = (StreamCopy){0};
+            buf_clear(&search->absences);
+            break;
+        }
     search->server = asked;
     repositories_done(&all);
     target_close(target);

@@ -10,7 +10,9 @@ typedef struct StreamCopy {
     char *dir, *server;
     int64_t time_ns; /* it is the stream as of then */
     bool is_store_damaged;
-    StoredStream *stream; /* NULL: there is no copy */
+    uint32_t rescue_epoch; /* of the stream's assignment */
+    uint64_t history_id;   /* of the backup */
+    StoredStream *stream;  /* NULL: there is no copy */
     StoredStreamFacts facts;
 } StreamCopy;
 
@@ -19,6 +21,7 @@ typedef struct StreamSearch {
     Slice server;          /* empty: all */
     Slice account, name;
     RestorePoint point;
+    uint64_t history;     /* as in RestoreWish */
     const char *work_dir; /* exists, and is empty again after stream_search_done */
     const AtomicCount *is_stopped;
 

@@ -7,6 +7,7 @@ store_sources += files(
   'block_find.c',
   'checkpoint.c',
   'cipher.c',
+  'history_file.c',
   'key_file.c',
   'path.c',
   'record.c',

@@ -13,6 +13,7 @@ static const JsonField rows[] = {
     JSON_ROW(RestoredFile, time_ns, "time_ns", JSON_INT),
     JSON_ROW(RestoredFile, at_ns, "at_ns", JSON_INT, .flags = JSON_OMIT_EMPTY),
     JSON_ROW(RestoredFile, block, "block", JSON_UINT, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(RestoredFile, is_latest, "latest", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema schema = JSON_SCHEMA("RestoredFile", rows);
 

@@ -2,6 +2,7 @@
  * removes the file when its replica of the meta group has healed. All functions block. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"
@@ -10,6 +11,7 @@ typedef struct RestoredFile {
     int64_t time_ns; /* the store has the state of this time; 0: not known */
     int64_t at_ns;   /* the argument of --at; 0: none */
     uint64_t block;  /* the argument of --seq; 0: none */
+    bool is_latest;  /* at_ns is no argument, but the latest point of the backups */
 } RestoredFile;
 
 /* ERR_NOT_FOUND: the store was not restored. ERR_CORRUPT, ERR_IO. */

@@ -68,6 +68,7 @@ typedef struct RestorePoint {
     bool needs_key; /* also for the newest state */
     uint64_t early_block; /* the blocks up to it were written before time_ns, whatever they say */
     int64_t cluster_ns;   /* the point that a member tells the others, without has_time */
+    bool is_latest; /* nobody chose the time: it is the last that the cluster's backups reach */
     /* The target is a temporary folder in dir, and loses its segments. The caller sets and clears
      * the file RESTORING. */
     bool is_download;

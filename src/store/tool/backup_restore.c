@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
+#include "store/format/history_file.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/format/restored_file.h"
@@ -497,12 +498,20 @@ static Status write_super(Restoring *restoring) {
     return super_write(restoring->dir, &super, true);
 }
 
+/* A parent that cannot be read is no reason to give up the data. */
+static Status begin_history(const char *dir) {
+    History parent = {0};
+    (void)!history_file_read(dir, &parent);
+    return history_file_write(dir, history_begin(parent, HISTORY_RESTORE));
+}
+
 static Status write_point(const Restoring *restoring) {
     const RestorePoint *point = restoring->point;
     RestoreReport *report = restoring->report;
     RestoredFile file = {.time_ns = report->last_time_ns,
                          .at_ns = point->has_time ? point->time_ns : point->cluster_ns,
-                         .block = point->last_block};
+                         .block = point->last_block,
+                         .is_latest = point->is_latest};
     if (!restoring->cut.is_there) {
         if (restoring->scan.mark.time_ns > file.time_ns)
             file.time_ns = restoring->scan.mark.time_ns;
@@ -566,6 +575,8 @@ static Status run(Restoring *restoring) {
         status = witness_file_write(restoring->dir, &(WitnessFile){.is_copy = true});
     if (status == OK)
         status = store_scan_copy_origin(&restoring->scan, restoring->dir);
+    if (status == OK)
+        status = begin_history(restoring->dir);
     if (status == OK)
         status = write_point(restoring);
     if (status == OK)

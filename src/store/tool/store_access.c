@@ -23,6 +23,7 @@ static const Part store_parts[] = {
     {"KEY", PATH_READ},
     {"WITNESS", PATH_READ},
     {"SERVER", PATH_READ},
+    {"HISTORY", PATH_READ},
     {"RESTORING", PATH_READ},
     {"RESTORED", PATH_READ},
     {"BACKUP", PATH_READ},

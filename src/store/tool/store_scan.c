@@ -452,7 +452,7 @@ Status store_scan_copy_folder(const StoreScan *scan, const char *name, const cha
 }
 
 Status store_scan_copy_origin(const StoreScan *scan, const char *to_dir) {
-    static const char *const names[] = {"SERVER", "TAKEOVER"};
+    static const char *const names[] = {"SERVER", "TAKEOVER", "HISTORY"};
     CLEANUP(path_free) char *temporary = path_join(to_dir, "copy.tmp");
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         CLEANUP(path_free) char *from = path_join(scan->dir, names[i]);

@@ -91,7 +91,7 @@ MUST_CHECK Status store_scan_copy_folder(const StoreScan *scan, const char *name
  * *out_bytes. ERR_NOT_FOUND: the source file was removed meanwhile. */
 MUST_CHECK Status store_scan_copy_file(const char *from_path, const char *to_path,
                                        const char *temporary, uint64_t *out_bytes);
-/* Copies SERVER and TAKEOVER, if they are there: what the store knows of its origin. */
+/* Copies SERVER, TAKEOVER and HISTORY, if they are there: what the store knows of its origin. */
 MUST_CHECK Status store_scan_copy_origin(const StoreScan *scan, const char *to_dir);
 /* Lists anew. */
 MUST_CHECK Status store_scan_list(StoreScan *scan);

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "base/sort.h"
+#include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "proto/json_members.h"
 
@@ -149,6 +150,8 @@ static const char *rescue_meta_group(const Failover *failover) {
 static const char *remove_old_servers(const Failover *failover) {
     const Member *member;
 
+    if (failover->action == FAILOVER_FORCE)
+        cluster_history_begin(failover->catalog, HISTORY_FAILOVER);
     for (size_t i = 0; (member = members_at(failover->catalog->members, i)) != NULL; i++)
         if (failover->action == FAILOVER_FORCE && is_old_member(failover, member))
             server_change_propose(failover->catalog,

@@ -12,6 +12,7 @@
 #include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/keys/revocation.h"
 #include "jetstream/catalog/keys/s3_ports.h"
+#include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
@@ -142,6 +143,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         catalog->takeover->on_message(catalog->takeover, server, body);
     else if (kind == CATALOG_RESTORE_POINT)
         restore_points_on_message(catalog->cluster->restore_points, server, body);
+    else if (kind == CATALOG_HISTORY)
+        cluster_history_on_message(catalog->cluster->history, server, body);
     else if (kind == CATALOG_ASK_SETTLED)
         settled_check_on_question(catalog, server, body);
     else if (kind == CATALOG_ASK_KEYS)
@@ -175,6 +178,7 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_init(&cluster->timer, on_timer);
     timer_set(home, &cluster->timer, home->now_ns);
     cluster->restore_points = restore_points_new(catalog);
+    cluster->history = cluster_history_new(catalog);
     catalog->cluster = cluster;
     for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
         home->all[i]->jetstream->restored_ns = clock_wall_ns();
@@ -195,6 +199,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     timer_cancel(catalog->js->home, &cluster->timer);
     reconciler_stop(catalog);
     restore_points_free(cluster->restore_points);
+    cluster_history_free(cluster->history);
     start_wait_free(catalog);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)

@@ -26,6 +26,7 @@ typedef struct Neighbour {
 struct CatalogCluster {
     Catalog *catalog;
     struct RestorePoints *restore_points;
+    struct ClusterHistory *history;
     Timer timer;
     Neighbour all[NEIGHBOURS_MAX];
     size_t count;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/lone_member.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -91,6 +92,7 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     if (options->min_replicas)
         buf_append_char(&body, (char)options->min_replicas);
     join_announce(cluster);
+    cluster_history_tell(cluster->history);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                   buf_slice(&body));
     if (catalog->members) {

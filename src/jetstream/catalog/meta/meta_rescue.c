@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
@@ -146,6 +147,10 @@ static void rescue(Catalog *catalog, bool is_requested) {
     if (journal_force_members(&catalog->group, &forced) != OK)
         return;
     catalog->seat.rescue_due_ns = 0;
+    if (!journal_is_restoring(catalog->js->journal)) /* else the restore has begun one */
+        cluster_history_begin(catalog, is_requested && catalog->seat.rescue_without
+                                           ? HISTORY_FAILOVER
+                                           : HISTORY_RESCUE);
     bool is_restored = !is_requested && journal_is_restoring(catalog->js->journal);
     LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
            is_restored ? "the meta group continues from the backup of this server"

@@ -11,15 +11,21 @@
 /* A point is a time, or one of these. Blocks of different stores cannot be compared. */
 enum { POINT_NEWEST = 0, POINT_BLOCK = -1 };
 
+/* CATALOG_RESTORE_POINT, little-endian. Release 0.3 sends only the first field. */
+typedef struct __attribute__((packed)) Point {
+    int64_t at;
+    uint8_t is_latest;
+} Point;
+
 typedef struct HeardPoint {
-    int64_t point;
+    Point point;
     uint64_t heard_ns;
 } HeardPoint;
 
 struct RestorePoints {
     Catalog *catalog;
     bool has_file;
-    int64_t own;
+    Point own;
     Map64 heard; /* number of a member -> HeardPoint */
     OffloadJob removal;
     const char *dir;
@@ -41,7 +47,7 @@ RestorePoints *restore_points_new(Catalog *catalog) {
     points->dir = catalog->js->options->journal.log.dir;
     points->removal = (OffloadJob){.run = remove_file, .home = catalog->js->home};
     points->has_file = restored_file_read(points->dir, &file) == OK;
-    points->own = file.block ? POINT_BLOCK : file.at_ns;
+    points->own = (Point){file.block ? POINT_BLOCK : file.at_ns, file.is_latest};
     return points;
 }
 
@@ -53,18 +59,16 @@ void restore_points_free(RestorePoints *points) {
 void restore_points_tick(RestorePoints *points) {
     const Catalog *catalog = points->catalog;
     const RemoteOps *remote = catalog->js->remote_ops;
-    char body[sizeof(uint64_t)];
 
     if (!points->has_file)
         return;
     if (journal_leader(&catalog->group) && !journal_is_damaged(&catalog->group)) {
         points->has_file = false;
-        points->own = POINT_NEWEST;
         offload_submit(catalog->js->options->journal.log.offload, &points->removal);
         return;
     }
-    bytes_put_u64(body, (uint64_t)points->own);
-    remote->tell(remote->cookie, (Slice){0}, CATALOG_RESTORE_POINT, slice_from(body, sizeof body));
+    remote->tell(remote->cookie, (Slice){0}, CATALOG_RESTORE_POINT,
+                 slice_from(&points->own, sizeof points->own));
 }
 
 void restore_points_on_message(RestorePoints *points, Slice server, Slice body) {
@@ -74,12 +78,14 @@ void restore_points_on_message(RestorePoints *points, Slice server, Slice body) 
     if (!member || body.len < sizeof(uint64_t))
         return;
     HeardPoint *heard = mem_alloc(sizeof *heard);
-    *heard = (HeardPoint){(int64_t)bytes_get_u64(body.ptr), catalog->js->home->now_ns};
+    *heard = (HeardPoint){
+        {(int64_t)bytes_get_u64(body.ptr), body.len >= sizeof(Point) && body.ptr[sizeof(int64_t)]},
+        catalog->js->home->now_ns};
     mem_free(map64_put(&points->heard, member->server->number, heard));
 }
 
 /* NULL: its store is not from a backup. */
-static const int64_t *restored_to(const RestorePoints *points, const Member *member) {
+static const Point *restored_to(const RestorePoints *points, const Member *member) {
     const Catalog *catalog = points->catalog;
     const HeardPoint *heard = map64_get(&points->heard, member->server->number);
 
@@ -95,8 +101,8 @@ static bool is_online(const RestorePoints *points, const Member *member) {
 
 /* False: the member is not online. */
 static bool find_point(const RestorePoints *points, const Member *member, int64_t *out_point) {
-    const int64_t *point = restored_to(points, member);
-    *out_point = point ? *point : POINT_NEWEST;
+    const Point *point = restored_to(points, member);
+    *out_point = point ? point->at : POINT_NEWEST;
     return is_online(points, member);
 }
 
@@ -112,14 +118,22 @@ bool restore_points_cover_all(const RestorePoints *points) {
 bool restore_points_differ(const RestorePoints *points) {
     const Catalog *catalog = points->catalog;
     const Member *member;
-    int64_t point;
+    const Point *previous = NULL;
+    bool has_unrestored = false, goes_back = false;
 
     if (!catalog->members || journal_leader(&catalog->group))
         return false;
-    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
-        if (find_point(points, member, &point) && point != points->own)
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
+        const Point *point = restored_to(points, member);
+        if (!is_online(points, member))
+            continue;
+        if (point && previous && point->at != previous->at)
             return true;
-    return false;
+        has_unrestored |= !point;
+        goes_back |= point && point->at != POINT_NEWEST && !point->is_latest;
+        previous = point ? point : previous;
+    }
+    return has_unrestored && goes_back;
 }
 
 bool restore_points_write_trouble(const RestorePoints *points, Buf *out) {

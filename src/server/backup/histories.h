@@ -1,0 +1,36 @@
+/* Histories: which histories (history_file.h) have backups in a target, and which of them a restore
+ * follows. A history has ended if it has made no backup since a later one began, or if a forced
+ * failover has given it up. No I/O. */
+#pragma once
+
+#include "server/backup/repository.h"
+
+/* A history with the backups that it owns. */
+typedef struct KnownHistory {
+    uint64_t key;             /* BackupName.owner */
+    const BackupName *newest; /* borrowed */
+    int64_t first_ns;         /* of its first backup with data; 0: it has none */
+    int64_t began_ns;         /* of a first history: at the latest */
+} KnownHistory;
+typedef VEC(KnownHistory) Histories;
+
+/* Those of the clusters and stores that `own` has backups of; NULL: all. The oldest first. */
+Histories histories_find(const Repositories *all, const Repository *own);
+/* NULL: there is none. */
+const KnownHistory *histories_get(const Histories *histories, uint64_t key);
+/* The one that had not ended by time_ns. NULL: there are several, and out_error asks which. */
+const KnownHistory *histories_choose(const Histories *histories, int64_t time_ns, Buf *out_error);
+/* Its key, how it began and its last backup, without a line end. */
+void known_history_write(Buf *out, const KnownHistory *history);
+
+/* Lineage: a history, and each of its ancestors up to the time when the next began. */
+typedef struct Ancestor {
+    uint64_t key;
+    int64_t until_ns;
+} Ancestor;
+typedef struct Lineage {
+    uint64_t key;
+    VEC(Ancestor) ancestors; /* the caller frees it */
+} Lineage;
+Lineage lineage_find(const Repositories *all, uint64_t key);
+bool lineage_has(const Lineage *lineage, const BackupName *backup);

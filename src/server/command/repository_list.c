@@ -1,0 +1,237 @@
+/* The commands that show or remove the backups in a target. */
+#include <inttypes.h>
+
+#include "io/clock.h"
+#include "proto/json_members.h"
+#include "proto/timefmt.h"
+#include "server/backup/histories.h"
+#include "server/backup/retention.h"
+#include "server/backup/verify.h"
+#include "server/command/check_command.h"
+#include "server/command/repository_private.h"
+
+typedef struct Listing {
+    OpenTarget source;
+    Histories histories;
+    bool is_json, is_verify;
+    Verified verified;
+    Buf *out;
+} Listing;
+
+static int fail(const OpenTarget *source, Buf *out) {
+    buf_clear(out);
+    buf_append(out, slice_of_text(target_error(source->target)));
+    return STORE_NOT_DONE;
+}
+
+/* ---- --list and --verify ---- */
+
+static void begin_element(Buf *out) {
+    buf_append(out, slice_ends_with(buf_slice(out), LIT("[")) ? LIT("{") : LIT(",{"));
+}
+
+static const char *state_of(const Listing *listing, const Repository *repository, size_t at) {
+    return listing->is_verify && !listing->verified.is_intact.at[at]
+               ? "corrupt"
+               : backup_state_name(repository->backups.at[at].state);
+}
+
+static void write_backup(const Listing *listing, const Repository *repository, size_t at) {
+    const BackupName *name = &repository->backups.at[at];
+    const char *state = state_of(listing, repository, at);
+    Buf *out = listing->out, time = {0}, series = {0};
+    time_write(&time, name->time_ns);
+    series_write(&series, name->series);
+    if (listing->is_json) {
+        begin_element(out);
+        json_add_text(out, "server", open_target_server(&listing->source, repository));
+        json_add_text(out, "time", buf_slice(&time));
+        json_add_u64(out, "bytes", name->bytes);
+        json_add_text(out, "state", slice_of_text(state));
+        json_add_text(out, "series", buf_slice(&series));
+        report_history_key(out, "history", name->owner);
+        buf_append_char(out, '}');
+    } else {
+        buf_printf(out, "%016" PRIx64 "  %-30s %14" PRIu64 "  %s\n", name->owner, buf_text(&time),
+                   name->bytes, state);
+    }
+    buf_done(&time);
+    buf_done(&series);
+}
+
+static void add_size(void *sum, const TargetEntry *entry) {
+    *(uint64_t *)sum += entry->bytes;
+}
+
+/* One line for the server's backups of that history, if it has any. */
+static Status write_summary(const Listing *listing, Repository *repository, uint64_t history) {
+    const BackupNames *all = &repository->backups;
+    SeriesList series = {0};
+    size_t count = 0, good = 0, first = 0, last = 0;
+    uint64_t bytes = 0;
+    Status status = OK;
+    for (size_t i = 0; i < all->len; i++) {
+        if (all->at[i].owner != history)
+            continue;
+        first = count++ ? first : i;
+        last = i;
+        good += strcmp(state_of(listing, repository, i), backup_state_name(BACKUP_OK)) == 0;
+        series_list_add(&series, all->at[i].series);
+    }
+    for (size_t i = 0; i < series.len && status == OK; i++)
+        status =
+            target_list(repository->target,
+                        repository_chunk_path(repository, series.at[i], LIT("")), add_size, &bytes);
+    vec_done(&series);
+    if (count == 0)
+        return OK;
+    Buf *out = listing->out;
+    buf_printf(out, "%-12s %016" PRIx64 " %7zu %7zu %14" PRIu64 "  ", repository->folder, history,
+               count, good, bytes);
+    time_write(out, all->at[first].time_ns / NS_PER_S * NS_PER_S);
+    buf_append_lit(out, "  ");
+    time_write(out, all->at[last].time_ns / NS_PER_S * NS_PER_S);
+    buf_printf(out, " %s\n", state_of(listing, repository, last));
+    return status;
+}
+
+static Status list_server(Listing *listing, Repository *repository) {
+    const BackupNames *backups = &repository->backups;
+    Verified *verified = &listing->verified;
+    Status status = listing->is_verify ? verify_repository(repository, verified) : OK;
+    if (listing->is_json || listing->source.is_one_server)
+        for (size_t i = 0; i < backups->len && status == OK; i++)
+            write_backup(listing, repository, i);
+    else
+        for (size_t i = 0; i < listing->histories.len && status == OK; i++)
+            status = write_summary(listing, repository, listing->histories.at[i].key);
+    if (listing->is_verify && backups->len && backups->at[backups->len - 1].state == BACKUP_DAMAGED)
+        buf_printf(&verified->damages, "server \"%s\" had a damaged store at its last backup\n",
+                   repository->folder);
+    vec_done(&verified->is_intact);
+    return status;
+}
+
+static void write_histories_json(Buf *out, const Histories *histories) {
+    buf_append_lit(out, "],\"histories\":[");
+    for (size_t i = 0; i < histories->len; i++) {
+        const BackupName *newest = histories->at[i].newest;
+        begin_element(out);
+        report_history_key(out, "id", histories->at[i].key);
+        json_add_text(out, "cause", slice_of_text(history_cause_name(newest->history.cause)));
+        if (newest->history.id) {
+            report_history_key(out, "parent", backup_parent_key(newest));
+            json_add_time(out, "began", (int64_t)newest->history.id);
+        }
+        json_add_time(out, "last_backup", newest->time_ns);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+}
+
+static void write_histories_text(Buf *out, const Histories *histories) {
+    if (histories->len < 2)
+        return;
+    for (size_t i = 0; i < histories->len; i++) {
+        buf_append_lit(out, "history ");
+        known_history_write(out, &histories->at[i]);
+        buf_append_char(out, '\n');
+    }
+    buf_append_lit(out, "A history that has ended keeps its backups until you run `holdwater "
+                        "backup --remove-history ID`\n");
+}
+
+static int list(Listing *listing) {
+    const OpenTarget *source = &listing->source;
+    const bool is_json = listing->is_json;
+    Buf *out = listing->out;
+    listing->histories =
+        histories_find(&source->all, source->is_one_server ? source->chosen : NULL);
+    if (is_json)
+        buf_append_lit(out, "{\"done\":true,\"backups\":[");
+    else if (source->is_one_server)
+        buf_printf(out, "%-16s  %-30s %14s  %s\n", "HISTORY", "TIME", "STORE BYTES", "STATE");
+    else
+        buf_printf(out, "%-12s %-16s %7s %7s %14s  %-20s  %s\n", "SERVER", "HISTORY", "BACKUPS",
+                   "OK", "TARGET BYTES", "FIRST", "LAST");
+    for (size_t i = 0; i < source->chosen_count; i++)
+        if (list_server(listing, &source->chosen[i]) != OK)
+            return fail(source, out);
+    (is_json ? write_histories_json : write_histories_text)(out, &listing->histories);
+    report_lines(out, is_json, "missing_servers", "error: no complete backup of server",
+                 &source->missing);
+    const bool is_whole = !source->missing.len && !listing->verified.damages.len;
+    if (listing->is_verify)
+        buf_printf(out, is_json ? ",\"bytes_read\":%" PRIu64 : "%" PRIu64 " bytes read\n",
+                   listing->verified.bytes);
+    report_lines(out, is_json, "errors", "error", &listing->verified.damages);
+    if (listing->is_verify && !is_json && is_whole)
+        buf_append_lit(out, "no file is missing or corrupt\n");
+    buf_append(out, is_json ? LIT("}\n") : LIT(""));
+    return is_whole ? STORE_WHOLE : STORE_DAMAGED;
+}
+
+int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out) {
+    Listing listing = {.is_json = command->is_json, .is_verify = is_verify, .out = out};
+    const int code = open_target_init(command, out, &listing.source) == OK &&
+                             open_target_find_missing(&listing.source, out) == OK
+                         ? list(&listing)
+                         : STORE_NOT_DONE;
+    buf_done(&listing.verified.damages);
+    vec_done(&listing.histories);
+    open_target_done(&listing.source);
+    return code;
+}
+
+/* ---- --remove-history ---- */
+
+/* Whether a related history has made a backup since this one's last. One that still waits for its
+ * cluster has replaced nothing. */
+static bool is_outlived(const Histories *related, const KnownHistory *history) {
+    for (size_t i = 0; i < related->len; i++)
+        if (related->at[i].newest->time_ns > history->newest->time_ns &&
+            related->at[i].newest->state != BACKUP_RESTORING)
+            return true;
+    return false;
+}
+
+static bool may_remove(const OpenTarget *source, uint64_t key, Buf *out_error) {
+    bool is_found = false, has_ended = false;
+    for (size_t i = 0; i < source->chosen_count; i++) {
+        Histories related = histories_find(&source->all, &source->chosen[i]);
+        const KnownHistory *history = histories_get(&related, key);
+        is_found |= history != NULL;
+        has_ended |= history && is_outlived(&related, history);
+        vec_done(&related);
+    }
+    if (!has_ended)
+        buf_printf(
+            out_error, "history %016" PRIx64 " %s", key,
+            is_found
+                ? "has the newest backup. If it has ended, first back up the servers that go on"
+                : "has no backup here");
+    return has_ended;
+}
+
+static int remove_history(const OpenTarget *source, Buf *out) {
+    const uint64_t key = source->command->history;
+    uint64_t removed = 0;
+    if (!may_remove(source, key, out))
+        return STORE_NOT_DONE;
+    for (size_t i = 0; i < source->chosen_count; i++)
+        if (retention_remove_history(&source->chosen[i], key, &removed) != OK)
+            return fail(source, out);
+    buf_printf(out,
+               source->command->is_json ? "{\"done\":true,\"backups_removed\":%" PRIu64 "}\n"
+                                        : "%" PRIu64 " backups removed\n",
+               removed);
+    return STORE_WHOLE;
+}
+
+int repository_command_remove_history(const RepositoryCommand *command, Buf *out) {
+    OpenTarget source;
+    const int code = open_target_init(command, out, &source) == OK ? remove_history(&source, out)
+                                                                   : STORE_NOT_DONE;
+    open_target_done(&source);
+    return code;
+}
