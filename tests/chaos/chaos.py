@@ -40,14 +40,8 @@ def read_stream(wire, stream):
 
 
 def read_replica(nodes, node, stream):
-    """A server that leads answers from its own replica."""
+    nodes.lead(node, stream)
     with node.wire() as wire:
-
-        def leads():
-            wire.api(f"STREAM.LEADER.STEPDOWN.{stream}", {"placement": {"preferred": node.name}}, timeout=2)
-            return nodes.group(stream)[0] is node
-
-        until(leads, f"{node.name} leads {stream}")
         return read_stream(wire, stream)
 
 
@@ -151,7 +145,8 @@ def main():
     if obstacle:
         results.skipped(NAME, obstacle)
         return results.end()
-    nodes = Nodes(options.binary, options.layer, options.servers, options.replicas, options.seed)
+    servers = (Node(options.binary, options.layer, at + 1, options.seed + at) for at in range(options.servers))
+    nodes = Nodes(servers, options.replicas, options.seed)
     try:
         suffer(nodes, options)
     except Exception:

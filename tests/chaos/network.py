@@ -1,20 +1,21 @@
 """Machines in network namespaces of their own. The test's namespace routes between them, and so
 can drop what one sends to another, while its clients reach all."""
 
+import ctypes
 import os
 import subprocess
 import sys
 from pathlib import Path
 
 INSIDE = "--inside"
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
 
 def enter_namespaces():
     """Starts this program anew in a network of its own; its processes end with it. Returns None
     there, or the reason why this machine cannot."""
     if INSIDE in sys.argv and os.getpid() == 1:
-        ip("link set lo up")
-        Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+        become_router()
         return None
     unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     if os.getuid() != 0:
@@ -25,6 +26,18 @@ def enter_namespaces():
     if trial.returncode:
         return f"no network namespaces here: {trial.stderr.strip()}"
     return os.execvp("unshare", [*unshare, sys.executable, *sys.argv, INSIDE])
+
+
+def isolate():
+    """After enter_namespaces: this thread, and all that it starts, get their own network and mounts."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS | CLONE_NEWNET):
+        raise OSError(ctypes.get_errno(), "unshare")
+    become_router()
+
+
+def become_router():
+    ip("link set lo up")
+    Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
 
 
 def ip(*commands, prefix=()):

@@ -47,11 +47,11 @@ class Node(FaultyServer):
     def check_alive(self):
         assert self.is_down or self.process.poll() is None, f"{self.name} ended with {self.process.returncode}"
 
-    def trouble(self):
+    def trouble(self, query=""):
         """What /healthz says; None when it is well."""
         self.check_alive()
         try:
-            self.get("/healthz")
+            self.get("/healthz" + query)
         except urllib.error.HTTPError as error:
             return error.read().decode()
         except OSError as error:
@@ -63,8 +63,8 @@ class Node(FaultyServer):
 
 
 class Nodes(list):
-    def __init__(self, binary, layer, size, replicas, seed):
-        super().__init__(Node(binary, layer, at + 1, seed + at) for at in range(size))
+    def __init__(self, nodes, replicas, seed):
+        super().__init__(nodes)
         self.network, self.chance, self.replicas = Network(), random.Random(seed), replicas
         for node in self:
             node.configure(self)
@@ -81,6 +81,8 @@ class Nodes(list):
 
     def group(self, stream):
         """The servers of its replicas once they are settled, the leader first."""
+        if len(self) == 1:
+            return list(self)
 
         def is_settled(info):
             group = info.get("cluster", {})
@@ -89,6 +91,17 @@ class Nodes(list):
 
         group = self.ask(f"STREAM.INFO.{stream}", wanted=is_settled)["cluster"]
         return [self.named(name) for name in (group["leader"], *(peer["name"] for peer in group.get("replicas", [])))]
+
+    def lead(self, node, stream):
+        """A server that leads answers from its own replica."""
+        with node.wire() as wire:
+
+            def leads():
+                if self.group(stream)[0] is node:
+                    return True
+                wire.api(f"STREAM.LEADER.STEPDOWN.{stream}", {"placement": {"preferred": node.name}}, timeout=2)
+
+            until(leads, f"{node.name} leads {stream}")
 
     def heal(self):
         """Ends all faults, and waits until all servers are healthy."""

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from urllib.parse import urlsplit
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
@@ -51,15 +52,20 @@ def output_of(words, folder, servers, **more):
     return done.stdout
 
 
-def example(topic, folder, servers):
+def topics():
+    programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
+    return sorted(programs - {"resume_upload"})  # it needs an S3 port: tests/s3/multipart_tests.py runs it
+
+
+def example(topic, folder, servers, other_streams=0):
     shown = re.search(rf"\(python/{topic}\.py\).*?```text\n(.*?)```", (EXAMPLES / "README.md").read_text(), re.S)
     assert shown, f"examples/README.md does not show the output of {topic}"
     for program, path in (("node", f"javascript/{topic}.mjs"), (sys.executable, f"python/{topic}.py")):
         output = output_of([program, EXAMPLES / path], folder, servers, REPLICAS=str(len(servers)))
         assert output == shown[1], f"{path} printed:\n{output}instead of:\n{shown[1]}"
-        with Wire(servers[0].port) as wire:
+        with Wire(servers[0].port, host=urlsplit(servers[0].url).hostname) as wire:
             names = wire.api("STREAM.NAMES")
-            assert "error" not in names and names["total"] == 0, f"{path} left {names}"
+            assert "error" not in names and names["total"] == other_streams, f"{path} left {names}"
 
 
 def guide(page, folder, servers):
@@ -89,10 +95,8 @@ def main():
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     parser.add_argument("--cli", type=Path, default=ROOT / ".deps/nats", help="the nats tool")
     options = runner.parse(parser, jobs=4)
-    programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
-    programs.remove("resume_upload")  # it needs an S3 port: tests/s3/multipart_tests.py runs it
-    for test, topics in ((example, sorted(programs)), (guide, GUIDES)):
-        for topic in topics:
+    for test, names in ((example, topics()), (guide, GUIDES)):
+        for topic in names:
             for size, where in ((1, "one server"), (3, "three servers")):
                 runner.add(f"{test.__name__} {topic} on {where}", functools.partial(run_one, test=test, topic=topic, size=size), topic)
     return runner.run(options)

@@ -1,0 +1,114 @@
+"""Sectors that go bad in a file of one server. With replicas that costs nothing, and neither does it
+outside the log. model.Hole says what the log of a single server may lose."""
+
+import collections
+import contextlib
+import signal
+
+from life.hosts import Host
+from life.model import Hole
+from life.volume import BLOCK, SECTOR
+from server import until
+from workloads import numbers
+
+FILES = {
+    "log": "log/*.log",
+    "newest log": "log/*.log",  # what a start after a kill has to replay
+    "index": "idx/*",
+    "positions": "p*.*",  # and parity
+    "checkpoint": "checkpoint.*",
+    "small": "[A-Zs]*",  # SUPER, KEY, WITNESS and the like
+    "any": "**/*[!g]",  # but the log; also spare segments, and files of a kind that is not listed here
+}
+ATTEMPTS = 20
+Spot = collections.namedtuple("Spot", "path offset data before")  # it had that data before the write of that number
+
+
+def read(path):
+    """A running server may have removed it."""
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return b""
+
+
+def spot_in(life, path, sectors, earlier=b""):
+    """Sectors that hold something, and something else than earlier. None if there are none."""
+    data, nothing = read(path), bytes(BLOCK)
+
+    def is_used(at, size):
+        part = data[at : at + size]
+        return part not in (nothing[: len(part)], earlier[at : at + size])
+
+    if not (blocks := [at for at in range(0, len(data), BLOCK) if is_used(at, BLOCK)]):
+        return None
+    end = block = life.chance.choice(blocks)
+    offset = life.chance.choice([at for at in range(block, block + BLOCK, SECTOR) if is_used(at, SECTOR)] or [block])
+    while end < offset + sectors * SECTOR and is_used(end, BLOCK):
+        end += BLOCK
+    return Spot(path, offset, data[offset : min(end, offset + sectors * SECTOR)], next(numbers))
+
+
+def find_spot(life, node, file, sectors):
+    if not (paths := node.volume.files(FILES[file])):
+        return None
+    if file != "newest log":
+        return spot_in(life, life.chance.choice(paths), sectors)
+    earlier = read(path := max(paths, key=lambda path: (len(path.name), path.name)))
+    life.work()
+    return spot_in(life, path, sectors, earlier)
+
+
+@contextlib.contextmanager
+def standing_still(node, server):
+    """Yields the process id of a server that goes on afterwards."""
+    if server == "running":
+        node.signal(signal.SIGSTOP)
+        yield node.process.pid
+        node.signal(signal.SIGCONT)
+    else:
+        node.end(Host.stop if server == "stopped" else Host.kill)
+        yield None
+
+
+def spoil(life, node, file, server, sectors, fill):
+    """False if the server has no such file now, or has changed the chosen sectors."""
+    if is_log := "log" in file:  # writes follow, which the damage must not cost
+        spot = find_spot(life, node, file, sectors)
+        life.work(6)
+    with standing_still(node, server) as pid:
+        if not is_log:
+            spot = find_spot(life, node, file, sectors)
+        if not spot or not read(spot.path).startswith(spot.data, spot.offset):
+            return False
+        size = len(spot.data)
+        life.tell(f"  {node.name}: {size} bytes at {spot.offset} of {spot.path.relative_to(node.volume.path)}")
+        life.damaged.add(node.name)
+        if len(life.nodes) == 1 and spot.path.suffix == ".log":
+            life.holes.append(Hole(spot.before, size, life.settings.compression))
+        node.volume.overwrite(spot.path, spot.offset, bytes(size) if fill == "zeros" else life.chance.randbytes(size), pid)
+        return True
+
+
+def scrub(life, node):
+    """As docs/operations/backup.md advises after a disk fault."""
+    until(lambda: not node.get("/scrubz")["running"], "the end of an earlier pass")
+    before = node.get("/scrubz")
+    life.nats("request", f"$SYS.REQ.SERVER.{before['server_id']}.SCRUB", "", user="sys")
+    until(lambda: node.get("/scrubz")["passes"] > before["passes"], lambda: f"a pass of the scrubber: {node.get('/scrubz')}")
+
+
+def bad_sector(life, file, server, sectors, fill):
+    group = life.nodes.group(life.flags.stream)
+    node = life.chance.choice((group[0], life.chance.choice(group)))
+    for _ in range(ATTEMPTS):
+        if spoil(life, node, file, server, sectors, fill):
+            break
+        life.settle()
+        life.pages.put(life.pages.keys * 3)  # towards the next checkpoint
+    else:
+        raise AssertionError(f"{node.name} keeps no {file} file")
+    life.settle()
+    life.work()
+    life.check_content()  # before the operator knows
+    scrub(life, node)

@@ -1,0 +1,41 @@
+"""What can happen in a life. An event is a function of the life and of its choices: it does the harm,
+and answers it as the manual says. The clients go on meanwhile, and Life.check follows it."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from life import damage, maintenance, space
+from life.releases import CURRENT, RELEASES
+
+UPGRADE, ANY = "upgrade", RELEASES[0]
+
+
+@dataclass
+class Event:
+    happen: Callable
+    weight: float  # 0: a plan has to name it
+    since: str  # an earlier release lacks its commands or is known to fail, and is upgraded first
+    choices: dict = field(default_factory=dict)  # the seed picks one value of each
+    servers: int = 1  # at least
+
+
+SECTOR = {
+    "file": ("index", "index", "newest log", *damage.FILES),
+    "server": ("running", "running", "stopped", "killed"),
+    "sectors": (1, 1, 8),
+    "fill": ("zeros", "zeros", "noise"),
+}
+HOLE = SECTOR | {"file": ("newest log", "newest log", "log", "index", "checkpoint"), "server": ("killed", "killed", "stopped"), "sectors": (512, 4096)}
+EVENTS = {
+    UPGRADE: Event(maintenance.upgrade, 0, ANY, {"how": ("rolling", "rolling", "rolling", "together", "killed", "full")}),
+    "kill": Event(maintenance.kill, 2, ANY, {"whom": ("leader", "minority", "all")}),
+    "replace disk": Event(maintenance.replace_disk, 1.5, "0.2.0", {"whom": ("leader", "minority")}, servers=3),
+    "change key": Event(maintenance.change_key, 1, ANY, {"by": ("reload", "restart")}),
+    "restore": Event(maintenance.restore, 1.5, "0.3.0", {"whom": ("all", "all", "minority")}),
+    "restore stream": Event(maintenance.restore_stream, 0.5, "0.3.0"),
+    "overwrite": Event(space.overwrite, 0.7, CURRENT, {"percent": (50, 60, 68)}),
+    "fill": Event(space.fill, 1.5, CURRENT, {"by": ("clients", "another program"), "remedy": tuple(space.REMEDIES)}),
+    "bad sector": Event(damage.bad_sector, 3, CURRENT, SECTOR),
+    "hole": Event(damage.bad_sector, 1, CURRENT, HOLE),
+    "examples": Event(maintenance.examples, 0, CURRENT),
+}

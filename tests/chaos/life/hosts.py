@@ -1,0 +1,100 @@
+"""The servers of a life: each has a volume, a release, and the configuration that the seed chose."""
+
+import http.client
+import json
+import signal
+import ssl
+from pathlib import Path
+
+from certs import Certs
+from life import releases
+from life.pipeline import Pipeline
+from life.volume import MIB, Volume
+from nodes import Node
+from rig import ACCOUNTS
+from server import HANG_S, until
+
+
+class Site:
+    """What all hosts share. binaries: the path of each release's server."""
+
+    def __init__(self, settings, binaries, folder):
+        self.settings, self.binaries, self.folder = settings, binaries, folder
+        self.cipher, self.key, self.previous_key = settings.cipher, "the first key of this store, of 32 bytes", None
+        self.certs = self.tls = None
+        if settings.tls:
+            names = ",".join(f"IP:10.0.{at + 1}.2" for at in range(settings.servers))
+            self.certs = Certs(f"{folder}/certs").make("server", names=names)
+            self.tls = ssl.create_default_context(cafile=self.certs["ca.pem"])
+            # A ticket of TLS 1.3 makes the socket readable without data, and Wire would block on it.
+            self.tls.maximum_version = ssl.TLSVersion.TLSv1_2
+
+
+class Host(Node):
+    """Its disk fails for real, so it runs without the layer of faults."""
+
+    def __init__(self, site, number):
+        super().__init__(site.binaries[site.settings.release], layer="", number=number, seed=0)
+        del self.env["FAULTS_CONTROL"]
+        self.site, self.release, self.port = site, site.settings.release, 4222
+        self.conf_path = Path(self.dir, "server.conf")
+        self.volume = Volume(self.dir, site.settings.volume_mib * MIB)
+        if site.settings.memory_mib:
+            self.machine.prefix += ["prlimit", f"--data={site.settings.memory_mib * MIB}"]
+
+    @property
+    def url(self):
+        return f"nats://{self.address}:{self.port}"
+
+    def has(self, feature):
+        return releases.has(self.release, feature)
+
+    def install(self, release, nodes):
+        self.release, self.binary = release, self.site.binaries[release]
+        self.configure(nodes)
+
+    def configure(self, nodes):
+        site, settings = self.site, self.site.settings
+        tls = f"tls {{ {site.certs.block(more='timeout: 60')} }}" if site.tls else ""
+        lines = [f"server_name: {self.name}", f'listen: "{self.address}:{self.port}"', f'http: "{self.address}:8222"', tls]
+        lines += [f"workers: {settings.workers}", f"jetstream {{ {', '.join(self.store_options())} }}", ACCOUNTS]
+        if len(nodes) > 1:
+            routes = json.dumps([f"nats://{node.address}:6222" for node in nodes])
+            lines += [f'cluster {{ name: C1, listen: "{self.address}:6222", routes: {routes}', tls]
+            lines += ["compression: s2_fast" if settings.compression and self.has("route compression") else "", "}"]
+        if self.has("s3"):
+            lines += [f's3 {{ listen: "{self.address}:9000", no_auth_user: a, replicas: {settings.replicas}', tls, "}"]
+        if self.has("backups"):
+            lines += [f'backup {{ to: "{site.folder}/backups", every: "1y", keep: forever }}']
+        self.conf_path.write_text("".join(f"{line}\n" for line in lines if line))
+
+    def store_options(self):
+        site = self.site
+        yield f'store_dir: "{self.volume.path}"'
+        yield "scrub { rate: 500MB }"
+        if site.settings.small_segments:
+            yield "checkpoint_bytes: 8MB"
+        if site.settings.small_segments and self.has("segment_bytes"):
+            yield "segment_bytes: 4MB"
+        if site.cipher:
+            yield f'cipher: {site.cipher}, key: "{site.key}"'
+        if site.previous_key:
+            yield f'prev_key: "{site.previous_key}"'
+
+    def reload(self):
+        before = self.log_text().count("Reloaded server configuration")
+        self.signal(signal.SIGHUP)
+        until(lambda: self.log_text().count("Reloaded server configuration") > before, f"{self.name} reloads")
+
+    def wire(self, login={}):
+        return Pipeline(self.port, login, host=self.address, tls=self.site.tls)
+
+    def s3(self):
+        if self.site.tls:
+            return http.client.HTTPSConnection(self.address, 9000, timeout=HANG_S, context=self.site.tls)
+        return http.client.HTTPConnection(self.address, 9000, timeout=HANG_S)
+
+    def close(self):
+        self.stop()
+        self.volume.close()
+        super().close()

@@ -1,0 +1,79 @@
+"""What a seed chooses. Each choice has a random generator of its own, so the choices are
+independent, and a new setting or event changes little of the existing seeds."""
+
+import random
+from dataclasses import dataclass
+from types import SimpleNamespace
+
+from life.events import EVENTS, UPGRADE
+from life.releases import CURRENT, RELEASES, has, is_before
+
+SETTINGS = {
+    "servers": (1, 1, 3, 3, 3, 5),
+    "replicas": (3, 5),  # as far as there are servers
+    "cipher": (None, None, "aes", "chacha"),
+    "compression": (False, True),  # of streams and routes
+    "tls": (False, True),  # for clients, routes and S3
+    "workers": (1, 2, 3, 4),
+    "volume_mib": (400, 512, 768),
+    "memory_mib": (None, 512, 1024),
+    "small_segments": (False, False, True),  # and frequent checkpoints
+}
+
+
+def spell(choices):
+    return " ".join(f"{name}={value}" for name, value in choices.items())
+
+
+@dataclass
+class Plan:
+    seed: int
+    settings: SimpleNamespace  # SETTINGS, and the release that writes the store first
+    steps: list  # of (event name, choices)
+
+    def __str__(self):
+        steps = (f"  {at} {name} {spell(choices)}" for at, (name, choices) in enumerate(self.steps))
+        return "\n".join((spell(vars(self.settings)), *steps))
+
+
+def choose(table, salt):
+    return {name: random.Random(f"{salt} {name}").choice(values) for name, values in table.items()}
+
+
+def settings_of(seed, given):
+    chosen = choose(SETTINGS, seed) | given
+    chosen["replicas"] = min(chosen["replicas"], chosen["servers"])
+    needs = {"clusters": chosen["servers"] > 1, "tls": chosen["tls"]}
+    able = [release for release in RELEASES if all(has(release, name) for name in needs if needs[name])]
+    return SimpleNamespace(**choose({"release": able}, seed) | chosen)
+
+
+def plan_of(seed, length, given):
+    """given: settings that the seed shall not choose."""
+    settings = settings_of(seed, given)
+    events = {name: event for name, event in EVENTS.items() if event.weight and settings.servers >= event.servers}
+    steps = []
+    for at in range(length):
+        name = min(events, key=lambda name: random.Random(f"{seed} {at} {name}").expovariate(events[name].weight))
+        steps.append((name, choose(events[name].choices, f"{seed} {at}")))
+    if settings.release != CURRENT:
+        too_new = (at for at, (name, _) in enumerate(steps) if is_before(settings.release, events[name].since))
+        at = min(next(too_new, length), random.Random(f"{seed} {UPGRADE}").randint(0, length // 2))
+        steps.insert(at, (UPGRADE, choose(EVENTS[UPGRADE].choices, seed)))
+    return Plan(seed, settings, steps)
+
+
+def fixed(steps, **given):
+    defaults = {name: values[0] for name, values in SETTINGS.items()}
+    return Plan(0, settings_of(0, defaults | given), steps)
+
+
+FIXED = {
+    "an encrypted cluster of 0.2.0 is upgraded, filled and freed, and serves the examples": fixed(
+        [(UPGRADE, {"how": "rolling"}), ("fill", {"by": "clients", "remedy": "purge"}), ("examples", {})],
+        release="0.2.0",
+        servers=3,
+        cipher="aes",
+        workers=2,
+    ),
+}

@@ -1,0 +1,128 @@
+"""Events that fill the volumes: "Full disk" in docs/operations/recovery.md."""
+
+import itertools
+
+from life.applications import DELETE, PURGE, Bucket
+from life.volume import MIB
+from server import until
+
+VALUE = 400_000  # bytes
+NO_SPACE = {10023, 10047, 10077}
+
+
+def new_bucket(life, name, prefix="KV_"):
+    bucket = Bucket(life, f"life-{name}", keys=0, sizes=(VALUE, VALUE), writes=0, prefix=prefix)
+    bucket.create()
+    return bucket
+
+
+def values_in(life, percent):
+    return life.settings.volume_mib * MIB * percent // 100 // VALUE
+
+
+def remove_stream(life, bucket):
+    life.nats("stream", "rm", bucket.stream, "--force", or_else="not")
+
+
+def overwrite(life, percent):
+    """The messages take so much of the volume, which is within the default limit. Every put has to be stored."""
+    bucket = new_bucket(life, "large")
+    stored = max(node.get("/jsz")["storage"] for node in life.nodes)
+    keys = [bucket.key(number) for number in range(values_in(life, percent) - stored // VALUE)]
+    bucket.put(keys)
+    bucket.put(life.chance.choices(keys, k=values_in(life, 70)))
+    life.work()
+    life.check_replicas(bucket)
+    remove_stream(life, bucket)
+
+
+def write_side_by_side(life, buckets, count):
+    """So that each segment has values of all. Returns whether a put was refused for lack of space."""
+    with life.chance.choice(life.nodes).wire() as wire:
+        for bucket in itertools.islice(itertools.cycle(buckets), count // 4):
+            keys = [bucket.key(len(bucket.keys) + at) for at in range(4)]
+            bucket.keys += keys
+            if failed := bucket.publish(wire, {key: bucket.new_value() for key in keys}):
+                return bool(NO_SPACE & set(failed.values()))
+    return False
+
+
+def until_refused(life, buckets, before=lambda: None):
+    def is_refused():
+        before()
+        return write_side_by_side(life, buckets, 32)
+
+    until(is_refused, lambda: f"a full store refuses puts: {buckets[0].last_error}")
+    life.tell(f"  full; {life.usage(life.nodes.group(buckets[0].stream)[0])}")
+
+
+def fill_up(life, by, remedy):
+    """Returns two buckets, of which the first may go. The nats tool purges a KV_ stream only at a terminal."""
+    buckets = new_bucket(life, "spare", "KV_" if "keys" in remedy else ""), new_bucket(life, "kept")
+    (until_refused if by == "clients" else fill_by_another_program)(life, buckets)
+    return buckets
+
+
+def fill_by_another_program(life, buckets):
+    write_side_by_side(life, (buckets[0], *buckets), values_in(life, 60))
+    group = life.nodes.group(buckets[0].stream)
+
+    def occupy():
+        for node in group:
+            node.volume.occupy()
+
+    def warns(report):
+        if report["status"] == "ok":  # cleaning may have made room since
+            occupy()
+            write_side_by_side(life, buckets[:1], 32)
+        return report["status"] not in ("ok", "unknown")
+
+    until_refused(life, buckets[:1], occupy)
+    life.until_status(warns, "the disks are full")
+
+
+def purge(life, bucket):
+    life.nats("stream", "purge", bucket.stream, "--force")
+    bucket.removed(bucket.keys)
+
+
+def purge_range(life, bucket):
+    life.nats("stream", "purge", bucket.stream, "--keep", "5", "--force")
+    bucket.removed(sorted(bucket.keys, key=lambda key: bucket.model.last(key).seq)[:-5])
+
+
+def replace_stream(life, bucket):
+    remove_stream(life, bucket)
+    bucket.removed(bucket.keys)
+    bucket.create()
+
+
+REMEDIES = {
+    "purge": purge,
+    "purge range": purge_range,
+    "remove stream": replace_stream,
+    "delete keys": lambda life, bucket: bucket.delete(list(bucket.model.sure), DELETE),
+    "purge keys": lambda life, bucket: bucket.delete(list(bucket.model.sure), PURGE),
+}
+
+
+def free(life, buckets, remedy):
+    """A full store serves reads. After the remedy, a third of what was removed has to fit again."""
+    spare, _ = buckets
+    leader = life.nodes.group(spare.stream)[0]
+    spare.model.check(found := spare.read(leader), f"{spare.stream} on {leader.name}, which is full")
+    REMEDIES[remedy](life, spare)
+    life.tell(f"  removed {len(found) * VALUE // MIB} MiB")
+    life.work(1)
+    life.tell("  writes work")
+    spare.put(spare.keys[: len(found) // 3])
+    for node in life.nodes:
+        node.volume.vacate()
+    life.settle()
+    for bucket in buckets:
+        life.check_replicas(bucket)
+        remove_stream(life, bucket)
+
+
+def fill(life, by, remedy):
+    free(life, fill_up(life, by, remedy), remedy)
