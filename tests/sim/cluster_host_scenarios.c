@@ -385,6 +385,29 @@ static void hosted_consumer_enters_the_log(void) {
     cluster_finish();
 }
 
+/* Interest retention moves the consumer into the log, at the position that its host has reported
+ * last. As above, the numbers behind that position are not used again. */
+static void logged_watcher_reuses_no_delivery_number(void) {
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    publish(a, book, 2);
+    Watcher *watcher = watch(c);
+    world_run(pick(2) ? REPORTS_MS : 0);
+    publish(a, book, pick(3));
+    expect_current(watcher, NEXT_UPDATE_MS);
+    const bool is_reported = known_to(a, name_of(watcher))->delivered.dseq == watcher->consumer_seq;
+    watcher->lost_upto = watcher->consumer_seq;
+    book->purge_asked = VALUES_MAX; /* deliveries remove messages from now on */
+    book->storage = "\"retention\":\"interest\"";
+    must(client_scale(a, book, 3), "an update");
+    world_run(RETRY_MS);
+    publish(a, book, 1);
+    world_run(FAILOVER_MS);
+    if (is_reported != (watcher->consumers == 1))
+        seed_fail("the watcher has had %u consumers", watcher->consumers);
+    watchers_stop(book); /* it asks for one replica, which the stream now refuses */
+    cluster_finish();
+}
+
 /* Reports are lost, and partitions give one name to two hosts. */
 static void replicas_agree_on_hosts_after_any_fault(void) {
     static const char *const names[] = {"P", "Q", "R"};
@@ -440,6 +463,7 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(hosted_consumers_count_against_the_limit),
     SCENARIO(memory_consumer_outlives_a_step_down),
     SCENARIO(hosted_consumer_enters_the_log),
+    SCENARIO(logged_watcher_reuses_no_delivery_number),
     SCENARIO(replicas_agree_on_hosts_after_any_fault),
     {0},
 };

@@ -150,7 +150,7 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
             touch_feed_send(consumer->push->touches, msg->seq);
         delivery_send(&delivery, consumer, to, NULL);
         /* The former host may have died before it reported its first deliveries. */
-        if (delivery.dseq == 1 && consumer->is_adopted && !consumer->is_logged)
+        if (delivery.dseq == 1 && consumer->is_adopted)
             (void)hosting_skip_numbers(consumer);
         /* flow control counts the subject that it goes to, not the stored one */
         push_sent(consumer, delivery.bytes - msg->subject.len + to.len);

@@ -211,7 +211,7 @@ void consumer_set_log_all(ConsumerSet *set) {
             (consumer->stub->is_reserved || hosting_state_of(consumer) == HOST_DELETED))
             continue;
         if (consumer->stub) /* its host drops it when the entry comes */
-            hosting_adopt(consumer);
+            hosting_take_for_log(consumer);
         if (!set->stream->group.is_memory)
             consumer_enter_log(consumer);
         else if (consumer->ack_policy == ACK_NONE)

@@ -215,9 +215,8 @@ void hosting_on_entry(ConsumerSet *consumers, Slice name) {
     hosting_on_applied(consumers->hosting);
 }
 
-void hosting_adopt(Consumer *stub) {
+static void start_stub(Consumer *stub) {
     consumer_leave_stub(stub);
-    stub->is_adopted = true;
     consumer_start(stub, true);
     hosting_on_change(stub);
 }
@@ -330,9 +329,17 @@ bool hosting_skip_numbers(Consumer *consumer) {
 void hosting_take_over(Consumer *stub) {
     const bool has_gap = hosting_skip_numbers(stub);
 
-    hosting_adopt(stub);
+    stub->is_adopted = true;
+    start_stub(stub);
     if (has_gap)
         push_show_gap(stub);
+}
+
+void hosting_take_for_log(Consumer *stub) {
+    if (stub->delivered.sseq < consumer_stream(stub)->state.last_seq)
+        hosting_take_over(stub);
+    else
+        start_stub(stub);
 }
 
 static void visit_stub(Hosting *hosting, Consumer *consumer) {

@@ -84,10 +84,12 @@ void hosting_on_change(Consumer *consumer);
 void hosting_on_remove(Consumer *consumer);
 /* A follower has applied an entry of that consumer: a logged one replaces a local one. */
 void hosting_on_entry(ConsumerSet *consumers, Slice name);
-/* The leader serves a stub's consumer from now on. */
-void hosting_adopt(Consumer *stub);
-/* The same when its host is gone. An ordered consumer's client is made to resume. */
+/* The leader serves a stub's consumer from now on. An ordered consumer's client is made to resume.
+ */
 void hosting_take_over(Consumer *stub);
+/* The same for one that enters the log. Its client resumes only if the host can have delivered
+ * messages since its last report. */
+void hosting_take_for_log(Consumer *stub);
 /* Leaves a gap in the delivery numbers of an ordered consumer that has delivered something, so that
  * none fits what its client has from a former host. False: it is no such consumer. */
 bool hosting_skip_numbers(Consumer *consumer);
