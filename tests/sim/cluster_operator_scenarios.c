@@ -3,6 +3,8 @@
 #include "cluster_operator.h"
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
+#include "jetstream/api/api.h"
+#include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
 enum { FAR_MS = 250 };
@@ -288,6 +290,47 @@ static void origin_is_rescued(void) {
     cluster_finish();
 }
 
+/* The survivor has joined a moment ago: it has the catalog, but no vote. */
+static void only_a_learner_survives(void) {
+    begin(3);
+    fault_move_away(c, FAR_MS);
+    server_end(c, END_KILL);
+    fault_wipe(c);
+    server_start(c);
+    const JournalGroup *meta = catalog_group(world.servers[c].all[0]->jetstream->catalog);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
+         !journal_leader(meta) || !meta->index_applied || meta->fill_index;) {
+        if (world.now_ms > until_ms)
+            seed_fail("n%u does not get the catalog", c);
+        world_step(1);
+    }
+    cluster_rescue(c, true);
+    cluster_finish();
+}
+
+static void fail_on_message(Port *port, Sub *sub, const Message *message) {
+    seed_fail("a client gets %.*s", SLICE_ARG(message->payload));
+}
+
+/* The reply of a barrier is a server's name. A server that has yet to join refuses it. */
+static void refused_barrier_reaches_no_client(void) {
+    static const PortOps ops = {.kind = PORT_CLIENT, .deliver = fail_on_message};
+    static Port client;
+    const RemoteRequest barrier = {.subject = BARRIER_SUBJECT,
+                                   .reply = LIT("n1"),
+                                   .payload = LIT("12345678"),
+                                   .catalog_index = 1};
+
+    world_begin(3);
+    fault_isolate(0);
+    client = (Port){.ops = &ops, .home = server_enter(0)->home};
+    Account *account = bus_account(client.home->bus, 0);
+    Sub *sub = sub_add(account, &client, barrier.reply, (Slice){0}, (Slice){0}, false);
+    api_on_remote_request(client.home->jetstream, account, &barrier);
+    world_run(ELECTIONS_MS);
+    server_unsubscribe(0, sub);
+}
+
 const ClusterScenario cluster_operator_scenarios[] = {
     {"operator_does_anything", cluster_run_operator},
     {"rescue_is_sudden", cluster_run_sudden_rescue},
@@ -306,5 +349,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(settled_after_a_scaling),
     SCENARIO(restart_follows_a_scaling),
     SCENARIO(origin_is_rescued),
+    SCENARIO(only_a_learner_survives),
+    SCENARIO(refused_barrier_reaches_no_client),
     {0},
 };

@@ -132,7 +132,12 @@ static void confirm(JetStream *js, Slice server, Slice ask) {
 }
 
 static void confirm_applied(ApiCall *call) {
-    confirm(call->js, call->reply, call->body);
+    confirm(call->js, call->subject, call->body);
+    api_drop(call);
+}
+
+/* The asker goes on after BARRIER_WAIT_NS. */
+static void drop_refused(ApiCall *call, ApiError error) {
     api_drop(call);
 }
 
@@ -193,7 +198,8 @@ static void on_answer_in_line(Worker *here, Slice ask) {
 }
 
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request) {
-    static const ApiEndpoint applied = {.scope = API_CATALOG, .run = confirm_applied};
+    static const ApiEndpoint applied = {
+        .scope = API_CATALOG, .run = confirm_applied, .on_error = drop_refused};
 
     if (request->reply.len == 0) {
         on_answer_in_line(js->home, request->payload);
@@ -205,8 +211,9 @@ void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *re
         confirm(js, request->reply, request->payload);
         return;
     }
-    ApiCall *call = api_call_make(js->api, account, &applied, request->subject, (Slice){0},
-                                  request->reply, request->payload);
+    /* The request's reply is the asker's name. As a call's reply it would be a client's subject. */
+    ApiCall *call = api_call_make(js->api, account, &applied, request->reply, (Slice){0},
+                                  (Slice){0}, request->payload);
     call->catalog_index = request->catalog_index;
     call->stage = API_IN_QUESTION; /* it stays on this server */
     api_move(call, js->home->all[0]);

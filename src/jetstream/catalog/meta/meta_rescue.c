@@ -67,8 +67,7 @@ static Voters count_voters(const Catalog *catalog) {
     return voters;
 }
 
-/* A failover's quorum is one of servers: those of a cluster that has just returned have no votes.
- */
+/* A request's quorum is one of servers: those that have just joined or returned have no votes. */
 static size_t count_present(const Catalog *catalog) {
     const Member *member;
     size_t count = 0;
@@ -173,8 +172,8 @@ bool meta_rescue_tick(Catalog *catalog) {
         return false;
     }
     Voters voters = count_voters(catalog);
-    size_t present = seat->rescue_without ? count_present(catalog) : voters.present;
-    bool is_requested = now_ns < seat->rescue_until_ns && present >= seat->rescue_quorum;
+    bool is_requested =
+        now_ns < seat->rescue_until_ns && count_present(catalog) >= seat->rescue_quorum;
     bool is_safe = voters.present + voters.renewed == voters.all &&
                    voters.renewed * 2 <= voters.all &&
                    !restore_points_differ(catalog->cluster->restore_points);
