@@ -4,7 +4,6 @@ import base64
 import contextlib
 import json
 import os
-import re
 import signal
 
 from clocks import give_clock
@@ -14,7 +13,7 @@ from regions import SuperCluster
 from replicas import configure, lead_catalog_from, lead_from
 from rig import ACCOUNTS, Cluster, ask, store
 from run import Skip, test
-from server import Server, until
+from server import HANG_S, Server, until
 from wire import Wire
 
 CONF = """workers: 2
@@ -136,7 +135,7 @@ def delay_syncs(member, ms):
         os.pwrite(file.fileno(), RULE.pack(SYNC, WAIT, ms, 0, 0, FOREVER, 0, b""), HEAD.size)
 
 
-def check_server_gives_up_all_leads(context, sync_ms, behind):
+def check_server_gives_up_all_leads(context, sync_ms):
     if not context.layer:
         raise Skip("needs --layer")
     cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS)
@@ -159,16 +158,18 @@ def check_server_gives_up_all_leads(context, sync_ms, behind):
         for member in cluster:
             until(lambda member=member: member.get("/clusterz")["cluster"]["servers"][0]["state"] == "disk")
             until(lambda member=member: "n1 has a full, failed, slow or hanging disk" in str(member.health("?details=true")))
-        until(lambda: wire.pub("BUSY", "x") or re.search(behind, str(slow.health("?details=true"))))
+        until(lambda: wire.pub("BUSY", "x") or "disk is slow or hangs" in str(slow.health("?details=true")))
+        if sync_ms > 1000 * HANG_S:  # then the meta group stays behind too
+            configure(wire, "UPDATE", "QUIET", 3, description="changed")
+            until(lambda: "meta leader, as this server's disk is slow or hangs" in slow.health()[1].get("error", ""), slow.health)
         slow.kill()
 
 
 @test(only_ours=True)
 def a_server_with_a_slow_disk_gives_up_all_leads_and_says_why(context):
-    check_server_gives_up_all_leads(context, 1000, "disk is slow or hangs")
+    check_server_gives_up_all_leads(context, 1000)
 
 
 @test(only_ours=True)
 def a_server_whose_disk_hangs_gives_up_all_leads_and_says_why(context):
-    # Once its meta group is behind too, and that is for good here, /healthz names only that.
-    check_server_gives_up_all_leads(context, 3_600_000, "disk is slow or hangs|not current with the meta leader")
+    check_server_gives_up_all_leads(context, 3_600_000)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from delete_tests import delete
 from replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
-from rig import ask, store
+from rig import ask, healthy_cluster, store
 from run import test
 from runbook import commands_by_section, on_call
 from server import until
@@ -26,6 +26,19 @@ def each_block_of_the_runbook_has_a_test(_):
 
 
 @test(only_ours=True)
+def the_advice_for_a_lost_disk_works_as_soon_as_it_is_given(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        create_filled(wire, "ORDERS", 1, ["on:n3"])
+        lead_catalog_from(cluster["n1"])
+        wipe(cluster["n3"])
+        cluster["n3"].start()
+        until(lambda: "PEER.REMOVE.ORDERS" in str(cluster["n2"].get("/clusterz")), "the advice")
+        answer = wire.api("STREAM.PEER.REMOVE.ORDERS", {"peer": "n3"})
+        assert answer.get("success"), answer
+        assert store(wire, "ORDERS", "new")["seq"] == 1
+
+
+@test(only_ours=True)
 def runbook_for_a_lost_disk_and_a_lost_server(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
         n3 = cluster["n3"]
@@ -34,8 +47,7 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         runbook.until_symptom("n3 is offline")
         n3.start()
         until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong"), "the way out")
-        # Only n3 has the stream's tag, and the advice appears a moment before it has joined.
-        answer = until(lambda: "peer remap failed" not in (said := runbook.run("Offline stream")) and said, "n3")
+        answer = runbook.run("Offline stream")
         assert "success" in answer and "error" not in answer, answer
         runbook.run("Replace a disk")
         runbook.until_over()

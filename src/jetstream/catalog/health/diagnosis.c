@@ -2,6 +2,7 @@
 
 #include "base/sort.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
 
 /* A member, also one that is gone: streams may wait for its store. */
@@ -49,6 +50,12 @@ static Fault fault_of_member(const Catalog *catalog, const Member *member) {
     return is_unfit ? FAULT_DISK : FAULT_NONE;
 }
 
+/* Of a member with FAULT_OTHER_STORE. A foreign store never joins. */
+static bool is_being_replaced(const Catalog *catalog, const Member *member) {
+    return member->state != MEMBER_REPLACED && member->state != MEMBER_REMOVED &&
+           catalog->cluster && !neighbours_is_foreign(catalog->cluster, member_name(member));
+}
+
 /* A name is listed once, with its newest store. */
 static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t replicas) {
     const ServerSummary *summary = &holder->summary;
@@ -92,6 +99,8 @@ static void inspect_servers(Inspection *all) {
         if (member->recorded_cluster)
             holder->cluster = arena_copy(diagnosis->arena, member_cluster(member));
         holder->fault = fault_of_member(catalog, member);
+        if (holder->fault == FAULT_OTHER_STORE && is_being_replaced(catalog, member))
+            diagnosis->is_replacing_store = true;
         if (catalog_is_online(catalog, member->server->number))
             holder->summary = server_summary_of(catalog, holder->name);
         if (replicas && (holder->fault || !holder->summary.is_fresh || holder->summary.faults.len ||

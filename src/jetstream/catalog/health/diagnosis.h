@@ -77,6 +77,7 @@ typedef struct Diagnosis {
     MetaCondition meta;
     Slice meta_leader;
     AwaitedList meta_awaited; /* voters */
+    bool is_replacing_store;  /* a server is joining, and the catalog still has its former store */
     ServerDiagnosis *servers; /* by name */
     size_t server_count;
     ClusterDiagnosis *clusters; /* by name; none outside a super-cluster */

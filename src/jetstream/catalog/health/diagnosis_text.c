@@ -196,6 +196,8 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
                             "replica, then delete the stream and restore it from a backup.");
     else
         write_server_removal(out, stream->awaited);
+    if (diagnosis->is_replacing_store) /* the meta leader would still refuse either request */
+        return;
     if (replaced.len && stream->replicas == 1)
         write_peer_removal(out, stream, replaced);
     else if (replaced.len)

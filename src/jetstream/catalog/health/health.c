@@ -7,6 +7,8 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 
+#define SLOW_DISK ", as this server's disk is slow or hangs"
+
 /* A meta leader below OPERATIONS_LEVEL lets no more servers vote. */
 enum { FORMER_VOTERS_MAX = 5 };
 
@@ -55,6 +57,12 @@ static GroupReasons judge_meta(const Catalog *catalog, HealthScope scope) {
     return group_health(&facts) & ~tolerated_in_meta(catalog, &status, scope);
 }
 
+static bool has_slow_disk(const Catalog *catalog) {
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    return own && own->unfit_reason == UNFIT_DISK &&
+           catalog->js->home->now_ns < atomic_count_get(&own->server->unfit_until_ns);
+}
+
 /* The caller frees it; NULL: none. */
 static char *find_meta_trouble(const Catalog *catalog, HealthScope scope) {
     const GroupReasons reasons = judge_meta(catalog, scope);
@@ -72,6 +80,8 @@ static char *find_meta_trouble(const Catalog *catalog, HealthScope scope) {
         buf_append_lit(&text, "JetStream went on without this server, which is joining again");
     } else if (reasons) {
         buf_printf(&text, "%s", group_health_meta_text(reasons));
+        if ((reasons & OF_OWN_REPLICA) == REASON_BEHIND && has_slow_disk(catalog))
+            buf_append_lit(&text, SLOW_DISK);
     }
     char *trouble = text.len ? slice_to_text(buf_slice(&text)) : NULL;
     buf_done(&text);
@@ -163,7 +173,7 @@ static void report(Health *health, UnhealthyStream stream, GroupReasons reasons)
     if (reasons == GROUP_SETTLED)
         return;
     stream.why = reasons == REASON_BEHIND && health->has_slow_disk
-                     ? "replica is behind, as this server's disk is slow or hangs"
+                     ? "replica is behind" SLOW_DISK
                      : group_health_stream_text(reasons);
     if (health->stream_count < HEALTH_STREAMS_MAX)
         health->streams[health->stream_count] = stream;
@@ -208,9 +218,7 @@ static void check_catalog(Health *health, Catalog *catalog) {
     if (health->scope == HEALTH_META || !catalog->members)
         return;
     health_tick(catalog); /* a change that begins after a probe has passed is not awaited */
-    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
-    health->has_slow_disk =
-        own && catalog->js->home->now_ns < atomic_count_get(&own->server->unfit_until_ns);
+    health->has_slow_disk = has_slow_disk(catalog);
     health->arena = arena_new();
     if (health->account.len && health->stream.len) {
         asset = catalog_find(catalog, health->account, health->stream);

@@ -316,7 +316,7 @@ static const Member *find_peer(const Catalog *catalog, const Assignment *assignm
     return NULL;
 }
 
-/* The diagnosis offers the removal as soon as the new store is heard, before the catalog has it. */
+/* Also if the new store has not joined yet, or cannot. */
 static bool has_lost_its_store(const Catalog *catalog, const Member *member) {
     return member_is_gone(member) ||
            (catalog->cluster &&
