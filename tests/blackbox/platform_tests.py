@@ -33,6 +33,16 @@ APT_GET = """case "$*" in
 esac"""
 
 
+# Each command finds the lock taken twice.
+BUSY_APT_GET = """case "$*" in *--simulate*) exit ;; esac
+printf x >>"${0%/*}/$2.tries"
+if [ "$(cat "${0%/*}/$2.tries")" != xxx ]; then
+    echo "E: Could not get lock /var/lib/$2/lock. It is held by process 7 (apt-get)" >&2
+    exit 100
+fi
+: >"${0%/*}/$2.done" """
+
+
 def run(*words, stdin=subprocess.DEVNULL, **options):
     return subprocess.run(words, stdin=stdin, capture_output=True, text=True, **options)
 
@@ -80,6 +90,13 @@ def no_package_is_removed_without_consent(context):
         os.close(keyboard)
         os.close(terminal)
         assert ("install -y" in done.stderr) == installs, done
+
+
+@test()
+def the_lock_of_another_apt_is_waited_for(context):
+    has_library = '[ "$1" != jansson ] || cat "${0%/*}/update.done" "${0%/*}/install.done"'
+    done = install("build", {"pkg-config": has_library, "apt-get": BUSY_APT_GET, "sleep": "true"})
+    assert done.returncode == 0 and done.stderr.count("waiting for another apt") == 2, done
 
 
 @test()
