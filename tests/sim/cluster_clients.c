@@ -189,7 +189,7 @@ static const char *any_limits(void) {
                 ANY_OF("limits", "limits", "interest"));
 }
 
-static const char *settings_of(const Book *book) {
+const char *client_settings_of(const Book *book) {
     return book->read_replicas ? text("%s,\"metadata\":{\"holdwater.read_replicas\":\"%s\"}",
                                       book->storage, book->read_replicas)
                                : book->storage;
@@ -209,11 +209,11 @@ static const char *config_of(const Book *book, unsigned replicas) {
                                     : "{\"sources\":[{\"name\":\"%s\"}]%s",
                     book->origin->name,
                     text(",\"num_replicas\":%u,%s,\"name\":\"%s\",\"description\":\"%u\"}",
-                         replicas, settings_of(book), book->name, book->number));
+                         replicas, client_settings_of(book), book->name, book->number));
     return text("{\"num_replicas\":%u,%s,%s,\"name\":\"%s\",\"description\":\"%u\","
                 "\"subjects\":[\"s%u.*\"],\"allow_direct\":true}",
                 replicas, book->kind == BOOK_MIXED ? any_limits() : kinds[book->kind],
-                settings_of(book), book->name, book->number, book->number);
+                client_settings_of(book), book->name, book->number, book->number);
 }
 
 Request *client_create(unsigned via, Book *book) {

@@ -10,6 +10,8 @@ typedef struct Request Request;
 Book *client_new_book(BookKind kind, unsigned replicas);
 /* A mirror of origin, or a stream that sources it. Not yet created. */
 Book *client_new_follower(Book *origin, unsigned replicas);
+/* The members of its config for storage and read replicas. */
+const char *client_settings_of(const Book *book);
 Request *client_create(unsigned via, Book *book);
 /* Creates it from an archive, in two steps. */
 Request *client_begin_restore(unsigned via, Book *book);

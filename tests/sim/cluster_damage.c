@@ -57,6 +57,7 @@ static bool concerns_failed_server(const char *facts) {
 
 void damage_on_log_line(const char *event, const char *facts) {
     world.has_dropped_block |= strstr(event, "unfinished last write dropped") != NULL;
+    world.has_failed_log |= strstr(event, "log failed") != NULL;
     world.has_reported_archive |= strstr(event, "replica was archived") != NULL;
     if ((strstr(event, "replicas differ") || strstr(event, "snapshot does not fit")) &&
         !concerns_failed_server(facts))

@@ -6,6 +6,7 @@
 #include "cluster_ambush.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
+#include "cluster_object_clients.h"
 #include "cluster_regions.h"
 #include "cluster_transfers.h"
 #include "cluster_watch.h"
@@ -233,6 +234,7 @@ static void go_back(unsigned region) {
             continue;
         do_survivors_differ |= has_older_replica(book, survivors[i], region);
         watchers_stop_ahead(book, survivors[i]->state.last_seq);
+        objects_go_back_to(book, survivors[i]->state.last_seq);
         ledger_go_back_to(book, survivors[i]);
         watch_forget_group(book->group);
     }

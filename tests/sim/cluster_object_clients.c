@@ -4,6 +4,7 @@
 
 #include "cluster_clients.h"
 #include "cluster_object_history.h"
+#include "cluster_regions.h"
 #include "disk_sim.h"
 #include "jetstream/object/bucket/object_list.h"
 #include "jetstream/object/read/object_reader.h"
@@ -36,7 +37,9 @@ struct ObjectRequest {
     Progress state;
     ObjectStatus status;
     unsigned via, key;
-    HistoryOp *op; /* NULL: it concerns the bucket */
+    HistoryOp *op;     /* NULL: it concerns the bucket */
+    uint64_t last_seq; /* of the bucket's newest replica, at its answer */
+    bool is_read, may_be_stale;
     ObjectAccess access;
     Arena *arena;
     ObjectCondition condition;
@@ -71,6 +74,7 @@ static History histories[OBJECT_KEYS];
 static unsigned last_seen[OBJECT_KEYS];
 static bool may_lack_bucket, is_versioned, may_expire;
 static uint64_t needed_chunks;
+static const Book *bucket_book; /* NULL: the run has no losses */
 
 static unsigned number_of(const ObjectRequest *request) {
     return (unsigned)(request - requests);
@@ -154,6 +158,14 @@ static void release(ObjectRequest *request, Progress state) {
         part_writer_free(request->parts[i].writer);
 }
 
+/* The ledger learns of an entry after server via has answered it. */
+static uint64_t newest_seq(unsigned via) {
+    const Stream *own = bucket_book ? server_stream(via, OBJECTS_STREAM) : NULL;
+    const uint64_t known = bucket_book ? bucket_book->last_applied : 0;
+
+    return own && own->state.last_seq > known ? own->state.last_seq : known;
+}
+
 /* False: its server is dead already, so the client hears nothing. */
 static bool end(ObjectRequest *request, ObjectResult result) {
     if (disk_sim_is_stopped())
@@ -161,6 +173,7 @@ static bool end(ObjectRequest *request, ObjectResult result) {
     seed_tell("  @%u: status %d %.*s\n", number_of(request), result.status,
               SLICE_ARG(result.reason));
     request->status = result.status;
+    request->last_seq = newest_seq(request->via);
     if (request->op)
         request->op->end = history_now();
     release(request, ANSWERED);
@@ -189,8 +202,14 @@ static void note_version(ObjectRequest *request, ObjectResult result, const Obje
 static void end_write(ObjectRequest *request, ObjectResult result) {
     HistoryOp *op = request->op;
 
-    if (!end(request, result) || result.status == OBJECT_OUTCOME_UNKNOWN)
+    if (!end(request, result))
         return;
+    if (result.status == OBJECT_OUTCOME_UNKNOWN) {
+        /* An only replica serves reads after a failed sync, whose entry the next start may find. */
+        if (world.has_failed_log && bucket_book && bucket_book->replicas == 1)
+            op->end = NEVER_ANSWERED;
+        return;
+    }
     op->effect = WRITES_NOTHING;
     if (result.status == OBJECT_OK)
         op->effect = WRITES;
@@ -406,6 +425,7 @@ static ObjectRequest *get(unsigned via, unsigned key, ObjectRange range) {
     static const ObjectReaderOps ops = {.on_open = on_open, .on_data = on_data, .on_end = on_read};
     ObjectRequest *request = begin_on_key(via, "get", key, ALWAYS);
 
+    request->is_read = true;
     request->reader =
         object_reader_open(&request->access, MAY_GET, NAMES[key], range, &ops, request);
     return request;
@@ -493,6 +513,15 @@ bool objects_have_room(unsigned key) {
     return open < OPEN_PER_KEY_MAX && history->len + AUDIT_OPS < HISTORY_OPS_MAX;
 }
 
+static void check_history(unsigned key) {
+    const HistoryOp *op =
+        is_versioned && key == UNDONE_KEY ? NULL : history_find_violation(&histories[key]);
+
+    if (op)
+        seed_fail("key %u is not linearizable: nothing explains the answer to @%u", key,
+                  op->request);
+}
+
 void objects_audit(void) {
     for (const ObjectRequest *request = requests; request < requests + request_count; request++)
         if (request->state == OPEN)
@@ -503,14 +532,54 @@ void objects_audit(void) {
             if (objects_wait(request) != OBJECT_NOT_FOUND)
                 objects_expect(request, OBJECT_OK);
         }
-        const HistoryOp *op =
-            is_versioned && key == UNDONE_KEY ? NULL : history_find_violation(&histories[key]);
-        if (op)
-            seed_fail("key %u is not linearizable: nothing explains the answer to @%u", key,
-                      op->request);
+        check_history(key);
     }
     for (unsigned n = 0; n < world.count; n++)
         objects_expect(objects_put(n, 0, ALWAYS, 0), OBJECT_OK);
+}
+
+/* ---- in regions, and with losses ---- */
+
+void objects_set_book(const Book *book) {
+    bucket_book = book;
+}
+
+void objects_on_cut_off(unsigned n) {
+    for (ObjectRequest *request = requests; request < requests + request_count; request++) {
+        if (request->state != OPEN || !request->is_read ||
+            regions_of(request->via) != regions_of(n))
+            continue;
+        request->may_be_stale = true;
+        if (request->op)
+            request->op->begin = 0;
+    }
+}
+
+static void doubt_answer(ObjectRequest *request) {
+    request->version_id = 0;
+    if (request->op && request->op->effect == WRITES_NOTHING)
+        request->op->need = NEEDS_NOTHING;
+    else if (request->op)
+        request->op->effect = MAY_WRITE_IN_TIME;
+}
+
+void objects_go_back_to(const Book *book, uint64_t last_seq) {
+    if (book != bucket_book)
+        return;
+    for (unsigned n = 0; n < world.count; n++)
+        if (world.servers[n].is_up) {
+            (void)server_enter(n);
+            objects_on_server_end(n);
+        }
+    for (unsigned key = 0; key < OBJECT_KEYS; key++)
+        check_history(key);
+    for (ObjectRequest *request = requests; request < requests + request_count; request++) {
+        if (request->last_seq > last_seq)
+            doubt_answer(request);
+        /* The deletion of a version need not add a message. */
+        if (request->last_seq >= last_seq && !request->is_read && request->maker)
+            request->maker->removal = MAYBE_REMOVED;
+    }
 }
 
 /* ---- versions ---- */
@@ -530,8 +599,8 @@ static ObjectRequest *begin_on_version(unsigned via, const char *what, unsigned 
 static void on_version_read(void *cookie, ObjectResult result) {
     ObjectRequest *request = cookie;
     const bool is_gone = result.status == OBJECT_NOT_FOUND || result.status == OBJECT_CHANGED;
-    const bool may_be_gone =
-        request->key == PRUNED_KEY || (request->maker && request->maker->removal);
+    const bool may_be_gone = request->may_be_stale || request->key == PRUNED_KEY ||
+                             (request->maker && request->maker->removal);
 
     if (!end(request, result) || result.status == OBJECT_NOT_DONE || (is_gone && may_be_gone))
         return;
@@ -555,6 +624,7 @@ static ObjectRequest *get_version(unsigned via, unsigned key, uint64_t id) {
     static const ObjectReaderOps ops = {on_version_open, on_data, on_version_read};
     ObjectRequest *request = begin_on_version(via, "get a version", key, id);
 
+    request->is_read = true;
     request->reader = object_reader_open(&request->access, MAY_GET_VERSION, NAMES[key],
                                          OBJECT_WHOLE, &ops, request);
     return request;
@@ -624,7 +694,7 @@ void objects_use_version(unsigned via, unsigned key) {
             maker = other;
         newest = other->version_id > newest ? other->version_id : newest;
     }
-    if (!maker)
+    if (!maker || request_count > REQUESTS_MAX / 3) /* the audit reads each version */
         return;
     ObjectRequest *put = &requests[maker->value];
     const bool may_delete = key == UNDONE_KEY || (key != PRUNED_KEY && maker->version_id < newest);

@@ -3,7 +3,7 @@
  * end the seed; all other answers go into the history of their key. */
 #pragma once
 
-#include "cluster_world.h"
+#include "cluster_ledger.h"
 #include "jetstream/object/bucket/bucket_ops.h"
 
 #define OBJECTS_STREAM "OBJ_b"
@@ -46,6 +46,16 @@ void objects_on_server_end(unsigned n);
 /* After the last fault: each request ends, each server serves each key, and the histories are
  * linearizable. */
 void objects_audit(void);
+
+/* ---- in regions, and with losses ---- */
+
+/* The bucket's stream in the ledger. */
+void objects_set_book(const Book *book);
+/* The read replica on server n reaches no voter, so the open reads of its region may be stale. */
+void objects_on_cut_off(unsigned n);
+/* That stream continues from last_seq. If it is the bucket's, open requests get no answer, and
+ * those that were answered after a later message may have had no effect. All others still count. */
+void objects_go_back_to(const Book *book, uint64_t last_seq);
 
 /* ---- with versioning enabled ---- */
 

@@ -1,11 +1,23 @@
 /* The mutations of cluster_mutants.h that concern objects. */
 #include "cluster_mutants.h"
+#include "cluster_object_clients.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/object/write/object_commit.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 #include "jetstream/stream/stream_propose.h"
+#include "machine_sim.h"
+
+/* No mutation: the clients learn when their reads may be stale. */
+WRAP(stream_is_cut_off_read_replica);
+bool mutant_stream_is_cut_off_read_replica(const Stream *stream) {
+    const bool is_cut_off = real_stream_is_cut_off_read_replica(stream);
+
+    if (is_cut_off && slice_equal(stream_name(stream), LIT(OBJECTS_STREAM)))
+        objects_on_cut_off(machine_entered());
+    return is_cut_off;
+}
 
 WRAP(object_commit);
 void mutant_object_commit(ObjectStep *step, ApiCall *call, Stream *stream,

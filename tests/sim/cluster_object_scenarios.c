@@ -1,85 +1,29 @@
 /* Objects and their bucket: random runs, and requests that are late or lose their leader. */
 #include "cluster_ambush.h"
+#include "cluster_bucket.h"
 #include "cluster_object_clients.h"
 #include "cluster_stage.h"
-#include "jetstream/stream/object/object_closing.h"
 
-enum { STEPS = 100, LOOK_MS = 200, NEAR_MS = 6, CHUNK_KIB = 128 };
+enum { STEPS = 100, LOOK_MS = 200, NEAR_MS = 6 };
 
 /* For requests of NATS clients. The ledger does not have it. */
 static Book bucket = {.name = OBJECTS_STREAM};
-
-/* NOBODY: it has none. */
-static unsigned bucket_leader(void) {
-    for (unsigned n = 0; n < world.count; n++) {
-        const Stream *stream = server_stream(n, OBJECTS_STREAM);
-        if (stream && stream->is_started)
-            return n;
-    }
-    return NOBODY;
-}
-
-/* It is led and open, and its replicas have applied the leader's log. */
-static bool is_bucket_settled(void) {
-    if (bucket_leader() == NOBODY)
-        return false;
-    const Stream *led = server_stream(bucket_leader(), OBJECTS_STREAM);
-    for (unsigned n = 0; n < world.count; n++) {
-        const Stream *stream = server_stream(n, OBJECTS_STREAM);
-        if (stream && stream->group.index_applied != led->group.index_last)
-            return false;
-    }
-    return !object_store_is_closed(led) && !object_store_deletion_mark(led).len;
-}
-
-/* The second wait lets the other servers hear of the leader. */
-static void settle(void) {
-    enum { CATCH_UP_MS = 60 * 1000 };
-
-    for (uint64_t until_ms = world.now_ms + CATCH_UP_MS; !is_bucket_settled(); world_run(LOOK_MS))
-        if (world.now_ms > until_ms)
-            seed_fail("the bucket stays closed, has no leader, or has a replica that is behind");
-    watch_until_settled(SETTLE_MS);
-}
 
 static void begin_bucket(unsigned servers) {
     world.has_large_payloads = true;
     world_begin(servers);
     watch_until_settled(SETTLE_MS);
     objects_expect(objects_create_bucket(pick(servers)), OBJECT_OK);
-    settle();
+    sim_bucket_settle();
 }
 
 static void finish(void) {
     fault_heal_all();
     watch_until_settled(SETTLE_MS);
-    settle();
-    objects_audit();
+    sim_bucket_audit();
 }
 
 /* ---- random runs ---- */
-
-/* The largest need several writes, and several reads. */
-static unsigned any_kib(void) {
-    if (pick(16))
-        return pick(2) * pick(6);
-    return pick(12) ? CHUNK_KIB + pick(2 * CHUNK_KIB) : 9 * CHUNK_KIB;
-}
-
-static void use_objects(unsigned via) {
-    const unsigned key = pick(OBJECT_KEYS), what = pick(20);
-
-    if (!objects_have_room(key))
-        return;
-    if (what < 7)
-        (void)objects_put(via, key, (Precondition)pick(PRECONDITIONS), any_kib());
-    else if (what < 9)
-        (void)objects_upload(via, key, (Precondition)pick(PRECONDITIONS), any_kib());
-    else if (what < 12)
-        (void)objects_delete(via, key, pick(2) ? ALWAYS : IF_UNCHANGED);
-    else
-        (void)objects_get(via, key);
-}
 
 typedef void Use(unsigned via);
 
@@ -118,7 +62,8 @@ static void run_steps(Use *use) {
         if (ambushed != NOBODY)
             fault_any(ambushed, fault_kinds);
         else if (what < 7)
-            fault_any(bucket_leader() != NOBODY && pick(2) ? bucket_leader() : n, fault_kinds);
+            fault_any(sim_bucket_leader() != NOBODY && pick(2) ? sim_bucket_leader() : n,
+                      fault_kinds);
         else if (what < 15)
             fault_heal(n);
         else if (what < 21)
@@ -136,68 +81,19 @@ void cluster_run_objects(void) {
     if (pick(4) == 0)
         fault_move_away(pick(3), pick(2) ? 10 : 80);
     begin_bucket(3 + pick(2) * pick(3));
-    run_steps(use_objects);
+    run_steps(sim_bucket_use);
     finish();
-}
-
-static void use_versions(unsigned via) {
-    if (pick(3))
-        use_objects(via);
-    else
-        objects_use_version(via, pick(OBJECT_KEYS));
 }
 
 static void configure(BucketSetting setting, const char *value) {
     objects_expect(objects_configure_bucket(pick(world.count), setting, value), OBJECT_OK);
 }
 
-/* That many days after the start. A new leader applies the rules and sweeps, without the hour's
- * wait. */
-static void go_to_day(int64_t day) {
-    enum { SWEEP_MS = 25 * 1000 };
-
-    for (unsigned n = 0; n < world.count; n++)
-        fault_set_clock(n, day * 24 * 3600);
-    world_run(SWEEP_MS / 5);
-    must(client_step_down(0, &bucket), "a step-down");
-    world_run(SWEEP_MS);
-    settle();
-}
-
-static size_t audit_versions_and_chunks(void) {
-    const size_t versions = objects_audit_versions();
-
-    for (unsigned n = 0; n < world.count; n++) {
-        Stream *stream = server_stream(n, OBJECTS_STREAM);
-        const uint64_t chunks = stream_count(stream, &(Filters){&LIT("$O.b.C.>"), 1}, 0);
-        if (chunks != objects_needed_chunks())
-            seed_fail("n%u has %llu chunks, and the versions need %llu", n,
-                      (unsigned long long)chunks, (unsigned long long)objects_needed_chunks());
-    }
-    return versions;
-}
-
 void cluster_run_versions(void) {
     begin_bucket(3);
-    objects_expect(objects_put(0, pick(OBJECT_KEYS), ALWAYS, 0), OBJECT_OK); /* a null version */
-    configure(BUCKET_VERSIONING, "Enabled");
-    configure(BUCKET_LIFECYCLE,
-              "{\"rules\":[{\"id\":\"few\",\"prefix\":\"b/\",\"newer_versions\":2},"
-              "{\"id\":\"old\",\"days\":5,\"noncurrent_days\":5,\"abort_days\":1}]}");
-    run_steps(use_versions);
+    sim_bucket_keep_versions();
+    run_steps(sim_bucket_use);
     finish();
-    go_to_day(4);
-    (void)audit_versions_and_chunks();
-
-    objects_allow_expiry();
-    go_to_day(7); /* current objects get markers, and stay for five more days */
-    const size_t left = audit_versions_and_chunks();
-    if (objects_needed_chunks() == 0 || left > 2 * OBJECT_KEYS)
-        seed_fail("%zu versions are left after a week", left);
-    go_to_day(14);
-    go_to_day(15); /* markers go once they are alone */
-    if (audit_versions_and_chunks())
-        seed_fail("versions are left after two weeks");
 }
 
 static void use_bucket(unsigned via) {
@@ -226,10 +122,11 @@ static void give_bucket_to(unsigned n) {
     char body[64];
 
     (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", n);
-    if (bucket_leader() != n)
+    if (sim_bucket_leader() != n)
         must(client_ask(n, &bucket, "$JS.API.STREAM.LEADER.STEPDOWN." OBJECTS_STREAM, body),
              "a step-down");
-    for (uint64_t until_ms = world.now_ms + SETTLE_MS; bucket_leader() != n; world_run(RETRY_MS))
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; sim_bucket_leader() != n;
+         world_run(RETRY_MS))
         if (world.now_ms > until_ms)
             seed_fail("n%u does not become the bucket's leader", n);
 }
@@ -255,7 +152,7 @@ static void begin_roles(void) {
     b = (a + 1) % 3;
     c = (a + 2) % 3;
     give_bucket_to(b);
-    settle();
+    sim_bucket_settle();
 }
 
 /* What has waited on C's links arrives. */
@@ -283,7 +180,7 @@ static void late_writes_meet_newer_objects(void) {
 static void conditional_writes_lose_their_leader(void) {
     begin_roles();
     for (unsigned round = 0; round < 6; round++) {
-        const unsigned leader = bucket_leader(), via = (leader + 1 + pick(2)) % 3;
+        const unsigned leader = sim_bucket_leader(), via = (leader + 1 + pick(2)) % 3;
         const Precondition precondition = round ? IF_UNCHANGED : IF_ABSENT;
         const ObjectRequest *writes[] = {objects_put(via, 0, precondition, 0),
                                          objects_put(via, 1, precondition, CHUNK_KIB),
@@ -293,7 +190,7 @@ static void conditional_writes_lose_their_leader(void) {
         for (unsigned i = 0; i < OBJECT_KEYS; i++)
             objects_expect(writes[i], OBJECT_OK);
         server_start(leader);
-        settle();
+        sim_bucket_settle();
     }
     finish();
 }
@@ -484,12 +381,13 @@ static void tags_meet_an_update(void) {
     resume_links();
     objects_expect(tagging, OBJECT_OK);
     expect_tags("new");
-    if (server_stream(bucket_leader(), OBJECTS_STREAM)->config->max_msgs != 7)
+    if (server_stream(sim_bucket_leader(), OBJECTS_STREAM)->config->max_msgs != 7)
         seed_fail("the tags have undone an update");
 }
 
 const ClusterScenario cluster_object_scenarios[] = {
     {"objects_meet_faults", cluster_run_objects},
+    {"objects_meet_anything", cluster_run_with_objects},
     {"versions_meet_faults", cluster_run_versions},
     SCENARIO(bucket_is_deleted_under_faults),
     SCENARIO(late_writes_meet_newer_objects),

@@ -8,11 +8,13 @@
 #include <unistd.h>
 
 #include "cluster_ambush.h"
+#include "cluster_bucket.h"
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_failover.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
+#include "cluster_object_clients.h"
 #include "cluster_operator.h"
 #include "cluster_regions.h"
 #include "cluster_transfers.h"
@@ -27,10 +29,7 @@
 
 enum {
     STEPS = 200,
-    OPERATOR_SEEDS_ONE_IN = 9,
-    MAJORITY_SEEDS_ONE_IN = 53,
-    OBJECT_SEEDS_ONE_IN = 13,
-    FAILOVER_SEEDS_ONE_IN = 17,
+    OBJECT_SEEDS_ONE_IN = 4,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -60,7 +59,37 @@ static const Theme themes[] = {
 static Theme theme;
 static unsigned fault_kinds; /* a bit each */
 static bool is_rescuing, has_ambushes;
-static unsigned victim; /* a server */
+static unsigned victim;  /* a server */
+static bool has_objects; /* S3 clients run beside those of streams */
+static Book *bucket;     /* theirs, once it exists */
+
+static bool has_bucket(void) {
+    return bucket && !bucket->is_written_off;
+}
+
+static void make_bucket(unsigned replicas) {
+    if (!has_objects)
+        return;
+    bucket = sim_bucket_create(replicas);
+    if (pick(2))
+        sim_bucket_keep_versions();
+}
+
+static void use_bucket(void) {
+    while (has_bucket() && pick(5) < 2)
+        sim_bucket_use(pick(world.count));
+}
+
+/* An update would have to repeat the bucket's settings, so it is not scaled. */
+static void disturb_bucket(unsigned via) {
+    if (theme.has_moves && pick(2))
+        (void)(pick(3) ? client_move(via, bucket)
+                       : client_remove_peer(via, bucket, pick(world.count)));
+    else if (pick(2) && sim_bucket_leader() != NOBODY)
+        fault_any(sim_bucket_leader(), fault_kinds);
+    else
+        (void)client_step_down(via, bucket);
+}
 
 Book *cluster_make_book(BookKind kind, unsigned replicas) {
     Book *book = client_new_book(kind, replicas);
@@ -75,6 +104,8 @@ void cluster_finish(void) {
     transfers_audit();
     watch_audit();
     regions_audit();
+    if (has_bucket())
+        sim_bucket_audit();
 }
 
 static unsigned any_replicas(void) {
@@ -165,6 +196,7 @@ static void finish_removal(void) {
 }
 
 static void use_any(unsigned via) {
+    use_bucket();
     for (Book *book; (book = any_book()) != NULL && pick(4);)
         use(pick(2) ? via : pick(world.count), book);
 }
@@ -229,6 +261,9 @@ static void step(void) {
         set_wrong_clock();
     if (regions_are_used() && pick(25) == 0)
         regions_do_anything(theme.has_moves ? book : NULL);
+    if (has_bucket() && pick(25) == 0)
+        disturb_bucket(n);
+    use_bucket();
     if (what < 5) {
         unsigned leader = book && pick(2) ? watch_leader_of(book) : NOBODY;
         fault_any(leader == NOBODY ? n : leader, fault_kinds);
@@ -332,6 +367,7 @@ static void go_back_to(unsigned survivor) {
         const Stream *stream = surviving_replica(survivor, book);
         if (loses_messages(survivor, book))
             watchers_stop(book);
+        objects_go_back_to(book, stream ? stream->state.last_seq : 0);
         if (!stream) {
             ledger_write_off(book);
             continue;
@@ -408,7 +444,7 @@ static void spread_servers(void) {
 static uint64_t seed_now;
 
 static void choose_world(void) {
-    world.has_large_payloads = pick(6) == 0;
+    world.has_large_payloads = has_objects || pick(6) == 0;
     world.repeats_payloads = pick(2);
     if (pick(3) == 0)
         spread_servers();
@@ -418,6 +454,7 @@ void cluster_run_operator(void) {
     choose_world();
     world_begin(3 + pick(2) * pick(3));
     watch_until_settled(SETTLE_MS);
+    make_bucket(3);
     operator_run(use_any);
     cluster_finish();
 }
@@ -456,8 +493,10 @@ void cluster_run_failovers(void) {
     has_ambushes = pick(2);
     regions_choose(false);
     regions_prepare_failovers();
+    world.has_large_payloads = has_objects;
     world_begin(SERVERS_MAX);
     watch_until_settled(REPAIR_MS);
+    make_bucket(any_replicas());
     for (unsigned count = 3 + pick(3); count > 0; count--)
         (void)cluster_make_book(pick(3) ? (BookKind)pick(BOOK_KINDS) : BOOK_BUCKET, any_replicas());
     for (unsigned from = EAST; from <= WEST; from++) {
@@ -497,6 +536,7 @@ static void run_faults(void) {
                                    : 3 + pick(2) * pick(3));
     if (!theme.is_founding) {
         watch_until_settled(SETTLE_MS);
+        make_bucket(any_replicas());
         if (theme.has_wrong_clock)
             make_book_with_an_age();
         for (unsigned count = pick(3) ? 0 : 2 + pick(2); count > 0; count--)
@@ -509,6 +549,11 @@ static void run_faults(void) {
         }
     }
     run_steps();
+    if (theme.is_founding && has_objects && ledger.book_count < BOOKS_MAX) {
+        await_repair();
+        make_bucket(any_replicas());
+        run_steps();
+    }
     if (theme.has_damage && pick(2)) { /* as soon as the first victim has healed, another one */
         await_repair();
         run_steps();
@@ -523,19 +568,33 @@ static void run_faults(void) {
     cluster_finish();
 }
 
-void cluster_run_random(void) {
-    if (seed_now % OPERATOR_SEEDS_ONE_IN == 0)
-        cluster_run_operator();
-    else if (seed_now % MAJORITY_SEEDS_ONE_IN == 0)
-        cluster_run_majority_failure();
-    else if (seed_now % (3 * (uint64_t)OBJECT_SEEDS_ONE_IN) == OBJECT_SEEDS_ONE_IN)
-        cluster_run_versions();
-    else if (seed_now % OBJECT_SEEDS_ONE_IN == 0)
-        cluster_run_objects();
-    else if (seed_now % FAILOVER_SEEDS_ONE_IN == 0)
+static void run_any_faults(void) {
+    const unsigned percent = pick(100);
+
+    if (percent < 25)
         cluster_run_failovers();
+    else if (percent < 35)
+        cluster_run_operator();
     else
         run_faults();
+}
+
+void cluster_run_with_objects(void) {
+    has_objects = true;
+    run_any_faults();
+}
+
+/* Clients and faults are chosen independently, except in three runs that bring their own. */
+void cluster_run_random(void) {
+    static ClusterRun *const whole_runs[] = {cluster_run_majority_failure, cluster_run_objects,
+                                             cluster_run_versions};
+
+    if (pick(20) == 0)
+        whole_runs[pick(3)]();
+    else if (pick(OBJECT_SEEDS_ONE_IN) == 0)
+        cluster_run_with_objects();
+    else
+        run_any_faults();
 }
 
 bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_problem,

@@ -11,6 +11,8 @@ bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_pro
                   size_t problem_size);
 
 void cluster_run_random(void);
+/* Only those random runs that have S3 clients beside the clients of streams. */
+void cluster_run_with_objects(void);
 /* One kind of random run: cluster_operator.h. */
 void cluster_run_operator(void);
 /* Another: all servers but one lose their stores, at any moment. */

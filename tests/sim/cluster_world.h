@@ -55,7 +55,7 @@ typedef struct World {
     bool has_garbled;
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
     bool has_damage;                  /* a store has lost what was durable, so repairs take time */
-    bool has_dropped_block, has_reported_archive; /* by the log of any server */
+    bool has_dropped_block, has_reported_archive, has_failed_log; /* by the log of any server */
 } World;
 
 extern World world;
