@@ -1,5 +1,5 @@
 # A tag such as v1.2.3 builds packages, tarballs and images, and drafts a release with their checksums.
-# Run ./check --all before you tag. Started by hand on a branch, it builds and tries them but publishes nothing.
+# Nothing is published unless ./check --all passes. Started by hand on a branch, it only builds and tries them.
 name: release
 on:
   push:
@@ -14,6 +14,9 @@ defaults:
     shell: bash
 
 jobs:
+  check:
+    uses: ./.github/workflows/check.yml
+
   build:
     strategy:
       matrix:
@@ -79,7 +82,7 @@ jobs:
 
   publish:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [check, build]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
