@@ -1,6 +1,7 @@
 """The processes that a test depends on. One that ends without being asked to, or whose output has a
 sanitizer's report, is a fault: it ends the test's waits, and fails the test even if that catches the error."""
 
+import collections
 import os
 import re
 import signal
@@ -10,8 +11,10 @@ import threading
 SANITIZER_REPORT = re.compile(r"(ERROR|WARNING): \w+Sanitizer|:\d+: runtime error: ")
 CODE_AFTER = {signal.SIGKILL: -signal.SIGKILL, signal.SIGTERM: 0, signal.SIGINT: 0, signal.SIGUSR2: 0}
 SHOWN_CHARS = 6000
+LOGS_MAX, LOG_CHARS_MAX = 30, 100_000
 
 _running, _faulty = [], []
+_logs = collections.deque(maxlen=LOGS_MAX)
 _lock = threading.RLock()
 
 
@@ -41,6 +44,7 @@ class Process(subprocess.Popen):
         with self.output:
             text = self.output.read().decode(errors="replace")
         command = " ".join(map(str, self.args))
+        _logs.append(f"---- {command} (pid {self.pid}, exit code {self.returncode})\n{text[-LOG_CHARS_MAX:]}\n")
         if report := SANITIZER_REPORT.search(text):
             self.fault = f"{command} has a sanitizer report:\n{text[max(0, report.start() - 200):][:SHOWN_CHARS]}"
         elif self.returncode not in self.expected:
@@ -55,6 +59,13 @@ def faulty():
             if process.fault:
                 _faulty.append(process)
         return list(_faulty)
+
+
+def logs():
+    """The ends of the logs of the last processes that have ended."""
+    with _lock:
+        faulty()
+        return "".join(_logs)
 
 
 def take_faulty():
@@ -81,6 +92,7 @@ def _forget():
     """They are the parent's."""
     global _running, _faulty, _lock
     _running, _faulty, _lock = [], [], threading.RLock()
+    _logs.clear()
 
 
 os.register_at_fork(after_in_child=_forget)

@@ -2,6 +2,7 @@
 for tools/check.py."""
 
 import json
+import tempfile
 
 
 class Results:
@@ -14,7 +15,9 @@ class Results:
         if path:
             open(path, "w").close()
 
-    def add(self, name, outcome, text=""):
+    def add(self, name, outcome, text="", logs=""):
+        """logs: of its processes. Only those of a failure are kept: before the text, or without a path in a file of their own."""
+        logs = logs if outcome in ("failed", "timeout") else ""
         self.counts[{"timeout": "failed", "repeated": "passed"}.get(outcome, outcome)] += 1
         if outcome != "passed":
             print(f"{outcome.upper() if outcome in ('failed', 'timeout') else outcome} {name}", flush=True)
@@ -22,7 +25,11 @@ class Results:
             print(text.rstrip("\n"), flush=True)
         if self.path:
             with open(self.path, "a") as file:
-                file.write(json.dumps({"name": name, "outcome": outcome, "text": text}) + "\n")
+                file.write(json.dumps({"name": name, "outcome": outcome, "text": logs + text}) + "\n")
+        elif logs:
+            with tempfile.NamedTemporaryFile("w", prefix="hw-failed-", suffix=".log", delete=False) as file:
+                file.write(logs)
+            print(f"the logs are in {file.name}", flush=True)
 
     def passed(self, name):
         self.add(name, "passed")

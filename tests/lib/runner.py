@@ -16,6 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+import asserts
 import processes
 import results
 from server import HANG_S
@@ -35,6 +36,9 @@ class Test:
     call: Callable  # takes the options; may return a coroutine
     file: str
     traits: dict
+
+    def words(self):
+        return [*self.file.split("_"), *set(self.name.split())]
 
 
 TESTS = []
@@ -67,9 +71,12 @@ def parse(parser, jobs):
 
 
 def run(options, wanted=lambda test: True):
-    """Runs the added tests that the options choose, those with the trait `heavy` first. Returns the exit code."""
+    """Runs the added tests that the options choose, first those that share most words with FIRST_WORDS in the
+    environment, then those with the trait `heavy`. Returns the exit code."""
     waiting = [test for test in TESTS if wanted(test) and results.is_chosen(options, test.name, test.file)]
-    waiting.sort(key=lambda test: not test.traits.get("heavy"))
+    first = set(os.environ.get("FIRST_WORDS", "").split())
+    waiting.sort(key=lambda test: (-sum(word in first for word in test.words()), not test.traits.get("heavy")))
+    asserts.show_values()
     told, running, times = results.Results(options.results), {}, []
     for name in set(options.only) - {test.name for test in waiting}:
         told.failed(name, "there is no such test")
@@ -79,8 +86,8 @@ def run(options, wanted=lambda test: True):
             running[attempt.pipe] = attempt
         for pipe in multiprocessing.connection.wait(running):
             attempt = running.pop(pipe)
-            outcome, why, cpu_s = attempt.finish()
-            told.add(attempt.test.name, outcome, why)
+            outcome, why, logs, cpu_s = attempt.finish()
+            told.add(attempt.test.name, outcome, why, logs)
             times.append((cpu_s, time.monotonic() - attempt.began, attempt.test.name))
     for cpu_s, seconds, name in sorted(times, key=lambda spent: -spent[0] - spent[1] / max(1, options.jobs))[:SLOWEST]:
         print(f"slowest: {seconds:.0f} s, {cpu_s:.0f} s of CPU, {name}")
@@ -99,18 +106,18 @@ class Attempt:
         theirs.close()
 
     def finish(self):
-        """(outcome, why, seconds of CPU)"""
+        """(outcome, why, the logs of its processes, seconds of CPU)"""
         with self.pipe:
             try:
-                outcome, why, cpu_s = self.pipe.recv()
+                outcome, why, logs, cpu_s = self.pipe.recv()
             except EOFError:
-                outcome, why, cpu_s = "failed", "the test's own process ended without a result", 0
+                outcome, why, logs, cpu_s = "failed", "the test's own process ended without a result", "", 0
         self.child.join()
         reports = "".join(path.read_text(errors="replace") for path in self.reports.iterdir())
         shutil.rmtree(self.reports)
         if processes.SANITIZER_REPORT.search(reports):
             outcome = "failed"
-        return outcome, why + (reports[: processes.SHOWN_CHARS] if outcome == "failed" else ""), cpu_s
+        return outcome, why + (reports[: processes.SHOWN_CHARS] if outcome == "failed" else ""), logs, cpu_s
 
     def in_child(self, options, pipe):
         # Also a command that is meant to fail, and whose output nobody reads, leaves its report there.
@@ -124,7 +131,7 @@ class Attempt:
                 faults = [process.fault for process in processes.faulty()]
                 why += "".join(fault for fault in faults if fault not in why)
                 sys.stdout.flush()
-                pipe.send(("failed" if faults else outcome, why, sum(os.times()[:4])))
+                pipe.send(("failed" if faults else outcome, why, processes.logs(), sum(os.times()[:4])))
                 os._exit(0)  # without waiting for the test's threads
 
         def watch():
