@@ -9,7 +9,8 @@
                           times the seeds, and more tests under sanitizers; before a release
   ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
-                          (600) or until SEARCH_SEEDS have run; not part of --all
+                          (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 2,000
+                          seeds that change with the C code
 
 Steps: {steps}.
 

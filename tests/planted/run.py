@@ -18,8 +18,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tools")]
 import runner
-from checking import kinds, steps
-from checking.build import builds
+from checking import changes, kinds, steps
+from checking.build import EarlierBuild, Release, builds
 from checking.tally import Tally
 
 # Before its second start, a stream loses its acknowledged messages.
@@ -121,6 +121,47 @@ def a_crash_ends_any_wait_and_shows_the_log(options, folder):
     start = f"Server(BINARY, directory={str(folder)!r}).start()"
     body = f"os.kill({start}.process.pid, signal.SIGKILL); threading.Event().wait()"
     assert_fails(verdict_of_test(options, folder, body), "[INF] Starting")
+
+
+@test
+def a_wrong_value_is_reported_with_the_right_one_and_the_logs(options, folder):
+    body = "with Server(BINARY) as server: assert server.port and len('one') == 2 + 2"
+    assert_fails(verdict_of_test(options, folder, body), "step: planted\n    AssertionError: len('one') is 3; 2 + 2 is 4\n")
+    assert "Server is ready" in (folder / "failed/step_planted").read_text()
+
+
+@test
+def a_missing_release_fails_only_in_ci(options, folder):
+    def step(context):
+        gone = Release("0.0.0", "0" * 40, 1)
+        context.builds.earlier[gone] = EarlierBuild(context.tally, gone)
+        steps.ROLLING_FROM = [gone]
+        steps.rolling(context)
+
+    os.environ.pop("CI", None)
+    assert verdict(folder, step)[0] == 0
+    os.environ["CI"] = "true"
+    assert_fails(verdict(folder, step), "not in the git history")
+
+
+@test
+def a_finding_in_a_header_fails(options, folder):
+    (folder / "src").mkdir()
+    (folder / "src/planted.h").write_text("#define TWICE(x) (2 * x)\n")
+    (folder / "src/planted.c").write_text('#include "planted.h"\n')
+    words = [*steps.clang_tidy(), str(folder / "src/planted.c"), "--"]
+    assert_fails(verdict(folder, lambda context: kinds.command(context, "analyse", "planted", words)), "bugprone-macro-parentheses")
+
+
+@test
+def a_change_selects_whole_steps_and_its_own_tests_run_first(options, folder):
+    for name in "failover_stream.c", "bucket_policy.c", "backup_thread.c":
+        path = str(next((ROOT / "src").rglob(name)).relative_to(ROOT))
+        assert changes.steps_of([path]) >= {"unit", "sim", "blackbox", "cluster", "s3"}
+    write_program(options, folder / "run.py", ONE_TEST.format(body="pass"))
+    os.environ["FIRST_WORDS"] = " ".join(changes.words_of(["src/io/sound_wave.c"]))
+    subprocess.run([sys.executable, folder / "run.py", "--results", folder / "results"], check=True, capture_output=True)
+    assert [json.loads(line)["name"] for line in (folder / "results").open()] == ["sound", "planted"]
 
 
 @test

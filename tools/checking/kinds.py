@@ -26,6 +26,7 @@ class Context:
     seed: int  # of all tests that have no fixed ones
     is_long: bool = False  # --suites: what does not fit into the hour of --all
     changed: list[str] = field(default_factory=list)  # files that count; empty: all
+    first_words: list[str] = field(default_factory=list)  # tests that have them run first
     parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
 
 
@@ -77,13 +78,14 @@ def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, 
     """One of tests/ that keeps what became of each test (tests/lib/results.py)."""
     tally = context.tally
     words = [*words, *(f"--file={part}" for part in context.parts.get(step, []))]
+    env = {**env, "FIRST_WORDS": " ".join(context.first_words)}
 
     def repeat(name: str) -> bool:
         same = [word for word in words if not word.startswith("--only=")]
         again, results = _results([*same, "--only", name], env)
         has_passed = again.code == 0 and {result["outcome"] for result in results} == {"passed"}
         if not has_passed:
-            tally.show(f"{step}: {name}", again.output)
+            tally.show(f"{step}: {name}", "".join(one["text"] for one in results) or again.output)
         return has_passed
 
     done, results = _results(words, env)

@@ -9,6 +9,7 @@ import sys
 import sysconfig
 import tempfile
 import time
+import zlib
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -22,14 +23,19 @@ GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
 LONG_FACTOR = 5  # of the seeds of a long run
 SEARCH_BATCH = 20
+SEARCH_SEEDS_OF_ALL = 2000  # about three minutes of CPU
 ROLLING_FROM = RELEASES[-2:]
-ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits, where five minutes must do
+ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
 # Black-box tests of commands, options and the start, which leave little for threads to race on.
 TSAN_ONLY_WHEN_LONG = """catalog_damage check cipher config config_warning cost install leaf_option
     loss lost_end manual mistake platform recovery restore store_access store_command takeover
     training"""
+# Older files in which clang-tidy has harmless findings. Add none.
+NOT_ANALYSED = """base/assert.h base/list.h call/api_error.h config/consumer_config.h
+    config/stream_config.h sim/replica_sim_test.c sim/whole_look.c"""
+ANALYSE_BATCH = 100
 FUZZ_SECONDS = float(os.environ.get("FUZZ_SECONDS", "2"))  # of CPU, for each target
 
 
@@ -87,25 +93,44 @@ def alerts(context: Context) -> None:
     command(context, "alerts", "promtool", words)
 
 
-def analyse(context: Context) -> None:
-    """clang-tidy on the product's files; .clang-tidy has the checks."""
-    build = context.builds.plain
-    if not build.set_up():
-        return
-    files = [file for file in _only_changed(context, c_files(".c")) if file.startswith("src/")]
-    files = [file for file in files if not file.endswith("_test.c")]
-    share = max(1, -(-len(files) // (4 * JOBS)))
-    words = [
+def clang_tidy() -> list[str]:
+    """.clang-tidy has the checks. Of the line filter, the first name that ends a path counts."""
+    exempt = [{"name": file, "lines": [[1, 1]]} for file in NOT_ANALYSED.split()]
+    return [
         llvm("clang-tidy"),
         "--quiet",
-        "-p",
-        build.name,
+        "--config-file=.clang-tidy",
+        "--header-filter=(^|/)(src|tests|fuzz)/",
+        f"--line-filter={json.dumps([*exempt, {'name': '.c'}, {'name': '.h'}])}",
         "--extra-arg=-Wno-ignored-optimization-argument",
         "--warnings-as-errors=*",
     ]
-    groups = [files[at : at + share] for at in range(0, len(files), share)]
-    named = {f"clang-tidy from {group[0]}": [*words, *group] for group in groups}
-    commands(context, "analyse", named)
+
+
+def _with_includers(changed: list[str]) -> list[str]:
+    """The C files among them, and those that include a header of the same name as one of them."""
+    names = [f'{Path(file).name}"' for file in changed if file.endswith(".h")]
+    texts = {file: (ROOT / file).read_text() for file in c_files(".c")}
+    return [file for file in texts if file in changed or any(name in texts[file] for name in names)]
+
+
+def analyse(context: Context) -> None:
+    """clang-tidy on the product, the tests and their headers."""
+    files = _with_includers(context.changed) if context.changed else c_files(".c")
+    fuzzers = {file for file in files if file.startswith("fuzz/")}
+    tests = {file for file in files if file.startswith("tests/") or file.endswith("_test.c")}
+    # Tests may run a shell, and include the file that they mutate.
+    of_tests = ["--checks=-cert-env33-c,-bugprone-suspicious-include"]
+    for kind, build, options in (
+        (sorted(set(files) - tests - fuzzers), context.builds.plain, []),
+        (sorted(tests), context.builds.plain, of_tests),
+        (sorted(fuzzers), context.builds.asan, of_tests),
+    ):
+        if kind and build.set_up():
+            words = [*clang_tidy(), "-p", build.name, *options]
+            batches = [kind[at : at + ANALYSE_BATCH] for at in range(0, len(kind), ANALYSE_BATCH)]
+            named = {f"clang-tidy from {batch[0]}": [*words, *batch] for batch in batches}
+            commands(context, "analyse", named)
 
 
 def arm64(context: Context) -> None:
@@ -185,6 +210,19 @@ def sim_seeds(context: Context) -> None:
         "mutations of clusters": [str(build.folder / "tests/sim/cluster_sim_test"), "mutations"],
     }
     commands(context, "sim-seeds", {**mutations, **seeds})
+
+
+def sim_search(context: Context) -> None:
+    """Seeds of the cluster simulation that are fresh after each change of the C code. The same code
+    gets the same seeds, so CI finds what a developer's run finds, and a repeat hides nothing."""
+    build = context.builds.plain
+    if not build.make("tests/sim/cluster_sim_test"):
+        return
+    code = b"".join((ROOT / file).read_bytes() for file in c_files(".c", ".h"))
+    first = zlib.crc32(code) * 1_000_000
+    starts = range(first, first + _scaled(context, SEARCH_SEEDS_OF_ALL), SEARCH_BATCH)
+    batches = [(start, SEARCH_BATCH) for start in starts]
+    commands(context, "sim-search", _seeds(build, {"cluster": batches}))
 
 
 def search(context: Context) -> None:
@@ -494,13 +532,15 @@ WITH_SERVERS = _by_name(
     *(s3, quick, suites, asan_servers, outside, console, tsan_servers, logins, planted),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
-COMPUTING = _by_name(tidy, sim_seeds, search, format, lint, alerts, analyse, arm64, fuzz)
+COMPUTING = _by_name(
+    tidy, sim_seeds, sim_search, search, format, lint, alerts, analyse, arm64, fuzz
+)
 STEPS = {**TEST_PROGRAMS, **WITH_SERVERS, **COMPUTING}
 
 BASIC = ("unit", "sim", "blackbox", "cluster", "upgrade", "examples")  # of a plain ./check
 NEED_NO_MORE_TOOLS = (
     *BASIC,
     *("genuine", "oracle", "crash", "faults", "interop", "operations", "rolling", "chaos"),
-    *("tidy", "sim-seeds", "search", "releases"),
+    *("tidy", "sim-seeds", "sim-search", "search", "releases"),
 )
 ON_REQUEST = ("genuine", "suites", "search")  # not part of --all
