@@ -11,7 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len) {
     ObjectInfo info, again;
     Buf json = {0};
 
-    (void)object_latin1_subject(arena, LIT("b"), text);
+    for (NameForm form = 0; form < NAME_FORMS; form++)
+        (void)object_form_subject(arena, LIT("b"), text, form);
     if (object_info_parse(text, arena, &info) == OK) {
         ASSERT(info.part_count <= OBJECT_PART_NUMBER_MAX);
         object_info_set_message(&info, 1, 1);

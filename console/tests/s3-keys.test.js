@@ -20,7 +20,7 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.fill("Name", "web");
     await user.fill("Buckets", "photos");
     await user.press("Create");
-    await user.sees("needs the access r, w, rw or rwo");
+    await user.sees("needs the access r, a, ra, w, rw or rwo");
     await user.fill("Buckets", "photos:rw, logs:r");
     await user.fill("Expires after", "30d");
     await user.confirm("Create");

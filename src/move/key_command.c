@@ -20,7 +20,8 @@ static const char USAGE[] =
     "       holdwater key list\n"
     "       holdwater key revoke NAME|ACCESS_KEY\n"
     "Manages the S3 keys that the servers store. It needs a user of the system account.\n"
-    "  --bucket B:ACCESS   r, w, rw, or rwo to configure and delete the bucket too; repeatable\n"
+    "  --bucket B:ACCESS   r, w, rw, or rwo to configure and delete the bucket too; repeatable.\n"
+    "                      a or ra writes to a versioned bucket, but cannot delete versions\n"
     "  --account A         the account of the buckets, if several have JetStream\n"
     "  --expires TIME      how long the key works, such as 12h or 30d (default: until revoked)\n"
     "  --json              print the result as JSON\n" ADMIN_USAGE;

@@ -11,6 +11,8 @@ static unsigned parse_access(Slice text) {
         unsigned access;
     } choices[] = {
         {LIT("r"), BUCKET_ACCESS_READ},
+        {LIT("a"), BUCKET_ACCESS_APPEND},
+        {LIT("ra"), BUCKET_ACCESS_READ | BUCKET_ACCESS_APPEND},
         {LIT("w"), BUCKET_ACCESS_WRITE},
         {LIT("rw"), BUCKET_ACCESS_READ | BUCKET_ACCESS_WRITE},
         {LIT("rwo"), BUCKET_ACCESS_READ | BUCKET_ACCESS_WRITE | BUCKET_ACCESS_OWN},
@@ -48,7 +50,7 @@ static const char *fault_of(Slice grants, Slice bucket, Slice access) {
     if (!is_bucket_name(bucket))
         return "is not a bucket name: use letters, digits, \".\", \"-\" and \"_\"";
     if (!parse_access(access))
-        return "needs the access r, w, rw or rwo";
+        return "needs the access r, a, ra, w, rw or rwo";
     if (bucket_grants_find(grants, bucket))
         return "is named twice";
     if (grants.len + bucket.len + access.len + 2 > BUCKET_GRANTS_BYTES_MAX)

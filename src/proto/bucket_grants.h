@@ -8,13 +8,14 @@
 enum { BUCKET_GRANTS_BYTES_MAX = 4096 };
 
 typedef enum BucketAccess {
-    BUCKET_ACCESS_READ = 1,  /* r */
-    BUCKET_ACCESS_WRITE = 2, /* w */
-    BUCKET_ACCESS_OWN = 4,   /* o */
+    BUCKET_ACCESS_READ = 1,   /* r */
+    BUCKET_ACCESS_WRITE = 2,  /* w */
+    BUCKET_ACCESS_OWN = 4,    /* o */
+    BUCKET_ACCESS_APPEND = 8, /* a: only writes that keep all versions */
 } BucketAccess;
 
-/* access: "r", "w", "rw" or "rwo". False: grants is unchanged, and the reason is appended to
- * out_why. */
+/* access: "r", "a", "ra", "w", "rw" or "rwo". False: grants is unchanged, and the reason is
+ * appended to out_why. */
 bool bucket_grants_add(Buf *grants, Slice bucket, Slice access, Buf *out_why);
 /* Takes the first grant off *grants. False: there is none. */
 bool bucket_grants_cut(Slice *grants, Slice *out_bucket, Slice *out_access);

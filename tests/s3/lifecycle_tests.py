@@ -198,3 +198,12 @@ async def the_next_leader_frees_the_chunks_of_young_versions_that_a_rule_has_rem
         restart_leader()
         until_chunks(servers, "one", 1, 1)
         assert history(s3) == [b"4", b"3"]
+
+
+@test(servers=(1,))
+def a_rule_without_a_filter_applies_to_all_objects(context):
+    with context.start() as servers:
+        s3 = plain_bucket(servers)
+        put(s3, b"x")
+        put_rules(s3, [{"Status": "Enabled", "Expiration": PAST}])
+        until(lambda: keys(s3) == [], "the expiry")

@@ -366,3 +366,16 @@ def with_an_operator_accounts_and_users_go_by_their_public_keys(context):
         servers.until_ready()
         assert (ask(servers, "/b12/pub/a"), ask(servers, "/b12/secret")) == (200, DENIED)
         assert ask(servers, "/b12/secret", key="ann") == 200
+
+
+@test(servers=(1,))
+def a_policy_without_statements_makes_a_bucket_private(context):
+    with context.start(s3="public_account: A") as servers:
+        s3 = servers.client()
+        s3.create_bucket(Bucket="one")
+        s3.put_object(Bucket="one", Key="k")
+        public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::one/*"}
+        for statements, status in ([public], 200), ([], 403):
+            s3.put_bucket_policy(Bucket="one", Policy=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+            assert servers.request("GET", "/one/k", key=None).status == status
+        assert error_of(s3.get_bucket_policy, Bucket="one") == "NoSuchBucketPolicy"

@@ -1,15 +1,21 @@
 """The tools that people use with S3, given only an address and credentials."""
 
 import io
+import json
 import os
 import random
+import re
 import sys
+import time
 import urllib.request
+from datetime import datetime
 from pathlib import Path
 
-from deployments import MIB, PASSWORD, USER
+from deployments import MIB, PASSWORD, USER, error_of
 from programs import Programs
 from run import test
+from stored_keys import key
+from version_tests import KEY, ONE, history, meta_subject, plain_bucket, put, set_versioning, versioned_bucket
 
 JAVASCRIPT = Path(__file__).with_name("javascript")
 NAMES = ("empty", "plain.txt", "a b+c&d=e%.txt", "deep/er/é ü.bin", "deep/large.bin")
@@ -221,3 +227,54 @@ def django_storages_saves_opens_and_links(context):
             assert not storage.exists(first) and storage.exists(second)
         """
         programs.run(sys.executable, "-c", script)
+
+
+@test(servers=(1,))
+def rclone_restores_a_key_that_was_deleted_and_written_in_one_moment(context):
+    with context.start() as servers, Programs(servers) as programs:
+        s3 = versioned_bucket(servers, storage="memory")  # it takes many versions in a millisecond
+        with servers.wire() as wire:
+            for n in range(200):
+                wire.pub(meta_subject("k"), json.dumps({"name": "k", "nuid": f"n{n}", "deleted": n % 2 == 1}))
+            assert b"error" not in wire.request(meta_subject("k"), json.dumps({"name": "k", "deleted": True})).data
+        put(s3, b"wanted")
+        put(s3, b"mistake")
+        times = re.findall(r"<LastModified>(.{19}\.\d{3}Z)<", servers.request("GET", "/one?versions").body.decode())
+        assert len(times) == 203 and times == sorted(set(times), reverse=True), times
+        assert datetime.fromisoformat(times[0]).timestamp() < time.time() + 0.02
+        remote = f":s3,provider=Other,env_auth,endpoint='{programs.url}',version_at='{times[1]}':one"
+        programs.run("rclone", "--retries=1", "copy", remote, "out")
+        assert tree_of(programs.folder / "out") == {"k": b"wanted"}
+
+
+@test(servers=(3,))
+def a_key_that_appends_lets_restic_prune_but_destroys_no_version(context):
+    with context.start() as servers, Programs(servers) as programs:
+        owner = plain_bucket(servers)
+        put(owner, b"null")
+        created = key(servers[0], "create nightly --bucket one:ra")
+        login = {"AWS_ACCESS_KEY_ID": created["access_key"], "AWS_SECRET_ACCESS_KEY": created["secret_key"]}
+        job = servers.client(1, *login.values())
+        for next_status in "Suspended", "Enabled":
+            assert error_of(job.put_object, **KEY) == error_of(job.delete_object, **KEY) == "AccessDenied"
+            set_versioning(owner, next_status)
+
+        version = put(job, b"put")
+        job.copy_object(**KEY, CopySource=KEY | {"VersionId": "null"})
+        upload = KEY | {"UploadId": job.create_multipart_upload(**KEY)["UploadId"]}
+        part = {"PartNumber": 1, "ETag": job.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]}
+        job.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+        marker = job.delete_objects(**ONE, Delete={"Objects": [{"Key": "k"}]})["Deleted"][0]["DeleteMarkerVersionId"]
+        for one in "null", version, marker:
+            assert error_of(job.delete_object, **KEY, VersionId=one) == "AccessDenied"
+            assert error_of(job.delete_object_tagging, **KEY, VersionId=one) == "AccessDenied"
+            answer = job.delete_objects(**ONE, Delete={"Objects": [{"Key": "k", "VersionId": one}]})
+            assert answer["Errors"][0]["Code"] == "AccessDenied"
+        assert error_of(set_versioning, s3=job, status="Suspended") == error_of(job.delete_bucket, **ONE) == "AccessDenied"
+        assert history(job) == [None, b"part", b"null", b"put", b"null"]
+
+        for words in "init", "backup file", "backup file", "forget --keep-last 1 --prune":
+            (programs.folder / "file").write_bytes(os.urandom(1000))
+            programs.run("restic", "-r", f"s3:{programs.url}/one/repo", *words.split(), RESTIC_PASSWORD="x", **login)
+        snapshots = owner.list_object_versions(**ONE, Prefix="repo/snapshots/")
+        assert (len(snapshots["Versions"]), len(snapshots["DeleteMarkers"])) == (2, 1)

@@ -58,7 +58,7 @@ def write(server, key):
 
 def look(server):
     repeats = [s3(server, "PUT", f"/{key}", "repeated", write_id=key)[0] for key in ("saved", "logged")]
-    listing = s3(server, "GET", "?versions")[1]
+    listing = re.sub(r"\.\d{3}Z<", ".000Z<", s3(server, "GET", "?versions")[1])  # 0.3.0 gave whole seconds
     versions = re.findall(r"<Version><Key>(\w+)</Key><VersionId>(\w+)", listing)
     bodies = [s3(server, "GET", f"/{key}?versionId={version}")[1] for key, version in versions]
     return {"repeats": repeats, "listing": listing, "bodies": bodies, "rules": s3(server, "GET", "?lifecycle")[1]}

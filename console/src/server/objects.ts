@@ -99,15 +99,21 @@ export async function listObjects(store: string, limit: number, deleted = false)
   return { objects: objects.sort((a, b) => compare(a.name, b.name)), unreadable, hasMore: !!after };
 }
 
-/** Also a deleted one. The JavaScript client encodes names in Latin-1, the others in UTF-8. */
-export async function getObject(store: string, name: string): Promise<StoredObject | null> {
-  const get = (bytes: Iterable<number>) =>
-    getMessage(`OBJ_${store}`, { last_by_subj: metaSubject(store, bytes) });
+/** The JavaScript client encodes names in Latin-1, and the Java client in base64 with + and /. */
+function subjectsOf(store: string, name: string): Set<string> {
   const codes = [...name].map((letter) => letter.charCodeAt(0));
-  const hasLatin1 = codes.some((code) => code > 0x7f) && codes.every((code) => code <= 0xff);
-  const [usual, latin1] = await Promise.all([get(utf8(name)), hasLatin1 ? get(codes) : null]);
-  const message = (latin1?.seq ?? 0) > (usual?.seq ?? 0) ? latin1 : usual;
-  return message && parse(store, message);
+  const plain = toBase64Url(utf8(name)).replaceAll("-", "+").replaceAll("_", "/");
+  const subjects = new Set([metaSubject(store, utf8(name)), `$O.${store}.M.${plain}`]);
+  if (codes.every((code) => code <= 0xff)) subjects.add(metaSubject(store, codes));
+  return subjects;
+}
+
+/** Also a deleted one. */
+export async function getObject(store: string, name: string): Promise<StoredObject | null> {
+  const get = (subject: string) => getMessage(`OBJ_${store}`, { last_by_subj: subject });
+  const messages = await Promise.all([...subjectsOf(store, name)].map(get));
+  const newest = messages.reduce((a, b) => ((b?.seq ?? 0) > (a?.seq ?? 0) ? b : a));
+  return newest && parse(store, newest);
 }
 
 export async function readRange(

@@ -36,7 +36,10 @@ function Create({ onCreated }: { onCreated: (key: NewS3Key) => void }) {
       <Field label="Name">
         <input name="name" required />
       </Field>
-      <Field label="Buckets" hint="Each with r, w, rw, or rwo to configure and delete it too.">
+      <Field
+        label="Buckets"
+        hint="Each with r, w, rw, or rwo to configure and delete it too. With a for w, it only adds versions."
+      >
         <input name="buckets" required placeholder="photos:rw logs:r" />
       </Field>
       <Field label="Account" hint="Needed if several accounts have JetStream.">

@@ -213,10 +213,14 @@ void xml_add_bool(Buf *out, const char *name, bool value) {
 }
 
 void xml_add_time(Buf *out, const char *name, int64_t time_ns) {
+    xml_add_time_ms(out, name, time_ns - time_ns % NS_PER_S);
+}
+
+void xml_add_time_ms(Buf *out, const char *name, int64_t time_ns) {
     open_tag(out, name);
     time_write(out, time_ns > 0 ? time_ns - time_ns % NS_PER_S : 0);
     out->len--; /* its "Z" */
-    buf_append_lit(out, ".000Z");
+    buf_printf(out, ".%03dZ", time_ns > 0 ? (int)(time_ns % NS_PER_S / NS_PER_MS) : 0);
     close_tag(out, name);
 }
 

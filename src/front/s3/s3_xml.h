@@ -40,6 +40,8 @@ void xml_add_u64(Buf *out, const char *name, uint64_t number);
 void xml_add_bool(Buf *out, const char *name, bool value);
 /* In whole seconds, so that it equals Last-Modified: "2026-01-02T03:04:05.000Z". */
 void xml_add_time(Buf *out, const char *name, int64_t time_ns);
+/* With milliseconds. */
+void xml_add_time_ms(Buf *out, const char *name, int64_t time_ns);
 /* <ETag>, with quotes around etag. */
 void xml_add_etag(Buf *out, Slice etag);
 /* With ID and DisplayName. */

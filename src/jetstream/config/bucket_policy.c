@@ -116,6 +116,10 @@ bool bucket_policy_allows(const BucketPolicy *policy, const PolicyRequest *reque
     return false;
 }
 
+bool bucket_policy_is_empty(const BucketPolicy *policy) {
+    return !policy || policy->count == 0;
+}
+
 bool bucket_policy_is_public(const BucketPolicy *policy) {
     for (size_t i = 0; policy && i < policy->count; i++)
         if (policy->statements[i].is_public)
@@ -394,6 +398,11 @@ static bool read_version(Parser *parser, Slice value) {
             malformed(parser, "Expected the version 2012-10-17, got", value));
 }
 
+static bool is_empty_list(Slice value) {
+    return slice_starts_with(value, LIT("[")) &&
+           !json_next_element(value, &(size_t){0}, &(Slice){0});
+}
+
 static bool is_one_json_value(Slice text) {
     size_t end = 0;
     return utf8_is_valid(text) && json_check(text, &end, false, NULL) == OK && end == text.len;
@@ -414,7 +423,8 @@ PolicyVerdict bucket_policy_parse(Slice json, Slice account, Slice bucket, Arena
     }
     if (!read_object(&parser, slice_trim(json), table, POLICY_MALFORMED) ||
         (version.len && !read_version(&parser, version)) ||
-        (id.len && !read_text(&parser, id, &id)) || !read_list(&parser, list, &statements))
+        (id.len && !read_text(&parser, id, &id)) ||
+        (!is_empty_list(list) && !read_list(&parser, list, &statements)))
         return parser.verdict;
     BucketPolicy *policy = arena_zalloc(arena, sizeof *policy + statements.len * sizeof(Statement));
     policy->count = statements.len;

@@ -33,5 +33,7 @@ typedef struct PolicyRequest {
 
 /* Both are NULL-safe. At worst O(length of the policy * length of the name). */
 bool bucket_policy_allows(const BucketPolicy *policy, const PolicyRequest *request);
+/* It has no statement. */
+bool bucket_policy_is_empty(const BucketPolicy *policy);
 /* A statement has the principal "*". */
 bool bucket_policy_is_public(const BucketPolicy *policy);

@@ -45,7 +45,7 @@ static void mistakes_are_malformed(void **state) {
         "",
         "[]",
         "{}",
-        "{'Statement':[]}",
+        "{'Statement':[[]]}",
         "{'Statement':[null]}",
         ON("a.b") "{}",
         ON("a.b/\xff"),

@@ -1,15 +1,14 @@
 /* Answers HW.OBJECT.GET: a range of an object. */
 #include "base/mem.h"
-#include "base/utf8.h"
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
+#include "jetstream/object/object_store.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/chunk_walk.h"
-#include "proto/base64.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
 
@@ -103,8 +102,8 @@ static Step take_meta(ObjectRead *read, Slice text) {
     if (read->offset > meta.size)
         return over(read, bad_range);
     const uint64_t rest = meta.size - read->offset;
-    chunk_walk_init(&read->walk, stream, bucket_of_object_stream(stream_name(stream)), meta.nuid,
-                    read->offset, read->length && read->length < rest ? read->length : rest);
+    chunk_walk_init(&read->walk, stream, object_store_token(stream), meta.nuid, read->offset,
+                    read->length && read->length < rest ? read->length : rest);
     if (meta.size && (!read->walk.cursor.count || read->walk.cursor.count != meta.chunks))
         return over(read, changed);
     return STEP_NEXT;
@@ -185,38 +184,9 @@ static ObjectRead *new_read(ApiCall *call, Stream *stream, const ObjectBody *bod
     return read;
 }
 
-/* "$O.<bucket>.M.<name>", the newest message of it. */
-static uint64_t find_meta(Stream *stream, Slice bucket, Slice name) {
-    Buf subject = {0};
-    object_subject_write(&subject, bucket, OBJECT_META, LIT(""));
-    base64_write_url(&subject, name);
-    uint64_t seq = stream_last_of(stream, buf_slice(&subject));
-    buf_done(&subject);
-    return seq;
-}
-
-/* The JavaScript client puts names into subjects in Latin-1, the other clients in UTF-8. */
-static uint64_t find_latin1_meta(Stream *stream, Slice bucket, Slice name) {
-    Buf latin1 = {0};
-    while (name.len) {
-        uint32_t rune;
-        size_t len = utf8_cut_rune(name, &rune);
-        if (len == 0 || rune > UINT8_MAX)
-            break;
-        buf_append_char(&latin1, (char)rune);
-        name = slice_from_at(name, len);
-    }
-    uint64_t seq = name.len ? 0 : find_meta(stream, bucket, buf_slice(&latin1));
-    buf_done(&latin1);
-    return seq;
-}
-
 static void settled(ApiCall *call, Stream *stream, const ObjectBody *body) {
-    const Slice bucket = slice_from_at(stream_name(stream), 4);
     ObjectRead *read = new_read(call, stream, body);
-    read->meta_seq = find_meta(stream, bucket, body->name);
-    if (read->meta_seq == 0)
-        read->meta_seq = find_latin1_meta(stream, bucket, body->name);
+    read->meta_seq = stream_last_of(stream, object_store_find(stream, body->name));
     if (read->meta_seq)
         go_on(read);
     else

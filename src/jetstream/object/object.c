@@ -31,7 +31,7 @@ Slice object_description_subject(Arena *arena, Slice bucket, Slice name) {
     return take(arena, &subject);
 }
 
-Slice object_latin1_subject(Arena *arena, Slice bucket, Slice name) {
+static Slice latin1_subject(Arena *arena, Slice bucket, Slice name) {
     char *bytes = arena_alloc(arena, name.len);
     size_t count = 0;
 
@@ -45,4 +45,27 @@ Slice object_latin1_subject(Arena *arena, Slice bucket, Slice name) {
     }
     const Slice latin1 = slice_from(bytes, count);
     return utf8_is_valid(latin1) ? (Slice){0} : object_description_subject(arena, bucket, latin1);
+}
+
+static Slice plain_base64_subject(Arena *arena, Slice bucket, Slice name) {
+    Buf subject = {0};
+    object_subject_write(&subject, bucket, OBJECT_META, LIT(""));
+    const size_t start = subject.len;
+    base64_write(&subject, name);
+    const Slice text = slice_from_at(buf_slice(&subject), start);
+    if (slice_find(text, '+') < text.len || slice_find(text, '/') < text.len)
+        return take(arena, &subject);
+    buf_done(&subject);
+    return (Slice){0};
+}
+
+Slice object_form_subject(Arena *arena, Slice bucket, Slice name, NameForm form) {
+    switch (form) {
+    case NAME_LATIN1:
+        return latin1_subject(arena, bucket, name);
+    case NAME_PLAIN_BASE64:
+        return plain_base64_subject(arena, bucket, name);
+    default:
+        return object_description_subject(arena, bucket, name);
+    }
 }

@@ -48,6 +48,7 @@ typedef struct BucketRules {
     Slice bucket;               /* that they belong to; empty: none were fetched */
     const BucketPolicy *policy; /* or NULL */
     bool allows_direct;
+    bool keeps_versions; /* versioning is enabled, and not suspended */
 } BucketRules;
 
 /* The id of a version that was written without versioning. Others are higher, and 0 is none. */
@@ -81,13 +82,22 @@ bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice na
 /* The same decision without the log. */
 bool object_would_be_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
 
-/* The results of these four lie in arena. */
+/* The results of these three lie in arena. */
 Slice object_new_nuid(Worker *worker, Arena *arena);
 Slice object_chunk_subject(Arena *arena, Slice bucket, Slice nuid);
 Slice object_description_subject(Arena *arena, Slice bucket, Slice name);
-/* Where the JavaScript client puts the description of that name. Empty: in the usual place, or in
- * one that belongs to another name, as the name's Latin-1 bytes are valid UTF-8. */
-Slice object_latin1_subject(Arena *arena, Slice bucket, Slice name);
+
+/* How clients spell a name in the subject of its description. The newest description counts. */
+typedef enum NameForm {
+    NAME_USUAL,        /* UTF-8 in URL-safe base64 */
+    NAME_LATIN1,       /* of the JavaScript client */
+    NAME_PLAIN_BASE64, /* of the Java client: with "+" and "/" */
+    NAME_FORMS,
+} NameForm;
+
+/* In arena. Empty: the form is another one than NAME_USUAL, and its subject is the usual one of
+ * this name or of another. */
+Slice object_form_subject(Arena *arena, Slice bucket, Slice name, NameForm form);
 
 typedef struct ObjectPair {
     Slice name, value;

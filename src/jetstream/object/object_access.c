@@ -7,6 +7,7 @@
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/client/requests.h"
 #include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/versioning.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
@@ -46,6 +47,11 @@ static ObjectRight coarse_right(ObjectRight right) {
     }
 }
 
+/* Unless versioning is enabled, each put or delete may destroy the null version. */
+static bool keeps_all_versions(const ObjectAccess *access) {
+    return has_rules(access) && access->rules.keeps_versions && !access->version;
+}
+
 static bool key_permits(const ObjectAccess *access, ObjectRight right) {
     const unsigned granted = bucket_grants_find(access->grants, access->bucket);
 
@@ -53,6 +59,8 @@ static bool key_permits(const ObjectAccess *access, ObjectRight right) {
     case MAY_READ:
         return granted & BUCKET_ACCESS_READ;
     case MAY_WRITE:
+        return granted & BUCKET_ACCESS_WRITE ||
+               (granted & BUCKET_ACCESS_APPEND && keeps_all_versions(access));
     case MAY_CREATE_BUCKET:
         return granted & BUCKET_ACCESS_WRITE;
     case MAY_DELETE_BUCKET:
@@ -184,6 +192,7 @@ static ObjectResult read_rules(ObjectAccess *access, Slice body, Arena *arena) {
     if (!packed_read_i64(&body, &created_ns) || stream_config_parse_stored(body, &config) != OK)
         return (ObjectResult){OBJECT_CORRUPT, LIT("The bucket's config is not understood.")};
     access->rules.allows_direct = config->allow_direct;
+    access->rules.keeps_versions = versioning_of(config) == VERSIONING_ENABLED;
     access->rules.policy = bucket_policy_load(s3_metadata_get(config, S3_POLICY_KEY),
                                               account_name(access->account), access->bucket, arena);
     stream_config_free(config);

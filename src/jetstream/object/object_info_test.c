@@ -98,10 +98,10 @@ static void the_most_parts_fit_into_a_message(void **state) {
 
 static void the_latin1_subject_names_no_other_object(void **state) {
     expect(object_description_subject(arena, LIT("b"), LIT("é")), "$O.b.M.w6k=");
-    expect(object_latin1_subject(arena, LIT("b"), LIT("é")), "$O.b.M.6Q==");
-    expect(object_latin1_subject(arena, LIT("b"), LIT("Ã©")), "");
-    expect(object_latin1_subject(arena, LIT("b"), LIT("plain")), "");
-    expect(object_latin1_subject(arena, LIT("b"), LIT("é€")), "");
+    expect(object_form_subject(arena, LIT("b"), LIT("é"), NAME_LATIN1), "$O.b.M.6Q==");
+    expect(object_form_subject(arena, LIT("b"), LIT("Ã©"), NAME_LATIN1), "");
+    expect(object_form_subject(arena, LIT("b"), LIT("plain"), NAME_LATIN1), "");
+    expect(object_form_subject(arena, LIT("b"), LIT("é€"), NAME_LATIN1), "");
 }
 
 int main(void) {

@@ -66,11 +66,14 @@ Slice object_store_token(Stream *stream) {
 Slice object_store_find(Stream *stream, Slice name) {
     Arena *turn = stream->group.home->turn;
     const Slice token = object_store_token(stream);
-    const Slice usual = object_description_subject(turn, token, name);
-    const Slice latin1 = object_latin1_subject(turn, token, name);
+    Slice newest = object_description_subject(turn, token, name);
 
-    return latin1.len && stream_last_of(stream, latin1) > stream_last_of(stream, usual) ? latin1
-                                                                                        : usual;
+    for (NameForm form = NAME_USUAL + 1; form < NAME_FORMS; form++) {
+        const Slice other = object_form_subject(turn, token, name, form);
+        if (other.len && stream_last_of(stream, other) > stream_last_of(stream, newest))
+            newest = other;
+    }
+    return newest;
 }
 
 /* ---- load ---- */

@@ -17,7 +17,7 @@
 /* The bucket as the stream's subjects name it: a mirror may have those of its origin, also after
  * its promotion. Borrowed for the turn. */
 Slice object_store_token(Stream *stream);
-/* The subject of the newest description of name, in UTF-8 or Latin-1; the first if it has none. In
+/* The subject of the newest description of name, in any form; the usual one if it has none. In
  * the turn's arena. */
 Slice object_store_find(Stream *stream, Slice name);
 

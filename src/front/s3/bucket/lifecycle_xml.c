@@ -77,8 +77,10 @@ static void read_conditions(Parser *parser, const XmlElement *parent, size_t cou
 
 static void read_filter(Parser *parser, const XmlElement *element, LifecycleRule *rule) {
     const XmlElement *filter = xml_child(element, "Filter"), *all = xml_child(filter, "And");
-    if (!filter == !xml_child(element, "Prefix")) {
-        fail(parser, S3_MalformedXML, "A rule needs either a Filter or a Prefix.", (Slice){0});
+    if (!filter && !xml_child(element, "Prefix"))
+        return; /* minio-go leaves out an empty Filter */
+    if (filter && xml_child(element, "Prefix")) {
+        fail(parser, S3_MalformedXML, "A rule cannot have both a Filter and a Prefix.", (Slice){0});
     } else if (!filter) {
         rule->syntax = SYNTAX_PREFIX;
         rule->prefix = read_text(parser, element, "Prefix");

@@ -48,6 +48,8 @@ static void put_policy(S3Request *request, Slice json) {
     if (verdict != POLICY_VALID)
         s3_fail(request, verdict == POLICY_MALFORMED ? S3_MalformedPolicy : S3_NotImplemented, "%s",
                 buf_text(&why));
+    else if (bucket_policy_is_empty(policy)) /* MinIO's libraries make a bucket private by it */
+        s3_delete_bucket_policy(request);
     else if (bucket_policy_is_public(policy) &&
              !bucket_check_public(access->js, access->account, &why))
         s3_fail(request, S3_AccessDenied, "%s", buf_text(&why));

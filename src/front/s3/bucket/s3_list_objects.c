@@ -20,6 +20,7 @@ static void add_version(Buf *out, const Listing *listing, const ListEntry *entry
     xml_add_text(out, "VersionId",
                  version_id_text(listing->request->home->turn, entry->version_id));
     xml_add_bool(out, "IsLatest", !entry->is_noncurrent);
+    xml_add_time_ms(out, "LastModified", entry->time_ns);
 }
 
 static void add_delete_marker(Buf *out, const Listing *listing, const ListEntry *entry,
@@ -27,7 +28,6 @@ static void add_delete_marker(Buf *out, const Listing *listing, const ListEntry 
     buf_append_lit(out, "<DeleteMarker>");
     s3_add_name(out, "Key", entry->name, listing->is_url);
     add_version(out, listing, entry);
-    xml_add_time(out, "LastModified", entry->time_ns);
     buf_append(out, owner);
     buf_append_lit(out, "</DeleteMarker>");
 }
@@ -37,7 +37,8 @@ static void add_object(Buf *out, const Listing *listing, const ListEntry *entry,
     s3_add_name(out, "Key", entry->name, listing->is_url);
     if (listing->form == FORM_VERSIONS)
         add_version(out, listing, entry);
-    xml_add_time(out, "LastModified", entry->time_ns);
+    else
+        xml_add_time(out, "LastModified", entry->time_ns);
     xml_add_etag(out, entry->etag);
     if (entry->checksum != DIGEST_NONE) {
         xml_add_text(out, "ChecksumAlgorithm", digest_name(entry->checksum));

@@ -132,14 +132,15 @@ static ClientWrite *send_commit(Stream *stream, const ObjectCommit *commit, Slic
 static ApiError check_subject(Stream *stream, Slice subject, ObjectCommit *commit) {
     Arena *turn = stream->group.home->turn;
     const Slice bucket = object_store_bucket(stream), name = commit->info->name;
-    if (slice_equal(subject, object_description_subject(turn, bucket, name)))
-        commit->origin = FROM_CLIENT;
-    else if (slice_equal(subject, object_latin1_subject(turn, bucket, name)))
-        commit->origin = FROM_LATIN1_CLIENT;
-    else
-        return version_guard_error(stream,
-                                   "a subject other than the object's name in URL-safe base64");
-    return API_OK;
+    /* A leader of an earlier release would not find the versions of the Java client. */
+    const NameForm end =
+        jetstream_has_level(stream->js, INTEGRITY_LEVEL) ? NAME_FORMS : NAME_PLAIN_BASE64;
+    for (NameForm form = 0; form < end; form++) {
+        commit->origin = commit_origin_of_client(form);
+        if (slice_equal(subject, object_form_subject(turn, bucket, name, form)))
+            return API_OK;
+    }
+    return version_guard_error(stream, "a subject other than the object's name in URL-safe base64");
 }
 
 static ApiError check_headers(Stream *stream, const PubHeaders *ask, ObjectCommit *commit) {
@@ -175,6 +176,8 @@ bool client_write_description(Stream *stream, const Message *message) {
         puback_refuse(stream, message->reply, error);
         return true;
     }
+    if (info.link_bucket.len && !info.nuid.len) /* clients purge its chunks when they delete it */
+        info.nuid = object_new_nuid(stream->group.home, stream->group.home->turn);
     commit.kind = info.is_deleted ? COMMIT_DELETE : COMMIT_OBJECT;
     ClientWrite *write = send_commit(stream, &commit, ask.msg_id, message->payload.len);
     if (write)
@@ -223,6 +226,8 @@ void client_write_purge(Stream *stream, ApiCall *call, Slice filter) {
         purge_chunks(stream, call, filter);
     else if (is_of_one && object_subject_is(filter, bucket, OBJECT_META))
         purge_description(stream, call, filter);
+    else if (slice_equal(filter, object_chunk_subject(api_arena(call), bucket, LIT(""))))
+        reply_purged(call, 0); /* the chunks of a link that was stored without a nuid */
     else
         api_reply_error(call,
                         version_guard_error(stream, "this purge; delete versions through S3"));

@@ -38,6 +38,13 @@ void commit_add_deletes(const Commit *commit, TxnOps *ops) {
         vec_push(ops, commit_delete_if_present(commit, &commit->forms[i - 1]));
 }
 
+void commit_add_current(const Commit *commit, const Form *form, TxnOp op, TxnOps *ops) {
+    for (const Form *other = commit->forms; other < commit->forms + commit->form_count; other++)
+        if (other != form)
+            vec_push(ops, commit_delete_if_present(commit, other));
+    vec_push(ops, op);
+}
+
 Slice commit_chunk_subject(const Commit *commit) {
     return object_chunk_subject(commit_turn_arena(commit), object_store_bucket(commit->stream),
                                 commit->wanted.info->nuid);
@@ -82,9 +89,7 @@ static ObjectResult add_object(Commit *commit, TxnOps *ops) {
         commit_add_version(commit, commit_own_form(commit), *info, ops);
         return RESULT(OBJECT_OK);
     }
-    if (commit->form_count > 1) /* first, so that watchers see the name live in the end */
-        vec_push(ops, commit_delete_if_present(commit, &commit->forms[1]));
-    vec_push(ops, description);
+    commit_add_current(commit, &commit->forms[0], description, ops);
     return RESULT(OBJECT_OK);
 }
 
@@ -137,7 +142,10 @@ static ObjectStatus judge(const Commit *commit, const Form *form) {
 }
 
 static bool has_object(const Commit *commit) {
-    return commit->forms[0].state != FORM_ABSENT || commit->forms[1].state != FORM_ABSENT;
+    for (const Form *form = commit->forms; form < commit->forms + commit->form_count; form++)
+        if (form->state != FORM_ABSENT)
+            return true;
+    return false;
 }
 
 /* The first chunks may have overtaken the check. */

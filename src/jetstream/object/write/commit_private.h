@@ -2,11 +2,10 @@
 #pragma once
 
 #include "base/vec.h"
+#include "io/timer.h"
 #include "jetstream/config/versioning.h"
 #include "jetstream/object/write/commit_queue.h"
 #include "jetstream/object/write/object_commit.h"
-
-enum { FORMS_MAX = 2 };
 
 #define RESULT(status) ((ObjectResult){(status), {0}})
 
@@ -18,7 +17,7 @@ typedef enum FormState {
     FORM_MARKER,     /* a delete marker that is a version */
 } FormState;
 
-/* The description on one subject of the name: the usual one, that in Latin-1, or a version's. */
+/* The description on one subject of the name: that of a NameForm, or a version's. */
 typedef struct Form {
     Slice subject;
     uint64_t seq; /* of its message, which may be a deleted description; 0: there is none */
@@ -37,14 +36,15 @@ typedef struct Commit {
     ObjectCommit wanted;
     WriteReceipt receipt;
     Wait wait;
+    Timer pause;
     unsigned tries;
     RoomSearch room_search;
 
     /* Of one try. */
     Arena *arena;
     Versioning versioning;
-    Form forms[FORMS_MAX];
-    unsigned form_count, at;
+    Form forms[NAME_FORMS]; /* those that the name has; the usual one is first */
+    unsigned form_count, own_form, at;
     Form noncurrent; /* the one version besides the current one that it needs; may be zeroed */
     Slice released;  /* with versioning: the nuid of the version that it removes */
 } Commit;
@@ -56,17 +56,20 @@ static inline Arena *commit_turn_arena(const Commit *commit) {
 }
 
 static inline const Form *commit_current(const Commit *commit) {
-    const bool is_latin1 = commit->form_count > 1 && commit->forms[1].seq > commit->forms[0].seq;
-    return &commit->forms[is_latin1];
+    const Form *newest = commit->forms;
+    for (const Form *form = newest + 1; form < commit->forms + commit->form_count; form++)
+        if (form->seq > newest->seq)
+            newest = form;
+    return newest;
 }
 
 static inline bool commit_is_of_client(const Commit *commit) {
-    return commit->wanted.origin == FROM_CLIENT || commit->wanted.origin == FROM_LATIN1_CLIENT;
+    return commit->wanted.origin != FROM_S3 && commit->wanted.origin != FROM_RULE;
 }
 
 /* Where its writer puts a description. */
 static inline const Form *commit_own_form(const Commit *commit) {
-    return &commit->forms[commit->wanted.origin == FROM_LATIN1_CLIENT];
+    return &commit->forms[commit->own_form];
 }
 
 /* ---- commit_plan.c ---- */
@@ -80,6 +83,8 @@ TxnOp commit_describe(const Commit *commit, const Form *form, const ObjectInfo *
 TxnOp commit_delete_if_present(const Commit *commit, const Form *form);
 /* That for each form. */
 void commit_add_deletes(const Commit *commit, TxnOps *ops);
+/* That for the other forms, and then op, so that watchers see the description on form last. */
+void commit_add_current(const Commit *commit, const Form *form, TxnOp op, TxnOps *ops);
 Slice commit_chunk_subject(const Commit *commit);
 
 /* ---- commit_versions.c ---- */
@@ -88,6 +93,8 @@ Slice commit_chunk_subject(const Commit *commit);
 bool commit_find_noncurrent(Commit *commit);
 /* The version that the commit names, or else the current one. In any bucket. */
 const Form *commit_target(const Commit *commit);
+/* The key's versions have come so fast that their times are ahead of the clock. */
+bool commit_outruns_clock(const Commit *commit);
 /* Makes info a new version on the subject of form. */
 void commit_add_version(Commit *commit, const Form *form, ObjectInfo info, TxnOps *ops);
 /* Adds a delete marker, or removes the version that the commit names. */

@@ -1,8 +1,14 @@
 /* The operations of a commit in a versioned bucket (version/versions.h). */
+#include "io/clock.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/version/versions.h"
 #include "jetstream/object/write/commit_private.h"
+
+/* How far the time of a version may be ahead of the clock before writes of its key slow down. */
+#define AHEAD_NS_USUAL ((int64_t)10 * NS_PER_MS)
+/* A time that is further ahead came from a wrong clock, and later versions do not follow it. */
+#define AHEAD_NS_MAX ((int64_t)60 * NS_PER_S)
 
 static bool is_version(const Form *form) {
     return form->state == FORM_LIVE || form->state == FORM_MARKER;
@@ -46,13 +52,6 @@ static TxnOp clearing(TxnOp op) {
     return op;
 }
 
-/* The name's other subject comes first, so that watchers see the new description last. */
-static void add_current(const Commit *commit, const Form *form, TxnOp op, TxnOps *ops) {
-    if (commit->form_count > 1)
-        vec_push(ops, commit_delete_if_present(commit, &commit->forms[form == commit->forms]));
-    vec_push(ops, op);
-}
-
 static void remove_noncurrent(Commit *commit, TxnOps *ops) {
     vec_push(ops, clearing(commit_expect(&commit->noncurrent)));
     commit->released = commit->noncurrent.info.nuid;
@@ -77,6 +76,21 @@ static uint64_t next_number(Stream *stream, uint64_t previous) {
            rand_u64(&stream->group.home->rand) % STEP_NS_MAX;
 }
 
+/* Tools order a key's versions by their times, which listings give in milliseconds. So each version
+ * gets a later millisecond than the one before. 0: the time of its message is late enough. */
+static int64_t next_time_ns(const Commit *commit) {
+    const int64_t now_ns = stream_clock(commit->stream),
+                  last_ns = commit_current(commit)->info.time_ns;
+    if (last_ns < now_ns - now_ns % NS_PER_MS || last_ns - now_ns > AHEAD_NS_MAX)
+        return 0;
+    return last_ns - last_ns % NS_PER_MS + NS_PER_MS;
+}
+
+bool commit_outruns_clock(const Commit *commit) {
+    return commit->versioning &&
+           next_time_ns(commit) > stream_clock(commit->stream) + AHEAD_NS_USUAL;
+}
+
 void commit_add_version(Commit *commit, const Form *form, ObjectInfo info, TxnOps *ops) {
     const Form *current = commit_current(commit);
     const bool is_null = commit->versioning == VERSIONING_SUSPENDED;
@@ -85,7 +99,7 @@ void commit_add_version(Commit *commit, const Form *form, ObjectInfo info, TxnOp
 
     info.version = next_number(commit->stream, current->info.version);
     info.null_version = is_null ? info.version : current->info.null_version;
-    info.time_ns = info.modified_ns = 0;
+    info.time_ns = info.modified_ns = next_time_ns(commit);
     if (commit->noncurrent.seq)
         remove_noncurrent(commit, ops);
     else if (!keeps_current)
@@ -94,7 +108,7 @@ void commit_add_version(Commit *commit, const Form *form, ObjectInfo info, TxnOp
         keep_current(commit, ops);
     TxnOp op = commit_describe(commit, form, &info);
     op.clears = !keeps_current && form->seq;
-    add_current(commit, form, op, ops);
+    commit_add_current(commit, form, op, ops);
     commit->owner->report = object_report_of(commit->stream, &info);
 }
 
@@ -113,7 +127,7 @@ static ObjectResult remove_current(Commit *commit, TxnOps *ops) {
     } else if (commit->room_search == AWAITED_NOTHING) { /* only watchers need it */
         op = commit_delete_if_present(commit, current);
     }
-    add_current(commit, current, clearing(op), ops);
+    commit_add_current(commit, current, clearing(op), ops);
     commit->released = current->info.nuid;
     return RESULT(OBJECT_OK);
 }

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/version/client_writes.h"
@@ -295,9 +296,36 @@ static void on_written(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRe
     }
 }
 
+static void on_pause_over(Timer *timer) {
+    Commit *commit = CONTAINER_OF(timer, Commit, pause);
+    wait_cancel(&commit->wait);
+    if (commit->stream->is_started)
+        start(commit);
+    else
+        abandon(commit);
+}
+
+static void on_end_in_pause(Wait *wait, WaitEnd end) {
+    Commit *commit = CONTAINER_OF(wait, Commit, wait);
+    timer_cancel(commit->stream->group.home, &commit->pause);
+    abandon(commit);
+}
+
+/* For the millisecond that its version takes. */
+static void pause_commit(Commit *commit) {
+    timer_init(&commit->pause, on_pause_over);
+    timer_set(commit->stream->group.home, &commit->pause, clock_mono_ns() + NS_PER_MS);
+    commit->wait.done = on_end_in_pause;
+    stream_wait_for_end(commit->stream, &commit->wait);
+}
+
 static void decide(Commit *commit) {
     if (commit->versioning != versioning_of(commit->stream->config)) {
         start(commit);
+        return;
+    }
+    if (commit->tries == 1 && commit_outruns_clock(commit)) {
+        pause_commit(commit);
         return;
     }
     /* A client need not wait for the acknowledgements of its chunks. */
@@ -398,9 +426,14 @@ static void start(Commit *commit) {
     }
     arena_free(commit->arena);
     commit->arena = arena_new_small();
-    commit->forms[0] = (Form){.subject = object_description_subject(commit->arena, bucket, name)};
-    commit->forms[1] = (Form){.subject = object_latin1_subject(commit->arena, bucket, name)};
-    commit->form_count = commit->forms[1].subject.len ? 2 : 1;
+    commit->form_count = 0;
+    for (NameForm form = 0; form < NAME_FORMS; form++) {
+        const Slice subject = object_form_subject(commit->arena, bucket, name, form);
+        if (subject.len && commit->wanted.origin == commit_origin_of_client(form))
+            commit->own_form = commit->form_count;
+        if (subject.len)
+            commit->forms[commit->form_count++] = (Form){.subject = subject};
+    }
     commit->at = 0;
     commit->versioning = versioning_of(commit->stream->config);
     commit->noncurrent = (Form){0};

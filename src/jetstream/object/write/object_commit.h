@@ -16,11 +16,18 @@ typedef enum CommitKind {
 /* Likewise. */
 typedef enum CommitOrigin {
     FROM_S3 = 0,
-    FROM_CLIENT,        /* of NATS, in a versioned bucket */
-    FROM_LATIN1_CLIENT, /* the same, on the subject of object_latin1_subject */
-    FROM_RULE,          /* a lifecycle rule */
+    FROM_CLIENT,              /* of NATS, in a versioned bucket */
+    FROM_LATIN1_CLIENT,       /* the same, on the subject of NAME_LATIN1 */
+    FROM_RULE,                /* a lifecycle rule */
+    FROM_PLAIN_BASE64_CLIENT, /* as FROM_CLIENT, on the subject of NAME_PLAIN_BASE64 */
     COMMIT_ORIGINS,
 } CommitOrigin;
+
+static inline CommitOrigin commit_origin_of_client(NameForm form) {
+    return form == NAME_LATIN1         ? FROM_LATIN1_CLIENT
+           : form == NAME_PLAIN_BASE64 ? FROM_PLAIN_BASE64_CLIENT
+                                       : FROM_CLIENT;
+}
 
 typedef struct ObjectCommit {
     CommitKind kind;
