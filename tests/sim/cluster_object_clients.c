@@ -39,7 +39,7 @@ struct ObjectRequest {
     unsigned via, key;
     HistoryOp *op;     /* NULL: it concerns the bucket */
     uint64_t last_seq; /* of the bucket's newest replica, at its answer */
-    bool is_read, may_be_stale;
+    bool is_read, is_write, may_be_stale;
     ObjectAccess access;
     Arena *arena;
     ObjectCondition condition;
@@ -134,16 +134,21 @@ static ObjectRequest *begin_on_key(unsigned via, const char *what, unsigned key,
     return request;
 }
 
-/* From now on it may take effect. */
-static void begin_write(ObjectRequest *request, unsigned value) {
+static void expect_write(const ObjectRequest *request) {
     HistoryOp *op = request->op;
 
-    op->begin = history_now();
     op->need = request->condition.must_be_absent || request->condition.etag.len ? NEEDS_VALUE
                                                                                 : NEEDS_NOTHING;
     op->needed = request->expected;
     op->effect = MAY_WRITE_IN_TIME;
-    op->written = request->value = value;
+}
+
+/* From now on it may take effect. */
+static void begin_write(ObjectRequest *request, unsigned value) {
+    request->is_write = true;
+    request->op->begin = history_now();
+    request->op->written = request->value = value;
+    expect_write(request);
 }
 
 static void release(ObjectRequest *request, Progress state) {
@@ -555,12 +560,17 @@ void objects_on_cut_off(unsigned n) {
     }
 }
 
+/* The survivor commits its whole log. That may hold an attempt which a later leader had discarded
+ * before it refused the write. */
 static void doubt_answer(ObjectRequest *request) {
     request->version_id = 0;
-    if (request->op && request->op->effect == WRITES_NOTHING)
+    if (request->is_write) {
+        expect_write(request);
+        if (request->status != OBJECT_OK)
+            request->op->end = history_now();
+    } else if (request->op) {
         request->op->need = NEEDS_NOTHING;
-    else if (request->op)
-        request->op->effect = MAY_WRITE_IN_TIME;
+    }
 }
 
 void objects_go_back_to(const Book *book, uint64_t last_seq) {
@@ -574,7 +584,7 @@ void objects_go_back_to(const Book *book, uint64_t last_seq) {
     for (unsigned key = 0; key < OBJECT_KEYS; key++)
         check_history(key);
     for (ObjectRequest *request = requests; request < requests + request_count; request++) {
-        if (request->last_seq > last_seq)
+        if (request->last_seq + (request->status == OBJECT_OUTCOME_UNKNOWN) > last_seq)
             doubt_answer(request);
         /* The deletion of a version need not add a message. */
         if (request->last_seq >= last_seq && !request->is_read && request->maker)
