@@ -272,9 +272,11 @@ void http_session_close(HttpSession *session) {
     mem_free(session);
 }
 
-/* The first takes away the type of a form, which libcurl gives to any body. */
+/* The first takes away the type of a form, which libcurl gives to any body. The second saves the
+ * round trip of "100 Continue". */
 static struct curl_slist *list_headers(Slice lines) {
-    struct curl_slist *list = curl.slist_append(NULL, "Content-Type:");
+    struct curl_slist *list =
+        curl.slist_append(curl.slist_append(NULL, "Content-Type:"), "Expect:");
     for (Slice line; slice_cut(&lines, '\n', &line);) {
         char *text = slice_to_text(line);
         list = curl.slist_append(list, text);

@@ -11,6 +11,7 @@
 #include "server/command/store_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
+#include "server/config/s3_address.h"
 #include "server/init/init_command.h"
 #include "server/server.h"
 #include "server/server_check.h"
@@ -62,6 +63,10 @@ static int check(const CommandLine *line, const Options *options, const Buf *war
      * S3. */
     if (options_check_s3(options, errors) != OK)
         return die(line, errors);
+    if (line->is_strict && s3_address_check(options->backup.to, options->backup.endpoint)) {
+        buf_append_lit(errors, "the backup block cannot work");
+        return die(line, errors);
+    }
     if (server_check_all(options, errors) != OK) {
         if (line->is_strict)
             return die(line, errors);

@@ -14,7 +14,9 @@ backup_lib = static_library(
   'backup',
   'backup/aws_settings.c',
   'backup/backup_job.c',
+  'backup/backup_key.c',
   'backup/download.c',
+  'backup/fetch.c',
   'backup/histories.c',
   'backup/manifest.c',
   'backup/membership.c',
@@ -29,10 +31,10 @@ backup_lib = static_library(
   'backup/upload.c',
   'backup/verify.c',
   'http_client.c',
-  dependencies: [s3_dep, curl_header],
+  dependencies: [s3_dep, options_dep, curl_header],
 )
-backup_dep = declare_dependency(link_with: backup_lib, dependencies: s3_dep)
-foreach name : ['restore_choice_test', 'retention_test']
+backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep])
+foreach name : ['aws_settings_test', 'restore_choice_test', 'retention_test']
   test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
 endforeach
 

@@ -8,6 +8,7 @@
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/meta/cluster_history.h"
+#include "jetstream/catalog/meta/members.h"
 #include "proto/json_members.h"
 #include "server/backup/membership.h"
 #include "server/command/check_command.h"
@@ -149,10 +150,12 @@ static void visit_catalog(Gather *visit, Worker *here) {
     const Members *members = catalog_members(catalog);
     buf_clear(&backup->members);
     membership_write(&backup->members, members);
-    backup->identity = (BackupIdentity){.cluster_id = members ? members_cluster(members) : 0,
-                                        .has_streams = catalog_stream_count(catalog) > 0,
-                                        .members = buf_slice(&backup->members),
-                                        .history = cluster_history_of(catalog)};
+    backup->identity = (BackupIdentity){
+        .cluster_id = members ? members_cluster(members) : 0,
+        .has_streams = catalog_stream_count(catalog) > 0,
+        .members = buf_slice(&backup->members),
+        .history = cluster_history_of(catalog),
+        .may_downgrade = members && members_committed_level(members) < INTEGRITY_LEVEL};
     server_summary_set_backup(buf_slice(&backup->shared));
 }
 

@@ -26,7 +26,8 @@ typedef struct Needs {
     Map64 reached; /* segment -> a position up to which its blocks are known to reach */
     VEC(Lack) lacks;
     VEC(StoreIndexFile) lost_index_files;
-    Map64 gone; /* streams that may have left this server since the checkpoint */
+    Map64 gone;    /* streams that may have left this server since the checkpoint */
+    Map64 deleted; /* those of them that certainly have */
     bool may_all_be_gone;
 } Needs;
 
@@ -110,8 +111,10 @@ static Status read_checkpoint(Needs *needs, uint64_t *out_generation, LogPositio
 static void on_catalog_record(Needs *needs, const Record *record) {
     Slice payload = record->payload;
     uint32_t group;
-    if (record->type == RECORD_STREAM_DELETE && bytes_cut_u32(&payload, &group))
+    if (record->type == RECORD_STREAM_DELETE && bytes_cut_u32(&payload, &group)) {
         map64_put(&needs->gone, group, needs);
+        map64_put(&needs->deleted, group, needs);
+    }
     if (record->type == RECORD_ASSIGNMENT)
         map64_put(&needs->gone, store_needs_group_of(payload), needs);
     needs->may_all_be_gone |= record->type == RECORD_FILL;
@@ -165,6 +168,8 @@ static void report(Needs *needs, StoreCheck *check) {
         if (!is_gone(needs, lack->group))
             store_damage_add_group(store_check_add_loss(check, &needs->scan, lack->segment),
                                    lack->group);
+        else if (!map64_get(&needs->deleted, lack->group))
+            check->has_unchecked = true;
     }
     for (size_t i = 0; i < needs->lost_index_files.len; i++)
         store_check_add_index_file(check, needs->lost_index_files.at[i]);
@@ -214,6 +219,7 @@ static void needs_done(Needs *needs) {
     store_scan_done(&needs->scan);
     map64_done(&needs->reached);
     map64_done(&needs->gone);
+    map64_done(&needs->deleted);
     vec_done(&needs->lacks);
     vec_done(&needs->lost_index_files);
 }

@@ -153,3 +153,12 @@ def a_plan_is_for_one_cluster_and_names_only_the_own_configuration(context):
         steps = tool(n2, "restore", "--plan")["targets"]
         assert {one["server"]: n2.dir in one["command"] for one in steps} == {"n1": False, "n2": True, "n3": False}, steps
         assert "not of the same cluster" in as_admin(n2, "restore", "--plan", target, "--json", code=2)
+
+
+@test(only_ours=True)
+def a_cluster_that_may_go_back_writes_manifests_of_version_1(context):
+    for room, version in ("max_cluster_level: 10", 1), ("", 2):
+        with filled_cluster(context, room=room) as (cluster, _):
+            target = Path(tool(cluster["n1"], "backup")["target"]).parent
+            as_admin(cluster["n1"], "backup", "--cluster")
+            assert [path.read_text().split()[2] for path in target.glob("*/manifests/*")] == [str(version)] * 4

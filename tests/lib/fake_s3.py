@@ -13,7 +13,7 @@ def error(status, code):
     return status, f"<Error><Code>{code}</Code><Message>as the test wants</Message></Error>".encode()
 
 
-def listing(bucket, query):
+def listing(bucket, query, archived):
     prefix, after = query.get("prefix", ""), query.get("continuation-token", "")
     paths = sorted(path for path in (bucket / prefix).glob("*") if path.name > after)
     text = f"<IsTruncated>{str(len(paths) > PAGE).lower()}</IsTruncated>"
@@ -21,7 +21,8 @@ def listing(bucket, query):
         if path.is_dir():
             text += f"<CommonPrefixes><Prefix>{prefix}{path.name}/</Prefix></CommonPrefixes>"
         else:
-            text += f"<Contents><Key>{prefix}{path.name}</Key><Size>{path.stat().st_size}</Size></Contents>"
+            storage = f"<StorageClass>{'GLACIER' if path in archived else 'STANDARD'}</StorageClass>"
+            text += f"<Contents><Key>{prefix}{path.name}</Key><Size>{path.stat().st_size}</Size>{storage}</Contents>"
     if len(paths) > PAGE:
         text += f"<NextContinuationToken>{paths[PAGE - 1].name}</NextContinuationToken>"
     return 200, f"<ListBucketResult>{text}</ListBucketResult>".encode()
@@ -35,7 +36,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         url = urllib.parse.urlsplit(self.path)
         path = self.server.root / urllib.parse.unquote(url.path).lstrip("/")
         if url.query:
-            return listing(path, dict(urllib.parse.parse_qsl(url.query)))
+            return listing(path, dict(urllib.parse.parse_qsl(url.query)), self.server.archived)
+        if self.command == "GET" and path in self.server.archived:
+            return error(403, "InvalidObjectState")
+        self.server.archived.discard(path)
         if self.command == "GET":
             return (200, path.read_bytes()) if path.exists() else error(404, "NoSuchKey")
         if self.command == "PUT":
@@ -46,8 +50,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return 200, b""
 
     def do_GET(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        status, data = self.server.before(self) or self.act(body)
+        self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        status, data = self.server.before(self) or self.act(self.body)
         self.send_response(status)
         self.send_header("Content-Length", str(len(data)))
         self.end_headers()
@@ -68,6 +72,7 @@ class FakeS3(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.root, self.url = Path(root), f"http://127.0.0.1:{self.server_port}"
         self.before = lambda request: None
+        self.archived = set()  # of paths
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     @contextlib.contextmanager

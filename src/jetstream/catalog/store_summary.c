@@ -11,7 +11,8 @@
 #include "store/tool/store_scan.h"
 
 enum {
-    MEMBERS_VERSION = 3,     /* of the catalog's state */
+    MEMBERS_VERSION = 3, /* of the catalog's state */
+    INTEGRITY_VERSION = 9,
     PROMISE_HEAD_BYTES = 20, /* cluster id, first index, founders */
     NAMED_STREAMS_MAX = 100, /* in the text; JSON has all */
 };
@@ -117,7 +118,9 @@ static void take_state(Reading *reading, Slice state) {
     key_table_done(&reading->summary->s3_keys);
     if (version & STATE_HAS_KEYS && key_table_load(&reading->summary->s3_keys, &state) != OK)
         return;
-    if ((version & ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_VERSIONS)) >= MEMBERS_VERSION)
+    version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_VERSIONS);
+    reading->summary->has_integrity_level = version >= INTEGRITY_VERSION;
+    if (version >= MEMBERS_VERSION)
         take_members(reading->summary, state);
 }
 
@@ -172,6 +175,8 @@ static void take_record(Reading *reading, const Record *record) {
         take_stream(reading, record->type, record->subject, payload);
     else if (record->type == RECORD_S3_KEY)
         (void)(key_table_apply(&reading->summary->s3_keys, record) == OK);
+    else if (record->type == RECORD_LEVEL_11)
+        reading->summary->has_integrity_level = true;
     else if (record->type == RECORD_TRANSFER)
         take_transfer(reading, record->subject, payload);
     else if (record->type == RECORD_CLUSTER)

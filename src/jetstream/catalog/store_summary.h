@@ -23,6 +23,7 @@ typedef struct StoreSummary {
     uint64_t index;   /* of the catalog's last entry */
     int64_t time_ns;  /* of the backup, else of the newest entry that was read; 0: not known */
     CipherKind cipher;
+    bool has_integrity_level; /* its cluster has committed it */
     bool is_backup;
     bool is_locked;               /* the key is missing, so members and streams are not known */
     VEC(StreamSummary *) streams; /* of the whole cluster, by account and name */

@@ -1,4 +1,5 @@
 #include "move/status/status_report.h"
+#include "base/buf.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -192,6 +193,21 @@ static void warn(json_t *warnings, const json_t *server, const char *lead, const
                       json_object_get(server, "name"));
 }
 
+/* /healthz hints at what BACKUPZ tells in full. */
+static void warn_of_health(json_t *warnings, const json_t *server, const char *text) {
+    const bool knows_backup = json_object_get(server, "backup") != NULL;
+    Buf kept = {0};
+
+    for (Slice rest = slice_of_text(text), part; slice_cut(&rest, ';', &part);) {
+        const Slice bare = slice_trim(part);
+        if (!knows_backup || !(slice_starts_with(bare, LIT("the last backup ")) ||
+                               slice_starts_with(bare, LIT("backup is overdue"))))
+            buf_printf(&kept, "%s%.*s", kept.len ? ";" : "", SLICE_ARG(kept.len ? part : bare));
+    }
+    warn(warnings, server, "", buf_text(&kept));
+    buf_done(&kept);
+}
+
 static void add_warnings(json_t *warnings, const json_t *server) {
     const json_t *health = json_object_get(server, "health");
     const json_t *backup = json_object_get(server, "backup");
@@ -203,7 +219,7 @@ static void add_warnings(json_t *warnings, const json_t *server) {
         warn(warnings, server, "", "no answer, so health and backups are unknown");
     warn(warnings, server, "",
          text_of(json_array_get(json_object_get(health, "errors"), 0), "error"));
-    warn(warnings, server, "", text_of(health, "warning"));
+    warn_of_health(warnings, server, text_of(health, "warning"));
     if (failure[0])
         warn(warnings, server,
              number_of(backup, "exit_code") == 1 ? "" : "the last backup failed: ", failure);

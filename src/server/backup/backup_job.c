@@ -21,6 +21,10 @@
 #include "store/tool/backup.h"
 #include "store/tool/store_access.h"
 
+/* The chunks are listed again before the manifest is written, if that takes a page or costs little
+ * beside the upload. */
+enum { RELISTED_CHUNKS = 1000, WRITTEN_BYTES_PER_RELISTED_CHUNK = 32 * 1024 };
+
 typedef struct Run {
     const BackupJob *job;
     BackupResult *result;
@@ -32,6 +36,8 @@ typedef struct Run {
     uint64_t origin, history_key; /* 0: the store is not examined yet */
     Buf members;                  /* of an identity that was read from the store */
     bool is_restoring, has_lost_files;
+    ChunkSet stored;  /* of the series, once the backup is made */
+    BackupNames lost; /* that retention has not removed */
 } Run;
 
 /* A restored or copied store keeps its id, and has another history or another folder. */
@@ -63,6 +69,7 @@ static Status read_identity(Run *run) {
         run->identity.cluster_id = previous && previous->origin != run->series.store
                                        ? previous->origin
                                        : hash_checksum(cluster.ptr, cluster.len);
+    run->identity.may_downgrade = run->identity.cluster_id && !summary.has_integrity_level;
     store_summary_done(&summary);
     return status;
 }
@@ -74,6 +81,7 @@ static Status examine_store(Run *run) {
     Status status =
         store_needs_check(dir, run->job->key, run->job->cipher, &(StoreVisitor){0}, &check);
     run->has_lost_files = !store_check_is_whole(&check);
+    run->result->is_unchecked = status != OK || check.is_locked || check.has_unchecked;
     store_check_done(&check);
     if (status == ERR_AGAIN || status == ERR_DENIED) /* too busy to tell; another key */
         status = OK;
@@ -131,10 +139,17 @@ static void complete_name(const Run *run, BackupName *name) {
         name->state = BACKUP_DAMAGED;
     else if (!run->identity.has_streams && name->state == BACKUP_OK)
         name->state = BACKUP_EMPTY;
+    else if (run->result->is_unchecked && name->state == BACKUP_OK && !run->identity.may_downgrade)
+        name->state = BACKUP_UNCHECKED;
 }
 
+/* Another store's retention may remove the chunks of a series that has no backup yet. */
 static Status check_chunks(Run *run, const Manifest *manifest) {
     ChunkSet stored = {0};
+    if (repository_newest(&run->repository, run->series) &&
+        run->stored.len >
+            RELISTED_CHUNKS + run->result->bytes_written / WRITTEN_BYTES_PER_RELISTED_CHUNK)
+        return OK;
     Status status = repository_list_chunks(&run->repository, run->series, &stored);
     for (size_t i = 0; i < manifest->files.len; i++) {
         const ManifestFile *file = &manifest->files.at[i];
@@ -168,7 +183,7 @@ static Status prepare_series(Run *run, uint64_t number) {
     const HistoryMark mark = {run->series, number, run->identity.history};
     Status status = repository_index_mark_folder(repository);
     if (status == OK && !repository_newest(repository, run->series))
-        status = repository_index_write(repository, run->series, &repository->backups);
+        status = repository_index_write(repository, run->series, &run->lost);
     if (status == OK &&
         repository_history_at(repository, run->series, number).id != mark.history.id)
         status = target_put(run->target, repository_mark_path(repository, &mark), LIT(""));
@@ -192,6 +207,10 @@ static Status commit(Run *run, const Manifest *manifest) {
     buf_done(&text);
     if (status == OK)
         status = check_alone(run, name);
+    if (status == OK && !backup_names_have(&repository->backups, name))
+        status =
+            target_fail(run->target, ERR_IO, "%s has accepted the manifest, but does not list it",
+                        buf_text(&run->result->target));
     if (status == ERR_EXISTS)
         (void)!target_remove(run->target, repository_manifest_path(repository, name));
     return status;
@@ -243,14 +262,44 @@ static void report_earlier_origin(Run *run) {
         earlier->owner);
 }
 
+/* An index may have vanished with the backups, but the server remembers its last one. */
+static Status find_lost(Run *run) {
+    const BackupName *last = &run->job->last,
+                     *newest = repository_newest(&run->repository, run->series);
+    const Status status = repository_index_find_lost(&run->repository, &run->lost);
+    if (last->number && series_equal(last->series, run->series) &&
+        (!newest || newest->number <= last->number) &&
+        !backup_names_have(&run->repository.backups, last) && !backup_names_have(&run->lost, last))
+        vec_push(&run->lost, *last);
+    return repository_is_damage(status) ? OK : status;
+}
+
+static void report_lost(Run *run) {
+    int64_t last_ns = 0;
+    for (size_t i = 0; i < run->lost.len; i++) {
+        const BackupName *newest = repository_newest(&run->repository, run->lost.at[i].series);
+        if (newest && is_own(run, newest) && run->lost.at[i].time_ns > last_ns)
+            last_ns = run->lost.at[i].time_ns;
+    }
+    if (run->repository.has_archived)
+        buf_append_lit(begin_problem(run->result), REPOSITORY_HAS_ARCHIVED);
+    if (!last_ns)
+        return;
+    Buf *out = begin_problem(run->result);
+    buf_append_lit(out, "earlier backups have vanished from the target, the last one of ");
+    time_write(out, last_ns);
+    buf_append_lit(out, ". Check its mount, or the bucket's rules. If they are gone for good, run "
+                        "`holdwater backup --accept-loss`");
+}
+
 static void report_unrepaired(Run *run) {
     Verified verified = {0};
     size_t count = 0;
     Status status = repository_list(&run->repository);
     if (status == OK)
         status = verify_repository(&run->repository, &verified);
-    for (size_t i = 0; i < verified.is_intact.len; i++)
-        count += !verified.is_intact.at[i];
+    for (size_t i = 0; i < verified.verdicts.len; i++)
+        count += verified.verdicts.at[i] == VERDICT_CORRUPT;
     if (status != OK)
         buf_printf(begin_problem(run->result), "it is not verified: %s", target_error(run->target));
     else if (count)
@@ -258,18 +307,22 @@ static void report_unrepaired(Run *run) {
                    "%zu of %zu backups are not repaired: a repair covers only the chunks that the "
                    "new backup uses, and none from before a restore or a new disk. `holdwater "
                    "backup --verify` names them",
-                   count, verified.is_intact.len);
-    vec_done(&verified.is_intact);
+                   count, verified.verdicts.len);
+    vec_done(&verified.verdicts);
     buf_done(&verified.damages);
 }
 
 static Status back_up(Run *run) {
     BackupResult *result = run->result;
-    const UploadRequest request = {&run->repository, &run->scan, run->series, run->job->is_repair};
     Manifest manifest;
     Status status = examine_store(run);
     if (status == OK)
         status = find_history(run);
+    if (status == OK)
+        status = repository_list_chunks(&run->repository, run->series, &run->stored);
+    const UploadRequest request = {&run->repository,    &run->stored,
+                                   &run->scan,          run->series,
+                                   run->job->is_repair, !run->identity.may_downgrade};
     if (status == OK)
         status = upload_run(&request, &result->bytes_written, &manifest);
     if (status != OK)
@@ -282,6 +335,7 @@ static Status back_up(Run *run) {
     if (status == OK) {
         result->code = is_damaged ? STORE_DAMAGED : STORE_WHOLE;
         result->time_ns = manifest.name.time_ns;
+        result->name = manifest.name;
         result->bytes = manifest.name.bytes;
         result->last_block = manifest.last_block;
     }
@@ -290,8 +344,10 @@ static Status back_up(Run *run) {
                    "the store is damaged, and so is this backup; the earlier ones are kept. "
                    "`holdwater check-store %s` names the streams",
                    run->job->dir);
-    if (status == OK)
+    if (status == OK) {
         report_earlier_origin(run);
+        report_lost(run);
+    }
     manifest_done(&manifest);
     return status;
 }
@@ -302,12 +358,17 @@ static void back_up_and_expire(Run *run) {
     const RetentionRule rule = {run->job->keep_ns, run->job->every_ns};
     Status status = repository_list(&run->repository);
     if (status == OK)
+        status = find_lost(run);
+    const bool knows_target = status == OK;
+    if (knows_target)
         status = back_up(run);
     if (status != OK)
         buf_append(&result->error, slice_of_text(target_error(run->target)));
-    if (run->repository.backups.len == 0 || status == ERR_EXISTS)
+    if (!knows_target || run->repository.backups.len == 0 || status == ERR_EXISTS)
         return;
-    const RetentionRequest request = {&run->repository, run->history_key, run->series, rule};
+    const RetentionRequest request = {
+        &run->repository, run->history_key, run->series, rule, status == OK ? &run->stored : NULL,
+        &run->lost};
     if (status != OK) /* the listing may be partial or outdated */
         status = repository_list(&run->repository);
     if (status == OK)
@@ -367,6 +428,8 @@ void backup_job_run(const BackupJob *job, BackupResult *out_result) {
     store_scan_done(&run.scan);
     repository_done(&run.repository);
     target_close(run.target);
+    map_done_with_values(&run.stored);
+    vec_done(&run.lost);
     buf_done(&run.members);
     buf_done(&folder);
 }
@@ -382,6 +445,7 @@ void backup_result_write_json(Buf *out, const BackupResult *result) {
         json_add_time(out, "time", result->time_ns);
         json_add_u64(out, "bytes", result->bytes);
         json_add_u64(out, "last_block", result->last_block);
+        json_add_true_if(out, "unchecked", result->is_unchecked);
         json_add_true_if(out, "same_file_system", result->is_on_same_file_system);
     }
     buf_append_char(out, '}');

@@ -2,9 +2,9 @@
  * be in use: the job only reads its files. Blocks, on any thread but a worker. */
 #pragma once
 
+#include "server/backup/manifest.h"
 #include "server/backup/target.h"
 #include "store/format/cipher.h"
-#include "store/format/history_file.h"
 
 /* What the store's catalog says. A restore tells by it which backups belong together. */
 typedef struct BackupIdentity {
@@ -12,6 +12,8 @@ typedef struct BackupIdentity {
     bool has_streams;    /* in any account, on any server */
     Slice members;       /* of membership_write; borrowed */
     History history;     /* counts if it is later than that of the store's file */
+    bool may_downgrade; /* its cluster is below INTEGRITY_LEVEL, so release 0.3 must read the backup
+                         */
 } BackupIdentity;
 
 typedef struct BackupJob {
@@ -27,6 +29,7 @@ typedef struct BackupJob {
     const Cipher *cipher;          /* or its data key. Without both, lost files go unnoticed */
     bool is_repair;                /* reads the chunks that it would reuse, then verifies all */
     const AtomicCount *is_stopped; /* may be NULL */
+    BackupName last;               /* that this server made there; number 0: not known */
 } BackupJob;
 
 typedef struct BackupResult {
@@ -36,6 +39,8 @@ typedef struct BackupResult {
     int64_t time_ns; /* the backup has all that the store had by then */
     uint64_t bytes, bytes_written, last_block, backups_removed;
     bool is_on_same_file_system;
+    BackupName name;
+    bool is_unchecked; /* as BACKUP_UNCHECKED */
 } BackupResult;
 
 /* Always sets *out_result. */

@@ -3,7 +3,9 @@
 #include <errno.h>
 
 #include "io/disk.h"
+#include "io/folder_claim.h"
 #include "proto/timefmt.h"
+#include "server/backup/backup_key.h"
 #include "server/backup/repository_index.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
@@ -21,53 +23,33 @@ static Status tolerate(Download *download, Status status) {
     if (repository_is_damage(status))
         buf_printf(&download->damages, "%s\n", error);
     else if (status != OK)
-        download->report.why = error;
+        download->fetch.has_target_failed = true;
     return repository_is_damage(status) ? OK : status;
 }
 
 /* ---- the temporary folder ---- */
 
-static void remove_tree(void *parent, const char *name, bool is_dir) {
-    CLEANUP(path_free) char *path = path_join(parent, name);
-    if (is_dir)
-        (void)!disk_list(path, remove_tree, path);
-    (void)!disk_remove(path); /* else the removal of the parent fails */
+static const char folder_name[] = "download";
+
+static void count_other(void *count, const char *name, bool is_dir) {
+    *(size_t *)count += is_dir ? strcmp(name, folder_name) != 0 && strcmp(name, "lost+found") != 0
+                               : strcmp(name, "RESTORING") != 0;
 }
 
-static Status remove_folder(char *folder) {
-    Status status = disk_list(folder, remove_tree, folder);
-    return status == OK ? disk_remove(folder) : status;
+bool download_can_resume(const char *dir) {
+    size_t others = 0;
+    return restore_mark_find(dir) == OK && disk_list(dir, count_other, &others) == OK &&
+           others == 0;
 }
 
-/* Zeros stand for what is missing. */
-static Status fetch_file(Download *download, Series series, const ManifestFile *file,
-                         const char *folder) {
-    CLEANUP(path_free) char *path = path_join(folder, file->path);
-    Buf bytes = {0};
-    DiskFile *to = NULL;
-    Status status = disk_open(path, DISK_WRITE | DISK_EXCLUSIVE, &to);
-    for (size_t i = 0; i < file->chunks.len && status == OK; i++) {
-        const Chunk *chunk = &file->chunks.at[i];
-        status = tolerate(download, repository_read_chunk(download->repository, series, file->path,
-                                                          chunk, &bytes));
-        memset(buf_reserve(&bytes, chunk->bytes - bytes.len), 0, chunk->bytes - bytes.len);
-        if (status == OK)
-            status = disk_write(to, &(struct iovec){bytes.ptr, chunk->bytes}, 1, chunk->offset);
-    }
-    if (status == OK)
-        status = disk_sync(to);
-    disk_close(to);
-    buf_done(&bytes);
-    return status;
-}
-
-/* Leaves out the files of `but`. */
-static Status fetch_files(Download *download, const Manifest *manifest, const Manifest *but,
-                          const char *folder) {
-    Status status = OK;
-    for (size_t i = 0; i < manifest->files.len && status == OK; i++)
-        if (!manifest_find(but, manifest->files.at[i].path))
-            status = fetch_file(download, manifest->name.series, &manifest->files.at[i], folder);
+static Status rewrap(Download *download, WrappedKey *wrapped) {
+    const CipherOptions keys = {.key = download->key, .key_before = download->key_before};
+    if (wrapped->kind == CIPHER_NONE || !keys.key.len)
+        return OK;
+    const Status status = backup_key_rewrap(download->repository, &keys, wrapped);
+    if (status == ERR_DENIED)
+        download->report.why = "the key is not the backup's";
+    download->fetch.has_target_failed = status != OK && status != ERR_DENIED;
     return status;
 }
 
@@ -89,7 +71,9 @@ static Status mark_as_backup(Download *download, const Manifest *manifest, const
             mark.checkpoint = generation;
     }
     super.durable = super.durable_end = 0;
-    status = super_write(folder, &super, true);
+    status = rewrap(download, &super.key);
+    if (status == OK)
+        status = super_write(folder, &super, true);
     if (status == OK)
         status = backup_mark_write(folder, &mark);
     if (status == OK && manifest->name.history.id)
@@ -99,13 +83,9 @@ static Status mark_as_backup(Download *download, const Manifest *manifest, const
 }
 
 static Status fetch(Download *download, const Manifest *manifest, const char *folder) {
-    CLEANUP(path_free) char *log = path_join(folder, "log");
-    CLEANUP(path_free) char *idx = path_join(folder, "idx");
-    Status status = disk_make_dirs(log);
+    Status status = fetch_begin(&download->fetch, manifest);
     if (status == OK)
-        status = disk_make_dirs(idx);
-    if (status == OK)
-        status = fetch_files(download, manifest, &(Manifest){0}, folder);
+        status = fetch_files(&download->fetch, manifest, &(Manifest){0});
     return status == OK ? mark_as_backup(download, manifest, folder) : status;
 }
 
@@ -117,6 +97,8 @@ static Status restore_to(Download *download, const char *folder, RestorePoint po
     point.cluster_ns = download->choice.is_shared ? download->choice.time_ns : 0;
     point.is_latest = !download->choice.is_time_given;
     point.is_download = true;
+    point.damaged_segments = download->fetch.damaged_segments.at;
+    point.damaged_count = download->fetch.damaged_segments.len;
     return backup_restore(folder, download->dir, &point, &download->report);
 }
 
@@ -128,7 +110,7 @@ static Status restore_to_time(Download *download, const Manifest *manifest,
     if (manifest->parent == previous->name.number) {
         point.early_block = previous->end_ns <= point.time_ns ? previous->last_block : 0;
         if (manifest->name.time_ns > point.time_ns)
-            status = fetch_files(download, previous, manifest, folder);
+            status = fetch_files(&download->fetch, previous, manifest);
     }
     return status == OK ? restore_to(download, folder, point) : status;
 }
@@ -156,9 +138,7 @@ static Status restore_near_time(Download *download, const Manifest *manifest,
              "no backup has the log of that time, so this server is restored to ",
              previous->name.time_ns, "");
     download->report = (RestoreReport){0};
-    status = remove_folder(folder);
-    if (status == OK)
-        status = fetch(download, previous, folder);
+    status = fetch(download, previous, folder);
     return status == OK ? restore_to(download, folder, (RestorePoint){0}) : status;
 }
 
@@ -180,22 +160,47 @@ static Status fetch_and_restore(Download *download, const Manifest *manifest, ch
     return status;
 }
 
-/* A failure leaves the directory empty, unless files of the store are in it already. */
+/* If the target fails, what was fetched stays for the next run. Another failure leaves the
+ * directory empty, unless files of the store are in it already. */
 static Status restore_into_dir(Download *download, const Manifest *manifest) {
-    CLEANUP(path_free) char *folder = path_join(download->dir, "download");
+    CLEANUP(path_free) char *folder = path_join(download->dir, folder_name);
     CLEANUP(path_free) char *log = path_join(download->dir, "log");
-    Status status = disk_make_dirs(download->dir);
-    if (status == OK)
-        status = restore_mark_set(download->dir);
+    Status status = download_can_resume(download->dir) ? OK : restore_mark_set(download->dir);
     if (status != OK)
         return status;
+    download->fetch = (Fetch){download->repository, folder, &download->damages};
     status = fetch_and_restore(download, manifest, folder);
     const int cause = errno;
-    Status cleanup = remove_folder(folder);
+    vec_done(&download->fetch.damaged_segments);
+    if (download->fetch.has_target_failed)
+        return status;
+    Status cleanup = fetch_remove_folder(folder);
     if (cleanup == OK && (status == OK || path_file_bytes(log, &(uint64_t){0}) == ERR_NOT_FOUND))
         cleanup = restore_mark_clear(download->dir);
     if (status == OK)
         return cleanup;
+    errno = cause;
+    return status;
+}
+
+/* A wrong key shows before the download, not after it. */
+static Status restore_alone(Download *download, const Manifest *manifest) {
+    WrappedKey wrapped;
+    int claim;
+    Status status = backup_key_read(download->repository, manifest, &wrapped) == OK
+                        ? rewrap(download, &wrapped)
+                        : OK;
+    if (status == OK)
+        status = disk_make_dirs(download->dir);
+    if (status == OK)
+        status = folder_claim(download->dir, 0, &claim);
+    if (status == ERR_BUSY)
+        download->report.why = "another restore writes to the directory";
+    if (status != OK)
+        return status;
+    status = restore_into_dir(download, manifest);
+    const int cause = errno;
+    folder_release(claim);
     errno = cause;
     return status;
 }
@@ -224,14 +229,14 @@ static Status note_lost(Download *download) {
 
 static void suggest_earlier(Download *download, const BackupName *name) {
     while (name > download->repository->backups.at)
-        if ((--name)->state == BACKUP_OK && !is_of_other_history(download, name->series)) {
+        if ((--name)->state >= BACKUP_UNCHECKED && !is_of_other_history(download, name->series)) {
             add_line(&download->warnings, "for the last good backup before it, use --at ",
                      name->time_ns, "");
             return;
         }
 }
 
-Status download_run(Download *download) {
+static Status run(Download *download) {
     const RestoreChoice *choice = &download->choice;
     const BackupName *name = choice->after ? choice->after : choice->before;
     Manifest manifest;
@@ -255,7 +260,16 @@ Status download_run(Download *download) {
         add_line(&download->warnings, "this server's backup is of ", name->time_ns,
                  ". Its replicas catch up from the others; streams that only it had lose what was "
                  "written later");
-    status = restore_into_dir(download, &manifest);
+    status = restore_alone(download, &manifest);
     manifest_done(&manifest);
+    return status;
+}
+
+Status download_run(Download *download) {
+    Target *target = download->repository->target;
+    target_begin_restore(target);
+    const Status status = run(download);
+    if (download->fetch.has_target_failed)
+        download->report.why = target_error(target);
     return status;
 }

@@ -2,20 +2,25 @@
  * store, in the form of a plain backup, from which backup_restore moves them into place. */
 #pragma once
 
+#include "server/backup/fetch.h"
 #include "server/backup/restore_choice.h"
 #include "store/tool/backup.h"
 
 typedef struct Download {
     Repository *repository;
     RestoreChoice choice;
-    const char *dir; /* absent or empty */
+    const char *dir; /* absent, empty, or download_can_resume */
     Slice key;       /* these two as in RestorePoint */
     bool needs_key;
+    Slice key_before; /* may be empty */
     /* The results. The caller frees both texts, which have a sentence in each line. */
     RestoreReport report;
     Buf warnings, damages;
+    Fetch fetch; /* private */
 } Download;
 
 /* A missing or corrupt chunk is a damage, and the rest is restored. After a failure report.why has
  * the reason, until the target is used again. */
 MUST_CHECK Status download_run(Download *download);
+/* The directory has only what an interrupted download has left. */
+bool download_can_resume(const char *dir);

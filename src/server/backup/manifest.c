@@ -14,7 +14,7 @@
  *   <name> <parent> <end_ns> <last_block>
  *   members <folder> <folder> ...                                 optional
  *   <path> <fingerprint> <damages> <first_block> <last_block>     for each file,
- *    <since> <bytes> <checksum>                                   and for each of its chunks
+ *    <since> <bytes> <checksum> [<packed_bytes>]                  and for each of its chunks
  *   <checksum>
  */
 #define MAGIC   "holdwater backup "
@@ -88,7 +88,8 @@ bool series_parse(Slice text, Series *out_series) {
 }
 
 const char *backup_state_name(BackupState state) {
-    static const char *const names[BACKUP_STATES] = {"empty", "restoring", "damaged", "ok"};
+    static const char *const names[BACKUP_STATES] = {"empty", "restoring", "damaged", "unchecked",
+                                                     "ok"};
     return names[state];
 }
 
@@ -176,11 +177,19 @@ uint64_t manifest_file_segment(const ManifestFile *file) {
     return path_number_of(file->path, "log/", ".log", &number) ? number : 0;
 }
 
+bool manifest_is_packed(const Manifest *manifest) {
+    for (size_t i = 0; i < manifest->files.len; i++)
+        for (size_t k = 0; k < manifest->files.at[i].chunks.len; k++)
+            if (manifest->files.at[i].chunks.at[k].packed_bytes)
+                return true;
+    return false;
+}
+
 static unsigned lowest_version(const Manifest *manifest) {
     for (size_t i = 0; i < manifest->files.len; i++)
         if (kept_file_parse_positions(manifest->files.at[i].path, &(KeptFile){0}))
             return 2;
-    return 1;
+    return manifest_is_packed(manifest) ? 2 : 1;
 }
 
 void manifest_write(Buf *out, const Manifest *manifest) {
@@ -196,8 +205,11 @@ void manifest_write(Buf *out, const Manifest *manifest) {
                    file->fingerprint, file->damages, file->first_block, file->last_block);
         for (size_t k = 0; k < file->chunks.len; k++) {
             const Chunk *chunk = &file->chunks.at[k];
-            buf_printf(out, " %" PRIu64 " %" PRIu64 " %016" PRIx64 "\n", chunk->since, chunk->bytes,
+            buf_printf(out, " %" PRIu64 " %" PRIu64 " %016" PRIx64, chunk->since, chunk->bytes,
                        chunk->checksum);
+            if (chunk->packed_bytes)
+                buf_printf(out, " %" PRIu64, chunk->packed_bytes);
+            buf_append_char(out, '\n');
         }
     }
     checksum_line_append(out);
@@ -213,8 +225,10 @@ static bool parse_head(Slice line, Manifest *manifest) {
 static bool parse_chunk(Slice line, ManifestFile *file) {
     Chunk chunk = {.offset = file->bytes};
     if (!cut_number(&line, ' ', &chunk.since) || !cut_number(&line, ' ', &chunk.bytes) ||
-        !cut_hex(&line, ' ', &chunk.checksum) || line.ptr || chunk.bytes == 0 ||
-        chunk.bytes > CHUNK_BYTES_MAX)
+        !cut_hex(&line, ' ', &chunk.checksum) || chunk.bytes == 0 || chunk.bytes > CHUNK_BYTES_MAX)
+        return false;
+    if (line.ptr && (!cut_number(&line, ' ', &chunk.packed_bytes) || line.ptr ||
+                     chunk.packed_bytes == 0 || chunk.packed_bytes >= chunk.bytes))
         return false;
     file->bytes += chunk.bytes;
     vec_push(&file->chunks, chunk);
@@ -247,10 +261,11 @@ Status manifest_parse(Slice text, Manifest *out_manifest) {
         return ERR_CORRUPT;
     if (!slice_equal(line, LIT(MAGIC "1")) && !slice_equal(line, LIT(MAGIC "2")))
         return ERR_VERSION;
+    const unsigned version = (unsigned)(line.ptr[line.len - 1] - '0');
     bool is_good = slice_cut(&text, '\n', &line) && parse_head(line, &manifest);
     while (is_good && text.len && slice_cut(&text, '\n', &line))
         is_good = parse_line(line, &manifest);
-    if (!is_good) {
+    if (!is_good || version != lowest_version(&manifest)) {
         manifest_done(&manifest);
         return ERR_CORRUPT;
     }

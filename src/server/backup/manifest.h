@@ -22,6 +22,7 @@ typedef enum BackupState {
     BACKUP_EMPTY,     /* there were no streams */
     BACKUP_RESTORING, /* of a restored member that waits for its cluster */
     BACKUP_DAMAGED,   /* the store was */
+    BACKUP_UNCHECKED, /* it is not known whether the store had all its files */
     BACKUP_OK,
     BACKUP_STATES,
 } BackupState;
@@ -52,7 +53,12 @@ typedef struct HistoryMark {
 typedef struct Chunk {
     uint64_t since; /* no backup with a lower number has it */
     uint64_t offset, bytes, checksum;
+    uint64_t packed_bytes; /* of its file, an LZ4 block; 0: that has the plain bytes */
 } Chunk;
+
+static inline uint64_t chunk_stored_bytes(const Chunk *chunk) {
+    return chunk->packed_bytes ? chunk->packed_bytes : chunk->bytes;
+}
 
 typedef struct ManifestFile {
     char path[MANIFEST_PATH_BYTES]; /* in the store */
@@ -109,6 +115,8 @@ void manifest_sort(Manifest *manifest);
 /* NULL: it has no such file. */
 const ManifestFile *manifest_find(const Manifest *manifest, const char *path);
 bool manifest_has_chunk(const Manifest *manifest, const char *path, const Chunk *chunk);
+/* Any of its chunks is. */
+bool manifest_is_packed(const Manifest *manifest);
 /* The number of a segment; 0 for other files. */
 uint64_t manifest_file_segment(const ManifestFile *file);
 

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/sort.h"
+#include "proto/lz4_block.h"
 
 void repository_write_folder(Buf *out, Slice server) {
     const Slice name = server.len ? server : LIT("server");
@@ -68,6 +69,7 @@ static void on_manifest(void *cookie, const TargetEntry *entry) {
     HistoryMark mark;
     if (entry->is_folder || slice_ends_with(entry->name, LIT(".tmp")))
         return;
+    repository->has_archived |= entry->is_archived && backup_name_parse(entry->name, &name);
     if (backup_name_parse(entry->name, &name))
         vec_push(&repository->backups, name);
     else if (history_mark_parse(entry->name, &mark))
@@ -153,8 +155,8 @@ void series_list_add(SeriesList *list, Series series) {
         vec_push(list, series);
 }
 
-Status repository_read_manifest(Repository *repository, const BackupName *name,
-                                Manifest *out_manifest) {
+static Status read_manifest(Repository *repository, const BackupName *name,
+                            Manifest *out_manifest) {
     Buf text = {0};
     Status status = target_get(repository->target, repository_manifest_path(repository, name),
                                MANIFEST_BYTES_MAX, &text);
@@ -171,6 +173,12 @@ Status repository_read_manifest(Repository *repository, const BackupName *name,
     }
     buf_done(&text);
     return status;
+}
+
+Status repository_read_manifest(Repository *repository, const BackupName *name,
+                                Manifest *out_manifest) {
+    const Status status = read_manifest(repository, name, out_manifest);
+    return status == ERR_CORRUPT ? read_manifest(repository, name, out_manifest) : status;
 }
 
 /* ---- all servers ---- */
@@ -224,15 +232,33 @@ void repositories_done(Repositories *all) {
 
 /* ---- chunks ---- */
 
-Status repository_read_chunk(Repository *repository, Series series, const char *path,
-                             const Chunk *chunk, Buf *out) {
+/* Leaves no bytes if they are no such block. */
+static void unpack(Buf *bytes, size_t plain_len) {
+    Buf plain = {0};
+    if (lz4_block_read(buf_slice(bytes), buf_reserve(&plain, plain_len), plain_len))
+        plain.len = plain_len;
+    buf_done(bytes);
+    *bytes = plain;
+}
+
+/* A repair with another release of LZ4 may have changed the file's size. */
+static Status read_chunk(Repository *repository, Series series, const char *path,
+                         const Chunk *chunk, Buf *out) {
     (void)repository_chunk_path(repository, series, LIT(""));
     chunk_name_write(&repository->path, path, chunk);
     Status status = target_get(repository->target, buf_text(&repository->path), chunk->bytes, out);
+    if (status == OK && chunk->packed_bytes && out->len < chunk->bytes)
+        unpack(out, chunk->bytes);
     if (status == OK &&
         (out->len != chunk->bytes || hash_checksum(out->ptr, out->len) != chunk->checksum))
         return refuse_file(repository, ERR_CORRUPT);
     return status;
+}
+
+Status repository_read_chunk(Repository *repository, Series series, const char *path,
+                             const Chunk *chunk, Buf *out) {
+    const Status status = read_chunk(repository, series, path, chunk, out);
+    return status == ERR_CORRUPT ? read_chunk(repository, series, path, chunk, out) : status;
 }
 
 typedef struct SizedName {
@@ -252,17 +278,33 @@ bool chunk_set_has(const ChunkSet *set, const char *path, const Chunk *chunk) {
     chunk_name_write(&name, path, chunk);
     const SizedName *entry = map_get(set, buf_slice(&name));
     buf_done(&name);
-    return entry && entry->bytes == chunk->bytes;
+    return entry && entry->bytes == chunk_stored_bytes(chunk);
 }
 
-static void on_chunk(void *set, const TargetEntry *entry) {
+uint64_t chunk_set_bytes(const ChunkSet *set) {
+    uint64_t sum = 0;
+    Slice name;
+    void *entry;
+    for (size_t at = 0; map_next(set, &at, &name, &entry);)
+        sum += ((const SizedName *)entry)->bytes;
+    return sum;
+}
+
+typedef struct ChunkListing {
+    Repository *repository;
+    ChunkSet *set;
+} ChunkListing;
+
+static void on_chunk(void *cookie, const TargetEntry *entry) {
+    const ChunkListing *listing = cookie;
+    listing->repository->has_archived |= entry->is_archived;
     if (!entry->is_folder)
-        chunk_set_add(set, entry->name, entry->bytes);
+        chunk_set_add(listing->set, entry->name, entry->is_archived ? 0 : entry->bytes);
 }
 
 Status repository_list_chunks(Repository *repository, Series series, ChunkSet *set) {
     return target_list(repository->target, repository_chunk_path(repository, series, LIT("")),
-                       on_chunk, set);
+                       on_chunk, &(ChunkListing){repository, set});
 }
 
 static void on_series(void *cookie, const TargetEntry *entry) {
@@ -279,13 +321,13 @@ Status repository_list_series(Repository *repository, SeriesList *out) {
 /* disk_write_file calls them "<name>.<pid>.tmp". */
 static void on_unfinished(void *set, const TargetEntry *entry) {
     char path[MANIFEST_PATH_BYTES];
-    if (!slice_ends_with(entry->name, LIT(".tmp")))
+    if (entry->is_folder || !slice_ends_with(entry->name, LIT(".tmp")))
         return;
     const char *dot = memrchr(entry->name.ptr, '.', entry->name.len - strlen(".tmp"));
     const Slice name = slice_first(entry->name, dot ? (size_t)(dot - entry->name.ptr) : 0);
     if (slice_ends_with(name, LIT("INDEX")) || backup_name_parse(name, &(BackupName){0}) ||
         chunk_name_parse(name, path, &(Chunk){0}))
-        on_chunk(set, entry);
+        chunk_set_add(set, entry->name, entry->bytes);
 }
 
 static Status remove_unfinished_in(Target *target, const char *folder, Slice prefix) {

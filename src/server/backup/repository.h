@@ -15,6 +15,10 @@
 #include "server/backup/manifest.h"
 #include "server/backup/target.h"
 
+#define REPOSITORY_HAS_ARCHIVED                                                                    \
+    "the bucket moves files to an archive storage class, from which no backup can be restored: "   \
+    "remove that lifecycle rule"
+
 typedef VEC(BackupName) BackupNames;
 typedef VEC(Series) SeriesList;
 
@@ -29,6 +33,7 @@ typedef struct Repository {
     char *folder;        /* the server's name, escaped */
     BackupNames backups; /* by number */
     VEC(HistoryMark) marks;
+    bool has_archived;  /* a listing has shown such a file */
     SeriesList unknown; /* these have manifests whose names this release cannot read */
     Buf path;           /* of the file that was used last */
 } Repository;
@@ -59,10 +64,11 @@ const char *repository_mark_path(Repository *repository, const HistoryMark *mark
 const char *repository_manifest_path(Repository *repository, const BackupName *name);
 const char *repository_chunk_path(Repository *repository, Series series, Slice chunk_name);
 
-/* The target works, and the file is missing or corrupt. */
+/* The target works, and the file is missing, corrupt or archived. */
 static inline bool repository_is_damage(Status status) {
-    return status == ERR_NOT_FOUND || status == ERR_CORRUPT;
+    return status == ERR_NOT_FOUND || status == ERR_CORRUPT || status == TARGET_ARCHIVED;
 }
+/* Both read a file again before they call it corrupt. */
 MUST_CHECK Status repository_read_manifest(Repository *repository, const BackupName *name,
                                            Manifest *out_manifest);
 /* With ERR_CORRUPT out has what was read, and at most chunk->bytes. */
@@ -73,6 +79,8 @@ MUST_CHECK Status repository_read_chunk(Repository *repository, Series series, c
 typedef Map ChunkSet;
 void chunk_set_add(ChunkSet *set, Slice name, uint64_t bytes);
 bool chunk_set_has(const ChunkSet *set, const char *path, const Chunk *chunk);
+uint64_t chunk_set_bytes(const ChunkSet *set);
+/* An archived chunk has the size 0, so that it counts as absent and can still be removed. */
 MUST_CHECK Status repository_list_chunks(Repository *repository, Series series, ChunkSet *set);
 /* Adds those that have chunks. */
 MUST_CHECK Status repository_list_series(Repository *repository, SeriesList *out);

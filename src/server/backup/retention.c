@@ -6,7 +6,8 @@ typedef struct Retention {
     Repository *repository;
     uint64_t history;
     Series own;
-    BackupNames owned, kept;
+    const ChunkSet *own_chunks;
+    BackupNames owned, kept, indexed;
     SeriesList series;  /* of the history */
     VEC(char *) unused; /* paths of chunks and marks */
 } Retention;
@@ -122,9 +123,12 @@ static Status find_unused(Retention *retention) {
         ChunkSet chunks = {0};
         if (!is_due(retention, all.at[i]))
             continue;
-        status = repository_list_chunks(retention->repository, all.at[i], &chunks);
+        const bool is_listed = retention->own_chunks && series_equal(all.at[i], retention->own);
+        if (!is_listed)
+            status = repository_list_chunks(retention->repository, all.at[i], &chunks);
         if (status == OK)
-            status = find_unused_in(retention, all.at[i], &chunks);
+            status =
+                find_unused_in(retention, all.at[i], is_listed ? retention->own_chunks : &chunks);
         if (status == OK)
             status = repository_remove_unfinished(retention->repository, all.at[i]);
         map_done_with_values(&chunks);
@@ -153,7 +157,7 @@ static Status write_indexes(Retention *retention) {
     Status status = OK;
     for (size_t i = 0; i < retention->series.len && status == OK; i++)
         status = repository_index_write(retention->repository, retention->series.at[i],
-                                        &retention->kept);
+                                        &retention->indexed);
     return status;
 }
 
@@ -182,13 +186,33 @@ static Status finish(Retention *retention, uint64_t *out_removed) {
     vec_done(&retention->series);
     vec_done(&retention->owned);
     vec_done(&retention->kept);
+    vec_done(&retention->indexed);
     return status;
 }
 
+static void choose_indexed(Retention *retention, const RetentionRequest *request) {
+    BackupNames all = {0}, unexpired = {0};
+    for (size_t i = 0; i < retention->kept.len; i++) {
+        vec_push(&retention->indexed, retention->kept.at[i]);
+        vec_push(&all, retention->kept.at[i]);
+    }
+    for (size_t i = 0; i < request->lost->len; i++)
+        vec_push(&all, request->lost->at[i]);
+    backup_names_sort(&all);
+    retention_choose(&all, request->rule, &unexpired);
+    for (size_t i = 0; i < unexpired.len; i++)
+        if (!backup_names_have(&retention->kept, &unexpired.at[i]))
+            vec_push(&retention->indexed, unexpired.at[i]);
+    vec_done(&all);
+    vec_done(&unexpired);
+}
+
 Status retention_run(const RetentionRequest *request, uint64_t *out_removed) {
-    Retention retention = {request->repository, request->history, request->own};
+    Retention retention = {request->repository, request->history, request->own,
+                           request->own_chunks};
     find_owned(&retention);
     retention_choose(&retention.owned, request->rule, &retention.kept);
+    choose_indexed(&retention, request);
     return finish(&retention, out_removed);
 }
 

@@ -20,6 +20,8 @@ typedef struct RetentionRequest {
     uint64_t history;       /* its key */
     Series own;             /* that the caller writes */
     RetentionRule rule;
+    const ChunkSet *own_chunks; /* NULL: not listed yet */
+    const BackupNames *lost;    /* these stay in the indexes until they would have expired */
 } RetentionRequest;
 
 /* Removes nothing unless it could read all that it needs. Writes the indexes. */

@@ -15,6 +15,9 @@ static bool read_entry(const XmlElement *element, Slice prefix, TargetEach *each
     if (!slice_starts_with(key, prefix) ||
         (!entry.is_folder && slice_parse_u64(text_of(element, "Size"), &entry.bytes) != OK))
         return false;
+    const Slice storage = text_of(element, "StorageClass");
+    entry.is_archived =
+        slice_equal(storage, LIT("GLACIER")) || slice_equal(storage, LIT("DEEP_ARCHIVE"));
     entry.name = slice_from_at(key, prefix.len);
     entry.name.len -= entry.is_folder && slice_ends_with(entry.name, LIT("/"));
     if (entry.name.len && slice_find(entry.name, '/') == entry.name.len)

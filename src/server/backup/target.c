@@ -1,5 +1,7 @@
 #include "server/backup/target.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "server/backup/target_private.h"
 
@@ -52,6 +54,21 @@ Status target_fail(Target *target, Status status, const char *format, ...) {
     buf_done(&target->error);
     target->error = error;
     return status;
+}
+
+void target_begin_restore(Target *target) {
+    target->is_restoring = true;
+}
+
+void target_tell(const Target *target, const char *format, ...) {
+    Buf line = {0};
+    va_list args;
+    va_start(args, format);
+    buf_vprintf(&line, format, args);
+    va_end(args);
+    if (target->is_restoring)
+        (void)fprintf(stderr, "%s\n", buf_text(&line));
+    buf_done(&line);
 }
 
 Status target_check_stop(Target *target) {

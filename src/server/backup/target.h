@@ -11,9 +11,13 @@ typedef struct TargetSettings {
     Slice endpoint, region, ca_file;
     Slice access_key, secret_key;
     Slice credentials_file; /* in the format of ~/.aws/credentials */
+    bool is_of_block;       /* they are from a server's configuration */
 } TargetSettings;
 
 typedef struct Target Target;
+
+/* The file is in a storage class that cannot be read at once. */
+#define TARGET_ARCHIVED ERR_UNSUPPORTED
 
 bool target_is_s3(Slice to);
 /* Reads the credentials and sends nothing, so it also serves to check the settings. Copies them.
@@ -29,6 +33,10 @@ const char *target_error(Target *target);
 /* Sets that text, and returns status. */
 Status target_fail(Target *target, Status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* From now on a request is repeated for minutes, and target_tell prints its line to stderr. */
+void target_begin_restore(Target *target);
+void target_tell(const Target *target, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* ERR_CLOSED: it has been stopped. */
 MUST_CHECK Status target_check_stop(Target *target);
 
@@ -43,7 +51,7 @@ MUST_CHECK Status target_remove(Target *target, const char *path);
 typedef struct TargetEntry {
     Slice name; /* without its folder */
     uint64_t bytes;
-    bool is_folder;
+    bool is_folder, is_archived;
 } TargetEntry;
 typedef void TargetEach(void *cookie, const TargetEntry *entry);
 /* One level, in no order. folder is "" or ends with a slash; one that is absent is empty. */

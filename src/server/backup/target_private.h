@@ -16,6 +16,7 @@ struct Target {
     const TargetOps *ops;
     const AtomicCount *is_stopped;
     Buf name, error;
+    bool is_restoring;
     S3Client *s3; /* NULL: a folder */
 };
 

@@ -1,5 +1,4 @@
 /* A Target in an S3 bucket: PutObject, GetObject, DeleteObject and ListObjectsV2. */
-#include <ctype.h>
 #include <time.h>
 
 #include "base/mem.h"
@@ -7,16 +6,20 @@
 #include "front/s3/s3_xml.h"
 #include "io/clock.h"
 #include "io/thread.h"
+#include "jetstream/object/digests.h"
+#include "proto/base64.h"
 #include "proto/json.h"
 #include "server/backup/aws_settings.h"
 #include "server/backup/s3_listing.h"
 #include "server/backup/target_private.h"
+#include "server/config/s3_address.h"
 #include "server/http_client.h"
 
 enum {
     ATTEMPTS_MAX = 5,
-    PAUSE_MS = 200,    /* after the first attempt; it doubles */
-    PAGES_MAX = 10000, /* a longer listing fails */
+    PAUSE_MS = 200,           /* after the first attempt; it doubles up to the fifth */
+    RESTORE_PATIENCE_S = 600, /* a restore repeats a request for so long */
+    PAGES_MAX = 10000,        /* a longer listing fails */
     ERROR_BYTES_MAX = 64 * 1024,
     MESSAGE_BYTES_MAX = 300, /* the rest is cut */
 };
@@ -51,6 +54,14 @@ static void sign(S3Client *s3, const S3Call *call, Slice path, Buf *out) {
     char date[32];
     (void)strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &(struct tm){0}));
     signing_write_sha256(&hash, call->body);
+    if (strcmp(call->method, "PUT") == 0) { /* a bucket with object lock requires it */
+        Digests digests;
+        digests_of(call->body, DIGEST_BIT(DIGEST_MD5), &digests);
+        buf_append_lit(out, "content-md5:");
+        base64_write(out, digests_get(&digests, DIGEST_MD5));
+        buf_append_char(out, '\n');
+        buf_append_lit(&names, "content-md5;");
+    }
     buf_printf(out, "host:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n", buf_text(&s3->host),
                buf_text(&hash), date);
     buf_append_lit(&names, "host;x-amz-content-sha256;x-amz-date");
@@ -97,8 +108,14 @@ static Status read_refusal(const S3Client *s3, long code, Slice body, Buf *out_w
     Status status = ERR_IO;
     if (code == 404 && slice_equal(name, LIT("NoSuchKey")))
         status = ERR_NOT_FOUND;
-    else if (code >= 500 || code == 408 || code == 429 || slice_equal(name, LIT("RequestTimeout")))
+    else if (slice_equal(name, LIT("InvalidObjectState")))
+        status = TARGET_ARCHIVED;
+    else if (code / 100 == 2 || code >= 500 || code == 408 || code == 429 ||
+             slice_equal(name, LIT("RequestTimeout")))
         status = ERR_AGAIN;
+    if (status == TARGET_ARCHIVED)
+        buf_append_lit(out_why,
+                       " (the bucket has archived it: have the provider restore the objects)");
     arena_free(arena);
     return status;
 }
@@ -125,7 +142,8 @@ static Status send_once(Target *target, const S3Call *call, Buf *out) {
                                       &code, out, &why);
     if (status == ERR_IO)
         status = ERR_AGAIN;
-    else if (code / 100 != 2)
+    else if (code / 100 != 2 ||
+             (strcmp(call->method, "GET") != 0 && contains(buf_slice(out), LIT("<Error>"))))
         status = read_refusal(s3, code, buf_slice(out), &why);
     else if (status == ERR_FULL || out->len > call->bytes_max)
         status = ERR_CORRUPT;
@@ -142,9 +160,14 @@ static Status send_once(Target *target, const S3Call *call, Buf *out) {
 
 /* Each of the calls can be repeated. */
 static Status send_call(Target *target, const S3Call *call, Buf *out) {
+    const uint64_t until_ns =
+        target->is_restoring ? clock_mono_ns() + (uint64_t)RESTORE_PATIENCE_S * NS_PER_S : 0;
     Status status = send_once(target, call, out);
-    for (int attempt = 1; attempt < ATTEMPTS_MAX && status == ERR_AGAIN; attempt++) {
-        for (int i = 0; i < 1 << (attempt - 1); i++) {
+    for (int attempt = 1;
+         status == ERR_AGAIN && (attempt < ATTEMPTS_MAX || clock_mono_ns() < until_ns); attempt++) {
+        if (attempt % ATTEMPTS_MAX == 0)
+            target_tell(target, "waiting for the target: %s", target_error(target));
+        for (int i = 0; i < 1 << ((attempt < ATTEMPTS_MAX ? attempt : ATTEMPTS_MAX) - 1); i++) {
             if (target_check_stop(target) != OK)
                 return ERR_CLOSED;
             thread_sleep((uint64_t)PAUSE_MS * NS_PER_MS);
@@ -204,63 +227,48 @@ static Status list_objects(Target *target, const char *folder, TargetEach *each,
 
 /* ---- settings ---- */
 
-static bool is_word(Slice text, const char *signs) {
-    for (size_t i = 0; i < text.len; i++)
-        if (!isalnum((unsigned char)text.ptr[i]) && !(text.ptr[i] && strchr(signs, text.ptr[i])))
-            return false;
-    return text.len > 0;
-}
-
 static bool fits_header(Slice text) {
     return !contains(text, LIT("\n")) && !contains(text, LIT("\r"));
 }
 
 /* AWS's certificates do not cover a bucket with a dot as a part of the host. */
-static bool set_address(S3Client *s3, Slice bucket) {
+static void set_address(S3Client *s3, Slice bucket) {
     Slice host = s3->aws.endpoint;
     s3->scheme = slice_starts_with(host, LIT("http://")) ? "http://" : "https://";
-    if (host.len || !is_word(bucket, "-"))
+    if (host.len || !s3_address_is_word(bucket, "-"))
         buf_printf(&s3->root, "/%.*s", SLICE_ARG(bucket));
     else
         buf_printf(&s3->host, "%.*s.", SLICE_ARG(bucket));
     if (!host.len)
         buf_printf(&s3->host, "s3.%.*s.amazonaws.com", SLICE_ARG(s3->aws.region));
-    if (slice_starts_with(host, slice_of_text(s3->scheme)))
-        host = slice_from_at(host, strlen(s3->scheme));
-    host.len -= slice_ends_with(host, LIT("/"));
-    buf_append(&s3->host, host);
-    return is_word(buf_slice(&s3->host), "-._:[]");
-}
-
-static bool set_prefix(S3Client *s3, Slice prefix) {
-    for (Slice part; slice_cut(&prefix, '/', &part);) {
-        if (slice_starts_with(LIT(".."), part) || !xml_can_hold(part))
-            return false;
-        buf_printf(&s3->prefix, "%.*s/", SLICE_ARG(part));
-    }
-    return true;
+    buf_append(&s3->host, s3_address_host(host));
 }
 
 Status target_s3_open(Target *target, const TargetSettings *settings) {
     static const TargetOps ops = {put_object, get_object, remove_object, list_objects};
     S3Client *s3 = target->s3 = mem_zalloc(sizeof *s3);
     const AwsSettings *aws = &s3->aws;
-    Slice prefix = slice_from_at(settings->to, strlen("s3://")), bucket;
+    Slice prefix = slice_from_at(settings->to, strlen("s3://")), bucket = {0};
     target->ops = &ops;
     s3->arena = arena_new_small();
-    if (!slice_cut(&prefix, '/', &bucket) || !is_word(bucket, "-._") || !set_prefix(s3, prefix))
-        return target_fail(target, ERR_SYNTAX, "the target must look like s3://bucket/prefix");
+    const char *fault = s3_address_check_target(settings->to);
+    if (fault)
+        return target_fail(target, ERR_SYNTAX, "%s", fault);
+    (void)slice_cut(&prefix, '/', &bucket);
+    if (prefix.len)
+        buf_printf(&s3->prefix, "%.*s/", SLICE_ARG(prefix));
     buf_append(&target->name, settings->to);
     Status status = aws_settings_find(settings, s3->arena, &target->error, &s3->aws);
     if (status != OK)
         return status;
-    if (!is_word(aws->region, "-_.") || !fits_header(aws->access_key) ||
+    if (!s3_address_is_word(aws->region, "-_.") || !fits_header(aws->access_key) ||
         !fits_header(aws->session_token))
         return target_fail(target, ERR_SYNTAX,
                            "the region, access key or session token has an invalid character");
-    if (!set_address(s3, bucket))
-        return target_fail(target, ERR_SYNTAX,
-                           "the endpoint must look like https://host:port, without login or path");
+    fault = s3_address_check_endpoint(aws->endpoint);
+    if (fault)
+        return target_fail(target, ERR_SYNTAX, "%s", fault);
+    set_address(s3, bucket);
     if (aws->ca_file.len)
         status = tls_context_new(&(TlsOptions){.is_set = true, .ca_file = aws->ca_file},
                                  &target->error, &s3->tls);

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "io/clock.h"
 #include "io/path_check.h"
+#include "proto/lz4_block.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
 #include "store/tool/store_check_files.h"
@@ -20,14 +21,13 @@ typedef struct Upload {
     UploadRequest request;
     Target *target;
     StoreScan *scan;
-    uint64_t since;  /* of new chunks */
-    ChunkSet stored; /* in the target */
-    Manifest known;  /* of the previous pass, or else of the previous backup */
+    uint64_t since; /* of new chunks */
+    Manifest known; /* of the previous pass, or else of the previous backup */
     Manifest made;
     bool has_missed;        /* a segment of this pass */
     bool is_end_unreadable; /* of the log */
     uint64_t bytes_written;
-    Buf buffer;
+    Buf buffer, packed;
 } Upload;
 
 static Status not_read(Upload *upload, Status status, const char *path) {
@@ -50,7 +50,7 @@ static ManifestFile file_named(const KeptFile *kept) {
 static Status is_stored(Upload *upload, const char *path, const Chunk *chunk, bool *out_is) {
     const UploadRequest *request = &upload->request;
     Buf bytes = {0};
-    *out_is = chunk_set_has(&upload->stored, path, chunk);
+    *out_is = chunk_set_has(upload->request.stored, path, chunk);
     if (!*out_is || !request->is_repair)
         return target_check_stop(upload->target);
     Status status =
@@ -76,35 +76,53 @@ static Status check_room(const Upload *upload, uint64_t bytes) {
                        name, (unsigned long long)(free_bytes >> 20));
 }
 
-/* A known chunk keeps its name, so one that is sent again also repairs earlier backups. */
-static Status append_chunk(Upload *upload, ManifestFile *file, Slice bytes) {
+/* Returns the bytes of the chunk's file. A corrupt bit costs all of a packed chunk and one record
+ * of a plain one, so packing must save an eighth. Encryption leaves the padding of blocks as zeros.
+ */
+static Slice pack(Upload *upload, Slice bytes, Chunk *chunk) {
+    char *packed = buf_reserve(&upload->packed, bytes.len);
+    chunk->packed_bytes = lz4_block_write(bytes, packed, bytes.len - 1 - bytes.len / 8);
+    return chunk->packed_bytes ? slice_from(packed, chunk->packed_bytes) : bytes;
+}
+
+static Status put_chunk(Upload *upload, const char *path, const Chunk *chunk, Slice bytes) {
     const UploadRequest *request = &upload->request;
-    const ManifestFile *known = manifest_find(&upload->known, file->path);
-    Chunk chunk = {upload->since, file->bytes, bytes.len, hash_checksum(bytes.ptr, bytes.len)};
-    bool is_there;
-    if (known && file->chunks.len < known->chunks.len) {
-        const Chunk *old = &known->chunks.at[file->chunks.len];
-        if (old->offset == chunk.offset && old->bytes == chunk.bytes &&
-            old->checksum == chunk.checksum)
-            chunk = *old;
-    }
-    vec_push(&file->chunks, chunk);
-    file->bytes += bytes.len;
-    Status status = is_stored(upload, file->path, &chunk, &is_there);
-    if (status == OK && !is_there)
-        status = check_room(upload, bytes.len);
-    if (status != OK || is_there)
-        return status;
     Buf name = {0};
-    chunk_name_write(&name, file->path, &chunk);
-    status = target_put(
-        upload->target,
-        repository_chunk_path(request->repository, request->series, buf_slice(&name)), bytes);
+    chunk_name_write(&name, path, chunk);
+    Status status = check_room(upload, bytes.len);
+    if (status == OK)
+        status = target_put(
+            upload->target,
+            repository_chunk_path(request->repository, request->series, buf_slice(&name)), bytes);
     if (status == OK) {
-        chunk_set_add(&upload->stored, buf_slice(&name), bytes.len);
+        chunk_set_add(request->stored, buf_slice(&name), bytes.len);
         upload->bytes_written += bytes.len;
     }
     buf_done(&name);
+    return status;
+}
+
+/* A known chunk keeps its name and form, so one that is sent again also repairs earlier backups. */
+static Status append_chunk(Upload *upload, ManifestFile *file, Slice bytes) {
+    const ManifestFile *known = manifest_find(&upload->known, file->path);
+    const Chunk *old =
+        known && file->chunks.len < known->chunks.len ? &known->chunks.at[file->chunks.len] : NULL;
+    Chunk chunk = {upload->since, file->bytes, bytes.len, hash_checksum(bytes.ptr, bytes.len)};
+    const bool is_known = old && old->offset == chunk.offset && old->bytes == chunk.bytes &&
+                          old->checksum == chunk.checksum;
+    bool is_there;
+    if (is_known)
+        chunk = *old;
+    else if (upload->request.may_pack)
+        bytes = pack(upload, bytes, &chunk);
+    Status status = is_stored(upload, file->path, &chunk, &is_there);
+    if (status == OK && !is_there) {
+        if (is_known && chunk.packed_bytes)
+            bytes = pack(upload, bytes, &chunk);
+        status = put_chunk(upload, file->path, &chunk, bytes);
+    }
+    vec_push(&file->chunks, chunk);
+    file->bytes += chunk.bytes;
     return status;
 }
 
@@ -118,7 +136,7 @@ static Status send_bytes(Upload *upload, ManifestFile *file, Slice bytes) {
         const Chunk *last = &known->chunks.at[kept - 1];
         const uint64_t merged = bytes.len - last->offset;
         if (merged < 2 * last->bytes || merged > MERGED_BYTES_MAX ||
-            !chunk_set_has(&upload->stored, file->path, last))
+            !chunk_set_has(upload->request.stored, file->path, last))
             break;
     }
     for (size_t i = 0; file->bytes < bytes.len && status == OK; i++)
@@ -133,7 +151,7 @@ static bool reuse(Upload *upload, const ManifestFile *known) {
     if (known->damages || upload->request.is_repair)
         return false;
     for (size_t i = 0; i < known->chunks.len; i++)
-        if (!chunk_set_has(&upload->stored, known->path, &known->chunks.at[i]))
+        if (!chunk_set_has(upload->request.stored, known->path, &known->chunks.at[i]))
             return false;
     ManifestFile file = *known;
     memset(&file.chunks, 0, sizeof file.chunks);
@@ -319,7 +337,7 @@ static Status remove_outdated(Upload *upload) {
     Slice name;
     void *size;
     Status status = OK;
-    for (size_t at = 0; status == OK && map_next(&upload->stored, &at, &name, &size);) {
+    for (size_t at = 0; status == OK && map_next(upload->request.stored, &at, &name, &size);) {
         if (!chunk_name_parse(name, path, &chunk) || chunk.since != upload->since)
             continue;
         CLEANUP(path_free) char *file = path_join(upload->scan->dir, path);
@@ -327,7 +345,7 @@ static Status remove_outdated(Upload *upload) {
             continue;
         status = target_remove(upload->target,
                                repository_chunk_path(request->repository, request->series, name));
-        mem_free(map_remove(&upload->stored, name));
+        mem_free(map_remove(upload->request.stored, name));
     }
     return status;
 }
@@ -364,23 +382,21 @@ static bool continues(const StoreScan *scan, const Manifest *previous) {
 }
 
 /* After a corrupt manifest everything is sent again. */
-static Status read_target(Upload *upload) {
+static Status read_previous(Upload *upload) {
     const UploadRequest *request = &upload->request;
-    Status status = repository_list_chunks(request->repository, request->series, &upload->stored);
-    if (status == OK)
-        status = repository_list(request->repository);
     const BackupName *previous = repository_newest(request->repository, request->series);
     upload->since = previous ? previous->number + 1 : 1;
-    if (status != OK || !previous)
-        return status;
-    status = repository_read_manifest(request->repository, previous, &upload->known);
-    return status == ERR_CORRUPT ? OK : status;
+    if (!previous)
+        return OK;
+    const Status status = repository_read_manifest(request->repository, previous, &upload->known);
+    upload->request.may_pack |= manifest_is_packed(&upload->known);
+    return status == ERR_CORRUPT || status == TARGET_ARCHIVED ? OK : status;
 }
 
 Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
                   Manifest *out_manifest) {
     Upload upload = {*request, request->repository->target, request->scan, .has_missed = true};
-    Status status = read_target(&upload);
+    Status status = read_previous(&upload);
     const uint64_t parent = continues(upload.scan, &upload.known) ? upload.known.name.number : 0;
     if (status == OK)
         status = remove_outdated(&upload);
@@ -396,7 +412,7 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
     else
         manifest_done(&upload.known);
     *out_bytes_written += upload.bytes_written;
-    map_done_with_values(&upload.stored);
+    buf_done(&upload.packed);
     buf_done(&upload.buffer);
     return status;
 }

@@ -2,17 +2,19 @@
  *
  * A pass takes a snapshot of the store and sends what the target lacks of it. The server goes on
  * meanwhile. If it recycles a segment before that is read, another pass follows, which reuses all
- * that was sent. Takes memory for one segment and one chunk. */
+ * that was sent. Takes memory for one segment and two chunks. */
 #pragma once
 
 #include "server/backup/repository.h"
 #include "store/tool/store_scan.h"
 
 typedef struct UploadRequest {
-    Repository *repository; /* is listed anew before the first chunk is sent */
+    Repository *repository; /* listed */
+    ChunkSet *stored;       /* the series' chunks in the target; it is kept up to date */
     StoreScan *scan;
     Series series;
     bool is_repair;
+    bool may_pack; /* else only if the previous backup has packed chunks */
 } UploadRequest;
 
 /* Of the manifest's name it sets series, time, bytes, and the state to BACKUP_OK or BACKUP_DAMAGED.

@@ -1,5 +1,7 @@
 #include "server/backup/verify.h"
 
+#include "proto/timefmt.h"
+#include "server/backup/backup_key.h"
 #include "server/backup/repository_index.h"
 
 typedef struct Verifying {
@@ -7,6 +9,8 @@ typedef struct Verifying {
     Verified *verified;
     ChunkSet good, bad; /* of the present series */
     Buf bytes;
+    uint64_t key_checksum; /* of the last file KEY that was tried, */
+    Status key_status;     /* with this result */
 } Verifying;
 
 /* After a read: ERR_CORRUPT if it has found damage, ERR_NOT_FOUND if the backup has expired. */
@@ -21,7 +25,7 @@ static Status judge(Verifying *verifying, const BackupName *name, Status status)
                         MANIFEST_BYTES_MAX, &verifying->bytes);
     if (status == ERR_NOT_FOUND)
         damages->len = len;
-    return status == OK ? ERR_CORRUPT : status;
+    return status == OK || status == TARGET_ARCHIVED ? ERR_CORRUPT : status;
 }
 
 static Status verify_chunk(Verifying *verifying, const BackupName *name, const char *path,
@@ -38,12 +42,36 @@ static Status verify_chunk(Verifying *verifying, const BackupName *name, const c
     chunk_name_write(&text, path, chunk);
     if (status == OK || status == ERR_CORRUPT)
         chunk_set_add(status == OK ? &verifying->good : &verifying->bad, buf_slice(&text),
-                      chunk->bytes);
+                      chunk_stored_bytes(chunk));
     buf_done(&text);
     return status;
 }
 
-static Status verify_backup(Verifying *verifying, const BackupName *name, bool *out_is_intact) {
+static Status try_keys(Verifying *verifying, const Manifest *manifest) {
+    const ManifestFile *file = manifest_find(manifest, "KEY");
+    Verified *verified = verifying->verified;
+    WrappedKey wrapped;
+    verified->has_untried_key |= file && !verified->keys.key.len;
+    if (!file || file->chunks.len == 0 || !verified->keys.key.len)
+        return OK;
+    if (file->chunks.at[0].checksum == verifying->key_checksum)
+        return verifying->key_status;
+    Status status = judge(verifying, &manifest->name,
+                          backup_key_read(verifying->repository, manifest, &wrapped));
+    if (status != OK)
+        return status;
+    verifying->key_checksum = file->chunks.at[0].checksum;
+    verifying->key_status = backup_key_rewrap(verifying->repository, &verified->keys, &wrapped);
+    if (verifying->key_status == ERR_DENIED) {
+        buf_printf(&verified->damages, "the key does not open the backups of \"%s\" that begin at ",
+                   verifying->repository->folder);
+        time_write(&verified->damages, manifest->name.time_ns);
+        buf_append_char(&verified->damages, '\n');
+    }
+    return verifying->key_status;
+}
+
+static Status verify_backup(Verifying *verifying, const BackupName *name, Verdict *out_verdict) {
     Manifest manifest = {0};
     Status status =
         judge(verifying, name, repository_read_manifest(verifying->repository, name, &manifest));
@@ -55,12 +83,16 @@ static Status verify_backup(Verifying *verifying, const BackupName *name, bool *
             is_intact &= status != ERR_CORRUPT;
         }
     }
+    if (status == OK && is_intact)
+        status = try_keys(verifying, &manifest);
     manifest_done(&manifest);
-    *out_is_intact = is_intact;
-    return repository_is_damage(status) ? OK : status;
+    *out_verdict = !is_intact || status == ERR_CORRUPT ? VERDICT_CORRUPT
+                   : status == ERR_DENIED              ? VERDICT_LOCKED
+                                                       : VERDICT_INTACT;
+    return repository_is_damage(status) || status == ERR_DENIED ? OK : status;
 }
 
-static Status verify_index(Repository *repository, Buf *damages) {
+Status verify_index(Repository *repository, Buf *damages) {
     BackupNames lost = {0};
     Status status = repository_index_find_lost(repository, &lost);
     if (repository_is_damage(status))
@@ -79,12 +111,12 @@ Status verify_repository(Repository *repository, Verified *verified) {
     SeriesList all = {0};
     for (size_t i = 0; i < backups->len; i++) {
         series_list_add(&all, backups->at[i].series);
-        vec_push(&verified->is_intact, false);
+        vec_push(&verified->verdicts, VERDICT_CORRUPT);
     }
     for (size_t k = 0; k < all.len; k++) {
         for (size_t i = 0; i < backups->len && status == OK; i++)
             if (series_equal(backups->at[i].series, all.at[k]))
-                status = verify_backup(&verifying, &backups->at[i], &verified->is_intact.at[i]);
+                status = verify_backup(&verifying, &backups->at[i], &verified->verdicts.at[i]);
         map_done_with_values(&verifying.good);
         map_done_with_values(&verifying.bad);
     }

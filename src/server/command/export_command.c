@@ -91,6 +91,8 @@ static bool read_config(Export *export) {
         target->secret_key = block->secret_key;
     }
     default_to(&export->search.point.key, export->options->jetstream.key);
+    export->search.key_before = export->options->jetstream.key_before;
+    target->is_of_block = true;
     return target->to.len || fail(export, "the configuration has no backup block");
 }
 

@@ -161,6 +161,9 @@ static void write_result(Buf *out, const BackupResult *result) {
                "\n%" PRIu64 " bytes, %" PRIu64 " bytes written, %" PRIu64
                " expired backups removed\n",
                result->bytes, result->bytes_written, result->backups_removed);
+    if (result->is_unchecked)
+        buf_append_lit(out, "warning: it is unchecked whether the store has all its files: the key "
+                            "is missing, or the store has just changed\n");
     if (result->is_on_same_file_system)
         buf_append_lit(out, "warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n");
     report_lines(out, false, NULL, "error", &result->error);
@@ -351,6 +354,8 @@ static void write_failure(Buf *out, Status status, const Download *download) {
     else
         buf_printf(out, "cannot write to %s: %s", download->dir,
                    status == ERR_IO || status == ERR_FULL ? strerror(errno) : status_text(status));
+    if (download_can_resume(download->dir) && download->fetch.has_target_failed)
+        buf_append_lit(out, ". Run the command again to continue");
     if (status == ERR_RANGE && !download->choice.before) {
         buf_append_lit(out, "; the oldest backup is of ");
         time_write(out, download->choice.after->time_ns);
@@ -382,13 +387,16 @@ static int restore(const OpenTarget *source, RestoreWish wish, Download *downloa
 int repository_command_restore(const RepositoryCommand *command, const char *dir,
                                const RestorePoint *point, RestoreReport *out_report, Buf *out) {
     const RestoreWish wish = {point->has_time, point->time_ns, point->needs_key, command->history};
-    Download download = {.dir = dir, .key = point->key, .needs_key = point->needs_key};
+    Download download = {.dir = dir,
+                         .key = point->key,
+                         .needs_key = point->needs_key,
+                         .key_before = command->key_before};
     OpenTarget source;
     if (point->last_block) {
         buf_append_lit(out, "--seq is for plain backups: use --at");
         return STORE_NOT_DONE;
     }
-    if (backup_check_empty(dir, &download.report) != OK) {
+    if (!download_can_resume(dir) && backup_check_empty(dir, &download.report) != OK) {
         buf_printf(out, "%s: %s. Stop the server, and move what is there away", dir,
                    download.report.why ? download.report.why : strerror(errno));
         return STORE_NOT_DONE;

@@ -11,6 +11,7 @@ typedef struct RepositoryCommand {
     const char *config_file; /* that they are from; may be NULL */
     Slice own_server;        /* whose file that is */
     uint64_t history;        /* the key of the one to restore or remove; 0: none is named */
+    Slice key_before;        /* its prev_key */
     bool is_json;
 } RepositoryCommand;
 
@@ -25,6 +26,7 @@ MUST_CHECK Status repository_command_resolve(BackupJob *job, Arena *arena, Buf *
 int repository_command_back_up(const RepositoryCommand *command, Buf *out);
 int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out);
 int repository_command_remove_history(const RepositoryCommand *command, Buf *out);
+int repository_command_accept_loss(const RepositoryCommand *command, Buf *out);
 int repository_command_plan(const RepositoryCommand *command, Buf *out);
 /* out gets only what *out_report lacks, as lines or as JSON members that each begin with a comma.
  * With point->needs_key the other servers do not matter. */

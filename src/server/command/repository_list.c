@@ -5,6 +5,7 @@
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/backup/histories.h"
+#include "server/backup/repository_index.h"
 #include "server/backup/retention.h"
 #include "server/backup/verify.h"
 #include "server/command/check_command.h"
@@ -31,9 +32,10 @@ static void begin_element(Buf *out) {
 }
 
 static const char *state_of(const Listing *listing, const Repository *repository, size_t at) {
-    return listing->is_verify && !listing->verified.is_intact.at[at]
-               ? "corrupt"
-               : backup_state_name(repository->backups.at[at].state);
+    const Verdict verdict = listing->is_verify ? listing->verified.verdicts.at[at] : VERDICT_INTACT;
+    return verdict == VERDICT_INTACT   ? backup_state_name(repository->backups.at[at].state)
+           : verdict == VERDICT_LOCKED ? "locked"
+                                       : "corrupt";
 }
 
 static void write_backup(const Listing *listing, const Repository *repository, size_t at) {
@@ -59,32 +61,38 @@ static void write_backup(const Listing *listing, const Repository *repository, s
     buf_done(&series);
 }
 
-static void add_size(void *sum, const TargetEntry *entry) {
-    *(uint64_t *)sum += entry->bytes;
+/* The size of that history's chunks. */
+static Status measure(Repository *repository, uint64_t history, uint64_t *out_bytes) {
+    SeriesList series = {0};
+    Status status = OK;
+    for (size_t i = 0; i < repository->backups.len; i++)
+        if (repository->backups.at[i].owner == history)
+            series_list_add(&series, repository->backups.at[i].series);
+    *out_bytes = 0;
+    for (size_t i = 0; i < series.len && status == OK; i++) {
+        ChunkSet chunks = {0};
+        status = repository_list_chunks(repository, series.at[i], &chunks);
+        *out_bytes += chunk_set_bytes(&chunks);
+        map_done_with_values(&chunks);
+    }
+    vec_done(&series);
+    return status;
 }
 
 /* One line for the server's backups of that history, if it has any. */
-static Status write_summary(const Listing *listing, Repository *repository, uint64_t history) {
+static void write_summary(const Listing *listing, const Repository *repository, uint64_t history,
+                          uint64_t bytes) {
     const BackupNames *all = &repository->backups;
-    SeriesList series = {0};
     size_t count = 0, good = 0, first = 0, last = 0;
-    uint64_t bytes = 0;
-    Status status = OK;
     for (size_t i = 0; i < all->len; i++) {
         if (all->at[i].owner != history)
             continue;
         first = count++ ? first : i;
         last = i;
         good += strcmp(state_of(listing, repository, i), backup_state_name(BACKUP_OK)) == 0;
-        series_list_add(&series, all->at[i].series);
     }
-    for (size_t i = 0; i < series.len && status == OK; i++)
-        status =
-            target_list(repository->target,
-                        repository_chunk_path(repository, series.at[i], LIT("")), add_size, &bytes);
-    vec_done(&series);
     if (count == 0)
-        return OK;
+        return;
     Buf *out = listing->out;
     buf_printf(out, "%-12s %016" PRIx64 " %7zu %7zu %14" PRIu64 "  ", repository->folder, history,
                count, good, bytes);
@@ -92,23 +100,29 @@ static Status write_summary(const Listing *listing, Repository *repository, uint
     buf_append_lit(out, "  ");
     time_write(out, all->at[last].time_ns / NS_PER_S * NS_PER_S);
     buf_printf(out, " %s\n", state_of(listing, repository, last));
-    return status;
 }
 
 static Status list_server(Listing *listing, Repository *repository) {
     const BackupNames *backups = &repository->backups;
     Verified *verified = &listing->verified;
-    Status status = listing->is_verify ? verify_repository(repository, verified) : OK;
-    if (listing->is_json || listing->source.is_one_server)
-        for (size_t i = 0; i < backups->len && status == OK; i++)
-            write_backup(listing, repository, i);
-    else
-        for (size_t i = 0; i < listing->histories.len && status == OK; i++)
-            status = write_summary(listing, repository, listing->histories.at[i].key);
+    const bool lists_each = listing->is_json || listing->source.is_one_server;
+    Status status = listing->is_verify ? verify_repository(repository, verified)
+                                       : verify_index(repository, &verified->damages);
+    for (size_t i = 0; lists_each && i < backups->len && status == OK; i++)
+        write_backup(listing, repository, i);
+    for (size_t i = 0; i < listing->histories.len && status == OK; i++) {
+        uint64_t bytes;
+        status = measure(repository, listing->histories.at[i].key, &bytes);
+        if (!lists_each)
+            write_summary(listing, repository, listing->histories.at[i].key, bytes);
+    }
+    if (repository->has_archived)
+        buf_printf(&verified->damages, "server \"%s\": " REPOSITORY_HAS_ARCHIVED "\n",
+                   repository->folder);
     if (listing->is_verify && backups->len && backups->at[backups->len - 1].state == BACKUP_DAMAGED)
         buf_printf(&verified->damages, "server \"%s\" had a damaged store at its last backup\n",
                    repository->folder);
-    vec_done(&verified->is_intact);
+    vec_done(&verified->verdicts);
     return status;
 }
 
@@ -165,6 +179,12 @@ static int list(Listing *listing) {
         buf_printf(out, is_json ? ",\"bytes_read\":%" PRIu64 : "%" PRIu64 " bytes read\n",
                    listing->verified.bytes);
     report_lines(out, is_json, "errors", "error", &listing->verified.damages);
+    if (listing->verified.has_untried_key)
+        buf_append(
+            out,
+            is_json
+                ? LIT(",\"locked\":true")
+                : LIT("warning: the backups are encrypted, and no key was given to try on them\n"));
     if (listing->is_verify && !is_json && is_whole)
         buf_append_lit(out, "no file is missing or corrupt\n");
     buf_append(out, is_json ? LIT("}\n") : LIT(""));
@@ -173,6 +193,8 @@ static int list(Listing *listing) {
 
 int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out) {
     Listing listing = {.is_json = command->is_json, .is_verify = is_verify, .out = out};
+    listing.verified.keys =
+        (CipherOptions){.key = command->job.key, .key_before = command->key_before};
     const int code = open_target_init(command, out, &listing.source) == OK &&
                              open_target_find_missing(&listing.source, out) == OK
                          ? list(&listing)
@@ -232,6 +254,44 @@ int repository_command_remove_history(const RepositoryCommand *command, Buf *out
     OpenTarget source;
     const int code = open_target_init(command, out, &source) == OK ? remove_history(&source, out)
                                                                    : STORE_NOT_DONE;
+    open_target_done(&source);
+    return code;
+}
+
+/* ---- --accept-loss ---- */
+
+static Status forget_lost(Repository *repository, size_t *count) {
+    BackupNames lost = {0};
+    SeriesList series = {0};
+    Status status = repository_index_find_lost(repository, &lost);
+    const bool lacks_index = repository_is_damage(status);
+    for (size_t i = 0; i < lost.len; i++)
+        series_list_add(&series, lost.at[i].series);
+    for (size_t i = 0; lacks_index && i < repository->backups.len; i++)
+        series_list_add(&series, repository->backups.at[i].series);
+    if (lacks_index)
+        status = repository_index_mark_folder(repository);
+    for (size_t i = 0; i < series.len && status == OK; i++)
+        status = repository_index_write(repository, series.at[i], &repository->backups);
+    *count += lost.len;
+    vec_done(&lost);
+    vec_done(&series);
+    return status;
+}
+
+int repository_command_accept_loss(const RepositoryCommand *command, Buf *out) {
+    OpenTarget source;
+    size_t count = 0;
+    int code = open_target_init(command, out, &source) == OK ? STORE_WHOLE : STORE_NOT_DONE;
+    for (size_t i = 0; i < source.chosen_count && code == STORE_WHOLE; i++)
+        if (forget_lost(&source.chosen[i], &count) != OK)
+            code = fail(&source, out);
+    if (code == STORE_WHOLE)
+        buf_printf(out,
+                   command->is_json ? "{\"done\":true,\"backups_lost\":%zu}\n"
+                                    : "%zu lost backups are no longer expected. The servers' "
+                                      "warning ends with their next backup\n",
+                   count);
     open_target_done(&source);
     return code;
 }

@@ -35,11 +35,11 @@ enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
-    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_bad;
+    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, accepts_loss, is_bad;
     const char *at, *seq, *key_file, *history, *removed_history;
     const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
     const RepositoryCommand *repository; /* NULL: the target is a plain backup */
-    Slice key;
+    Slice key, key_before;
     Buf *out;                      /* gets the report; NULL: it is printed */
     const AtomicCount *is_stopped; /* may be NULL */
     bool *is_of_other_store;       /* as in BackupReport; may be NULL */
@@ -58,7 +58,7 @@ static void print(const Words *words, FILE *to, Buf *text) {
 static int usage(void) {
     (void)fprintf(
         stderr, "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
-                "       holdwater backup --list | --verify TARGET [--json]\n"
+                "       holdwater backup --list | --verify | --accept-loss TARGET [--json]\n"
                 "       holdwater backup --remove-history ID TARGET [--json]\n"
                 "       holdwater backup --cluster [URL] [--region NAME] [--json]\n"
                 "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
@@ -399,6 +399,8 @@ static int act_on_target(const Words *words) {
     Buf out = {0};
     if (words->count != 2 || words->is_repair || words->keep)
         return usage();
+    if (words->accepts_loss)
+        return conclude(words, repository_command_accept_loss(words->repository, &out), &out);
     if (words->removed_history)
         return conclude(words, repository_command_remove_history(words->repository, &out), &out);
     if (words->repository)
@@ -507,6 +509,7 @@ static Words parse(int argc, char **argv) {
         {"--standalone", NULL, &words.is_standalone},
         {"--list", NULL, &words.is_list},
         {"--verify", NULL, &words.is_verify},
+        {"--accept-loss", NULL, &words.accepts_loss},
         {NULL},
     };
     for (int i = 1; i < argc; i++) {
@@ -574,7 +577,8 @@ static int back_up_to_repository(const Words *words, const char *dir) {
 
 /* How many flags make `backup` work on a target alone. */
 static int count_target_actions(const Words *words) {
-    return (words->is_list || words->is_verify) + (words->removed_history != NULL);
+    return (words->is_list || words->is_verify) + (words->removed_history != NULL) +
+           words->accepts_loss;
 }
 
 static bool makes_backup(const Words *words) {
@@ -625,15 +629,18 @@ static bool read_keep(Slice text, int64_t *out_ns) {
 /* Flags go before the block. */
 static int run_on_repository(Words words, const BackupBlock *block, Slice server) {
     const bool is_about_all = count_target_actions(&words) || words.is_plan;
-    RepositoryCommand command = {
-        .config_file = words.config_file, .own_server = server, .is_json = words.is_json};
+    RepositoryCommand command = {.config_file = words.config_file,
+                                 .own_server = server,
+                                 .key_before = words.key_before,
+                                 .is_json = words.is_json};
     BackupJob *job = &command.job;
     *job = (BackupJob){
         .target = {.to = slice_of_text(words.words[target_index(&words)]),
                    .endpoint = flag_or(words.endpoint, block->endpoint),
                    .region = flag_or(words.region, block->region),
                    .ca_file = flag_or(words.ca_file, block->ca_file),
-                   .credentials_file = flag_or(words.credentials_file, block->credentials_file)},
+                   .credentials_file = flag_or(words.credentials_file, block->credentials_file),
+                   .is_of_block = words.config_file != NULL},
         .server = flag_or(words.server, is_about_all ? (Slice){0} : server),
         .keep_ns = block->keep_ns,
         .every_ns = block->every_ns,
@@ -669,6 +676,7 @@ static int run_with_options(Words words, const Options *options) {
     words.words[target_index(&words)] = target;
     words.count = 2 + has_dir;
     words.key = words.key.len ? words.key : options->jetstream.key;
+    words.key_before = options->jetstream.key_before;
     const int code = run_on_repository(words, &options->backup, name);
     buf_done(&dir);
     return code;
@@ -698,8 +706,8 @@ static int choose_target_and_run(const Words *words) {
         return run_with_config_file(words);
     if (!target || (has_s3_flags && !target_is_s3(slice_of_text(target))))
         return usage();
-    const bool needs_repository =
-        words->keep || words->server || words->history || words->removed_history;
+    const bool needs_repository = words->keep || words->server || words->history ||
+                                  words->removed_history || words->accepts_loss;
     if (!needs_repository && !repository_command_is_for(target))
         return run(words);
     if (store_path_may_have(target) && !target_is_s3(slice_of_text(target)))

@@ -187,7 +187,8 @@ static bool search_repository(StreamSearch *search, const Repositories *all, Rep
     const RestoreWish wish = {search->point.has_time, search->point.time_ns, .is_alone = true,
                               search->history};
     StreamCopy copy = copy_begin(search, own->folder);
-    Download download = {own, .dir = copy.dir, .key = search->point.key, .needs_key = true};
+    Download download = {own, .dir = copy.dir, .key = search->point.key, .needs_key = true,
+                         .key_before = search->key_before};
     const RestoreChoice *choice = &download.choice;
     Buf why = {0};
 

@@ -21,6 +21,7 @@ typedef struct StreamSearch {
     Slice server;          /* empty: all */
     Slice account, name;
     RestorePoint point;
+    Slice key_before;
     uint64_t history;     /* as in RestoreWish */
     const char *work_dir; /* exists, and is empty again after stream_search_done */
     const AtomicCount *is_stopped;

@@ -32,6 +32,7 @@ options_sources = files(
   'options_operator.c',
   'options_permissions.c',
   'options_s3.c',
+  's3_address.c',
   'options_tables.c',
   'options_tls.c',
   'options_url.c',

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "io/path_check.h"
 #include "server/config/directive.h"
+#include "server/config/s3_address.h"
 
 enum {
     MINUTE_S = 60,
@@ -39,14 +40,6 @@ static bool is_s3(Slice to) {
     return slice_starts_with(to, LIT("s3://"));
 }
 
-/* Not empty, and of letters, digits and these marks. */
-static bool is_made_of(Slice text, Slice marks) {
-    for (size_t i = 0; i < text.len; i++)
-        if (!isalnum((unsigned char)text.ptr[i]) && slice_find(marks, text.ptr[i]) == marks.len)
-            return false;
-    return text.len > 0;
-}
-
 /* What stands between "://" and the next slash. */
 static Slice authority_of(Slice url) {
     const Slice rest = slice_from_at(url, slice_find_slice(url, LIT("://")) + LIT("://").len);
@@ -63,7 +56,7 @@ static void read_to(OptionsReader *reader, const ConfValue *value, void *target)
 
     if (!read_filled(reader, value, to))
         return;
-    if (is_s3(*to) && !is_made_of(authority_of(*to), LIT(".-_")))
+    if (is_s3(*to) && !s3_address_is_word(authority_of(*to), ".-_"))
         reader_fail(reader, value,
                     "backup: \"to\" has no valid bucket name; write \"s3://bucket/prefix\", with "
                     "the host in \"endpoint\" and the login in \"access_key\" and \"secret_key\"");
@@ -78,7 +71,7 @@ static void read_endpoint(OptionsReader *reader, const ConfValue *value, void *t
     Slice *url = target;
     if (read_filled(reader, value, url) &&
         !((slice_starts_with(*url, LIT("http://")) || slice_starts_with(*url, LIT("https://"))) &&
-          is_made_of(authority_of(*url), LIT(".-_:[]")) && slice_find(*url, '@') == url->len))
+          s3_address_is_word(authority_of(*url), ".-_:[]") && slice_find(*url, '@') == url->len))
         reader_fail(reader, value,
                     "backup: \"endpoint\" must be a URL without a login, such as "
                     "\"https://s3.example.com:9000\"");
@@ -86,7 +79,7 @@ static void read_endpoint(OptionsReader *reader, const ConfValue *value, void *t
 
 static void read_region(OptionsReader *reader, const ConfValue *value, void *target) {
     Slice *region = target;
-    if (read_filled(reader, value, region) && !is_made_of(*region, LIT(".-_")))
+    if (read_filled(reader, value, region) && !s3_address_is_word(*region, ".-_"))
         reader_fail(reader, value, "backup: \"region\" must be a name such as \"eu-west-1\"");
 }
 
@@ -200,8 +193,12 @@ void read_backup(OptionsReader *reader, const ConfValue *value, void *target) {
     if (reader->errors->len > errors_before)
         return;
     const char *conflict = find_conflict(block);
+    const char *unusable = s3_address_check(block->to, block->endpoint);
     if (conflict)
         reader_fail(reader, value, "backup: %s", conflict);
+    else if (unusable) /* release 0.3 starts with it */
+        buf_printf(&reader->options->oddities, "%.*s:%u:%u: every backup will fail: %s\n",
+                   SLICE_ARG(value->file), value->line, value->column, unusable);
     else if (block->keep_ns && block->keep_ns < block->every_ns)
         buf_printf(
             &reader->options->oddities,

@@ -5,6 +5,7 @@
 #include "io/file_owner.h"
 #include "io/path_check.h"
 #include "server/config/options.h"
+#include "server/config/s3_address.h"
 #include "server/init/arguments.h"
 #include "server/init/authority.h"
 #include "server/init/folder.h"
@@ -114,6 +115,9 @@ static Status check_backup_block(Init *init) {
         buf_append(&init->error, slice_from_at(line, slice_find(line, ' ') + 1)); /* no position */
     } else if (options->backup.every_ns == 0) {
         status = init_fail(&init->error, "--backup-every needs a time, such as 15m");
+    } else {
+        const char *fault = s3_address_check(options->backup.to, options->backup.endpoint);
+        status = fault ? init_fail(&init->error, "backup: %s", fault) : OK;
     }
     options_free(options);
     buf_done(&block);

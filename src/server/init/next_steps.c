@@ -21,16 +21,18 @@ static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const cha
                files, action);
 }
 
-static void write_folder_setup(Buf *out, Slice path, Slice usual, const char *name) {
+static void write_folder_setup(Buf *out, Slice path, Slice usual, const char *name,
+                               const char *mounts) {
     if (slice_equal(path, usual))
         return;
-    buf_printf(out,
-               "      printf '[Service]\\nReadWritePaths=%.*s\\n' | ssh $host '\n"
-               "        sudo install -D -m 644 /dev/stdin "
-               "/etc/systemd/system/holdwater.service.d/%s.conf &&\n"
-               "        sudo install -d -o holdwater -g holdwater -m 750 %.*s && sudo systemctl "
-               "daemon-reload'\n",
-               SLICE_ARG(path), name, SLICE_ARG(path));
+    buf_printf(
+        out,
+        "      printf '[Unit]\\n%s=%.*s\\n[Service]\\nReadWritePaths=%.*s\\n' | ssh $host '\n"
+        "        sudo install -D -m 644 /dev/stdin "
+        "/etc/systemd/system/holdwater.service.d/%s.conf &&\n"
+        "        sudo install -d -o holdwater -g holdwater -m 750 %.*s && sudo systemctl "
+        "daemon-reload'\n",
+        mounts, SLICE_ARG(path), SLICE_ARG(path), name, SLICE_ARG(path));
 }
 
 static bool has_chosen_folder(const InitSettings *settings) {
@@ -55,9 +57,10 @@ static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_
         out,
         "Install the package on each new host. Then replace its configuration and start it:\n");
     begin_loop(out, settings, from, settings->host_count);
-    write_folder_setup(out, settings->store_dir, LIT(INIT_STORE_DIR), "store");
+    write_folder_setup(out, settings->store_dir, LIT(INIT_STORE_DIR), "store", "RequiresMountsFor");
     if (!init_backs_up_to_s3(settings))
-        write_folder_setup(out, settings->backup_to, LIT(INIT_BACKUP_DIR), "backup");
+        write_folder_setup(out, settings->backup_to, LIT(INIT_BACKUP_DIR), "backup",
+                           "WantsMountsFor");
     end_loop_with_copy(out, dir, ".", "restart");
     if (has_chosen_folder(settings))
         buf_append_lit(out, "The systemd unit hides home and temporary folders from the server. If "

@@ -34,6 +34,7 @@ void backup_status_done(BackupStatus *status) {
 typedef struct Stored {
     Slice target, endpoint, last_error;
     int64_t since_ns, last_success_ns, last_attempt_ns;
+    Slice last_name;
 } Stored;
 
 static const JsonField stored_rows[] = {
@@ -43,6 +44,7 @@ static const JsonField stored_rows[] = {
     JSON_ROW(Stored, last_success_ns, "last_success", JSON_INT),
     JSON_ROW(Stored, last_attempt_ns, "last_attempt", JSON_INT),
     JSON_ROW(Stored, last_error, "last_error", JSON_STRING),
+    JSON_ROW(Stored, last_name, "last_name", JSON_STRING),
 };
 static const JsonSchema stored_schema = JSON_SCHEMA("LastBackup", stored_rows);
 static const char file_name[] = "LAST_BACKUP";
@@ -65,6 +67,7 @@ void backup_status_load(BackupStatus *status, const char *store_dir) {
         status->last_attempt_ns = stored.last_attempt_ns;
         buf_clear(&status->last_error);
         buf_append(&status->last_error, stored.last_error);
+        (void)backup_name_parse(stored.last_name, &status->last_name);
     }
     arena_free(arena);
     mem_free(text);
@@ -72,14 +75,18 @@ void backup_status_load(BackupStatus *status, const char *store_dir) {
 
 Status backup_status_save(const BackupStatus *status, const char *store_dir) {
     CLEANUP(path_free) char *path = path_join(store_dir, file_name);
-    const Stored stored = {buf_slice(&status->target),     buf_slice(&status->endpoint),
-                           buf_slice(&status->last_error), status->since_ns,
-                           status->last_success_ns,        status->last_attempt_ns};
-    Buf text = {0};
+    Stored stored = {buf_slice(&status->target),     buf_slice(&status->endpoint),
+                     buf_slice(&status->last_error), status->since_ns,
+                     status->last_success_ns,        status->last_attempt_ns};
+    Buf text = {0}, name = {0};
 
+    if (status->last_name.number)
+        backup_name_write(&name, &status->last_name);
+    stored.last_name = buf_slice(&name);
     json_write(&text, &stored_schema, &stored);
     const Status result = disk_write_file(path, buf_slice(&text), 0600);
     buf_done(&text);
+    buf_done(&name);
     return result;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/buf.h"
+#include "server/backup/manifest.h"
 
 /* Times are wall times; 0: never. */
 typedef struct BackupStatus {
@@ -13,6 +14,7 @@ typedef struct BackupStatus {
     int64_t last_success_ns; /* the last complete backup has all that was stored by then */
     int64_t last_attempt_ns; /* when the last one that has ended began */
     Buf last_error;          /* of that one; empty: none */
+    BackupName last_name;    /* of the last complete one in a repository; number 0: none */
 } BackupStatus;
 
 void backup_status_copy(BackupStatus *to, const BackupStatus *from);

@@ -81,6 +81,7 @@ static void back_up_to_block(BackupThread *thread) {
         outcome->code = result.code;
         outcome->is_on_same_file_system = result.is_on_same_file_system;
         outcome->status.last_success_ns = result.time_ns;
+        outcome->status.last_name = result.name;
         buf_append(&outcome->status.last_error, buf_slice(&result.error));
         backup_result_write_json(&outcome->report, &result);
     }
@@ -172,13 +173,15 @@ BackupThread *backup_thread_start(const Options *options, const char *store_dir,
                                .ca_file = arena_copy(arena, block->ca_file),
                                .access_key = arena_copy(arena, block->access_key),
                                .secret_key = arena_copy(arena, block->secret_key),
-                               .credentials_file = arena_copy(arena, block->credentials_file)},
+                               .credentials_file = arena_copy(arena, block->credentials_file),
+                               .is_of_block = true},
                     .server = arena_copy(arena, options->server_name),
                     .keep_ns = block->keep_ns,
                     .every_ns = block->every_ns,
                     .identity = &thread->identity,
                     .cipher = thread->cipher,
-                    .is_stopped = &thread->is_stopped};
+                    .is_stopped = &thread->is_stopped,
+                    .last = status->last_name};
     backup_status_copy(&thread->outcome.status, status);
     thread->outcome.status.last_attempt_ns = clock_wall_ns();
     buf_clear(&thread->outcome.status.last_error);

@@ -29,6 +29,14 @@ Status key_file_read(const char *dir, WrappedKey *out_key) {
     disk_close(file);
     if (status != OK)
         return status == ERR_RANGE ? ERR_CORRUPT : status;
+    return key_file_parse(slice_from(&content, sizeof content), out_key);
+}
+
+Status key_file_parse(Slice bytes, WrappedKey *out_key) {
+    KeyFile content;
+    if (bytes.len < sizeof content)
+        return ERR_CORRUPT;
+    memcpy(&content, bytes.ptr, sizeof content);
     if (memcmp(content.magic, MAGIC, sizeof MAGIC) != 0 ||
         content.checksum != hash_checksum(&content, offsetof(KeyFile, checksum)))
         return ERR_CORRUPT;

@@ -16,5 +16,6 @@
 
 /* ERR_NOT_FOUND; ERR_CORRUPT; ERR_VERSION; ERR_IO. Blocking. */
 MUST_CHECK Status key_file_read(const char *dir, WrappedKey *out_key);
+MUST_CHECK Status key_file_parse(Slice bytes, WrappedKey *out_key);
 /* Replaces it, unless it says the same. Durable after it. Blocking. */
 MUST_CHECK Status key_file_write(const char *dir, const WrappedKey *key);

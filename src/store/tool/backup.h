@@ -72,6 +72,9 @@ typedef struct RestorePoint {
     /* The target is a temporary folder in dir, and loses its segments. The caller sets and clears
      * the file RESTORING. */
     bool is_download;
+    /* The download lacks chunks of these segments. Their missing blocks are damage, and no gap. */
+    const uint64_t *damaged_segments;
+    size_t damaged_count;
 } RestorePoint;
 typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;

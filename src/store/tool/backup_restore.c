@@ -122,14 +122,34 @@ static Status walk_records(Restoring *restoring, const ScanBlock *block) {
     return OK;
 }
 
+static bool lacks_chunks(const Restoring *restoring, uint64_t segment) {
+    for (size_t i = 0; i < restoring->point->damaged_count; i++)
+        if (restoring->point->damaged_segments[i] == segment)
+            return true;
+    return false;
+}
+
+/* Blocks are missing before head, or it is the first. The run covers those that a download lacks.
+ */
+static void begin_run(Restoring *restoring, const BlockHead *head) {
+    BlockRun *run = &restoring->run;
+    uint64_t segment = head->segment;
+    const uint64_t offset = lacks_chunks(restoring, segment) ? 0 : head->offset;
+    while (offset == 0 && lacks_chunks(restoring, segment - 1))
+        segment--;
+    const bool is_damage = lacks_chunks(restoring, segment) && segment <= run->last.segment + 1;
+    if (is_damage && restoring->has_run)
+        return;
+    run->start = log_position_of(segment, offset);
+    run->first_number = is_damage ? 1 : head->number;
+    restoring->has_run = true;
+}
+
 static void extend_run(Restoring *restoring, const ScanBlock *block) {
     BlockRun *run = &restoring->run;
     const BlockHead *head = &block->head;
-    if (!restoring->has_run || head->number != run->last_number + 1) {
-        run->start = log_position_of(head->segment, head->offset);
-        run->first_number = head->number;
-        restoring->has_run = true;
-    }
+    if (!restoring->has_run || head->number != run->last_number + 1)
+        begin_run(restoring, head);
     run->last_number = head->number;
     run->last = *head;
     run->end = log_position_of(head->segment, scan_block_end(block));

@@ -24,7 +24,8 @@ typedef struct StoreCheck {
     uint64_t segments, blocks, records, last_block;
     uint64_t torn_bytes; /* an end that was never acknowledged, or is being written */
     bool is_super_half, is_super_lost;
-    bool is_locked; /* encrypted, and no key was given: records were not looked into */
+    bool is_locked;     /* encrypted, and no key was given: records were not looked into */
+    bool has_unchecked; /* segments are absent whose stream may have left this server */
     ScanNumbers checkpoints, bad_checkpoints;
     VEC(StoreDamage) damages;
     VEC(StoreIndexFile) runs;

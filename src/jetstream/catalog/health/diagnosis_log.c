@@ -4,10 +4,13 @@
 #include "base/log.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
+#include "journal/raft/replica_renew.h"
 
 /* Between two looks. What only one of them sees, such as an election, is not logged. */
 #define LOOK_NS   ((uint64_t)1500 * NS_PER_MS)
 #define REPEAT_NS ((uint64_t)30 * NS_PER_S)
+/* Restored servers have no quorum at first, and restore_log.h tells what they wait for. */
+#define RESTORING_NS ((int64_t)30 * NS_PER_S)
 /* A look at a degraded cluster reads all streams. While nothing changes, each adds to the wait. */
 #define WAIT_PER_STREAM_NS ((uint64_t)NS_PER_MS / 4)
 
@@ -56,6 +59,9 @@ void diagnosis_log_tick(Catalog *catalog) {
 
     if (log->seen_ns == 0) /* the other servers have had no time to report */
         log->seen_ns = now_ns;
+    if (journal_is_restoring(catalog->js->journal) &&
+        clock_wall_ns() - catalog->js->restored_ns < RESTORING_NS)
+        return;
     size_t streams = log->seen && log->seen == log->logged ? catalog->by_group.len : 0;
     if (now_ns - log->seen_ns < LOOK_NS + streams * WAIT_PER_STREAM_NS)
         return;

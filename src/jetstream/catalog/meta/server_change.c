@@ -110,7 +110,9 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
     case SERVER_UNSEAT:
         member->is_given_up = change.value != 0;
         member->seat_request = 0;
-        set_state(catalog, member, MEMBER_UNSEATED, "left out by a rescue");
+        set_state(catalog, member, MEMBER_UNSEATED,
+                  journal_is_restoring(catalog->js->journal) ? "restoring"
+                                                             : "left out by a rescue");
         if (member->is_given_up)
             skip_group_numbers(catalog);
         break;

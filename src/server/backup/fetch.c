@@ -1,0 +1,120 @@
+#include "server/backup/fetch.h"
+
+#include <inttypes.h>
+
+#include "base/hash.h"
+#include "io/clock.h"
+#include "io/disk.h"
+#include "store/format/path.h"
+
+#define PROGRESS_NS ((uint64_t)5 * NS_PER_S)
+
+static void remove_tree(void *parent, const char *name, bool is_dir) {
+    CLEANUP(path_free) char *path = path_join(parent, name);
+    if (disk_remove(path) != OK && is_dir) /* a link goes without being followed */
+        (void)!fetch_remove_folder(path);  /* else the removal of the parent fails */
+}
+
+Status fetch_remove_folder(char *folder) {
+    Status status = disk_list(folder, remove_tree, folder);
+    return status == OK ? disk_remove(folder) : status;
+}
+
+typedef struct Pruning {
+    const Manifest *manifest;
+    const char *folder;
+    size_t root_len;
+    Status status;
+} Pruning;
+
+static void prune(void *cookie, const char *name, bool is_dir) {
+    Pruning *pruning = cookie;
+    CLEANUP(path_free) char *path = path_join(pruning->folder, name);
+    const ManifestFile *file = manifest_find(pruning->manifest, path + pruning->root_len + 1);
+    uint64_t bytes;
+    if (pruning->status == OK && !is_dir &&
+        !(file && path_file_bytes(path, &bytes) == OK && bytes <= file->bytes))
+        pruning->status = disk_remove(path);
+}
+
+Status fetch_begin(Fetch *fetch, const Manifest *manifest) {
+    CLEANUP(path_free) char *log = path_join(fetch->folder, "log");
+    CLEANUP(path_free) char *idx = path_join(fetch->folder, "idx");
+    const char *const folders[] = {fetch->folder, log, idx};
+    Status status = OK;
+    vec_clear(&fetch->damaged_segments);
+    fetch->bytes = fetch->bytes_done = 0;
+    fetch->told_ns = clock_mono_ns();
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0] && status == OK; i++) {
+        Pruning pruning = {manifest, folders[i], strlen(fetch->folder), OK};
+        status = disk_make_dirs(folders[i]);
+        if (status == OK)
+            status = disk_list(folders[i], prune, &pruning);
+        if (status == OK)
+            status = pruning.status;
+    }
+    return status;
+}
+
+static bool has_chunk(DiskFile *file, const Chunk *chunk, Buf *buffer) {
+    buf_clear(buffer);
+    char *bytes = buf_reserve(buffer, chunk->bytes);
+    return disk_read(file, bytes, chunk->bytes, chunk->offset) == OK &&
+           hash_checksum(bytes, chunk->bytes) == chunk->checksum;
+}
+
+/* An archived chunk is not lost, so the restore waits for the operator. */
+static Status fetch_chunk(Fetch *fetch, Series series, const ManifestFile *file, const Chunk *chunk,
+                          Buf *out) {
+    const Status status = repository_read_chunk(fetch->repository, series, file->path, chunk, out);
+    fetch->has_target_failed =
+        status == TARGET_ARCHIVED || (status != OK && !repository_is_damage(status));
+    if (status == OK || fetch->has_target_failed)
+        return status;
+    buf_printf(fetch->damages, "%s\n", target_error(fetch->repository->target));
+    if (manifest_file_segment(file))
+        vec_push(&fetch->damaged_segments, manifest_file_segment(file));
+    memset(buf_reserve(out, chunk->bytes - out->len), 0, chunk->bytes - out->len);
+    return OK;
+}
+
+static void tell_progress(Fetch *fetch) {
+    if (clock_mono_ns() - fetch->told_ns < PROGRESS_NS)
+        return;
+    fetch->told_ns = clock_mono_ns();
+    target_tell(fetch->repository->target, "%s: fetched %" PRIu64 " of %" PRIu64 " MiB",
+                fetch->repository->folder, fetch->bytes_done >> 20, fetch->bytes >> 20);
+}
+
+static Status fetch_file(Fetch *fetch, Series series, const ManifestFile *file) {
+    CLEANUP(path_free) char *path = path_join(fetch->folder, file->path);
+    Buf bytes = {0};
+    DiskFile *to = NULL;
+    Status status = disk_open(path, DISK_READ | DISK_WRITE | DISK_CREATE, &to);
+    for (size_t i = 0; i < file->chunks.len && status == OK; i++) {
+        const Chunk *chunk = &file->chunks.at[i];
+        tell_progress(fetch);
+        fetch->bytes_done += chunk->bytes;
+        if (has_chunk(to, chunk, &bytes))
+            continue;
+        status = fetch_chunk(fetch, series, file, chunk, &bytes);
+        if (status == OK)
+            status = disk_write(to, &(struct iovec){bytes.ptr, chunk->bytes}, 1, chunk->offset);
+    }
+    if (status == OK)
+        status = disk_sync(to);
+    disk_close(to);
+    buf_done(&bytes);
+    return status;
+}
+
+Status fetch_files(Fetch *fetch, const Manifest *manifest, const Manifest *but) {
+    Status status = OK;
+    for (size_t i = 0; i < manifest->files.len; i++)
+        if (!manifest_find(but, manifest->files.at[i].path))
+            fetch->bytes += manifest->files.at[i].bytes;
+    for (size_t i = 0; i < manifest->files.len && status == OK; i++)
+        if (!manifest_find(but, manifest->files.at[i].path))
+            status = fetch_file(fetch, manifest->name.series, &manifest->files.at[i]);
+    return status;
+}
