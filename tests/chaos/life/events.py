@@ -27,7 +27,7 @@ SECTOR = {
 }
 HOLE = SECTOR | {"file": ("newest log", "newest log", "log", "index", "checkpoint"), "server": ("killed", "killed", "stopped"), "sectors": (512, 4096)}
 EVENTS = {
-    UPGRADE: Event(maintenance.upgrade, 0, ANY, {"how": ("rolling", "rolling", "rolling", "together", "killed", "full")}),
+    UPGRADE: Event(maintenance.upgrade, 0, ANY, {"how": ("rolling", "rolling", "rolling", "together", "killed", "full", "overwritten")}),
     "kill": Event(maintenance.kill, 2, ANY, {"whom": ("leader", "minority", "all")}),
     "replace disk": Event(maintenance.replace_disk, 1.5, "0.2.0", {"whom": ("leader", "minority")}, servers=3),
     "change key": Event(maintenance.change_key, 1, ANY, {"by": ("reload", "restart")}),

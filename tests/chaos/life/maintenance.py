@@ -35,8 +35,12 @@ def replace_disk(life, whom):
 
 
 def upgrade(life, how):
-    """full: the earlier release has filled its volumes, and the new one has to free them."""
-    ballast = space.fill_up(life, "clients", "purge") if how == "full" else None
+    """full, overwritten: the earlier release has filled its volumes, and the new one has to free them."""
+    recover = None
+    if how == "full":
+        recover = space.fill_up(life, "clients", "purge")
+    elif how == "overwritten":
+        recover = space.overwrite_until_refused(life)
     if how == "rolling":
         life.restart_each(lambda node: node.install(CURRENT, life.nodes))
     else:
@@ -44,10 +48,10 @@ def upgrade(life, how):
         for node in life.nodes:
             node.install(CURRENT, life.nodes)
             node.start()
-    if ballast:
+    if recover:
         for node in life.nodes:
             life.until_clients(lambda: node.trouble("?js-server-only=true"))
-        space.free(life, ballast, "purge")
+        recover()
     life.settle()
     life.deploy()
 

@@ -2,7 +2,7 @@
 
 import itertools
 
-from life.applications import DELETE, PURGE, Bucket
+from life.applications import DELETE, PURGE, Bucket, batches
 from life.volume import MIB
 from server import until
 
@@ -24,16 +24,39 @@ def remove_stream(life, bucket):
     life.nats("stream", "rm", bucket.stream, "--force", or_else="not")
 
 
-def overwrite(life, percent):
-    """The messages take so much of the volume, which is within the default limit. Every put has to be stored."""
+def large_bucket(life, percent):
+    """With its values, the messages take so much of the volume. That is within the default limit."""
     bucket = new_bucket(life, "large")
     stored = max(node.get("/jsz")["storage"] for node in life.nodes)
-    keys = [bucket.key(number) for number in range(values_in(life, percent) - stored // VALUE)]
+    bucket.keys = [bucket.key(number) for number in range(values_in(life, percent) - stored // VALUE)]
+    return bucket
+
+
+def twice_over(life, bucket):
+    return bucket.keys + life.chance.choices(bucket.keys, k=values_in(life, 70))
+
+
+def store_all(life, bucket, keys):
     bucket.put(keys)
-    bucket.put(life.chance.choices(keys, k=values_in(life, 70)))
-    life.work()
+    life.settle()
     life.check_replicas(bucket)
     remove_stream(life, bucket)
+
+
+def overwrite(life, percent):
+    bucket = large_bucket(life, percent)
+    store_all(life, bucket, twice_over(life, bucket))
+
+
+def overwrite_until_refused(life):
+    """For an earlier release. Returns what the next one has to do: store all, though nothing is deleted."""
+    bucket = large_bucket(life, 60)
+    with life.nodes[0].wire() as wire:
+        for keys in batches(twice_over(life, bucket), bucket.batch):
+            if NO_SPACE & set(bucket.publish(wire, {key: bucket.new_value() for key in keys}).values()):
+                break
+    life.tell(f"  {life.usage(life.nodes.group(bucket.stream)[0])}")
+    return lambda: store_all(life, bucket, life.chance.sample(bucket.keys, len(bucket.keys) // 2))
 
 
 def write_side_by_side(life, buckets, count):
@@ -57,10 +80,11 @@ def until_refused(life, buckets, before=lambda: None):
 
 
 def fill_up(life, by, remedy):
-    """Returns two buckets, of which the first may go. The nats tool purges a KV_ stream only at a terminal."""
+    """Returns the function that frees the volumes."""
+    # The nats tool purges a KV_ stream only at a terminal.
     buckets = new_bucket(life, "spare", "KV_" if "keys" in remedy else ""), new_bucket(life, "kept")
     (until_refused if by == "clients" else fill_by_another_program)(life, buckets)
-    return buckets
+    return lambda: free(life, buckets, remedy)
 
 
 def fill_by_another_program(life, buckets):
@@ -125,4 +149,5 @@ def free(life, buckets, remedy):
 
 
 def fill(life, by, remedy):
-    free(life, fill_up(life, by, remedy), remedy)
+    recover = fill_up(life, by, remedy)
+    recover()
