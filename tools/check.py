@@ -11,6 +11,7 @@
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
                           (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 2,000
                           seeds that change with the C code
+  ./check search-lives    LIVES (6) fresh lives of a cluster. ./check search runs them too
 
 Steps: {steps}.
 

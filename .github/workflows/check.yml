@@ -27,7 +27,7 @@ jobs:
     # Tests make namespaces and mount small volumes, and --all fails if they are skipped.
     container:
       image: debian:bookworm
-      options: --privileged --init --volume /tmp
+      options: --privileged --init --volume /tmp --volume /dev:/dev # for new loop devices
     steps:
       - name: Install git, without which the checkout has no history
         run: |

@@ -25,6 +25,7 @@ RULES: dict[str, tuple[str, ...]] = {
     r"(examples|packaging|tools)/.*|.*\.md|run|package": (*OF_THE_MANUAL, "alerts"),
     r"tools/check.*|tests/lib/.*": ("planted",),
     r"tests/(suites|examples)\.py": ("quick", "outside"),
+    r"tests/chaos/.*": ("lives",),
     r"(fuzz|src/proto)/.*": ("fuzz",),
 }
 

@@ -23,6 +23,7 @@ GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
 LONG_FACTOR = 5  # of the seeds of a long run
 SEARCH_BATCH = 20
+LIFE_SEEDS = (15, 68)
 SEARCH_SEEDS_OF_ALL = 2000  # about three minutes of CPU
 ROLLING_FROM = RELEASES[-2:]
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits
@@ -395,6 +396,26 @@ def chaos(context: Context) -> None:
     _server_step(context, "chaos", *words, _layer(context), "--binary")
 
 
+def _lives(context: Context, step: str, *which: str) -> None:
+    servers = _released(context, step, RELEASES)
+    earlier = [f"--release={release.name}={server}" for release, server in servers.items()]
+    words = ["tests/chaos/lives.py", "--jobs=2", "--limit=1800", *which, *earlier]
+    _server_step(context, step, *words, "--binary")
+
+
+def lives(context: Context) -> None:
+    """The fixed lives of a cluster, and a few seeds."""
+    seeds = () if context.changed else LIFE_SEEDS
+    _lives(context, "lives", "--fixed", *(f"--seed={seed}" for seed in seeds))
+
+
+def search_lives(context: Context) -> None:
+    """LIVES fresh seeds in a row."""
+    first, count = context.seed * 1000, int(os.environ.get("LIVES", "6"))
+    say(f"search-lives: seeds {first} to {first + count - 1}")
+    _lives(context, "search-lives", f"--seed={first}", f"--lives={count}")
+
+
 def _shared(context: Context, step: str, folder: str) -> Path | None:
     path = SHARED / folder
     if path.is_dir():
@@ -528,7 +549,7 @@ def _by_name(*steps: Step) -> dict[str, Step]:
 # those that need no further tools, so that the cores have work while these are installed.
 WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
-    *(genuine, oracle, crash, faults, interop, operations, rolling, chaos),
+    *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
     *(s3, quick, suites, asan_servers, outside, console, tsan_servers, logins, planted),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
@@ -541,6 +562,6 @@ BASIC = ("unit", "sim", "blackbox", "cluster", "upgrade", "examples")  # of a pl
 NEED_NO_MORE_TOOLS = (
     *BASIC,
     *("genuine", "oracle", "crash", "faults", "interop", "operations", "rolling", "chaos"),
-    *("tidy", "sim-seeds", "sim-search", "search", "releases"),
+    *("tidy", "sim-seeds", "sim-search", "search", "releases", "lives", "search-lives"),
 )
-ON_REQUEST = ("genuine", "suites", "search")  # not part of --all
+ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all

@@ -35,7 +35,11 @@ ALLOWED_SKIPS = (
     r"[at]san-servers: .*: .*(sanitizer|--layer).*",
 )
 # A shallow clone or a tarball cannot build the releases. CI has to fetch the whole history.
-ALLOWED_OUTSIDE_CI = (r"\w+: release \S+: not in the git history",)
+# Nor can a user without root mount a volume.
+ALLOWED_OUTSIDE_CI = (
+    r"[\w-]+: release \S+: not in the git history",
+    r"(search-)?lives: .*: (no server of release|needs root).*",
+)
 
 
 @dataclass

@@ -20,7 +20,7 @@ from workloads import Clients
 
 STEPS_A_SECOND = 4  # of each application
 EXIT_CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3}
-OF_DAMAGE = re.compile("damage|corrupt|the last backup needs attention")  # a second warning gives the backup's cause
+OF_DAMAGE = re.compile("damage|corrupt")
 ALARMS = ("replicas differ", "snapshot does not fit")
 
 
