@@ -403,6 +403,23 @@ uint64_t msg_index_next(const MsgIndex *index, uint64_t seq) {
     return 0;
 }
 
+uint64_t msg_index_next_of_subject(const MsgIndex *index, uint64_t seq, uint32_t subject) {
+    const unsigned base_at = index->base ? index->base->copy_at : 0;
+    const unsigned aside_at = index->aside ? index->aside->copy_at : 0;
+    MsgScan scan;
+
+    msg_scan_up(&scan, index, seq);
+    for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;) {
+        if (slot->subject == subject)
+            return seq;
+        if (index->base)
+            index->base->copy_at = base_at;
+        if (index->aside)
+            index->aside->copy_at = aside_at;
+    }
+    return 0;
+}
+
 uint64_t msg_index_prev(const MsgIndex *index, uint64_t seq) {
     MsgScan scan;
     uint64_t found;

@@ -54,7 +54,7 @@ typedef struct __attribute__((packed, aligned(4))) MsgSlot {
     uint32_t subject;   /* subject_index.h; 0 = unknown (damaged) */
     uint32_t size;      /* length and flags */
     uint32_t next : 31; /* distance to the next live message of the subject; 0 = it is the last,
-                           MSG_NEXT_FAR = look for it */
+                           large ones as index_file_next gives them */
     uint32_t is_tombstone : 1; /* says that its subject is deleted (KV-Operation, a marker) */
 } MsgSlot;
 _Static_assert(sizeof(MsgSlot) == 28, "slots are many");
@@ -112,6 +112,8 @@ void msg_index_move(MsgIndex *index, uint64_t seq, uint64_t place, uint64_t byte
 /* First live one at or above seq, last live one at or below it; 0 when there is none. */
 uint64_t msg_index_next(const MsgIndex *index, uint64_t seq);
 uint64_t msg_index_prev(const MsgIndex *index, uint64_t seq);
+/* The first one of that subject at or above seq. O(slots passed), but it uses up only one copy. */
+uint64_t msg_index_next_of_subject(const MsgIndex *index, uint64_t seq, uint32_t subject);
 
 /* Gives the lowest max sequences from `from` to `to` that are not live, and tells how many they
  * are. It passes 64 live ones at a time. */

@@ -2,8 +2,10 @@
 
 #include "base/assert.h"
 
-static void set_next(MsgSlot *slot, uint64_t distance) {
-    slot->next = distance < MSG_NEXT_FAR ? (uint32_t)distance & MSG_NEXT_FAR : MSG_NEXT_FAR;
+/* next_seq 0: seq is the last. */
+static void set_next(MsgIndex *index, uint64_t seq, uint64_t next_seq) {
+    msg_index_edit(index, seq)->next =
+        (next_seq ? index_file_next(seq, next_seq) : 0) & MSG_NEXT_FAR;
 }
 
 void subject_chain_add(MsgIndex *index, const SubjectIndex *subjects, SubjectId id, uint64_t seq,
@@ -13,24 +15,30 @@ void subject_chain_add(MsgIndex *index, const SubjectIndex *subjects, SubjectId 
     if (entry->count == 0)
         entry->first = seq;
     else
-        set_next(msg_index_edit(index, entry->last), seq - entry->last);
+        set_next(index, entry->last, seq);
     entry->last = seq;
     entry->count++;
 }
 
-uint64_t subject_chain_next(const MsgIndex *index, uint64_t seq, const MsgSlot *slot) {
-    if (slot->next != MSG_NEXT_FAR)
-        return slot->next ? seq + slot->next : 0;
-
-    MsgScan scan;
-    uint64_t found;
-    const MsgSlot *other;
-    SubjectId subject = slot->subject; /* the slot may be a copy that goes */
-    msg_scan_up(&scan, index, seq + MSG_NEXT_FAR);
-    while ((other = msg_scan_next_up(&scan, &found)))
-        if (other->subject == subject)
-            return found;
+/* The subject's first message that is a whole number of periods above candidate. It looks only at
+ * periods that have messages. */
+static uint64_t find_wrapped(const MsgIndex *index, SubjectId subject, uint64_t candidate) {
+    for (uint64_t live; (live = msg_index_next(index, candidate)) != 0;) {
+        candidate = live - (live - candidate) % INDEX_FILE_NEXT_PERIOD;
+        if (candidate == live && msg_index_get(index, live)->subject == subject)
+            return live;
+        if (__builtin_add_overflow(candidate, INDEX_FILE_NEXT_PERIOD, &candidate))
+            break;
+    }
     return 0;
+}
+
+uint64_t subject_chain_next(const MsgIndex *index, uint64_t seq, const MsgSlot *slot) {
+    if (slot->next < INDEX_FILE_NEXT_WRAPS)
+        return slot->next ? seq + slot->next : 0;
+    if (slot->next != MSG_NEXT_FAR)
+        return find_wrapped(index, slot->subject, seq + slot->next);
+    return msg_index_next_of_subject(index, seq + MSG_NEXT_FAR, slot->subject);
 }
 
 bool subject_chain_seek_within(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
@@ -107,7 +115,7 @@ void subject_chain_remove(MsgIndex *index, const SubjectIndex *subjects, uint64_
         entry->first = next;
     } else {
         uint64_t before = subject_chain_upto(index, subjects, slot->subject, seq - 1);
-        set_next(msg_index_edit(index, before), next ? next - before : 0);
+        set_next(index, before, next);
         if (seq == entry->last)
             entry->last = before;
     }

@@ -22,7 +22,25 @@ typedef struct IndexFile IndexFile;
 
 enum { INDEX_FILE_PAGE_SLOTS = 256, INDEX_FILE_PAGE_WORDS = INDEX_FILE_PAGE_SLOTS / 64 };
 enum { INDEX_FILE_NO_SUBJECT = UINT32_MAX };
-enum { INDEX_FILE_NEXT_FAR = INT32_MAX }; /* a next of at least this distance */
+
+/* A `next` below WRAPS is the distance to the subject's next message. From there on, the distance
+ * is `next` plus some multiple of PERIOD. FAR stands for any distance of at least that much. */
+enum {
+    INDEX_FILE_NEXT_WRAPS = 1 << 30,
+    INDEX_FILE_NEXT_FAR = INT32_MAX,
+    INDEX_FILE_NEXT_PERIOD = INDEX_FILE_NEXT_FAR - INDEX_FILE_NEXT_WRAPS,
+};
+
+/* Release 0.3 knows no multiples, so they are kept for sequences that only a jump reaches. */
+static inline uint32_t index_file_next(uint64_t seq, uint64_t next_seq) {
+    const uint64_t distance = next_seq - seq;
+    if (distance < INDEX_FILE_NEXT_FAR)
+        return (uint32_t)distance;
+    if (next_seq < UINT64_C(1) << 40)
+        return INDEX_FILE_NEXT_FAR;
+    return INDEX_FILE_NEXT_WRAPS +
+           (uint32_t)((distance - INDEX_FILE_NEXT_WRAPS) % INDEX_FILE_NEXT_PERIOD);
+}
 
 static inline bool index_file_bit(const uint64_t *bits, uint32_t i) {
     return bits[i / 64] >> (i % 64) & 1;

@@ -123,7 +123,7 @@ static void find_lasts(Subjects *subjects) {
         const IndexEdit *edit = &changes->edits.at[n];
         const uint32_t next = index_file_next_below(edit->seq, edit->next, merge->in->end);
         size_t page;
-        if ((next == 0 || next == INDEX_FILE_NEXT_FAR) &&
+        if ((next == 0 || next >= INDEX_FILE_NEXT_WRAPS) &&
             index_stack_find_page(merge->base, edit->seq / INDEX_FILE_PAGE_SLOTS, &page))
             (void)map64_put(&subjects->lasts,
                             subject_of(merge, page, edit->seq % INDEX_FILE_PAGE_SLOTS),

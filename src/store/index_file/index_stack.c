@@ -318,9 +318,7 @@ void index_stack_message(const IndexStack *stack, IndexLookup *lookup, size_t pa
     out_message->subject = successor->current;
     if (out_message->next == 0 && successor->link) {
         const uint64_t seq = index_stack_page(stack, page)->number * INDEX_FILE_PAGE_SLOTS + i;
-        const uint64_t distance = successor->link - seq;
-        out_message->next =
-            distance < INDEX_FILE_NEXT_FAR ? (uint32_t)distance : INDEX_FILE_NEXT_FAR;
+        out_message->next = index_file_next(seq, successor->link);
     }
 }
 

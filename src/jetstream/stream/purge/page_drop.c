@@ -139,7 +139,7 @@ static size_t add_to_subject(PageDrop *drop, uint64_t seq, const MsgSlot *slot, 
         *budget -= LOSS_WORK;
     }
     loss->count++;
-    if (slot->next && slot->next != MSG_NEXT_FAR) {
+    if (slot->next && slot->next < INDEX_FILE_NEXT_WRAPS) {
         loss->next = seq + slot->next;
     } else if (seq != loss->subject_last) { /* the subject continues in a later file */
         loss->next = subject_chain_next(stream->index, seq, msg_index_get(stream->index, seq));
