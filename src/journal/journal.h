@@ -100,9 +100,8 @@ typedef struct GroupOps {
     Status (*take)(JournalGroup *group, Slice state);
     /* Optional: the group has data beside that state, which goes in chunks (fill.h). */
     const struct FillOps *fill;
-    /* Optional: the leader has changed (journal_leader); the members have changed. */
+    /* Optional: the leader has changed (journal_leader). */
     void (*leader)(JournalGroup *group);
-    void (*members)(JournalGroup *group);
     /* Optional. False: the journal drops the messages of that replica, as the group went on without
      * it. */
     bool (*accepts)(const JournalGroup *group, uint64_t from);

@@ -31,6 +31,8 @@ bool mirror_would_lose(const Move *move) {
 
     if (!info) /* nats-server refuses the field, or ignores it */
         return move->from->code != CODE_INVALID_JSON;
+    if (json_object_get(info, "hw_jump")) /* and a cluster of nats-server would fill the gap */
+        return true;
     if (!json_object_get(info, "hw_leases")) /* release 0.2.0 does not count them */
         return json_object_get(info, "hw_chunks") != NULL;
     return number_of(info, "hw_touched") > 0 || number_of(info, "hw_leases") > 0;
@@ -121,7 +123,8 @@ bool mirror_finish(const Move *move) {
     bool is_in_doubt = can_differ_unseen(move);
 
     if (mirror_would_lose(move))
-        return side_fail(move->from, "it may have touched keys or leases, which a mirror lacks");
+        return side_fail(move->from,
+                         "it may have touched keys, leases or a jump, which a mirror lacks");
     if (!catch_up(move, 0))
         return false;
     for (int i = 0; i < COMPARISONS; i++) {

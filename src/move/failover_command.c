@@ -167,6 +167,22 @@ static void print_unfinished(const json_t *view) {
     vec_done(&streams);
 }
 
+static void print_reusing(const json_t *view) {
+    const json_t *one;
+    size_t i, count = 0;
+
+    json_array_foreach(json_object_get(view, "streams"), i, one) {
+        Buf line = {0};
+        if (!is_set(one, "reuses_sequences"))
+            continue;
+        if (count++ == 0)
+            (void)puts("These streams reuse the sequences of lost writes. Reset the clients that "
+                       "keep one:");
+        buf_printf(&line, "  %s > %s", text_of(one, "account"), text_of(one, "name"));
+        print_line(&line);
+    }
+}
+
 static void print_split(const json_t *split) {
     Buf line = {0};
 
@@ -311,8 +327,9 @@ static int fail_over(Run *run) {
                    "those are back:");
     print_unfinished(run->view);
     const size_t splits = print_splits(run->view);
+    print_reusing(run->view);
     if (is_forced)
-        (void)printf("Restart the watchers that %s served: they may have seen lost values.\n",
+        (void)printf("Restart the watchers that %s served: they may keep keys that are lost.\n",
                      run->from);
     return counts.offline || splits ? EXIT_INCOMPLETE : EXIT_DONE;
 }

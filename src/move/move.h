@@ -46,8 +46,8 @@ bool copy_snapshot(const Move *move);
 
 /* copy_mirror.c */
 bool mirror_can_copy(const json_t *config);
-/* The old stream may have what its messages do not tell: TTLs that a touch has changed, or leases.
- */
+/* The old stream may have what its messages do not tell: TTLs that a touch has changed, leases,
+ * or a jump of its sequences. */
 bool mirror_would_lose(const Move *move);
 /* Returns when the mirror is close behind. */
 bool mirror_begin(const Move *move);

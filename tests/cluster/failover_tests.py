@@ -163,10 +163,11 @@ class Load:
             for headers, data in replicated.messages_of(wire, f"KV_{bucket}")
         }
 
-    def check_watchers(self, last):
+    def check_watchers(self, last, jump):
+        revisions = [*range(1, jump["last_seq"] + 1), *range(jump["next_seq"], last + 1)]
         for lines in self.watchers:
             until(lambda lines=lines: f"all {last}" in lines, lambda: [lines[-2:] for lines in self.watchers])
-            assert [int(line.split()[1]) for line in lines if line.startswith("all")] == list(range(1, last + 1)), lines
+            assert [int(line.split()[1]) for line in lines if line.startswith("all")] == revisions, lines
 
 
 @test(only_ours=True)
@@ -225,10 +226,11 @@ def region_is_killed_under_load_fails_over_and_comes_back(context):
 
         with e1.wire() as east:
             until_on(east, "KV_B", EAST)
-            load.check_watchers(store(east, "$KV.B.end", "end")["seq"])
+            load.check_watchers(store(east, "$KV.B.end", "end")["seq"], ask(east, "STREAM.INFO.KV_B")["hw_jump"])
             stored = load.stored(east)
         lost = load.acknowledged() - stored
         assert lost <= before, lost - before
+        assert len({(bucket, seq) for bucket, seq, _ in lost | stored}) == len(lost | stored)
         for name in buckets:
             kept = [seq for bucket, seq, _ in before & stored if bucket == name]
             assert min(seq for bucket, seq, _ in lost if bucket == name) > max([shown[name], *kept]), name
@@ -274,6 +276,7 @@ def failover_asks_and_keeps_consumers_ttls_and_leases(context):
                 assert "A > JOBS: continues from west-1, at sequence 11 of 2" in said, said
             said = fail_over(w1, "east", "west", answer=" Yes\r\n", code=1)
             assert "Done: 2 of 3" in said and re.search("A > JOBS has its part .* BARE is offline", said), said
+            assert "Reset the clients that keep one:\n  A > KEYS\nRestart" in said, said
 
             assert next_job(west).data.decode() == jobs[1]
             assert ask(west, "STREAM.INFO.JOBS")["config"]["placement"]["cluster"] == "west"
@@ -289,7 +292,8 @@ def failover_asks_and_keeps_consumers_ttls_and_leases(context):
             assert list(Path(e1.dir).glob("store/*/bad/stream-A-JOBS-*-12-*"))
             regions.until_healthy()
             assert messages_of(west, "BARE") == [*bare, "both", "cut off"]
-            assert store(east, "JOBS", "new")["seq"] == 12
+            jump = ask(east, "STREAM.INFO.JOBS")["hw_jump"]
+            assert jump["last_seq"] == 11 and store(east, "JOBS", "new")["seq"] == jump["next_seq"] > 12
 
 
 @test(only_ours=True)

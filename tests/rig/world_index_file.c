@@ -49,7 +49,7 @@ void world_check_loaded(Stream *stream, const char *config, Slice saved, bool is
         stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
     stream_start(copy);
     assert_int_equal(copy->state.damaged, 0);
-    for (uint64_t seq = 1; seq <= last; seq++) {
+    for (uint64_t seq = 1; seq <= last; seq = jumps_advance(&stream->jumps, seq, 1)) {
         const MsgSlot *want = msg_index_get(stream->index, seq);
         const MsgSlot *have = msg_index_get(copy->index, seq);
         assert_int_equal(!have, !want);

@@ -180,7 +180,8 @@ async def find_everything():
         (message,) = await worker.fetch(1)
         assert message.data == job
         await message.ack_sync()
-    assert (await js.publish("jobs", b"next")).seq == 7
+    assert (await js.stream_info("JOBS")).state.last_seq == 6
+    assert (await js.publish("jobs", b"next")).seq > 10**14  # a restored work queue jumps
     await client.close()
 
 

@@ -41,7 +41,8 @@ struct Request {
     bool is_success;
     unsigned answer_count;
     uint64_t error;
-    char *answer; /* without a book; else NULL */
+    char *answer;  /* without a book; else NULL */
+    bool may_jump; /* a publish to a stream that jumps */
 };
 
 typedef struct Unacked {
@@ -190,9 +191,12 @@ static const char *any_limits(void) {
 }
 
 const char *client_settings_of(const Book *book) {
-    return book->read_replicas ? text("%s,\"metadata\":{\"holdwater.read_replicas\":\"%s\"}",
-                                      book->storage, book->read_replicas)
-                               : book->storage;
+    if (strstr(book->storage, "\"metadata\"")) /* of a scenario */
+        return book->storage;
+    return text(
+        "%s,\"metadata\":{%s\"holdwater.sequence_jump\":\"%s\"}", book->storage,
+        book->read_replicas ? text("\"holdwater.read_replicas\":\"%s\",", book->read_replicas) : "",
+        book->jumps ? "true" : "false");
 }
 
 static const char *config_of(const Book *book, unsigned replicas) {
@@ -377,6 +381,9 @@ static void on_counted(const Request *request, const Answer *answer) {
 }
 
 Request *client_publish(unsigned via, Book *book) {
+    if (book->jumps)
+        return ask(via, (Request){book, .may_jump = true}, text("s%u.%u", book->number, pick(KEYS)),
+                   "", "");
     if (book->kind == BOOK_COUNTER)
         return ask(via, (Request){book, on_counted}, text("s%u.0", book->number), "Nats-Incr: +1",
                    "");
@@ -746,7 +753,7 @@ void client_do_anything(unsigned via, Book *book) {
         use_features(via, book);
     else if (book->kind == BOOK_COUNTER && what < 4)
         count_in_a_batch(via, book);
-    else if (book->kind == BOOK_COUNTER)
+    else if (book->kind == BOOK_COUNTER || book->jumps)
         (void)client_publish(via, book);
     else if (what < 1)
         read_by_api(via, book);
@@ -775,6 +782,8 @@ void client_do_anything(unsigned via, Book *book) {
 }
 
 void client_look(unsigned via, Book *book) {
+    if (book->jumps)
+        return;
     if (pick(8) == 0)
         watchers_add(via, book);
     else if (!book->origin && book->kind != BOOK_COUNTER)
@@ -819,6 +828,8 @@ void clients_on_message(const Message *message) {
     mem_free(request->answer);
     request->answer = request->book ? NULL : slice_to_text(message->payload);
     request->error = number_after(payload, "\"err_code\":");
+    if (request->may_jump && answer.is_success)
+        ledger_note_acknowledged(request->book, number_after(payload, "\"seq\":"), request);
     if (request >= requests + forgotten_count && (!request->book || !request->book->is_written_off))
         note_answer(request, &answer);
     mem_free(headers);

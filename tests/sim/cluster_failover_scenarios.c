@@ -384,6 +384,47 @@ static void replica_of_a_rejoining_server_is_promoted(void) {
     finish_with_the_east();
 }
 
+static size_t jumps_of_book(void) {
+    watch_until_settled(SETTLE_MS);
+    return server_stream(watch_leader_of(book), book->name)->jumps.all.len;
+}
+
+static void failover_reuses_no_revision(void) {
+    lay_out_any();
+    book = client_new_book(BOOK_BUCKET, 1 + pick(2));
+    book->read_replicas = "west";
+    book->jumps = true;
+    must(client_create(IN_EAST, book), "a create");
+    publish(IN_EAST, book, 5);
+    expect(jumps_of_book() == 0, "a new stream jumps");
+    regions_cut_off(EAST);
+    publish(watch_leader_of(book), book, 20);
+    failover_lose(EAST);
+    (void)failover_run(EAST, WEST, "force", write_to_book);
+    finish_with_the_east();
+}
+
+static void rescue_reuses_no_revision(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = cluster_make_jumping_book(3);
+    for (size_t round = 0; round < 3 && book_is_live(book); round++) { /* a client may delete it */
+        const size_t jumps = jumps_of_book();
+        expect(round ? jumps >= round : jumps == 0, "jumps and rescues differ");
+        if (pick(2))
+            checkpoint(pick(3));
+        cut_all_power();
+        expect(jumps_of_book() == jumps, "a restart makes the stream jump");
+        const unsigned leader = watch_leader_of(book), behind = next_replica(leader);
+        server_end(behind, END_KILL);
+        publish(leader, book, 20);
+        cluster_rescue(behind, true);
+        for (unsigned i = 0; i < 40; i++, world_run(pick(200)))
+            write_to_book(pick(3));
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(planned_failover_leads_there_and_back),
     SCENARIO(only_force_promotes_a_replica),
@@ -403,6 +444,8 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(restored_stream_fails_over_to_all_servers),
     SCENARIO(region_is_lost_while_the_other_rejoins),
     SCENARIO(replica_of_a_rejoining_server_is_promoted),
+    SCENARIO(failover_reuses_no_revision),
+    SCENARIO(rescue_reuses_no_revision),
     {"failovers_meet_faults", cluster_run_failovers},
     {0},
 };

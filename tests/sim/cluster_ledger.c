@@ -108,6 +108,11 @@ void ledger_note_total(Book *book, uint64_t seq, Slice text) {
         book->last_seq = seq;
 }
 
+void ledger_note_acknowledged(Book *book, uint64_t seq, void *write) {
+    if (map64_put(&book->acknowledged, seq, write))
+        seed_fail("%s gives %" PRIu64 " to two acknowledged writes", book->name, seq);
+}
+
 static void forget_above(Book *book, uint64_t last) {
     memset(book->at + last + 1, 0, (VALUES_MAX - last - 1) * sizeof(Value *));
     memset(book->fates + last + 1, 0, (VALUES_MAX - last - 1) * sizeof(Fate));
@@ -149,7 +154,7 @@ static void doubt(Certainty *certainty) {
 /* What lies in its log and is not applied may come back. */
 void ledger_go_back_to(Book *book, const Stream *survivor) {
     const Consumer *consumer = consumer_set_find(survivor->consumers, LIT("C"));
-    uint64_t last = survivor->state.last_seq;
+    uint64_t last = book->jumps ? 0 : survivor->state.last_seq;
     seed_tell("%s goes back to %" PRIu64 "\n", book->name, last);
     forget_above(book, last);
     doubt(&book->deleted);

@@ -63,6 +63,10 @@ typedef struct Book {
     unsigned replicas;         /* when it is created */
     struct Book *origin;       /* it mirrors or sources that one, and takes no publishes; or NULL */
     bool is_mirror, is_origin, is_restored;
+    /* Its sequences jump after a loss; all others are dense, so that they can index the arrays
+     * below. It has no values, only `acknowledged`, which no loss clears. */
+    bool jumps;
+    Map64 acknowledged;  /* sequence -> the write */
     bool is_written_off; /* a majority has lost it, and what it answered counts for nothing */
     Certainty created, deleted, has_consumer;
     unsigned unanswered;
@@ -102,6 +106,8 @@ Value *ledger_find_equal(const Value *original, unsigned book_number, unsigned k
 
 /* Of a BOOK_COUNTER. text has the total as a member "val". */
 void ledger_note_total(Book *book, uint64_t seq, Slice text);
+/* Of a stream that jumps: no other write may ever get that sequence. */
+void ledger_note_acknowledged(Book *book, uint64_t seq, void *write);
 void ledger_note_refused(Value *value);
 /* What was confirmed so far may be lost. */
 void ledger_forget(Book *book);

@@ -11,6 +11,7 @@
 #include "jetstream/catalog/health/group_health.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/meta/census.h"
+#include "jetstream/config/sequence_jump.h"
 #include "jetstream/consumer/origin_check.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/puback.h"
@@ -64,6 +65,7 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [IGNORE_A_ROLLBACK_OF_THE_ORIGIN] = {"copy on from an origin that was rolled back",
                                          "origin_is_rescued"},
     [RESCUE_WITHOUT_SURVIVOR] = {"rescue a stream as an empty one", "rescue_is_sudden"},
+    [RESCUE_WITHOUT_JUMP] = {"reuse revisions after a rescue", "rescue_reuses_no_revision"},
     [FORGET_A_COMMIT] = {"tell a held stream of an abort after a commit"},
     [NEW_LEADER_IGNORES_THE_HOLD] = {"let the next leader of a held stream write",
                                      "held_stream_loses_its_leader"},
@@ -294,6 +296,11 @@ Census mutant_census_take(const Assignment *assignment, const ReplicaReports *re
     if (cluster_mutation == RESCUE_WITHOUT_SURVIVOR && assignment->rescue == RESCUE_FROZEN)
         census.best = NULL;
     return census;
+}
+
+WRAP(sequence_jump_is_wanted);
+bool mutant_sequence_jump_is_wanted(const StreamConfig *config) {
+    return cluster_mutation != RESCUE_WITHOUT_JUMP && real_sequence_jump_is_wanted(config);
 }
 
 WRAP(txn_on_applied);

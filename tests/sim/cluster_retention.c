@@ -100,7 +100,7 @@ void retention_begin_entry(Stream *stream, const Record *record) {
     const char *numbers = record->payload.ptr;
     applying = record;
     applied_to = stream;
-    last_seq_before = stream->state.last_seq;
+    last_seq_before = stream_next_seq(stream) - 1;
     if (record->type == RECORD_PURGE)
         note_purge(stream, record->subject, bytes_get_u64(numbers), bytes_get_u64(numbers + 8));
     if (record->type == RECORD_DELETE)

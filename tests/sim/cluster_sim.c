@@ -98,6 +98,14 @@ Book *cluster_make_book(BookKind kind, unsigned replicas) {
     return book;
 }
 
+Book *cluster_make_jumping_book(unsigned replicas) {
+    Book *book = client_new_book(BOOK_BUCKET, replicas);
+    book->jumps = true;
+    if (!client_wait(client_create(pick(world.count), book)))
+        seed_fail("a healthy cluster does not create %s", book->name);
+    return book;
+}
+
 void cluster_finish(void) {
     fault_heal_all();
     watch_until_settled(world.has_damage || theme.has_moves ? REPAIR_MS : SETTLE_MS);
@@ -499,6 +507,7 @@ void cluster_run_failovers(void) {
     make_bucket(any_replicas());
     for (unsigned count = 3 + pick(3); count > 0; count--)
         (void)cluster_make_book(pick(3) ? (BookKind)pick(BOOK_KINDS) : BOOK_BUCKET, any_replicas());
+    (void)cluster_make_jumping_book(any_replicas());
     for (unsigned from = EAST; from <= WEST; from++) {
         const unsigned to = from == EAST ? WEST : EAST;
         const bool is_planned = pick(2);
@@ -539,6 +548,8 @@ static void run_faults(void) {
         make_bucket(any_replicas());
         if (theme.has_wrong_clock)
             make_book_with_an_age();
+        if (theme.has_rescue)
+            (void)cluster_make_jumping_book(any_replicas());
         for (unsigned count = pick(3) ? 0 : 2 + pick(2); count > 0; count--)
             (void)cluster_make_book(BOOK_BUCKET, any_replicas()); /* for transfers */
         for (unsigned count = 1 + pick(3); count > 0; count--) {

@@ -48,6 +48,7 @@ extern const ClusterScenario cluster_wide_scenarios[];
 
 /* For runs. A stream that exists. */
 Book *cluster_make_book(BookKind kind, unsigned replicas);
+Book *cluster_make_jumping_book(unsigned replicas);
 /* Heals everything, and judges. */
 void cluster_finish(void);
 /* All other servers lose their stores, and return after META.RESCUE. */

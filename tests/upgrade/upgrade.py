@@ -33,6 +33,7 @@ level10-cluster-failover (a forced failover before the checkpoints and one behin
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
+cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
 versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams. repository-target has chunks and manifests.
@@ -47,6 +48,7 @@ import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import deletes_store  # noqa: E402
 import failover_store  # noqa: E402
+import jumped_store  # noqa: E402
 import keys_store  # noqa: E402
 import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
@@ -90,13 +92,22 @@ def consumer_of(info):
     return dict(kept, config=config_of(info["config"]))
 
 
+def sequences_of(info):
+    """From the first to the last, without those of its jump."""
+    first, last = info["state"]["first_seq"], info["state"]["last_seq"]
+    jump = info.get("hw_jump")
+    if not jump or first > jump["last_seq"]:
+        return range(first, last + 1)
+    return itertools.chain(range(first, jump["last_seq"] + 1), range(jump["next_seq"], last + 1))
+
+
 def look(wire):
     """Everything that can be asked of every stream, its messages and its consumers."""
     found = {}
     for name in sorted(wire.api("STREAM.NAMES")["streams"]):
         info = wire.api(f"STREAM.INFO.{name}", {"subjects_filter": ">", "deleted_details": True})
         state, messages, consumers = info["state"], {}, {}
-        for seq in range(state["first_seq"], state["last_seq"] + 1):
+        for seq in sequences_of(info):
             reply = wire.api(f"STREAM.MSG.GET.{name}", {"seq": seq})
             messages[str(seq)] = reply.get("message") or reply["error"]["err_code"]
         for consumer in wire.api(f"CONSUMER.NAMES.{name}").get("consumers") or []:
@@ -488,7 +499,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "jumped": lambda *args: jumped_store.make(name, *args), "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -609,7 +620,7 @@ def check_store(binary, name, folder, want):
 def check_fixture(binary, file):
     name = file.split(".")[0]
     if "-cluster-" in name:
-        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store, "jumped": jumped_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     elif "-deletes-" in name:
         wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")

@@ -244,6 +244,17 @@ static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Sl
     }
 }
 
+/* `nats stream view` pages through a work queue or an interest stream by adding 1 to the sequence
+ * that it asked for last, whatever the answer was. So its count goes on behind a jump. */
+static uint64_t seq_for_pager(const Stream *stream, const MsgQuery *request) {
+    const Jump *jump = jumps_over(&stream->jumps, request->seq);
+
+    if (!jump || stream->config->retention == RETENTION_LIMITS || !request->next_by_subj.len ||
+        is_of_many(request) || stream->state.first_seq > jump->from)
+        return request->seq;
+    return jumps_advance(&stream->jumps, jump->from, request->seq - jump->from);
+}
+
 void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
                   const GetOptions *options) {
     MsgQuery request = {0};
@@ -258,6 +269,7 @@ void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
         return;
     }
     if (rest.len == 0) {
+        request.seq = seq_for_pager(stream, &request);
         get_by_request(api, stream, &request, message->reply, options);
         return;
     }

@@ -1,6 +1,7 @@
 # Snapshots and restores of streams, in the archives of the nats tool. May include stream/ and
 # what is below it.
 jetstream_sources += files(
+  'archived_jumps.c',
   'restore.c',
   'restore_take.c',
   'snapshot.c',

@@ -362,6 +362,7 @@ void restore_free(Restore *restore) {
                             restore->is_decided ? buf_slice(&restore->why) : (Slice){0});
     archive_reader_free(restore->reader);
     map64_done(&restore->dues);
+    jumps_done(&restore->archived.jumps);
     map_done_with_values(&restore->names);
     vec_done(&restore->expired);
     buf_done(&restore->expired_subjects);

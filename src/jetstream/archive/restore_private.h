@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "base/vec.h"
 #include "io/timer.h"
+#include "jetstream/archive/archived_jumps.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/call.h"
 #include "proto/archive.h"
@@ -49,6 +50,7 @@ struct Restore {
     uint64_t seq_last; /* proposed */
     uint64_t state_last_seq;
     int64_t state_last_ns;
+    ArchivedJumps archived;
     Map64 dues; /* of its state: sequence -> when a touch has made it due */
     Map names;  /* of the consumers so far, as keys and values; owned */
     VEC(ExpiredValue) expired;

@@ -17,7 +17,8 @@ typedef struct State {
     uint64_t first_seq, last_seq;
     bool has_last_time;
     int64_t last_time_ns;
-    Slice dues, sources;
+    Slice dues, sources, jumps;
+    bool is_rolled_back;
 } State;
 
 static const JsonField state_rows[] = {
@@ -26,6 +27,8 @@ static const JsonField state_rows[] = {
     JSON_TIME_ROW(State, last_time_ns, has_last_time, JSON_NONE, "last_ts"),
     JSON_ROW(State, dues, "hw_expires", JSON_RAW),
     JSON_ROW(State, sources, "hw_sources", JSON_RAW),
+    JSON_ROW(State, jumps, "hw_jumps", JSON_RAW),
+    JSON_ROW(State, is_rolled_back, "hw_rolled_back", JSON_BOOL),
 };
 static const JsonSchema state_schema = JSON_SCHEMA("StreamState", state_rows);
 
@@ -80,13 +83,15 @@ static bool take_dues(Restore *restore, Slice dues) {
 static void take_state(Restore *restore, Slice json) {
     State state = {0};
     if (json_read(json, &state_schema, JSON_LOOSE, turn_of(restore), &state, NULL) != OK ||
-        !take_dues(restore, state.dues) || !sources_note_archived(restore->stream, state.sources)) {
+        !take_dues(restore, state.dues) || !sources_note_archived(restore->stream, state.sources) ||
+        !archived_jumps_parse(&restore->archived, state.jumps, turn_of(restore))) {
         restore_fail(restore, LIT("state of the archive is not understood"));
         return;
     }
     if (state.has_last_time)
         restore->state_last_ns = state.last_time_ns;
     restore->state_last_seq = state.last_seq;
+    restore->archived.is_rolled_back = state.is_rolled_back;
     if (state.first_seq < UINT64_MAX) { /* an empty one begins at 1 at least */
         bool is_empty = state.first_seq > state.last_seq;
         restore->seq_last = state.first_seq ? state.first_seq - 1 : 0;
@@ -366,6 +371,7 @@ static void take_end(Restore *restore) {
     sources_propose_noted(restore->stream);
     if (restore->state_last_seq > restore->seq_last && restore->state_last_seq < UINT64_MAX)
         stream_propose_skip(restore->stream, restore->state_last_seq, restore->state_last_ns);
+    archived_jumps_propose(&restore->archived, restore->stream, restore->created_ns);
 }
 
 void restore_take(Restore *restore, const ArchiveItem *item) {

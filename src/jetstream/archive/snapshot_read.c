@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "io/clock.h"
+#include "jetstream/archive/archived_jumps.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/stream_write.h"
@@ -105,9 +106,9 @@ static void write_state(Buf *out, const Stream *stream, size_t consumers) {
     json_add_time(out, "last_ts", state->last_time_ns);
     if (state->num_subjects)
         buf_printf(out, ",\"num_subjects\":%llu", (unsigned long long)state->num_subjects);
-    if (state->messages && state->last_seq - state->first_seq + 1 > state->messages)
-        buf_printf(out, ",\"num_deleted\":%llu",
-                   (unsigned long long)(state->last_seq - state->first_seq + 1 - state->messages));
+    if (stream_deleted_count(stream))
+        json_add_u64(out, "num_deleted", stream_deleted_count(stream));
+    archived_jumps_write(out, stream);
     write_dues(out, stream);
     sources_write_archived(stream, out);
     buf_printf(out, ",\"consumer_count\":%zu}", consumers);

@@ -72,6 +72,7 @@ struct JetStream {
     Map64 overdue_holds;       /* the same group -> Stream, those that are held for seconds */
     Map64 discarded;           /* lifecycle/stream_discard.c */
     int64_t restored_ns;       /* wall: when this member started from a backup; 0: it did not */
+    int64_t jump_ns;           /* of the store's file JUMP; 0: it has none */
     Catalog *catalog;          /* on worker 0 */
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */

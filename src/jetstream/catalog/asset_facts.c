@@ -30,6 +30,7 @@ static const JsonField rows[] = {
     OPTIONAL(rescue, "rescue", JSON_UINT),
     OPTIONAL(rescue_epoch, "rescue_epoch", JSON_UINT),
     OPTIONAL(rescue_term, "rescue_term", JSON_UINT),
+    OPTIONAL(facts.assignment.rescue_ns, "rescue_time", JSON_INT),
     OPTIONAL(former_home, "former_home", JSON_UINT),
     OPTIONAL(facts.assignment.failover_ns, "failover", JSON_INT),
     OPTIONAL(facts.assignment.seed_seq, "seed_seq", JSON_UINT),

@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/sort.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/config/sequence_jump.h"
 #include "jetstream/config/versioning.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -28,6 +29,14 @@ typedef struct Reading {
 
 /* ---- the catalog's state and entries (docs/internals/format.md) ---- */
 
+static void take_config(StreamSummary *stream, Slice json) {
+    StreamConfig *config;
+    if (!json.len || stream_config_parse_stored(json, &config) != OK)
+        return;
+    stream->reuses_sequences = sequences_are_reused(config, true);
+    stream_config_free(config);
+}
+
 static StreamSummary *new_stream(Arena *arena, Slice key, const AssetFacts *facts) {
     StreamSummary *stream = arena_alloc(arena, sizeof *stream);
     size_t at = key.len;
@@ -37,6 +46,7 @@ static StreamSummary *new_stream(Arena *arena, Slice key, const AssetFacts *fact
                               (uint32_t)facts->group, facts->assignment};
     if (stream->assignment.count == 0) /* it is older than the cluster */
         stream->assignment.replicas[stream->assignment.count++] = replica_of(1, 1);
+    take_config(stream, facts->config);
     return stream;
 }
 
@@ -47,6 +57,8 @@ static void take_stream(Reading *reading, RecordType type, Slice key, Slice json
     if (asset_facts_read(json, arena, &facts) != OK)
         return;
     key = arena_copy(arena, key);
+    if (known && known->group == facts.group)
+        take_config(known, facts.config);
     if (type == RECORD_ASSIGNMENT) {
         if (known && known->group == facts.group &&
             facts.assignment.epoch > known->assignment.epoch)
@@ -398,4 +410,52 @@ void store_summary_write_text(Buf *out, const StoreSummary *summary) {
     buf_append_char(out, '\n');
     if (!summary->is_locked)
         write_stream_line(out, summary);
+}
+
+static void write_reusing_json(Buf *out, const StoreSummary *summary) {
+    buf_append_lit(out, ",\"reusing_sequences\":[");
+    for (size_t i = 0, count = 0; i < summary->streams.len; i++) {
+        const StreamSummary *stream = summary->streams.at[i];
+        if (!stream->reuses_sequences)
+            continue;
+        buf_append(out, count++ ? LIT(",{") : LIT("{"));
+        json_add_text(out, "account", stream->account);
+        json_add_text(out, "name", stream->name);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+}
+
+static void write_reusing_text(Buf *out, const StoreSummary *summary) {
+    enum { NAMED_MAX = 100 }; /* JSON has the others */
+    size_t count = 0;
+
+    for (size_t i = 0; i < summary->streams.len; i++) {
+        const StreamSummary *stream = summary->streams.at[i];
+        if (!stream->reuses_sequences || ++count > NAMED_MAX)
+            continue;
+        if (count == 1)
+            buf_append_lit(out, "these streams reuse the sequences of lost writes; reset the "
+                                "clients that keep one:\n");
+        buf_append_lit(out, "  ");
+        json_go_quote(out, stream->account);
+        buf_append_lit(out, " > ");
+        json_go_quote(out, stream->name);
+        buf_append_char(out, '\n');
+    }
+    if (count > NAMED_MAX)
+        buf_printf(out, "  and %zu more, which --json names\n", count - NAMED_MAX);
+    if (summary->is_locked)
+        buf_append_lit(
+            out,
+            "streams may reuse the sequences of lost writes; without the key they are not named\n");
+    if (summary->is_locked || count < summary->streams.len)
+        buf_append_lit(out, "restart the watchers of buckets: they may keep keys that are lost\n");
+}
+
+void store_summary_write_reusing(Buf *out, const StoreSummary *summary, bool is_json) {
+    if (!is_json)
+        write_reusing_text(out, summary);
+    else if (!summary->is_locked)
+        write_reusing_json(out, summary);
 }

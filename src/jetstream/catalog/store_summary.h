@@ -13,6 +13,7 @@ typedef struct StreamSummary {
     Slice account, name;
     uint32_t group;
     Assignment assignment;
+    bool reuses_sequences; /* after a restore (sequence_jump.h) */
 } StreamSummary;
 
 typedef struct StoreSummary {
@@ -48,3 +49,5 @@ bool store_summary_holds(const StoreSummary *summary, const StreamSummary *strea
 void store_summary_write_json(Buf *out, const StoreSummary *summary, bool with_streams);
 /* Whole lines. */
 void store_summary_write_text(Buf *out, const StoreSummary *summary);
+/* For a restored store: names the streams that reuse sequences, in lines or as a JSON member. */
+void store_summary_write_reusing(Buf *out, const StoreSummary *summary, bool is_json);

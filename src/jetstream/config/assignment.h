@@ -67,6 +67,7 @@ typedef struct Assignment {
     uint32_t origin[STREAM_REPLICAS_MAX]; /* the servers that a cancel goes back to */
     uint32_t cluster_of;                  /* see assignment_cluster_server; may be 0 */
     int64_t since_ns;                     /* when the change began */
+    int64_t rescue_ns;                    /* of the last rescue; 0: none from INTEGRITY_LEVEL on */
 
     /* Of the last failover (catalog/failover/failover.h); 0: there was none. */
     uint32_t former_home; /* a server of the cluster that the stream has left */

@@ -13,6 +13,7 @@ jetstream_sources += files(
   'read_replicas.c',
   's3_metadata.c',
   'schedule.c',
+  'sequence_jump.c',
   'source_config.c',
   'source_config_check.c',
   'stream_config.c',

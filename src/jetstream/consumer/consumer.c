@@ -119,23 +119,6 @@ static uint64_t first_match(Stream *stream, const Filters *filters, uint64_t fro
     return seq ? seq : from;
 }
 
-/* A watcher that resumes beyond the end soon after a forced failover has seen messages that were
- * lost. It must not skip those that get their sequences. */
-static uint64_t requested_start(const Consumer *consumer) {
-    enum { RESUME_S_MAX = 300 };
-    Stream *stream = consumer_stream(consumer);
-    const uint64_t start = consumer_config(consumer)->opt_start_seq;
-
-    if (start <= stream->state.last_seq + 1 || !consumer_is_hosted(consumer))
-        return start;
-    const int64_t failover_ns =
-        jetstream_failover_ns(stream->js, stream->account, stream_name(stream));
-    if (!failover_ns || !journal_leader(&stream->group) ||
-        consumer->created_ns - failover_ns > (int64_t)RESUME_S_MAX * NS_PER_S)
-        return start;
-    return stream_seq_at_time(stream, failover_ns);
-}
-
 static uint64_t start_sequence(Consumer *consumer, const ConsumerCreation *creation) {
     Stream *stream = consumer_stream(consumer);
     const ConsumerConfig *config = consumer_config(consumer);
@@ -146,7 +129,7 @@ static uint64_t start_sequence(Consumer *consumer, const ConsumerCreation *creat
     case DELIVER_NEW:
         return stream->state.last_seq + 1;
     case DELIVER_BY_START_SEQUENCE:
-        return requested_start(consumer);
+        return config->opt_start_seq;
     case DELIVER_BY_START_TIME:
         return first_match(stream, &filters, stream_seq_at_time(stream, config->opt_start_time_ns),
                            creation->no_match_below);
@@ -646,7 +629,7 @@ void consumer_on_stream_config(Consumer *consumer) {
         consumer_pump_soon(consumer);
 }
 
-void consumer_reset(Consumer *consumer, uint64_t seq) {
+static void reset(Consumer *consumer, uint64_t seq, DeliverPolicy policy) {
     consumer_will_change(consumer);
     consumer_forget_acks(consumer);
     consumer_lower_marks(consumer);
@@ -656,13 +639,21 @@ void consumer_reset(Consumer *consumer, uint64_t seq) {
     if (consumer->delta)
         consumer->delta->consumed_sseq = seq - 1;
     initial_free(consumer);
-    consumer->is_initial = consumer_config(consumer)->deliver_policy == DELIVER_LAST_PER_SUBJECT &&
+    consumer->is_initial = policy == DELIVER_LAST_PER_SUBJECT &&
                            consumer_stream(consumer)->config->max_msgs_per_subject != 1;
     consumer->initial_upto = consumer->is_initial ? consumer_stream(consumer)->state.last_seq : 0;
     if (!consumer->is_started)
         return;
     recount_in_steps(consumer);
     consumer_pump_soon(consumer);
+}
+
+void consumer_reset(Consumer *consumer, uint64_t seq) {
+    reset(consumer, seq, consumer_config(consumer)->deliver_policy);
+}
+
+void consumer_reset_to_lasts(Consumer *consumer) {
+    reset(consumer, 1, DELIVER_LAST_PER_SUBJECT);
 }
 
 ConsumerConfig consumer_whole_config(const Consumer *consumer) {

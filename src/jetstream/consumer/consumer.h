@@ -315,6 +315,8 @@ void consumer_stop_search(Consumer *consumer);
 /* Takes the new config over (already allowed), counts anew. */
 void consumer_change(Consumer *consumer, const ConsumerConfig *config);
 void consumer_reset(Consumer *consumer, uint64_t seq);
+/* It starts over with the last message of each subject, whatever its policy. */
+void consumer_reset_to_lasts(Consumer *consumer);
 /* Messages of the filter were purged: goes on behind them, if none of its own is left there. */
 void consumer_pass_purged(Consumer *consumer, Slice filter, uint64_t first_kept);
 /* Everything up to last_seq left the stream at once. */

@@ -293,7 +293,9 @@ void consumer_ack_up_to(Consumer *consumer, uint64_t dseq, uint64_t sseq, Slice 
 }
 
 static void acknowledge(Consumer *consumer, const AckTokens *tokens, Slice reply) {
-    if (consumer->ack_policy == ACK_ALL)
+    if (jumps_over(&consumer_stream(consumer)->jumps, tokens->sseq))
+        consumer_send_empty(consumer, reply); /* of a lost message: its dseq means nothing here */
+    else if (consumer->ack_policy == ACK_ALL)
         ack_all(consumer, tokens->dseq, tokens->sseq, reply);
     else
         ack_explicit(consumer, tokens, reply);

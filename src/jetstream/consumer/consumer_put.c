@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_resume.h"
 #include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/start_search.h"
@@ -37,6 +38,7 @@ void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
     Consumer *consumer = consumer_new(set, config, creation);
     if (!set->is_started)
         return;
+    consumer_resume_after_jump(consumer);
     if (consumer_set_is_local(set) && !journal_leader(&set->stream->group))
         consumer_skip_to(consumer, stream_first_unaged(set->stream));
     consumer_start(consumer, !consumer->initial); /* that list is up to date only now */

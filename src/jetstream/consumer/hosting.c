@@ -250,17 +250,6 @@ void hosting_release(Stream *stream) {
         hosting_send_report(hosting_of(stream));
 }
 
-void hosting_rewind(Stream *stream) {
-    const ConsumerSet *local = stream->consumers->local;
-    const uint64_t next = stream->state.last_seq + 1;
-
-    for (size_t i = 0; local && i < local->all.len; i++) {
-        Consumer *consumer = local->all.at[i];
-        if (!consumer->stub && consumer->delivered.dseq == 0 && consumer->next_seq > next)
-            consumer_reset(consumer, next);
-    }
-}
-
 /* ---- changes of the lead ---- */
 
 /* The consumers have other places in their set. */

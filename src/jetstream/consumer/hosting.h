@@ -34,10 +34,6 @@ void hosting_end(Stream *stream);
 /* Replaces a follower's Stream.consumers by an empty set. The stubs stay. */
 void hosting_renew_consumers(Stream *stream);
 
-/* A failover has cut the stream off at its present end. Consumers that wait for a later message
- * continue from here: their clients have seen lost messages, whose sequences are used again. */
-void hosting_rewind(Stream *stream);
-
 /* ---- requests on a follower ---- */
 
 /* NULL: this follower hosts no such consumer. */

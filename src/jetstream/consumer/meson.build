@@ -18,6 +18,7 @@ jetstream_sources += files(
   'consumer_pump.c',
   'consumer_put.c',
   'consumer_restored.c',
+  'consumer_resume.c',
   'consumer_set.c',
   'consumer_set_end.c',
   'consumer_set_messages.c',

@@ -65,6 +65,8 @@ static History compare(const Stream *stream, Stamp copied, bool is_exact, bool i
         return HISTORY_BEHIND;
     if (is_recreated && !has_restored_messages(stream))
         return HISTORY_UNRELATED;
+    if (jumps_is_lost(&stream->jumps, copied.seq))
+        return HISTORY_DIVERGED;
     if (has_it)
         return own.time_ns > copied.time_ns ? HISTORY_DIVERGED : HISTORY_UNRELATED;
     /* A time that is not exact comes from another clock: alone it proves nothing. */

@@ -282,7 +282,7 @@ static ApiError admit(Stream *stream, const PubHeaders *ask) {
     Buf end = {0};
     if (max < 0)
         return API_OK;
-    write_end(stream, stream->state.last_seq + stream->group.in_flight + 1, ask->lease_bind, &end);
+    write_end(stream, stream_next_seq(stream) + stream->group.in_flight, ask->lease_bind, &end);
     bool fits = end.len <= (uint64_t)max;
     buf_done(&end);
     return fits ? API_OK

@@ -7,6 +7,7 @@ jetstream_sources += files(
   'filter_index.c',
   'filter_lookup.c',
   'id_hash.c',
+  'jumps.c',
   'msg_base.c',
   'msg_index.c',
   'prefix_filter.c',
@@ -22,6 +23,7 @@ jetstream_sources += files(
 )
 jetstream_tests += files(
   'filter_index_test.c',
+  'jumps_test.c',
   'prefix_filter_test.c',
   'stream_index_test.c',
   'subject_order_test.c',

@@ -26,6 +26,7 @@
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_job.h"
+#include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
 #include "journal/raft/replica.h"
@@ -130,6 +131,15 @@ static void revive_consumers(Stream *stream) {
         stream->assigned->needs_checkpoint = true;
 }
 
+/* The last restore or rescue that may have taken writes from it; 0: none. A restored replica either
+ * catches up or is rescued. */
+static int64_t rolled_back_ns(const Stream *stream) {
+    if (stream->is_replicated)
+        return stream->assigned ? stream->assigned->assignment.rescue_ns : 0;
+    const int64_t restored_ns = stream->js->jump_ns;
+    return stream->created_ns < restored_ns && !stream->group.is_memory ? restored_ns : 0;
+}
+
 void stream_start(Stream *stream) {
     ASSERT_HOME(&stream->group);
     ASSERT(!stream->is_started);
@@ -139,6 +149,7 @@ void stream_start(Stream *stream) {
         stream->clock_ns = stream->applied_ns;
     stream->is_started = true;
     txn_state_start(stream);
+    stream_jump_propose(stream, rolled_back_ns(stream));
     restored_stream_check(stream);
     log_first_config(stream);
     stream_expire_overdue(stream);
@@ -188,6 +199,7 @@ void stream_serve(Stream *stream, bool is_served) {
         return;
     stream->is_unserved = !is_served;
     if (is_served) {
+        (void)stream_jump_retry(stream);
         stream_subscribe(stream);
         sources_start(stream);
         stream_arm(stream);
@@ -357,6 +369,7 @@ void stream_free(Stream *stream) {
     msg_index_done(stream->index);
     mem_free(stream->index);
     subject_index_done(&stream->subjects);
+    jumps_done(&stream->jumps);
     stream_config_free(stream->config);
     mem_free(stream);
 }

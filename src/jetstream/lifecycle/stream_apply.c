@@ -25,6 +25,7 @@
 #include "jetstream/stream/schedule/schedules.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_job.h"
+#include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/raft/replica.h"
@@ -186,6 +187,15 @@ static bool apply_batch(Stream *stream, const Entry *entry) {
     return true;
 }
 
+static void log_unknown(const Stream *stream, const Record *record) {
+    LOG_WARNING("unknown entry of a stream is skipped",
+                "account=%.*s stream=%.*s type=%d "
+                "next=\"this replica may lack a change; run holdwater check-store, and compare "
+                "the releases of the servers\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (int)record->type);
+}
+
 /* False: there is more to do than one turn should. */
 static bool apply_by_type(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
@@ -211,6 +221,9 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         break;
     case RECORD_SKIP:
         stream_apply_skip(stream, record);
+        break;
+    case RECORD_JUMP:
+        stream_jump_apply(stream, record);
         break;
     case RECORD_BATCH:
     case RECORD_TXN:
@@ -250,12 +263,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     case RECORD_CONSUMER_RESTORE:
         return apply_prepared(stream, entry);
     default: /* an entry of a later version does nothing here */
-        LOG_WARNING("unknown entry of a stream is skipped",
-                    "account=%.*s stream=%.*s type=%d "
-                    "next=\"this replica may lack a change; run holdwater check-store, and compare "
-                    "the releases of the servers\"",
-                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
-                    (int)record->type);
+        log_unknown(stream, record);
     }
     return true;
 }
@@ -401,14 +409,16 @@ static void refuse_restored(Stream *stream, const Record *record, Status why) {
         restore_refused(stream, why);
 }
 
-static void refuse_note(Stream *stream, const Record *record, const ProposalContext *context,
-                        Status why) {
+static void refuse_other(Stream *stream, const Record *record, const ProposalContext *context,
+                         Status why) {
     if (context->kind == PROPOSED_MOVED)
         stream_move_completed(stream, why);
     else if (context->kind == PROPOSED_FILL)
         journal_fill_failed(&stream->group);
     else if (context->kind == PROPOSED_REPAIR)
         stream_repair_apply(stream, record, 0);
+    else if (context->kind == PROPOSED_JUMP)
+        stream_jump_refused(stream);
 }
 
 static void on_refused(JournalGroup *group, const Record *record, const ProposalContext *context,
@@ -490,7 +500,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
         stream_blob_completed(stream, record);
         break;
     default:
-        refuse_note(stream, record, context, why);
+        refuse_other(stream, record, context, why);
     }
     if (stream->has_waits)
         stream_wake(stream);
@@ -555,7 +565,6 @@ const GroupOps stream_group_ops = {
     .lead = on_lead,
     .leader = on_leader,
     .accepts = stream_accepts,
-    .members = stream_on_members,
     .describe = describe,
     .soon = on_soon,
     .place = stream_place,

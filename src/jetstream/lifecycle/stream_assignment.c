@@ -4,11 +4,11 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/blob/stream_blob.h"
-#include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/roster.h"
+#include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
 #include "journal/raft/replica_renew.h"
@@ -171,6 +171,8 @@ void stream_assignment_tick(Stream *stream) {
     } else if (assigned->assignment.rescue == RESCUE_SEEDED && marks & MARK_SEED) {
         force(stream);
     }
+    if (stream->is_started && stream->group.replica && !(marks & MARK_LOST)) /* it led before */
+        stream_jump_propose(stream, assigned->assignment.rescue_ns);
     if (assigned->needs_checkpoint && journal_leader(&stream->group))
         await_checkpoint(stream);
     if (journal_is_damaged(&stream->group))
@@ -253,18 +255,6 @@ bool stream_accepts(const JournalGroup *group, uint64_t from) {
            (replica_life(from) > assignment->rescue_epoch ||
             replica_life(assigned->own) > assignment->rescue_epoch ||
             !(assignment_marks(assignment, from) & MARK_LOST));
-}
-
-/* The first entry after a failover makes the promoted replica a voter. */
-void stream_on_members(JournalGroup *group) {
-    Stream *stream = (Stream *)group;
-    const Assignment *assignment = stream->assigned ? &stream->assigned->assignment : NULL;
-
-    if (assignment && assignment_is_failing_over(assignment) &&
-        assignment->rescue != RESCUE_FROZEN &&
-        stream->state.last_time_ns < assignment->failover_ns &&
-        journal_last_entry(group).term >= assignment->rescue_term)
-        hosting_rewind(stream);
 }
 
 void stream_assignment_free(Stream *stream) {

@@ -47,8 +47,6 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
 void stream_assignment_tick(Stream *stream);
 /* The first replica leads, or never will. False: the stream was not waiting for that. */
 bool stream_end_founding(Stream *stream, bool leads);
-/* GroupOps.members */
-void stream_on_members(JournalGroup *group);
 /* GroupOps.accepts */
 bool stream_accepts(const JournalGroup *group, uint64_t from);
 /* Of a started stream without a replica: its group was founded long ago, and this copy is from the

@@ -7,6 +7,7 @@
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/stream_jump.h"
 #include "proto/json_members.h"
 
 void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options) {
@@ -32,6 +33,7 @@ void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *option
     }
     piece_sweep_info_write(out, stream);
     txn_state_info_write(out, stream);
+    stream_jump_info_write(out, stream);
     json_add_time(out, "ts", clock_wall_ns());
     if (!options->chunks)
         return;

@@ -19,6 +19,7 @@
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/schedule/schedules.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_jump.h"
 
 /* What a feature keeps beside the messages. A tag is never used again for something else; a section
  * that is not there leaves the feature as a new stream has it. */
@@ -50,6 +51,7 @@ static const Section sections[] = {
     {22, leases_save, leases_load},
     {23, clock_step_save, clock_step_load},
     {24, republish_save, republish_load},
+    {25, stream_jump_save, stream_jump_load},
     {30, stream_txn_save, stream_txn_load},
     {31, txn_state_save, txn_state_load},
     {28, write_receipts_save, write_receipts_load},

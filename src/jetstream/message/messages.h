@@ -18,6 +18,7 @@ enum {
     PROPOSED_FILL,
     PROPOSED_REPAIR,
     PROPOSED_TXN, /* pointer: ApiCall */
+    PROPOSED_JUMP,
 };
 
 /* Told of messages that go; embedded, in Stream.watches. */

@@ -35,7 +35,7 @@ void retained_on_config(Stream *stream) {
 static bool is_whole(const Stream *stream, uint64_t from, uint64_t upto) {
     uint64_t live = msg_index_count_from(stream->index, from + 1) -
                     msg_index_count_from(stream->index, upto + 1);
-    return live == upto - from;
+    return live == jumps_distance(&stream->jumps, from, upto);
 }
 
 static uint64_t before_first(const Stream *stream) {

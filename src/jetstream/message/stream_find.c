@@ -169,27 +169,27 @@ static void scan_for_filters(MsgScan *scan, const Stream *stream, uint64_t from)
 
 /* ---- next ---- */
 
-typedef struct Jump {
+typedef struct Seek {
     Stream *stream;
     uint64_t from;
     uint64_t bound; /* no match lies before it */
     unsigned seen, seen_max;
     unsigned few;
     SubjectId ids[SUBJECTS_FEW];
-} Jump;
+} Seek;
 
 static bool narrow(void *cookie, SubjectId id, SubjectEntry *entry) {
-    Jump *jump = cookie;
-    if (++jump->seen > jump->seen_max)
+    Seek *seek = cookie;
+    if (++seek->seen > seek->seen_max)
         return false;
-    if (entry->last < jump->from)
+    if (entry->last < seek->from)
         return true;
-    uint64_t low = entry->first > jump->from ? entry->first : jump->from;
-    if (low < jump->bound)
-        jump->bound = low;
-    if (jump->few < SUBJECTS_FEW)
-        jump->ids[jump->few] = id;
-    jump->few++;
+    uint64_t low = entry->first > seek->from ? entry->first : seek->from;
+    if (low < seek->bound)
+        seek->bound = low;
+    if (seek->few < SUBJECTS_FEW)
+        seek->ids[seek->few] = id;
+    seek->few++;
     return true;
 }
 
@@ -209,20 +209,20 @@ static bool seek_subject(Stream *stream, SubjectId id, uint64_t from, uint64_t l
  * answer; 0 = none. */
 static bool ask_subjects(Stream *stream, const Filters *filters, uint64_t from, unsigned look,
                          uint64_t *out_seq, uint64_t *out_bound) {
-    Jump jump = {.stream = stream, .from = from, .bound = UINT64_MAX, .seen_max = look};
+    Seek seek = {.stream = stream, .from = from, .bound = UINT64_MAX, .seen_max = look};
     uint64_t passes =
         look <= LOOK_NEARBY ? (look < PASSES_NEARBY / 4 ? look * 4 : PASSES_NEARBY) : UINT64_MAX;
     *out_bound = from;
-    if (!each_match_within(stream, filters, passes, narrow, &jump))
+    if (!each_match_within(stream, filters, passes, narrow, &seek))
         return false;
     *out_seq = 0;
-    if (jump.few == 0)
+    if (seek.few == 0)
         return true;
-    *out_bound = jump.bound;
-    if (jump.few > SUBJECTS_FEW)
+    *out_bound = seek.bound;
+    if (seek.few > SUBJECTS_FEW)
         return false;
-    for (unsigned i = 0; i < jump.few; i++)
-        if (!seek_subject(stream, jump.ids[i], from, look, out_seq))
+    for (unsigned i = 0; i < seek.few; i++)
+        if (!seek_subject(stream, seek.ids[i], from, look, out_seq))
             return false;
     return true;
 }
@@ -423,7 +423,7 @@ uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from) {
     bool is_all = stream_covers_all(stream, filters);
     if (from > stream->state.last_seq)
         return 0;
-    uint64_t slots = stream->state.last_seq - from + 1;
+    uint64_t slots = jumps_distance(&stream->jumps, from, stream->state.last_seq) + 1;
     /* Beyond so many subjects it is cheaper to look at the messages. */
     uint64_t looks = slots < UINT32_MAX ? slots * SUBJECTS_PER_SLOT + filters->count : UINT64_MAX;
     Count count = {stream, from, 0};
@@ -510,9 +510,10 @@ static bool begins_like_a_filter(const Filters *filters, Slice subject) {
 /* Samples the messages at uneven distances, as subjects often alternate. */
 static uint64_t guess_subjects_below(Stream *stream, const Filters *filters) {
     const StreamState *state = &stream->state;
-    uint64_t span = state->last_seq - state->first_seq + 1, hits = 0;
+    uint64_t span = state->messages + stream_deleted_count(stream), hits = 0;
     for (uint64_t i = 0; state->messages && i < SAMPLES; i++) {
-        uint64_t seq = msg_index_next(stream->index, state->first_seq + hash_u64(i) % span);
+        uint64_t seq = msg_index_next(
+            stream->index, jumps_advance(&stream->jumps, state->first_seq, hash_u64(i) % span));
         const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
         hits += slot && slot->subject &&
                 begins_like_a_filter(filters, stream_slot_subject(stream, slot));

@@ -13,6 +13,7 @@
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/index/filter_index.h"
+#include "jetstream/index/jumps.h"
 #include "jetstream/index/msg_index.h"
 #include "jetstream/index/subject_index.h"
 #include "journal/journal.h"
@@ -67,6 +68,9 @@ struct Stream {
     StreamState state;    /* bytes as nats-server counts them (22 + ... per message) */
     uint64_t failed_writes;  /* entries that stream, account or store had no room for, or lost */
     uint64_t reported_bytes; /* to the catalogs (stream_sizes.h); 0: not since it leads */
+    Jumps jumps;
+    int64_t proposed_jump_ns; /* the event whose jump is in flight (stream_jump.h); 0: none */
+    int64_t refused_jump_ns;  /* the event whose jump the journal has refused; 0: none */
     MsgIndex *index;
     SubjectIndex subjects;
     Map64 blob_uses;     /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */
@@ -106,6 +110,20 @@ static inline bool stream_is_served(const Stream *stream) {
 
 static inline Slice stream_name(const Stream *stream) {
     return stream->config->name;
+}
+
+/* The sequence that the next message gets. */
+static inline uint64_t stream_next_seq(const Stream *stream) {
+    const uint64_t last = stream->state.last_seq, floor = stream->jumps.floor;
+    return (last > floor ? last : floor) + 1;
+}
+
+/* The sequences between the first and the last whose messages were removed. */
+static inline uint64_t stream_deleted_count(const Stream *stream) {
+    const StreamState *state = &stream->state;
+    return state->messages ? jumps_distance(&stream->jumps, state->first_seq, state->last_seq) + 1 -
+                                 state->messages
+                           : 0;
 }
 
 /* A message as stored. Bytes are borrowed from hold; stored_msg_done gives it back. */

@@ -100,8 +100,9 @@ static void note_first(Found *found, uint64_t seq) {
 /* ---- by subjects ---- */
 
 /* The messages of the subject on the shorter side of from, if they are evenly spread. */
-static uint64_t guess_links(const SubjectEntry *entry, uint64_t from) {
-    const double share = (double)(from - entry->first) / (double)(entry->last - entry->first);
+static uint64_t guess_links(const Jumps *jumps, const SubjectEntry *entry, uint64_t from) {
+    const double share = (double)jumps_distance(jumps, entry->first, from) /
+                         (double)jumps_distance(jumps, entry->first, entry->last);
     return (uint64_t)(entry->count * (share < 0.5 ? share : 1 - share));
 }
 
@@ -115,7 +116,7 @@ static void visit_from(Search *search, SubjectId id, const SubjectEntry *entry) 
     } else {
         vec_push(&search->progress.chains, id);
         if (search->wanted.what == SEARCH_COUNT && entry->count < search->stream->state.messages)
-            search->progress.links += guess_links(entry, from);
+            search->progress.links += guess_links(&search->stream->jumps, entry, from);
     }
 }
 
@@ -200,7 +201,9 @@ static uint64_t begin_chain(Search *search, SubjectId id) {
         search->found.first = msg_index_next(stream->index, from);
         return 0;
     }
-    if (is_counted && entry.last - from >= from - entry.first) {
+    const Jumps *jumps = &search->stream->jumps;
+    if (is_counted &&
+        jumps_distance(jumps, from, entry.last) >= jumps_distance(jumps, entry.first, from)) {
         search->found.count += entry.count;
         return entry.first;
     }

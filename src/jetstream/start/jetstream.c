@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/chore.h"
+#include "io/clock.h"
 #include "jetstream/api/api.h"
 #include "jetstream/call/remote_pulls.h"
 #include "jetstream/call/remote_reads.h"
@@ -33,6 +34,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/progress.h"
 #include "journal/raft/replica.h"
+#include "store/format/jump_file.h"
 #include "store/log/blob_table.h"
 
 /* What recovery needs to know again. */
@@ -145,6 +147,28 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
             LOG_WARNING("store:", "%.*s", SLICE_ARG(line));
 }
 
+/* A jump too many does no harm, so a corrupt file counts as a restore of now. */
+static Status read_jump_file(const JetStreamOptions *options, Worker **all) {
+    const char *dir = options->journal.log.dir;
+    int64_t time_ns = clock_wall_ns();
+    Status status = jump_file_read(dir, &time_ns);
+
+    if (status == ERR_NOT_FOUND)
+        return OK;
+    if (jetstream_allowed_level(options) < INTEGRITY_LEVEL) {
+        LOG_WARNING("All restored streams reuse the sequences of lost writes:",
+                    "max_cluster_level is below %d. Restart their clients", INTEGRITY_LEVEL);
+        return jump_file_remove(dir);
+    }
+    if (status == ERR_CORRUPT) {
+        LOG_WARNING("The file JUMP is corrupt:", "%s", "streams with one replica jump once more");
+        status = jump_file_write(dir, time_ns);
+    }
+    for (unsigned i = 0; i < all[0]->count; i++)
+        all[i]->jetstream->jump_ns = time_ns;
+    return status;
+}
+
 static Status open_store(const JetStreamOptions *options, Worker **all, JournalRecovery *callbacks,
                          JournalStore **out_store) {
     LogReport report = {0};
@@ -178,6 +202,8 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalR
     callbacks->cookie = &recovery;
     status = journal_store_recover(store, callbacks);
     callbacks->cookie = NULL;
+    if (status == OK)
+        status = read_jump_file(options, all);
     if (status == OK)
         blob_table_set_key(blobs, log_store_id(journal_log(all[0]->journal)));
     if (status == OK && !options->is_stepped)

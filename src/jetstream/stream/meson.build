@@ -34,6 +34,7 @@ jetstream_sources += files(
   'stream_erase.c',
   'stream_expiry.c',
   'stream_job.c',
+  'stream_jump.c',
   'stream_keys.c',
   'stream_limits.c',
   'stream_lost.c',

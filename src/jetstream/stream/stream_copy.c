@@ -54,6 +54,11 @@ void stream_propose_skip(Stream *stream, uint64_t seq, int64_t time_ns) {
                               .payload = slice_from(payload, sizeof payload)});
 }
 
+void stream_propose_restored_jump(Stream *stream, Slice jump) {
+    propose(stream,
+            &(Record){.type = RECORD_JUMP, .time_ns = stream_clock(stream), .payload = jump});
+}
+
 void stream_propose_removed(Stream *stream, uint64_t seq) {
     char payload[9] = {0};
     bytes_put_u64(payload, seq);

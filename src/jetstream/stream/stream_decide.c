@@ -4,6 +4,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/version_guard.h"
+#include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
 #include "proto/bucket.h"
@@ -408,10 +409,10 @@ static ApiError check_server(Stream *stream, const Record *entry) {
     if (health && health != ERR_FULL)
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("write error on the log"));
-    if (stream->lacks_replicas ||
+    if (stream->lacks_replicas || (stream->refused_jump_ns && stream_jump_retry(stream)) ||
         (stream_is_object_store(stream) && object_store_deletion_mark(stream).len))
         return api_error(JSClusterNotAvailErr);
-    if (stream->state.last_seq > UINT64_MAX - UINT32_MAX) /* the rest is for what is in flight */
+    if (stream_next_seq(stream) - 1 > UINT64_MAX - UINT32_MAX) /* the rest may be in flight */
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("no sequences left"));
     if (entry && stream_is_subject_full(stream, entry->subject))

@@ -3,6 +3,7 @@
  * (subject_delete_marker_ttl) new messages are made, so it takes an entry; and so it does where
  * other servers have replicas, whose clocks may differ. */
 #include "io/clock.h"
+#include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/bucket.h"
 
@@ -220,6 +221,7 @@ void stream_expiry_arm(Stream *stream) {
 
 static void propose_expire(Stream *stream, int64_t now_ns) {
     Buf position = {0};
+    (void)stream_jump_retry(stream); /* a marker takes a sequence */
     republish_write_position(stream, &position);
     Record draft = {.type = RECORD_EXPIRE, .time_ns = now_ns, .payload = buf_slice(&position)};
     if (stream->is_replicated && jetstream_has_level(stream->js, KEEPS_TIMES_LEVEL))

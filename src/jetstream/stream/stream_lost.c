@@ -23,7 +23,7 @@ static SubjectId known_subject(Stream *stream, const Record *record, LogPosition
 static void add_damaged(Stream *stream, const Record *record, LogPosition place) {
     StreamState *state = &stream->state;
     SubjectId id = known_subject(stream, record, place);
-    uint64_t seq = ++state->last_seq;
+    uint64_t seq = state->last_seq = stream_next_seq(stream);
     uint32_t size = MSG_DAMAGED | MSG_UNSEEN;
     Slice subject = {0};
     MsgSlot *slot = msg_index_add(stream->index, seq);
@@ -86,7 +86,7 @@ static void log_loss(const Stream *stream, const Record *record, uint64_t first)
             "replica has it\"",
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
             (unsigned long long)record->index, (int)record->type, (unsigned long long)first,
-            (unsigned long long)(stream->state.last_seq + 1 - first));
+            (unsigned long long)(stream_next_seq(stream) - first));
 }
 
 static void add_members(Stream *stream, const Record *batch, LogPosition place) {
@@ -97,7 +97,7 @@ static void add_members(Stream *stream, const Record *batch, LogPosition place) 
 }
 
 void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place) {
-    uint64_t first = stream->state.last_seq + 1;
+    uint64_t first = stream_next_seq(stream);
     if (stream->unseen)
         stream_settle_places(stream);
     add_members(stream, batch, place);
@@ -106,7 +106,7 @@ void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place) {
 
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
     Stream *stream = (Stream *)group;
-    uint64_t first = stream->state.last_seq + 1;
+    uint64_t first = stream_next_seq(stream);
 
     if (stream->unseen)
         stream_settle_places(stream);

@@ -29,3 +29,5 @@ void stream_propose_skip(Stream *stream, uint64_t seq, int64_t time_ns);
 /* A message that an archive says is gone; a consumer as it has it (consumer_restore_write). */
 void stream_propose_removed(Stream *stream, uint64_t seq);
 void stream_propose_restored(Stream *stream, Slice consumer);
+/* The payload of a RECORD_JUMP, after all messages of the archive. */
+void stream_propose_restored_jump(Stream *stream, Slice jump);

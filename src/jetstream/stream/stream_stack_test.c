@@ -19,14 +19,30 @@
 
 #define PLAIN "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"
 
-enum { MESSAGES_MAX = 8192, KEYS_MAX = 900, TEXT_BYTES = 24, ROUNDS = 10, SEEDS = 24 };
+enum {
+    MESSAGES_MAX = 8192,
+    KEYS_MAX = 900,
+    TEXT_BYTES = 24,
+    ROUNDS = 10,
+    DENSE_SEEDS = 24,
+    SEEDS = 48
+};
 
 static struct {
     Rand rand;
     unsigned key_count;
     uint64_t last;
-    unsigned key_of[MESSAGES_MAX]; /* by sequence; 0: it was removed */
+    unsigned key_of[MESSAGES_MAX]; /* by the number of the message; 0: it was removed */
+    uint64_t seq_of[MESSAGES_MAX]; /* likewise */
+    uint64_t next_seq;
 } model;
+
+static uint64_t number_of(uint64_t seq) {
+    uint64_t n = model.last;
+    while (model.seq_of[n] != seq)
+        n--;
+    return n;
+}
 
 /* Their order differs from that of their bytes. */
 static Slice text_of(unsigned key, char *text) {
@@ -42,29 +58,42 @@ static void publish(Stream *stream, uint64_t count) {
                       slice_from("0123456789", model.last % 11), NULL);
         world_flush(stream);
         model.key_of[++model.last] = key;
+        model.seq_of[model.last] = model.next_seq++;
     }
 }
 
-static void delete_one(Stream *stream, uint64_t seq) {
-    if (!model.key_of[seq])
+/* The distances are on both sides of each limit of a link (index_file_next). */
+static void jump(Stream *stream) {
+    static const uint64_t distances[] = {INDEX_FILE_NEXT_WRAPS, INDEX_FILE_NEXT_FAR,
+                                         (uint64_t)INDEX_FILE_NEXT_PERIOD << 17, 1ull << 47};
+    const uint64_t from = model.next_seq - 1;
+    const uint64_t to = from + distances[rand_below(&model.rand, 4)] - rand_below(&model.rand, 100);
+    assert_true(jumps_add(&stream->jumps, (Jump){.from = from, .to = to}));
+    model.next_seq = to + 1;
+}
+
+static void delete_one(Stream *stream, uint64_t n) {
+    if (!model.key_of[n])
         return;
-    stream_propose_delete(stream, seq, false, world_call());
+    stream_propose_delete(stream, model.seq_of[n], false, world_call());
     world_flush(stream);
     buf_clear(&script.api);
-    model.key_of[seq] = 0;
+    model.key_of[n] = 0;
 }
 
 /* The first, the last and the middle messages of subjects, and now and then all of one. */
 static void delete_some(Stream *stream, uint64_t count) {
     for (; count; count--) {
-        const uint64_t seq = 1 + rand_below(&model.rand, model.last);
+        const uint64_t n = 1 + rand_below(&model.rand, model.last);
         const uint64_t kind = rand_below(&model.rand, model.key_count > 100 ? 4 : 3);
-        const unsigned key = model.key_of[seq];
+        const unsigned key = model.key_of[n];
         char text[TEXT_BYTES];
         const SubjectEntry *entry = subject_index_live(&stream->subjects, text_of(key, text));
         if (!entry)
             continue;
-        delete_one(stream, kind == 0 ? entry->first : kind == 1 ? entry->last : seq);
+        delete_one(stream, kind == 0   ? number_of(entry->first)
+                           : kind == 1 ? number_of(entry->last)
+                                       : n);
         for (uint64_t other = 1; kind == 3 && other <= model.last; other++)
             if (model.key_of[other] == key)
                 delete_one(stream, other);
@@ -78,9 +107,9 @@ static Slice some_filter(char *text) {
                  : text_of(1 + (unsigned)rand_below(&model.rand, model.key_count), text);
 }
 
-static bool is_match(Slice filter, uint64_t seq) {
+static bool is_match(Slice filter, uint64_t n) {
     char text[TEXT_BYTES];
-    return model.key_of[seq] && subject_matches(filter, text_of(model.key_of[seq], text));
+    return model.key_of[n] && subject_matches(filter, text_of(model.key_of[n], text));
 }
 
 /* Up to `most` of the oldest matches, by a sequence or by a number to keep. */
@@ -88,13 +117,13 @@ static void purge_some(Stream *stream, uint64_t most) {
     char text[TEXT_BYTES];
     const Slice filter = some_filter(text);
     uint64_t left = rand_below(&model.rand, most), below = 1, keep = 0;
-    for (uint64_t seq = 1; seq <= model.last; seq++) {
-        if (is_match(filter, seq) && left) {
-            model.key_of[seq] = 0;
-            below = seq + 1;
+    for (uint64_t n = 1; n <= model.last; n++) {
+        if (is_match(filter, n) && left) {
+            model.key_of[n] = 0;
+            below = model.seq_of[n] + 1;
             left--;
         }
-        keep += is_match(filter, seq);
+        keep += is_match(filter, n);
     }
     const bool is_by_keep = rand_below(&model.rand, 2);
     stream_propose_purge(stream, filter, is_by_keep ? 0 : below, is_by_keep ? keep : 0,
@@ -171,15 +200,15 @@ static void check_scan(Stream *stream) {
     const Slice filter = some_filter(text);
     const uint64_t from = 1 + rand_below(&model.rand, model.last);
     uint64_t first, count, true_first = 0, true_count = 0;
-    for (uint64_t seq = model.last; seq >= from; seq--) {
-        true_first = is_match(filter, seq) ? seq : true_first;
-        true_count += true_first == seq;
+    for (uint64_t n = model.last; n >= from; n--) {
+        true_first = is_match(filter, n) ? n : true_first;
+        true_count += true_first == n;
     }
-    match_scan_begin(stream, &(Filters){&filter, 1}, from, true);
+    match_scan_begin(stream, &(Filters){&filter, 1}, model.seq_of[from - 1] + 1, true);
     while (!match_scan_step(stream->scan, &first, &count)) {
     }
     match_scan_end(stream);
-    assert_int_equal(first, true_first);
+    assert_int_equal(first, model.seq_of[true_first]);
     assert_int_equal(count, true_count);
 }
 
@@ -188,15 +217,16 @@ static void check(Stream *stream) {
     char text[TEXT_BYTES];
     uint64_t bytes = 0;
     memset(states, 0, sizeof states);
-    for (uint64_t seq = model.last; seq; seq--) {
-        IndexFileSubject *state = &states[model.key_of[seq]];
+    for (uint64_t n = model.last; n; n--) {
+        const uint64_t seq = model.seq_of[n];
+        IndexFileSubject *state = &states[model.key_of[n]];
         const MsgSlot *slot = msg_index_get(stream->index, seq);
-        assert_int_equal(slot != NULL, model.key_of[seq] != 0);
+        assert_int_equal(slot != NULL, model.key_of[n] != 0);
         if (!slot)
             continue;
         assert_int_equal(subject_chain_next(stream->index, seq, slot), state->first);
         assert_int_equal(slot->subject,
-                         subject_index_find(&stream->subjects, text_of(model.key_of[seq], text)));
+                         subject_index_find(&stream->subjects, text_of(model.key_of[n], text)));
         const MsgSlot *stored = msg_index_get_as_stored(stream->index, seq);
         assert_true(stored->place == slot->place && stored->size == slot->size);
         assert_true(slice_equal(subject_index_text(&stream->subjects, stored->subject),
@@ -253,9 +283,11 @@ static size_t check_start(Stream *stream, uint64_t seed) {
     }
     const IndexFileList files = stream_state_index_files(buf_slice(&world_frozen));
     assert_int_equal(files.len, subject_index_stack(&stream->subjects)->len);
-    world_check_loaded(stream, PLAIN, buf_slice(&world_frozen), false, model.last, check_copy);
+    world_check_loaded(stream, PLAIN, buf_slice(&world_frozen), false, model.seq_of[model.last],
+                       check_copy);
     world_flip_index_file(files.at[rand_below(&model.rand, files.len - (files.len > 1))]);
-    world_check_loaded(stream, PLAIN, buf_slice(&world_frozen), true, model.last, check_copy);
+    world_check_loaded(stream, PLAIN, buf_slice(&world_frozen), true, model.seq_of[model.last],
+                       check_copy);
     buf_done(&world_frozen);
     return files.len;
 }
@@ -272,6 +304,7 @@ static Stream *begin_stream(uint64_t seed, unsigned key_count) {
     memset(&model, 0, sizeof model);
     rand_init(&model.rand, seed);
     model.key_count = key_count;
+    model.next_seq = 1;
     Stream *stream = world_stream(PLAIN);
     publish(stream, 2500);
     stream->group.wants_index_file = true;
@@ -286,6 +319,8 @@ static void a_stream_on_several_files_is_as_the_model(void **state) {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         Stream *stream = begin_stream(seed, key_counts[seed % 3]);
         for (uint64_t round = 0; round < ROUNDS; round++) {
+            if (seed > DENSE_SEEDS && rand_below(&model.rand, 3) == 0)
+                jump(stream);
             publish(stream, rand_below(&model.rand, 4) ? rand_below(&model.rand, 400) : 0);
             delete_some(stream, rand_below(&model.rand, 12));
             move_some(stream);

@@ -5,10 +5,6 @@
 
 enum { LOST_LISTED_MAX = 1000, DELETED_LISTED_MAX = 1 << 20, DELETED_AT_A_TIME = 512 };
 
-static uint64_t num_deleted(const StreamState *state) {
-    return state->messages ? state->last_seq + 1 - state->first_seq - state->messages : 0;
-}
-
 /* The state has it once the stream has started, which a follower does not. */
 static int64_t first_time(const Stream *stream) {
     const StreamState *state = &stream->state;
@@ -20,21 +16,24 @@ static int64_t first_time(const Stream *stream) {
 
 static void write_deleted(Buf *out, Stream *stream) {
     const StreamState *state = &stream->state;
-    const uint64_t count = num_deleted(state);
+    const uint64_t count = stream_deleted_count(stream);
     size_t left = count < DELETED_LISTED_MAX ? count : DELETED_LISTED_MAX;
     uint64_t seqs[DELETED_AT_A_TIME], from = state->first_seq;
 
     if (left == 0)
         return;
     buf_append_lit(out, ",\"deleted\":[");
-    for (size_t len = 1; left > 0 && len > 0; left -= len) {
+    for (size_t len = 1; left > 0 && len > 0 && from <= state->last_seq;) {
         len = msg_index_missing(stream->index, from, state->last_seq, seqs,
                                 left < DELETED_AT_A_TIME ? left : DELETED_AT_A_TIME);
-        for (size_t i = 0; i < len; i++) {
-            if (from != state->first_seq)
+        for (size_t i = 0; i < len; i++, left--) {
+            const Jump *jump = jumps_over(&stream->jumps, seqs[i]);
+            from = (jump ? jump->to : seqs[i]) + 1;
+            if (jump)
+                break;
+            if (out->ptr[out->len - 1] != '[')
                 buf_append_char(out, ',');
             buf_append_u64(out, seqs[i]);
-            from = seqs[i] + 1;
         }
     }
     buf_append_char(out, ']');
@@ -76,8 +75,8 @@ void stream_state_write(Buf *out, Stream *stream, const StateInfoOptions *option
         buf_append(out, options->subjects);
         buf_append_char(out, '}');
     }
-    if (num_deleted(state))
-        json_add_u64(out, "num_deleted", num_deleted(state));
+    if (stream_deleted_count(stream))
+        json_add_u64(out, "num_deleted", stream_deleted_count(stream));
     if (options && options->deleted_details)
         write_deleted(out, stream);
     write_lost(out, stream);

@@ -26,7 +26,7 @@ void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq,
 /* The next sequence is taken and not stored. */
 static void stream_take_sequence(Stream *stream, int64_t time_ns) {
     StreamState *state = &stream->state;
-    state->last_seq++;
+    state->last_seq = stream_next_seq(stream);
     state->last_time_ns = time_ns;
     if (state->messages == 0) {
         state->first_seq = state->last_seq + 1;
@@ -41,7 +41,7 @@ static bool is_unread(Slice payload) {
 bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
     StreamParts *parts = stream->parts;
     StreamState *state = &stream->state;
-    uint64_t seq = state->last_seq + 1;
+    uint64_t seq = stream_next_seq(stream);
     uint32_t size = (uint32_t)(msg->headers.len + msg->payload.len);
     if (msg->headers.len)
         size |= MSG_HAS_HEADERS;
@@ -178,7 +178,7 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *store,
         !store->is_copy && !store->is_unwanted && (stream->leases || (ask && ask->lease.len));
     bool needs_before = has_leases || (context && stream->parts->republish.transform);
     uint64_t before = needs_before ? stream_last_of(stream, store->subject) : 0;
-    uint64_t seq = stream->state.last_seq + 1;
+    uint64_t seq = stream_next_seq(stream);
     bool is_live = false;
     StoredMsg msg;
 

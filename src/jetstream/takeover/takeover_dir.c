@@ -7,6 +7,7 @@
 #include "jetstream/takeover/standalone.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "store/format/jump_file.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/tool/store_path.h"
@@ -409,7 +410,10 @@ Status takeover_dir_make_standalone(Takeover *takeover) {
     CLEANUP(path_free) char *member = path_join(dir, member_name);
     CLEANUP(path_free) char *path = path_join(dir, build_name);
     JetStreamOptions options = *given;
+    int64_t restored_ns = 0;
     Status status = restore_mark_set(dir);
+    if (status == OK)
+        status = jump_file_read(dir, &restored_ns);
     if (status == OK)
         status = disk_make_dirs(member);
     if (status == OK)
@@ -423,5 +427,7 @@ Status takeover_dir_make_standalone(Takeover *takeover) {
         status = remove_tree(dir, member_name);
     if (status == OK)
         status = install(dir, build_name);
+    if (status == OK)
+        status = jump_file_write(dir, restored_ns);
     return status == OK ? restore_mark_clear(dir) : status;
 }

@@ -71,7 +71,7 @@ size_t journal_members(const JournalGroup *group, ConsensusMember *list, size_t 
 size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size_t max);
 
 /* For the leader; statuses are those of consensus_change and consensus_transfer. A change is done
- * when journal_members has it: ops->members tells. While the lead is given away, entries are
+ * when journal_members has it. While the lead is given away, entries are
  * refused as if it were lost: pause the group first, and keep it so while it is transferring. */
 MUST_CHECK Status journal_change_member(Journal *journal, JournalGroup *group, EntryKind kind,
                                         uint64_t replica);

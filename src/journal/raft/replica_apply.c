@@ -68,8 +68,6 @@ static void apply_first(Replica *replica, const Record *record) {
 static void apply_members(Replica *replica, const Record *record) {
     const ConsensusEntry entry = replica_entry_said(record);
     vec_push(&replica->changes, ((ConsensusChange){record->index, entry}));
-    if (replica->group->ops->members)
-        replica->group->ops->members(replica->group);
 }
 
 static void on_unreadable(Replica *replica) {

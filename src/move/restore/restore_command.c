@@ -168,6 +168,10 @@ static void print_json(const Command *command, const char *error) {
                                                  "messages", restore->messages, "removed",
                                                  restore->removed, "consumers", restore->consumers,
                                                  "replicas", restore->replicas));
+    if (restore->next_seq)
+        json_object_set_new(report, "next_seq", json_integer(restore->next_seq));
+    if (restore->exists && restore->reuses_sequences)
+        json_object_set_new(report, "reuses_sequences", json_true());
     json_object_update_missing(report, command->reader.head);
     (void)json_dumpf(report, stdout, JSON_COMPACT);
     (void)putchar('\n');
@@ -192,6 +196,13 @@ static void print_text(const Command *command, const char *error) {
     if (restore->removed)
         (void)printf("%lld of these messages have since expired or been consumed\n",
                      restore->removed);
+    if (restore->next_seq)
+        (void)printf("New writes get sequences from %lld on. Restart its watchers: they may keep "
+                     "keys that are lost\n",
+                     restore->next_seq);
+    else if (restore->reuses_sequences)
+        (void)printf("%s reuses the sequences of lost writes. Reset the clients that keep one\n",
+                     name);
 }
 
 int restore_command_run(int argc, char **argv) {

@@ -14,7 +14,8 @@ typedef struct Sending {
     json_t *config, *state;
     json_t *lasting; /* names of the consumers that do not expire */
     json_int_t first_seq, max_msg_size;
-    bool has_ttl; /* some message has */
+    json_int_t earlier_jump_end; /* of the newest jump that the backup has */
+    bool has_ttl;                /* some message has */
     Buf plain, packed;
 } Sending;
 
@@ -99,11 +100,16 @@ static bool begin(Sending *sending) {
         return false;
     if (restore->rename->is_needed)
         json_object_del(sending->state, "hw_sources");
+    const json_t *jumps = json_object_get(sending->state, "hw_jumps");
+    sending->earlier_jump_end = number_of(json_array_get(jumps, json_array_size(jumps) - 1), "to");
+    json_object_set_new(sending->state, "hw_rolled_back", json_true());
     s2_write_magic(&sending->packed);
     archive_write_magic(&sending->plain);
     write_json_entry(sending, entry, sending->state);
     sending->has_ttl = json_object_del(sending->state, "hw_expires") == 0;
-    json_object_del(sending->state, "hw_sources"); /* only the archive has these two */
+    json_object_del(sending->state, "hw_sources"); /* only the archive has these */
+    json_object_del(sending->state, "hw_jumps");
+    json_object_del(sending->state, "hw_rolled_back");
 
     stream_rename_config(restore->rename, config, sending->state);
     if (restore->replicas) {
@@ -183,6 +189,15 @@ static bool check_consumers(const Sending *sending, const char *stream) {
            (!missing || side_fail(to, "it lacks consumer %s", json_object_iter_key(missing)));
 }
 
+static void note_jump(const Sending *sending) {
+    StreamRestore *restore = sending->restore;
+    const json_int_t next = number_of(json_object_get(sending->upload.info, "hw_jump"), "next_seq");
+
+    restore->next_seq = next > sending->earlier_jump_end + 1 ? next : 0;
+    restore->reuses_sequences = !restore->next_seq && !restore->rename->is_needed &&
+                                !json_object_get(sending->config, "mirror");
+}
+
 bool stream_restore_run(StreamRestore *restore) {
     const char *name = restore->rename->name.ptr;
     Sending sending = {.restore = restore,
@@ -195,6 +210,7 @@ bool stream_restore_run(StreamRestore *restore) {
                          put_back_max_msg_size(&sending, name) && check_messages(&sending) &&
                          check_consumers(&sending, name);
     restore->replicas = number_of(json_object_get(sending.upload.info, "config"), "num_replicas");
+    note_jump(&sending);
     restore_upload_done(&sending.upload);
     json_decref(sending.state);
     json_decref(sending.lasting);

@@ -13,7 +13,9 @@ typedef struct StreamRestore {
     /* Results */
     json_int_t messages, consumers; /* in the backup */
     json_int_t removed;             /* of those messages, by the stream's own rules */
-    bool exists;                    /* also if a check has failed */
+    json_int_t next_seq;            /* that it jumps to; 0: it goes on from the backup's last */
+    bool reuses_sequences;
+    bool exists; /* also if a check has failed */
 } StreamRestore;
 
 /* False: the side's error is set. */

@@ -193,6 +193,13 @@ static Status make_standalone(const Words *words, const char *dir, bool *is_dama
     return status;
 }
 
+static void write_reusing(const Words *words, const char *dir, Buf *out) {
+    StoreSummary summary;
+    if (store_summary_read(dir, words->key, NULL, &summary) == OK)
+        store_summary_write_reusing(out, &summary, words->is_json);
+    store_summary_done(&summary);
+}
+
 /* Ends the report in out with what the copy in dir lacks, and prints it. Returns the exit code. */
 static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out) {
     bool is_restore = strcmp(words->words[0], "restore") == 0;
@@ -208,6 +215,8 @@ static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out
         buf_done(out);
         return not_done(words, status, "the streams cannot be copied into a single server's store");
     }
+    if (is_restore)
+        write_reusing(words, dir, out);
     if (words->is_json)
         buf_append(out, losses.is_locked || status != OK ? LIT(",\"locked\":true}\n") : LIT("}\n"));
     else if (losses.is_locked && is_restore)

@@ -8,6 +8,7 @@ store_sources += files(
   'checkpoint.c',
   'cipher.c',
   'history_file.c',
+  'jump_file.c',
   'key_file.c',
   'path.c',
   'record.c',

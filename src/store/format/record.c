@@ -59,7 +59,8 @@ bool record_type_is_known(uint8_t type) {
            (type >= RECORD_COUNTER_BASE && type <= RECORD_TXN_PRIVATE) ||
            (type >= RECORD_BATCH && type <= RECORD_SHARED) ||
            (type >= RECORD_ASSIGNMENT && type <= RECORD_LEVEL_11) ||
-           (type >= RECORD_REPLICA && type <= RECORD_MEMBER) || type == RECORD_TRANSFER;
+           (type >= RECORD_REPLICA && type <= RECORD_MEMBER) || type == RECORD_TRANSFER ||
+           type == RECORD_JUMP;
 }
 
 Status record_parse_trusted(Slice bytes, Record *out_record, size_t *out_used) {

@@ -38,6 +38,7 @@ typedef enum RecordType {
                          i64 time_ns of that one */
     RECORD_CONSUMER_RESTORE = 13, /* group: stream. One consumer with its state; payload as in a
                                      checkpoint (consumer_state.c) */
+    RECORD_JUMP = 17, /* group: stream. It was restored or rescued (stream/stream_jump.c) */
     RECORD_COUNTER_BASE =
         20, /* group: stream. subject; payload: last seq, total and sources of its counter */
     RECORD_BATCH = 30,   /* group: stream. payload: RECORD_PUBLISH records with index 0, one behind

@@ -9,6 +9,7 @@
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/history_file.h"
+#include "store/format/jump_file.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/format/restored_file.h"
@@ -539,7 +540,10 @@ static Status write_point(const Restoring *restoring) {
     }
     if (point->has_time && (restoring->cut.is_there || point->time_ns < file.time_ns))
         file.time_ns = point->time_ns;
-    return restored_file_write(restoring->dir, &file);
+    const int64_t now_ns = clock_wall_ns(); /* may be behind the clock that made the streams */
+    Status status =
+        jump_file_write(restoring->dir, now_ns > file.time_ns ? now_ns : file.time_ns + 1);
+    return status == OK ? restored_file_write(restoring->dir, &file) : status;
 }
 
 /* Those that the backup has left out. A corrupt index file gets none, and is reported later. */

@@ -24,6 +24,7 @@ static const Part store_parts[] = {
     {"WITNESS", PATH_READ},
     {"SERVER", PATH_READ},
     {"HISTORY", PATH_READ},
+    {"JUMP", PATH_READ},
     {"RESTORING", PATH_READ},
     {"RESTORED", PATH_READ},
     {"BACKUP", PATH_READ},
@@ -108,11 +109,12 @@ static Status check_no_store(const char *other, const char *dir, Buf *why) {
     return ERR_EXISTS;
 }
 
-/* Without these files a restored member would vote as if it had all that it has acknowledged. */
+/* Without these files a restored member would vote as if it had all that it has acknowledged, and
+ * streams would reuse sequences. */
 static Status check_marks_of_copy(const char *dir, Buf *why) {
     enum { BYTES_MAX = 1024 * 1024 };
-    static const char *const names[] = {"WITNESS", "RESTORED"};
-    for (size_t i = 0; i < 2; i++) {
+    static const char *const names[] = {"WITNESS", "RESTORED", "JUMP"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         CLEANUP(path_free) char *path = path_join(dir, names[i]);
         char *bytes = NULL, text[128];
         if (path_state(path) != PATH_ABSENT &&

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/failover/failover.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/placeholder.h"
+#include "jetstream/config/sequence_jump.h"
 #include "proto/json_members.h"
 
 typedef enum StreamPhase {
@@ -256,6 +257,9 @@ void failover_stream(const Failover *failover, Asset *asset, Buf *out) {
     json_add_text(out, "state", phase_names[phase]);
     const SurveyedReplica *leader = replica_survey_leader(failover->survey, asset->group);
     json_add_bool(out, "writable", leader && !leader->is_overdue);
+    json_add_true_if(out, "reuses_sequences",
+                     asset->assignment.failover_ns && phase == PHASE_DONE &&
+                         sequences_are_reused(asset->config, asset->assignment.rescue_ns != 0));
     const SurveyedReplica *newest = newest_replica(failover, asset);
     if (phase == PHASE_STRANDED && newest)
         write_replica(failover, newest, out);

@@ -9,6 +9,7 @@
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/config/sequence_jump.h"
 #include "proto/json_members.h"
 
 /* An entry that is not applied by then is proposed again. */
@@ -187,13 +188,16 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
     Slice server = member_name(members_find(catalog->members, replica_server(seed)));
     Buf tail = {0}, fields = {0};
 
+    const bool reuses =
+        sequences_are_reused(asset->config, jetstream_has_level(catalog->js, INTEGRITY_LEVEL));
     bool is_restored = !is_empty && journal_is_restoring(catalog->js->journal);
     LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
            is_restored ? "stream continues from its newest replica"
            : is_empty  ? "stream has lost all its replicas and begins empty"
                        : "stream is rescued from one replica: newer messages may be missing",
-           "account=%.*s stream=%.*s server=%.*s%s", SLICE_ARG(asset_account(asset)),
+           "account=%.*s stream=%.*s server=%.*s%s%s", SLICE_ARG(asset_account(asset)),
            SLICE_ARG(asset->config->name), SLICE_ARG(server),
+           reuses ? " reuses_sequences=true" : "",
            is_restored ? "" : " next=\"recover what it lacks from a backup\"");
     if (!asset->account)
         return;
@@ -201,6 +205,7 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
     json_add_text(&fields, "stream", asset->config->name);
     json_add_text(&fields, "server", server);
     json_add_true_if(&fields, "empty", is_empty);
+    json_add_true_if(&fields, "reuses_sequences", reuses);
     api_advisory(catalog->js, asset->account, buf_slice(&tail), LIT("stream_rescued"),
                  buf_slice(&fields));
     buf_done(&tail);
@@ -267,6 +272,8 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
         next.marks[i] |= census->unheard_read >> i & 1 ? MARK_ABANDONED : 0;
     assignment_seed(&next, seed, report ? census_followers(census, asset->reports, report) : 0,
                     (uint32_t)(term + RESCUE_TERM_GAP));
+    if (jetstream_has_level(catalog->js, INTEGRITY_LEVEL))
+        next.rescue_ns = clock_wall_ns();
     advise_rescue(catalog, asset, seed, !census->best);
     reassign_propose(catalog, asset, &next, NULL, NULL);
 }

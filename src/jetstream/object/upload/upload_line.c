@@ -48,8 +48,8 @@ static bool may_have_writer(const UploadSession *session) {
 void upload_line_on_loaded(UploadSession *session) {
     const Stream *stream = session->stream;
     const uint64_t seq = session->line.last_seq ? session->line.last_seq : session->head_seq;
-    session->line.may_have_deleted |=
-        msg_index_count_from(stream->index, seq + 1) != stream->state.last_seq - seq;
+    session->line.may_have_deleted |= msg_index_count_from(stream->index, seq + 1) !=
+                                      jumps_distance(&stream->jumps, seq, stream->state.last_seq);
     if (may_have_writer(session))
         upload_line_claim(session, CLAIM_INHERITED, session->line.placed + 1);
 }

@@ -413,7 +413,7 @@ void stream_fast_applied(Stream *stream, FastEvent *event, const PubVerdict *ver
         return;
     }
     event->is_stored = !verdict->is_duplicate;
-    event->stored_seq = event->is_stored ? stream->state.last_seq + 1 : 0;
+    event->stored_seq = event->is_stored ? stream_next_seq(stream) : 0;
 }
 
 /* --- publishes --- */

@@ -50,7 +50,7 @@ ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchVie
     if (api_failed(verdict.error))
         return verdict.error;
     batch_view_note(stream, view, member, ask, verdict.is_unwanted);
-    op->seq = stream->state.last_seq + view->count;
+    op->seq = stream_next_seq(stream) - 1 + view->count;
     return API_OK;
 }
 

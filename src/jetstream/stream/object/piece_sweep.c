@@ -469,7 +469,7 @@ void piece_sweep_release(Stream *stream, Slice nuid) {
     if (!stream->is_started)
         return;
     /* A client that gives up a put may still have chunks in flight. */
-    const uint64_t seq = stream->state.last_seq + stream->group.in_flight;
+    const uint64_t seq = stream_next_seq(stream) - 1 + stream->group.in_flight;
     if (state->released.len < RELEASES_MAX)
         map64_put(&state->released, hash_checksum(nuid.ptr, nuid.len), (void *)(uintptr_t)seq);
     schedule_releases(stream);

@@ -170,7 +170,8 @@ static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *o
  * piece, and takes any description as nats-server does. */
 static bool may_have_lost_pieces(Stream *stream) {
     return !stream->sources &&
-           (stream->state.messages < stream->state.last_seq || upload_purges_in_flight(stream));
+           (stream->state.messages < jumps_distance(&stream->jumps, 0, stream->state.last_seq) ||
+            upload_purges_in_flight(stream));
 }
 
 ApiError upload_check(Stream *stream, const Record *draft) {

@@ -24,6 +24,7 @@ Status stream_fill_reset(Stream *stream) {
     schedules_on_removed_all(stream);
     dup_window_done(&parts->duplicates);
     write_receipts_clear(stream);
+    jumps_done(&stream->jumps);
     ttl_queue_done(&parts->clock_step.dues);
     parts->clock_step = (ClockStep){0};
     return OK;

@@ -1,0 +1,43 @@
+#include "jetstream/consumer/consumer_resume.h"
+
+#include "io/clock.h"
+#include "jetstream/consumer/hosting_private.h"
+#include "journal/raft/replica.h"
+#include "proto/bucket.h"
+
+/* Later, a start beyond the end of a dense stream is taken as it is asked for. */
+#define RESUME_NS_MAX ((int64_t)300 * NS_PER_S)
+
+static bool is_watcher(const Consumer *consumer) {
+    const Slice stream = stream_name(consumer_stream(consumer));
+    return (bucket_is_kv_stream(stream) || bucket_is_object_stream(stream)) &&
+           consumer->ack_policy == ACK_NONE && consumer_config(consumer)->flow_control;
+}
+
+/* A replica without a leader may merely be behind. */
+static bool is_beyond_dense_end(const Consumer *consumer, const Jump *jump) {
+    const Stream *stream = consumer_stream(consumer);
+    return jump->to == jump->from && consumer->next_seq > stream_next_seq(stream) &&
+           consumer->created_ns - RESUME_NS_MAX <= jump->time_ns && !stream->config->has_mirror &&
+           (!stream->group.replica || journal_leader(&stream->group));
+}
+
+void consumer_resume_after_jump(Consumer *consumer) {
+    const Jumps *jumps = &consumer_stream(consumer)->jumps;
+    const Jump *newest = jumps_newest(jumps);
+    const uint64_t start = consumer_config(consumer)->opt_start_seq;
+
+    if (!newest || !start || consumer->delivered.dseq > 0 || !consumer_is_hosted(consumer))
+        return;
+    if (is_watcher(consumer) && jumps_is_lost(jumps, start - 1))
+        consumer_reset_to_lasts(consumer); /* they replace the lost values */
+    else if (is_beyond_dense_end(consumer, newest))
+        consumer_reset(consumer, newest->from + 1); /* others get the sequences that it has seen */
+}
+
+void consumers_resume_after_jump(Stream *stream) {
+    const ConsumerSet *set = stream->serving->local ? stream->serving->local : stream->serving;
+
+    for (size_t i = 0; i < set->all.len; i++)
+        consumer_resume_after_jump(set->all.at[i]);
+}
