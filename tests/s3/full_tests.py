@@ -233,6 +233,7 @@ def other_streams_leave_a_reservation_its_room(context):
             create(wire, "LOGS", len(servers), storage=storage)
             create(wire, "KEPT", len(servers), storage=storage, max_bytes=MIB, discard="new")
             assert fill("LOGS", 900_000, 10023) == 4
+            until(lambda: any(f"stream=LOGS limit={4 * MIB} reserved={MIB}" in one.log_text() for one in servers), "the cause")
             until(lambda: is_refused("LATE"), "the sizes at the meta leader")
             assert "insufficient" in update(wire, "KEPT", max_bytes=2 * MIB)["error"]["description"]
             assert fill("KEPT", 100_000, 10077) == 10

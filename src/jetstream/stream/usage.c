@@ -1,7 +1,9 @@
 #include "jetstream/stream/usage.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "io/atomic_count.h"
+#include "io/clock.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -25,7 +27,8 @@ typedef struct UsageSum {
 } UsageSum;
 
 struct UsageTable {
-    UsageSum rows[0][2]; /* the server's, then each account with its tiers; by Storage */
+    uint64_t silent_until_ns; /* after a warning about reservations */
+    UsageSum rows[0][2];      /* the server's, then each account with its tiers; by Storage */
 };
 
 static size_t row_at(size_t account, unsigned tier) {
@@ -219,6 +222,26 @@ static bool server_has_room(const Stream *stream) {
            bytes <= max + (share > OVERSHOOT_BYTES_MIN ? share : OVERSHOOT_BYTES_MIN);
 }
 
+/* The client's error does not say why a server below its limit has no room. */
+static void warn_of_reservations(const Stream *stream) {
+    enum { INTERVAL_S = 60 };
+    const JetStream *js = stream->js;
+    const Storage storage = stream->config->storage;
+    const uint64_t max = server_limit(js, storage);
+
+    if (js->home->now_ns < js->held->silent_until_ns || usage_of_server(js, storage) > max)
+        return;
+    js->held->silent_until_ns = js->home->now_ns + (uint64_t)INTERVAL_S * NS_PER_S;
+    LOG_WARNING(
+        "streams without max_bytes refuse writes: other streams have reserved the rest",
+        "account=%.*s stream=%.*s limit=%llu reserved=%llu unreserved_used=%llu "
+        "next=\"no data is lost; raise %s, lower the max_bytes of other streams, or delete data\"",
+        SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+        (unsigned long long)max, (unsigned long long)held(js, RESERVATIONS, storage),
+        (unsigned long long)held(js, UNRESERVED, storage),
+        storage == STORAGE_FILE ? "max_file_store" : "max_memory_store");
+}
+
 /* What the account holds once all replicas have the record, and the messages before it. */
 static uint64_t held_with(const Stream *stream, const Record *record) {
     const UsageSum *sum = &stream->js->held->rows[row_of(stream)][kind_of(stream)];
@@ -241,8 +264,10 @@ ApiError usage_check(Stream *stream, const Record *record) {
     unsigned kind = kind_of(stream);
     bool is_file = kind == STORAGE_FILE;
 
-    if (!server_has_room(stream))
+    if (!server_has_room(stream)) {
+        warn_of_reservations(stream);
         return api_error(JSInsufficientResourcesErr);
+    }
     const JetStreamAccountLimits *mine = jetstream_limits(options, account_index(stream->account));
     int64_t max = is_file ? mine->max_file : mine->max_memory;
     if ((max < 0 && !mine->tiers) || !record)
