@@ -50,6 +50,8 @@ def hosts_restore_one_after_the_other_to_the_same_point(context):
             store(wire, "ALL", "too late"), store(wire, "ONE", "too late")
         tool(n2, "backup"), tool(n3, "backup")
         assert tool(n2, "restore", "--plan")["time"] == point
+        drill = tool(n2, "backup", "--drill", "--work-dir", n2.dir)
+        assert drill["time"] == point and [(one["copies"], one["messages"]) for one in drill["streams"]] == [(3, 10), (1, 10)], drill
         tool(n3, "restore", f"{n3.dir}/alone/store", "--standalone")
         with Server(context.binary, ACCOUNTS, jetstream="key: secret\n", directory=f"{n3.dir}/alone") as alone, Wire(alone.port) as wire:
             assert messages_of(wire, "ONE") == [*messages, "too late"]
@@ -139,6 +141,7 @@ def a_member_without_backups_is_named_until_it_is_removed(context):
         for words in ("backup", "--list"), ("backup", "--verify"), ("restore", "--plan"):
             assert tool(n1, *words, code=1)["missing_servers"] == ["n2"]
             tool(n1, *words, "--server", "n1")
+        assert tool(n1, "backup", "--drill", "--work-dir", n1.dir, code=1)["errors"] == ["no complete backup of server: n2"]
         administer(n1, "SERVER.REMOVE", {"peer": "n2"})
         listing = [context.binary, "backup", "--list", target]
         until(lambda: tool(n1, "backup") and not subprocess.run(listing, capture_output=True).returncode, "a backup without n2")

@@ -226,6 +226,56 @@ Status standalone_copy(Takeover *takeover, const char *from) {
     return status;
 }
 
+/* ---- reading all streams ---- */
+
+static void note_memory_stream(const Stream *stream, Buf *problems) {
+    if (stream->config->storage == STORAGE_MEMORY && stream->config->num_replicas <= 1)
+        buf_append_lit(
+            problems,
+            "it is a memory stream with one replica, so no backup has its messages or consumers\n");
+}
+
+static Status read_items(Source *source, Transfer *transfer, const VisitedStream *read,
+                         const StreamVisitor *visitor) {
+    for (ArchiveItem item;;) {
+        const Status status = next_item(&transfer->given.archive, &item);
+        if (status == ERR_BUSY) {
+            while (transfer->is_filling)
+                takeover_turn_workers(source->world.all);
+        } else if (status != OK || item.kind == ARCHIVE_END) {
+            return status;
+        } else if (!visitor->item(visitor->cookie, read, &item)) {
+            return ERR_CLOSED;
+        }
+    }
+}
+
+Status standalone_read(const JetStreamOptions *options, const StreamVisitor *visitor) {
+    Takeover takeover = {.options = options};
+    Source source = {0};
+    Status status = list_streams(&takeover, options->journal.log.dir);
+
+    if (status == OK)
+        status = source_open(&source, &takeover, options->journal.log.dir);
+    for (size_t i = 0; i < takeover.streams.len && status == OK; i++) {
+        const TakeoverStream *taken = &takeover.streams.at[i];
+        Transfer *transfer = &source.transfers[i];
+        VisitedStream read = {taken->dir->account, taken->dir->name, transfer->given.config,
+                              .problems = buf_slice(&taken->refusal)};
+        if (transfer->stream) {
+            status = read_items(&source, transfer, &read, visitor);
+            end(&transfer->given.archive, (Slice){0});
+            note_memory_stream(transfer->stream, &transfer->report->problems);
+            read.corrupt_messages = transfer->snapshot.damaged;
+            read.problems = buf_slice(&transfer->report->problems);
+        }
+        visitor->end(visitor->cookie, &read);
+    }
+    source_close(&source, &takeover);
+    takeover_done(&takeover);
+    return status;
+}
+
 /* ---- one stream ---- */
 
 struct StoredStream {
@@ -264,10 +314,7 @@ static void describe(StoredStream *stored, StoredStreamFacts *facts) {
     facts->index = stream->group.index_applied;
     stream_config_write(&facts->config, catalog_config_of(catalog, stream->group.id), false);
     buf_append(&facts->problems, buf_slice(&stored->transfer->report->problems));
-    if (stream->config->storage == STORAGE_MEMORY && stream->config->num_replicas <= 1)
-        buf_append_lit(
-            &facts->problems,
-            "it is a memory stream with one replica, so no backup has its messages or consumers\n");
+    note_memory_stream(stream, &facts->problems);
     (void)stored_stream_read(stored, NULL, NULL);
     facts->corrupt_messages = stored->corrupt_messages = stored->transfer->snapshot.damaged;
 }

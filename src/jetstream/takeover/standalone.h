@@ -4,11 +4,31 @@
 #pragma once
 
 #include "jetstream/takeover/takeover.h"
+#include "proto/archive.h"
 
 /* The store in from is changed, and of no use afterwards. takeover is zeroed but for its options,
  * which name the new store. It then lists the streams that had a replica in from; takeover_done is
  * due in any case. Fails as takeover_run does. */
 MUST_CHECK Status standalone_copy(Takeover *takeover, const char *from);
+
+/* All is borrowed for a call of the visitor. */
+typedef struct VisitedStream {
+    Slice account, name;
+    const struct StreamConfig *config; /* NULL: the store has no complete replica of it */
+    uint64_t corrupt_messages;         /* this and the next: at its end */
+    Slice problems;                    /* lines about what else it may lack */
+} VisitedStream;
+
+typedef struct StreamVisitor {
+    bool (*item)(void *cookie, const VisitedStream *stream,
+                 const ArchiveItem *item); /* false: stop */
+    void (*end)(void *cookie, const VisitedStream *stream);
+    void *cookie;
+} StreamVisitor;
+
+/* Reads all that standalone_copy would copy of the store that options name, which is of no use
+ * afterwards. ERR_CLOSED: the visitor has stopped it. */
+MUST_CHECK Status standalone_read(const JetStreamOptions *options, const StreamVisitor *visitor);
 
 /* StoredStream: one stream of a restored store, read in the same way. */
 typedef struct StoredStream StoredStream;

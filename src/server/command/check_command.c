@@ -256,7 +256,8 @@ static Status try_start(const char *dir, Slice key, const StoreSummary *summary,
     return OK;
 }
 
-Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code) {
+Status check_command_write(const char *dir, Slice key, bool is_json, Buf *out_report,
+                           int *out_code) {
     StoreCheck check;
     Names names = {0};
     Buf out = {0};
@@ -279,8 +280,7 @@ Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code
     }
     store_summary_done(&summary);
     if (status == OK) {
-        (void)fwrite(out.ptr, 1, out.len, stdout);
-        (void)fflush(stdout);
+        buf_append(out_report, buf_slice(&out));
         *out_code = store_check_is_whole(&check) ? STORE_WHOLE : STORE_DAMAGED;
     }
     buf_done(&out);

@@ -15,8 +15,9 @@ enum {
         2, /* wrong arguments, no store there, of another program or version, not readable */
 };
 
-/* Prints to stdout, unless it fails as store_check does. key: empty, or of an encrypted store. */
-MUST_CHECK Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code);
+/* Appends the report, unless it fails as store_check does. key: empty, or of an encrypted store. */
+MUST_CHECK Status check_command_write(const char *dir, Slice key, bool is_json, Buf *out_report,
+                                      int *out_code);
 
 typedef struct StoreLosses {
     bool is_any;

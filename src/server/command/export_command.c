@@ -1,7 +1,5 @@
 #include "server/command/export_command.h"
 
-#include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,6 +12,7 @@
 #include "server/command/repository_command.h"
 #include "server/command/store_command.h"
 #include "server/command/stream_search.h"
+#include "server/command/work_dir.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
 #include "store/format/path.h"
@@ -25,13 +24,6 @@ typedef struct Export {
     char *key;
     Buf error;
 } Export;
-
-/* A signal ends the search, so that the restored stores are removed. */
-static AtomicCount is_stopped;
-
-static void on_signal(int number) {
-    atomic_count_set(&is_stopped, true);
-}
 
 static void parse(Export *export, int argc, char **argv) {
     StreamSearch *search = &export->search;
@@ -110,17 +102,16 @@ static bool prepare(Export *export) {
         return fail(export, "the key file holds no key");
     if (export->key)
         point->key = slice_of_text(export->key);
-    default_to(&export->work_dir, slice_of_text(getenv("TMPDIR")));
-    default_to(&export->work_dir, LIT("/var/tmp")); /* /tmp is often in memory */
     return !export->config_file.len || read_config(export);
 }
 
 static bool put(void *cookie, Slice bytes) {
-    return !atomic_count_get(&is_stopped) && fwrite(bytes.ptr, 1, bytes.len, stdout) == bytes.len &&
-           fflush(stdout) == 0;
+    const StreamSearch *search = cookie;
+    return !atomic_count_get(search->is_stopped) &&
+           fwrite(bytes.ptr, 1, bytes.len, stdout) == bytes.len && fflush(stdout) == 0;
 }
 
-static bool write_stream(const StreamSearch *search) {
+static bool write_stream(StreamSearch *search) {
     VEC(Slice) problems = {0};
     Buf head = {0};
 
@@ -134,7 +125,7 @@ static bool write_stream(const StreamSearch *search) {
     json_add_list(&head, "problems", problems.at, problems.len);
     buf_printf(&head, ",\"config\":%.*s}\n", SLICE_ARG(buf_slice(&search->best.facts.config)));
     const bool is_written =
-        put(NULL, buf_slice(&head)) && stored_stream_read(search->best.stream, put, NULL);
+        put(search, buf_slice(&head)) && stored_stream_read(search->best.stream, put, search);
     vec_done(&problems);
     buf_done(&head);
     return is_written;
@@ -156,15 +147,12 @@ static bool explain_absence(Export *export) {
 }
 
 static bool run(Export *export) {
-    CLEANUP(path_free) char *dir = path_join(export->work_dir.ptr, "holdwater-restore-XXXXXX");
+    CLEANUP(path_free) char *dir = work_dir_make(export->work_dir.ptr, &export->error);
     StreamSearch *search = &export->search;
 
-    search->work_dir = mkdtemp(dir);
-    if (!search->work_dir) {
-        buf_printf(&export->error, "cannot write to %s: %s. Name another folder with --work-dir",
-                   export->work_dir.ptr, strerror(errno));
+    if (!dir)
         return false;
-    }
+    search->work_dir = dir;
     stream_search_run(search);
     const bool is_written = search->best.stream ? write_stream(search) : explain_absence(export);
     stream_search_done(search);
@@ -173,12 +161,9 @@ static bool run(Export *export) {
 }
 
 int export_command_run(int argc, char **argv) {
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
-    Export export = {.search.is_stopped = &is_stopped};
+    Export export = {.search.is_stopped = work_dir_catch_signals()};
     Buf head = {0};
 
-    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
-        (void)sigaction(signals[i], &(struct sigaction){.sa_handler = on_signal}, NULL);
     (void)process_raise_file_limit();
     log_set_level(LOG_FATAL); /* restored replicas call themselves damaged */
     parse(&export, argc, argv);
@@ -187,7 +172,7 @@ int export_command_run(int argc, char **argv) {
         buf_append_char(&head, '{');
         json_add_text(&head, "error", slice_trim(buf_slice(&export.error)));
         buf_append_lit(&head, "}\n");
-        (void)put(NULL, buf_slice(&head));
+        (void)put(&export.search, buf_slice(&head));
     }
     options_free(export.options);
     mem_free(export.key);

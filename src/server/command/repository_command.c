@@ -76,7 +76,7 @@ Status open_target_init(const RepositoryCommand *command, Buf *out_error, OpenTa
     Status status =
         job.server.len ? OK : repository_command_resolve(&job, source->arena, out_error);
     if (status == OK)
-        status = target_open(&job.target, NULL, out_error, &source->target);
+        status = target_open(&job.target, job.is_stopped, out_error, &source->target);
     if (status != OK)
         return status;
     status = repositories_list(source->target, &source->all);
@@ -249,8 +249,7 @@ static bool write_step(Buf *out, const OpenTarget *source, Slice server,
     return choice->after && name->state != BACKUP_DAMAGED;
 }
 
-/* A plan is for one cluster: that of the configuration's server, or else the only one. */
-static Status choose_cluster(OpenTarget *source, Buf *out_error) {
+Status open_target_choose_cluster(OpenTarget *source, Buf *out_error) {
     const Repository *first = NULL, *own = NULL;
     for (size_t i = source->chosen_count; i-- > 0;) {
         if (source->chosen[i].backups.len == 0)
@@ -280,7 +279,8 @@ static Status choose_cluster(OpenTarget *source, Buf *out_error) {
 
 static int plan(OpenTarget *source, Buf *steps, Buf *out) {
     const Buf *missing = &source->missing;
-    if (choose_cluster(source, out) != OK || open_target_find_missing(source, out) != OK)
+    if (open_target_choose_cluster(source, out) != OK ||
+        open_target_find_missing(source, out) != OK)
         return STORE_NOT_DONE;
     int64_t time_ns = 0;
     bool is_whole = true;

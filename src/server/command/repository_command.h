@@ -27,6 +27,8 @@ int repository_command_back_up(const RepositoryCommand *command, Buf *out);
 int repository_command_list(const RepositoryCommand *command, bool is_verify, Buf *out);
 int repository_command_remove_history(const RepositoryCommand *command, Buf *out);
 int repository_command_accept_loss(const RepositoryCommand *command, Buf *out);
+/* work_dir: as for work_dir_make. */
+int repository_command_drill(const RepositoryCommand *given, const char *work_dir, Buf *out);
 int repository_command_plan(const RepositoryCommand *command, Buf *out);
 /* out gets only what *out_report lacks, as lines or as JSON members that each begin with a comma.
  * With point->needs_key the other servers do not matter. */

@@ -20,6 +20,8 @@ typedef struct OpenTarget {
 MUST_CHECK Status open_target_init(const RepositoryCommand *command, Buf *out_error,
                                    OpenTarget *source);
 void open_target_done(OpenTarget *source);
+/* Narrows source->chosen to one cluster: that of the configuration's server, or the only one. */
+MUST_CHECK Status open_target_choose_cluster(OpenTarget *source, Buf *out_error);
 /* Sets source->missing. */
 MUST_CHECK Status open_target_find_missing(OpenTarget *source, Buf *out_error);
 Slice open_target_server(const OpenTarget *source, const Repository *repository);

@@ -35,8 +35,9 @@ enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
-    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, accepts_loss, is_bad;
-    const char *at, *seq, *key_file, *history, *removed_history;
+    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_drill, accepts_loss,
+        is_bad;
+    const char *at, *seq, *key_file, *history, *removed_history, *work_dir;
     const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
     const RepositoryCommand *repository; /* NULL: the target is a plain backup */
     Slice key, key_before;
@@ -57,21 +58,23 @@ static void print(const Words *words, FILE *to, Buf *text) {
 
 static int usage(void) {
     (void)fprintf(
-        stderr, "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
-                "       holdwater backup --list | --verify | --accept-loss TARGET [--json]\n"
-                "       holdwater backup --remove-history ID TARGET [--json]\n"
-                "       holdwater backup --cluster [URL] [--region NAME] [--json]\n"
-                "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
-                "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
-                "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
-                " [--standalone]"
-                " [--key-file FILE] [--json]\n"
-                "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
-                "       holdwater check-store DIR [--key-file FILE] [--json]\n"
-                "TARGET is a folder or s3://bucket/prefix, with [--server NAME] [--endpoint URL]\n"
-                "[--region NAME] [--ca-file FILE] [--credentials-file FILE].\n"
-                "restore takes --history ID where the backups are of several histories.\n"
-                "-c FILE takes TARGET, DIR and these from a server's configuration.\n");
+        stderr,
+        "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
+        "       holdwater backup --list | --verify | --accept-loss TARGET [--json]\n"
+        "       holdwater backup --drill TARGET [--work-dir DIR] [--key-file FILE] [--json]\n"
+        "       holdwater backup --remove-history ID TARGET [--json]\n"
+        "       holdwater backup --cluster [URL] [--region NAME] [--json]\n"
+        "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
+        "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
+        "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
+        " [--standalone]"
+        " [--key-file FILE] [--json]\n"
+        "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
+        "       holdwater check-store DIR [--key-file FILE] [--json]\n"
+        "TARGET is a folder or s3://bucket/prefix, with [--server NAME] [--endpoint URL]\n"
+        "[--region NAME] [--ca-file FILE] [--credentials-file FILE].\n"
+        "restore takes --history ID where the backups are of several histories.\n"
+        "-c FILE takes TARGET, DIR and these from a server's configuration.\n");
     return STORE_NOT_DONE;
 }
 
@@ -361,9 +364,10 @@ static int check(const Words *words, const char *dir) {
     int code;
     if (!can_use(words, dir, PATH_READ))
         return STORE_NOT_DONE;
-    Status status = check_command_run(dir, words->key, words->is_json, &code);
+    Buf out = {0};
+    Status status = check_command_write(dir, words->key, words->is_json, &out, &code);
     if (status == OK)
-        return code;
+        return conclude(words, code, &out);
     if (status == ERR_AGAIN)
         return not_done(words, status, "the store changes too fast: check a backup of it");
     return not_done(words, status, status == ERR_DENIED ? "the key is not the store's" : NULL);
@@ -408,6 +412,9 @@ static int act_on_target(const Words *words) {
     Buf out = {0};
     if (words->count != 2 || words->is_repair || words->keep)
         return usage();
+    if (words->is_drill)
+        return conclude(words, repository_command_drill(words->repository, words->work_dir, &out),
+                        &out);
     if (words->accepts_loss)
         return conclude(words, repository_command_accept_loss(words->repository, &out), &out);
     if (words->removed_history)
@@ -512,6 +519,7 @@ static Words parse(int argc, char **argv) {
         {"--region", &words.region},
         {"--ca-file", &words.ca_file},
         {"--credentials-file", &words.credentials_file},
+        {"--work-dir", &words.work_dir},
         {"--json", NULL, &words.is_json},
         {"--repair", NULL, &words.is_repair},
         {"--plan", NULL, &words.is_plan},
@@ -519,6 +527,7 @@ static Words parse(int argc, char **argv) {
         {"--list", NULL, &words.is_list},
         {"--verify", NULL, &words.is_verify},
         {"--accept-loss", NULL, &words.accepts_loss},
+        {"--drill", NULL, &words.is_drill},
         {NULL},
     };
     for (int i = 1; i < argc; i++) {
@@ -587,7 +596,7 @@ static int back_up_to_repository(const Words *words, const char *dir) {
 /* How many flags make `backup` work on a target alone. */
 static int count_target_actions(const Words *words) {
     return (words->is_list || words->is_verify) + (words->removed_history != NULL) +
-           words->accepts_loss;
+           words->accepts_loss + words->is_drill;
 }
 
 static bool makes_backup(const Words *words) {
@@ -716,7 +725,7 @@ static int choose_target_and_run(const Words *words) {
     if (!target || (has_s3_flags && !target_is_s3(slice_of_text(target))))
         return usage();
     const bool needs_repository = words->keep || words->server || words->history ||
-                                  words->removed_history || words->accepts_loss;
+                                  words->removed_history || words->accepts_loss || words->is_drill;
     if (!needs_repository && !repository_command_is_for(target))
         return run(words);
     if (store_path_may_have(target) && !target_is_s3(slice_of_text(target)))
@@ -730,8 +739,8 @@ int store_command_run(int argc, char **argv) {
     if (words.is_bad || words.count == 0)
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if ((!is_restore &&
-         (words.at || words.seq || words.is_plan || words.is_standalone || words.history)) ||
+    if ((!is_restore && (words.at || words.seq || words.is_plan || words.is_standalone)) ||
+        (words.history && !is_restore && !words.is_drill) || (words.work_dir && !words.is_drill) ||
         count_target_actions(&words) > 1 ||
         ((words.is_repair || count_target_actions(&words) || words.keep) &&
          strcmp(words.words[0], "backup") != 0))

@@ -222,6 +222,7 @@ static const char COMMANDS[] =
     "    init --hosts A,B,C --out DIR     Write the files of a secure cluster (init --help)\n"
     "    backup DIR TARGET [--repair]     Copy a store, also one in use, to a folder or S3\n"
     "    backup --list | --verify TARGET  Show the backups, or read all their files\n"
+    "    backup --drill -c FILE           Restore into a temporary folder, and read all\n"
     "    backup --accept-loss TARGET      Stop reporting backups that have vanished\n"
     "    backup --remove-history ID ...   Delete the backups of a history that has ended\n"
     "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
