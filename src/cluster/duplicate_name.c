@@ -9,10 +9,15 @@
 /* A refused server dials again sooner than this. */
 #define PAUSE_NS_MAX (CLUSTER_RETRY_MAX_NS + 5 * CLUSTER_RETRY_NS)
 
-static void note(Refusals *refusals, uint64_t now_ns) {
+/* It follows one server at a time, as each of several may have one dead link. False: not this one.
+ */
+static bool note(Refusals *refusals, Slice id, uint64_t now_ns) {
     if (!refusals->last_ns || now_ns - refusals->last_ns > PAUSE_NS_MAX)
-        refusals->first_ns = now_ns;
+        *refusals = (Refusals){.first_ns = now_ns, .other = hash_slice(id)};
+    if (refusals->other != hash_slice(id))
+        return false;
     refusals->last_ns = now_ns;
+    return true;
 }
 
 static bool are_lasting(const Refusals *refusals, uint64_t now_ns) {
@@ -20,18 +25,12 @@ static bool are_lasting(const Refusals *refusals, uint64_t now_ns) {
            now_ns - refusals->last_ns <= PAUSE_NS_MAX;
 }
 
-/* It follows one server at a time, as several may each have restarted once. */
 void duplicate_name_on_given(Cluster *main, Slice id, Slice name, Slice ip) {
     DuplicateName *duplicate = &main->main->duplicate;
     Buf *warning = &duplicate->warning;
 
-    if (duplicate->refused_id != hash_slice(id)) {
-        if (duplicate->given.last_ns &&
-            main->home->now_ns - duplicate->given.last_ns <= PAUSE_NS_MAX)
-            return;
-        duplicate->refused_id = hash_slice(id);
-    }
-    note(&duplicate->given, main->home->now_ns);
+    if (!note(&duplicate->given, id, main->home->now_ns))
+        return;
     buf_clear(warning);
     buf_append_lit(warning, "two servers have the name ");
     json_go_quote(warning, name);
@@ -39,11 +38,10 @@ void duplicate_name_on_given(Cluster *main, Slice id, Slice name, Slice ip) {
                SLICE_ARG(ip));
 }
 
-void duplicate_name_on_received(Cluster *main) {
+void duplicate_name_on_received(Cluster *main, Slice id) {
     Refusals *received = &main->main->duplicate.received;
 
-    note(received, main->home->now_ns);
-    if (are_lasting(received, main->home->now_ns))
+    if (note(received, id, main->home->now_ns) && are_lasting(received, main->home->now_ns))
         duplicate_name_on_met(main);
 }
 

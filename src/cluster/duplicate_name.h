@@ -6,21 +6,22 @@
 
 #define DUPLICATE_NAME_ERROR "Remote server has a duplicate name"
 
-/* Refusals that follow each other closely. Monotonic times; 0: there was none. */
+/* Refusals between this server and one other that follow each other closely. Monotonic times; 0:
+ * there was none. */
 typedef struct Refusals {
     uint64_t first_ns, last_ns;
+    uint64_t other; /* hash of its id */
 } Refusals;
 
 typedef struct DuplicateName {
     Refusals received, given;
-    uint64_t refused_id; /* hash of the id of the server that was given them */
     Buf warning;
 } DuplicateName;
 
 /* This server has refused one at that address, which has logged in. */
 void duplicate_name_on_given(Cluster *main, Slice id, Slice name, Slice ip);
 /* A server that this one has dialled has refused it. */
-void duplicate_name_on_received(Cluster *main);
+void duplicate_name_on_received(Cluster *main, Slice id);
 /* A server that this one has dialled has this one's name. */
 void duplicate_name_on_met(Cluster *main);
 /* Appends to the warnings of /healthz while this server keeps refusing one. NULL-safe. */

@@ -569,7 +569,7 @@ static void on_line(Greeting *greeting, Slice line, Slice rest) {
         buf_printf(&reason, "%s Error %.*s", WORDS[greeting->kind].link,
                    SLICE_ARG(slice_from_at(line, error.len)));
         if (greeting_is_dialled(greeting) && strstr(buf_text(&reason), DUPLICATE_NAME_ERROR))
-            duplicate_name_on_received(greeting->cluster);
+            duplicate_name_on_received(greeting->cluster, greeting->hello.server_id);
         greeting_fail(greeting, buf_text(&reason));
         buf_done(&reason);
     } else if (slice_starts_with(line, info)) { /* nats-server may begin so */

@@ -415,6 +415,7 @@ def a_restored_or_empty_server_expires_only_its_own_backups(context):
         times = {site.back_up()["time"] for _ in range(4)}
         copy = site.store.with_name("copy")
         site.run("restore", TO, copy)
+        (copy / "HISTORY").write_text("2" + (copy / "HISTORY").read_text()[1:])  # corrupt, and far ahead
         for _ in range(3):
             site.run("backup", copy, TO, *KEEP_TWO)
             site.run("backup", f"{empty.dir}/store", TO, *KEEP_TWO, code=1)
@@ -422,6 +423,7 @@ def a_restored_or_empty_server_expires_only_its_own_backups(context):
         assert times < {one["time"] for one in site.backups()} and len(site.backups()) == 8
         site.put("b")
         assert site.back_up(*KEEP_TWO)["backups_removed"] == 3
+        assert "--history" in site.run("restore", "--plan", TO, code=2)
         assert site.restored("--history", site.backups()[0]["history"]) == site.values
         assert site.run("backup", "--verify", TO).count("\nn1 ") == 3
         for wrong, said in ("1", "hexadecimal"), ("f" * 16, "has no"):

@@ -1,6 +1,7 @@
 """A restore, a rescue and a failover each begin a history, whose backups and servers harm no other."""
 
 import contextlib
+import signal
 import tempfile
 from pathlib import Path
 
@@ -97,6 +98,24 @@ def a_restored_copy_of_a_live_server_stops_and_another_namesake_is_reported(cont
         assert 'two servers have the name "n2"' in " ".join(as_admin(n1, "status", code=1).split())
         as_admin(n1, "backup", "--cluster")
         assert [one["cause"] for one in histories(n1)] == ["first"]
+
+
+@test(only_ours=True)
+def a_restored_server_replaces_one_that_hangs_with_open_routes(context):
+    with filled_cluster(context) as (cluster, messages):
+        n1, _, n3 = cluster
+        as_admin(n1, "backup", "--cluster")
+        new = cluster.add("n3", "new", routes=n3.routes)
+        restore_new(new)
+        n3.signal(signal.SIGSTOP)
+        try:
+            new.start()
+            new.until_logged("restore complete")
+        finally:
+            n3.kill()
+        assert "duplicate name" in new.log_text()
+        with new.wire() as wire:
+            assert messages_of(wire, "ONE") == messages
 
 
 @test(only_ours=True)

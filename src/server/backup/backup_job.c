@@ -32,6 +32,7 @@ typedef struct Run {
     Repository repository;
     StoreScan scan;
     Series series;
+    uint64_t birth_ns; /* of the folder log; 0: not known */
     BackupIdentity identity;
     uint64_t origin, history_key; /* 0: the store is not examined yet */
     Buf members;                  /* of an identity that was read from the store */
@@ -47,7 +48,8 @@ static Status find_series(Run *run) {
     Status status = disk_open(path, DISK_READ, &folder);
     if (status != OK)
         return status;
-    const uint64_t facts[] = {run->scan.super.epoch >> BACKUP_HISTORY_SHIFT, disk_birth_ns(folder)};
+    run->birth_ns = disk_birth_ns(folder);
+    const uint64_t facts[] = {run->scan.super.epoch >> BACKUP_HISTORY_SHIFT, run->birth_ns};
     run->series =
         (Series){bytes_get_u64(run->scan.super.store_id), hash_checksum(facts, sizeof facts)};
     disk_close(folder);
@@ -96,8 +98,9 @@ static Status examine_store(Run *run) {
                                       status_text(status));
 }
 
-/* The marks of its series stand in for a file that the store has lost. */
-static Status find_history(Run *run) {
+/* The marks of its series stand in for a file that the store has lost. Without them, a store
+ * with an unreadable file gets a history of its own, as old as the store. */
+static void find_history(Run *run) {
     History *history = &run->identity.history, filed = {0};
     const History marked = repository_history_at(&run->repository, run->series, UINT64_MAX);
     const Status status = history_file_read(run->scan.dir, &filed);
@@ -106,13 +109,10 @@ static Status find_history(Run *run) {
     if (marked.id > history->id)
         *history = marked;
     if (status != OK && !history->id)
-        return target_fail(
-            run->target, status,
-            "cannot read %s/HISTORY: %s. Remove it, and back up to a new folder or prefix",
-            run->scan.dir, status_text(status));
+        *history = run->birth_ns ? (History){run->birth_ns, .cause = HISTORY_RESTORE}
+                                 : history_begin(*history, HISTORY_RESTORE);
     run->origin = run->identity.cluster_id ? run->identity.cluster_id : run->series.store;
     run->history_key = history->id ? history->id : run->origin;
-    return OK;
 }
 
 static bool is_own(const Run *run, const BackupName *backup) {
@@ -317,7 +317,7 @@ static Status back_up(Run *run) {
     Manifest manifest;
     Status status = examine_store(run);
     if (status == OK)
-        status = find_history(run);
+        find_history(run);
     if (status == OK)
         status = repository_list_chunks(&run->repository, run->series, &run->stored);
     const UploadRequest request = {&run->repository,    &run->stored,

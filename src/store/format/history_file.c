@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
@@ -45,6 +46,24 @@ bool history_parse(Slice text, History *out_history) {
     return false;
 }
 
+static void write_line(Buf *out, History history) {
+    history_write(out, history);
+    buf_printf(out, " %016" PRIx64 "\n", hash_checksum(out->ptr, out->len));
+}
+
+static bool parse_line(Slice line, History *out_history) {
+    History history;
+    Buf again = {0};
+    if (!history_parse(slice_first(line, slice_find(line, ' ')), &history))
+        return false;
+    write_line(&again, history);
+    const bool is_good = slice_equal(line, buf_slice(&again));
+    if (is_good)
+        *out_history = history;
+    buf_done(&again);
+    return is_good;
+}
+
 Status history_file_read(const char *dir, History *out_history) {
     CLEANUP(path_free) char *path = path_join(dir, name);
     char *text;
@@ -54,7 +73,7 @@ Status history_file_read(const char *dir, History *out_history) {
         *out_history = (History){0};
     if (status != OK)
         return status == ERR_NOT_FOUND ? OK : status;
-    const bool is_good = history_parse(slice_trim(slice_from(text, len)), out_history);
+    const bool is_good = parse_line(slice_from(text, len), out_history);
     mem_free(text);
     return is_good ? OK : ERR_CORRUPT;
 }
@@ -62,8 +81,7 @@ Status history_file_read(const char *dir, History *out_history) {
 Status history_file_write(const char *dir, History history) {
     CLEANUP(path_free) char *path = path_join(dir, name);
     Buf text = {0};
-    history_write(&text, history);
-    buf_append_char(&text, '\n');
+    write_line(&text, history);
     const Status status = disk_write_file(path, buf_slice(&text), 0600);
     buf_done(&text);
     return status;

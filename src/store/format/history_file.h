@@ -1,6 +1,6 @@
-/* HISTORY: which history a store belongs to, as one line of text. A restore, a rescue and a forced
- * failover each begin one, because the earlier one may go on elsewhere. A store in its first
- * history has no such file. */
+/* HISTORY: which history a store belongs to, as one line of text with a checksum. A restore, a
+ * rescue and a forced failover each begin one, because the earlier one may go on elsewhere. A store
+ * in its first history has no such file. */
 #pragma once
 
 #include "base/buf.h"

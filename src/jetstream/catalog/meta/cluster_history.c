@@ -33,7 +33,7 @@ ClusterHistory *cluster_history_new(Catalog *catalog) {
 
     history->catalog = catalog;
     timer_init(&history->timer, on_timer);
-    /* Backups fail while the file is unreadable, and any member's message replaces it. */
+    /* Any member's message replaces a file that is unreadable. */
     if (history_file_read(catalog->js->options->journal.log.dir, &history->own) == OK)
         history->saved_id = history->own.id;
     return history;
