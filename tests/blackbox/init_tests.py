@@ -143,6 +143,20 @@ def init_changes_only_what_it_is_asked_to(context):
             assert name in folder.init("--renew", code=2) and folder.files() == before
 
 
+@test()
+def a_further_host_gets_the_store_key_only_if_its_cluster_has_one(context):
+    with Folder(context) as folder:
+        said, saved = folder.init("--hosts=a,b,c"), folder.path / "out/operator/init.json"
+        settings = json.loads(saved.read_text())
+        key = settings.pop("store_key")
+        assert "NO RESTORE WORKS" in said and key not in said and len(key) == 64
+        folder.init("--add-host=d")
+        saved.write_text(json.dumps(settings))
+        folder.init("--add-host=e")
+        files = folder.files()
+        assert f'key: "{key}"' in files["out/d/holdwater.conf"] and "cipher" not in files["out/e/holdwater.conf"]
+
+
 @test(heavy=True)
 def init_grows_one_server_to_three_on_one_machine(context):
     ports = {name: free_port() for name in ("port", "cluster-port", "monitor-port", "s3-port")}
@@ -169,7 +183,14 @@ def init_grows_one_server_to_three_on_one_machine(context):
         start("127.0.0.1")
         tool("kv add old")
         tool("kv put old key value")
+        tool("kv put old secret in-no-file")
         running.close()
+        conf = "-c", out / "127.0.0.1/holdwater.conf"
+        assert "KV_old" in folder.run(context.binary, "check-store", *conf)
+        folder.run(context.binary, "backup", *conf)
+        assert not any(b"in-no-file" in path.read_bytes() for path in folder.path.rglob("*") if path.is_file())
+        drill = context.binary, "backup", "--drill", "backups", "--work-dir", "."
+        assert "key is needed" in folder.run(*drill, code=2) and "KV_old" in folder.run(*drill, "--key-file", out / "operator/store-key")
         folder.init("--add-host=127.0.0.2,127.0.0.3")
         start("127.0.0.1", "127.0.0.2", "127.0.0.3")
         assert tool("kv get old key --raw").strip() == "value"

@@ -74,7 +74,7 @@ static int usage(void) {
         "TARGET is a folder or s3://bucket/prefix, with [--server NAME] [--endpoint URL]\n"
         "[--region NAME] [--ca-file FILE] [--credentials-file FILE].\n"
         "restore takes --history ID where the backups are of several histories.\n"
-        "-c FILE takes TARGET, DIR and these from a server's configuration.\n");
+        "-c FILE takes TARGET, DIR, the key and these from a server's configuration.\n");
     return STORE_NOT_DONE;
 }
 
@@ -700,14 +700,31 @@ static int run_with_options(Words words, const Options *options) {
     return code;
 }
 
+static bool has_target(const Words *words) {
+    return strcmp(words->words[0], "backup") == 0 || strcmp(words->words[0], "restore") == 0;
+}
+
+/* For the other commands they give the key, and DIR unless the command line has one. */
+static int run_on_store(Words words, const Options *options) {
+    Buf dir = {0};
+    store_dir_choose(options, false, &dir, &(bool){0});
+    if (words.count == 1)
+        words.words[words.count++] = buf_text(&dir);
+    words.key = words.key.len ? words.key : options->jetstream.key;
+    const int code = run(&words);
+    buf_done(&dir);
+    return code;
+}
+
 static int run_with_config_file(const Words *words) {
     const CommandLine line = {.config_file = slice_of_text(words->config_file)};
     Buf errors = {0}, warnings = {0};
     Options *options = NULL;
     Status status = options_load(&line, NULL, &errors, &warnings, &options);
     errors.len -= slice_ends_with(buf_slice(&errors), LIT("\n"));
-    const int code = status == OK ? run_with_options(*words, options)
-                                  : not_done(words, ERR_SYNTAX, buf_text(&errors));
+    const int code = status == OK
+                         ? (has_target(words) ? run_with_options : run_on_store)(*words, options)
+                         : not_done(words, ERR_SYNTAX, buf_text(&errors));
     options_free(options);
     buf_done(&errors);
     buf_done(&warnings);
@@ -718,10 +735,12 @@ static int choose_target_and_run(const Words *words) {
     const char *target = words->words[target_index(words)];
     const bool has_s3_flags =
         words->endpoint || words->region || words->ca_file || words->credentials_file;
-    if (strcmp(words->words[0], "backup") != 0 && strcmp(words->words[0], "restore") != 0)
-        return words->config_file || words->server || has_s3_flags ? usage() : run(words);
+    if (!has_target(words) && (words->server || has_s3_flags))
+        return usage();
     if (words->config_file)
         return run_with_config_file(words);
+    if (!has_target(words))
+        return run(words);
     if (!target || (has_s3_flags && !target_is_s3(slice_of_text(target))))
         return usage();
     const bool needs_repository = words->keep || words->server || words->history ||

@@ -144,6 +144,8 @@ static Status create(Init *init) {
         return ERR_IO;
     init_folder_put(&init->folder, OPERATOR, "ca.key", init->ca.key);
     init_folder_put(&init->folder, OPERATOR, "ca.pem", init->ca.certificate);
+    init_folder_put(&init->folder, OPERATOR, "store-key",
+                    init_text(init->arena, "%.*s\n", SLICE_ARG(settings->store_key)));
     next_steps_write_created(&init->report, settings, init->folder.path);
     return put_cluster(init);
 }

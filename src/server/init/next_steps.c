@@ -78,11 +78,13 @@ static void write_update(Buf *out, const InitSettings *settings, Slice dir, size
 }
 
 void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir) {
-    buf_printf(out,
-               "Wrote a folder for each host, and one for you, to %.*s.\n"
-               "Keep a copy away from the hosts: it has the CA key and all passwords, and a "
-               "restore needs it.\n\n",
-               SLICE_ARG(dir));
+    buf_printf(
+        out,
+        "Wrote a folder for each host, and one for you, to %.*s.\n"
+        "Keep a copy away from the hosts: it has the CA key and all passwords.\n"
+        "The stores and backups are encrypted. NO RESTORE WORKS WITHOUT THEIR KEY, which is in\n"
+        "operator/store-key and in each holdwater.conf.\n\n",
+        SLICE_ARG(dir));
     write_start(out, settings, dir, 0);
     buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
     template_write_word(out, dir);

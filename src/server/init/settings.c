@@ -17,6 +17,7 @@ enum {
     LABEL_BYTES_MAX = 63,
     DAYS_MAX = 3650,
     SECRET_BYTES = 20,
+    STORE_KEY_BYTES = 32,
     BCRYPT_COST = 4, /* the lowest: nobody guesses a random secret, and logins stay cheap */
 };
 
@@ -47,6 +48,7 @@ static const JsonField rows[] = {
     ROW(route_password, STRING),
     ROW(monitor_token, STRING),
     ROW(s3_secret, STRING),
+    JSON_ROW(InitSettings, store_key, "store_key", JSON_STRING, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema schema = JSON_SCHEMA("settings", rows);
 
@@ -95,16 +97,20 @@ void init_settings_add_hosts(InitSettings *settings, Slice list, Arena *arena) {
     settings->hosts = hosts;
 }
 
-static bool make_secret(Arena *arena, Slice *out) {
-    unsigned char bytes[SECRET_BYTES];
+static bool make_random_hex(Arena *arena, size_t len, Slice *out) {
+    unsigned char *bytes = arena_alloc(arena, len);
     Buf text = {0};
-    if (RAND_priv_bytes(bytes, sizeof bytes) != 1)
+    if (RAND_priv_bytes(bytes, (int)len) != 1)
         return false;
-    for (size_t i = 0; i < sizeof bytes; i++)
+    for (size_t i = 0; i < len; i++)
         buf_printf(&text, "%02x", bytes[i]);
     *out = arena_copy(arena, buf_slice(&text));
     buf_done(&text);
     return true;
+}
+
+static bool make_secret(Arena *arena, Slice *out) {
+    return make_random_hex(arena, SECRET_BYTES, out);
 }
 
 static bool make_password(Arena *arena, Slice *out_password, Slice *out_hash) {
@@ -121,7 +127,8 @@ Status init_settings_make_secrets(InitSettings *settings, Arena *arena, Buf *err
     if (make_password(arena, &settings->app_password, &settings->app_hash) &&
         make_password(arena, &settings->system_password, &settings->system_hash) &&
         make_secret(arena, &settings->route_password) &&
-        make_secret(arena, &settings->monitor_token) && make_secret(arena, &settings->s3_secret))
+        make_secret(arena, &settings->monitor_token) && make_secret(arena, &settings->s3_secret) &&
+        make_random_hex(arena, STORE_KEY_BYTES, &settings->store_key))
         return OK;
     return init_fail(error, "cannot make passwords: this system lacks random numbers or bcrypt");
 }

@@ -20,6 +20,7 @@ typedef struct InitSettings {
     Slice backup_access_key, backup_secret_key, backup_ca; /* the last one is PEM text */
     Slice app_password, app_hash, system_password, system_hash;
     Slice route_password, monitor_token, s3_secret;
+    Slice store_key; /* empty for a cluster that release 0.3 has set up */
 } InitSettings;
 
 /* Writes the sentence and returns ERR_SYNTAX. */

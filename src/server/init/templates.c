@@ -59,7 +59,13 @@ static void write_jetstream(Buf *out, const InitSettings *settings, size_t host_
     buf_printf(out, "\njetstream {\n  store_dir: \"%.*s", SLICE_ARG(settings->store_dir));
     if (init_is_local(settings) && (host_at > 0 || !settings->began_alone))
         buf_printf(out, "/%.*s", SLICE_ARG(settings->hosts[host_at]));
-    buf_printf(out, "\"\n%s}\n", settings->host_count > 1 ? "  min_replicas: 3\n" : "");
+    buf_append_lit(out, "\"\n");
+    if (settings->store_key.len)
+        buf_append_lit(
+            out, "  # Encrypts the store and its backups. No restore works without this key.\n"
+                 "  cipher: aes\n");
+    write_option(out, "  key", settings->store_key);
+    buf_printf(out, "%s}\n", settings->host_count > 1 ? "  min_replicas: 3\n" : "");
 }
 
 void template_write_backup(Buf *out, const InitSettings *settings) {
