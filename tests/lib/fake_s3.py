@@ -43,6 +43,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.command == "GET":
             return (200, path.read_bytes()) if path.exists() else error(404, "NoSuchKey")
         if self.command == "PUT":
+            if "Content-Length" not in self.headers:
+                return error(411, "MissingContentLength")
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(body)
         else:

@@ -134,6 +134,8 @@ static Status send_once(Target *target, const S3Call *call, Buf *out) {
     buf_printf(&url, "%s%s%s%s%.*s", s3->scheme, buf_text(&s3->host), buf_text(&path),
                call->query.len ? "?" : "", SLICE_ARG(call->query));
     sign(s3, call, buf_slice(&path), &headers);
+    if (strcmp(call->method, "PUT") == 0 && call->body.len == 0) /* libcurl would send none */
+        buf_append_lit(&headers, "\nContent-Length: 0");
     const HttpFetch request = {.url = buf_text(&url),
                                .tls = s3->tls,
                                .body = call->body,
