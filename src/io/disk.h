@@ -49,12 +49,6 @@ MUST_CHECK Status disk_sync(DiskFile *file);
  * the bytes may be there. */
 MUST_CHECK Status disk_write_durably(DiskFile *file, const struct iovec *parts, int part_count,
                                      uint64_t offset);
-/* The whole file, to be read where it is touched, in no order; it must never become shorter.
- * ERR_MEMORY. */
-MUST_CHECK Status disk_map(DiskFile *file, uint64_t bytes, const void **out_bytes);
-void disk_unmap(const void *mapped, uint64_t bytes);
-/* What was touched of it counts as memory of the process no longer. */
-void disk_map_forget(const void *mapped, uint64_t bytes);
 MUST_CHECK Status disk_size(DiskFile *file, uint64_t *out_bytes);
 /* When the file system made the file, in ns since 1970; a copy has its own. 0: it does not say. */
 uint64_t disk_birth_ns(DiskFile *file);

@@ -14,7 +14,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -290,24 +289,6 @@ Status disk_write_durably(DiskFile *file, const struct iovec *parts, int part_co
     }
     Status status = disk_write(file, parts, part_count, offset);
     return status == OK ? disk_sync(file) : status;
-}
-
-Status disk_map(DiskFile *file, uint64_t bytes, const void **out_bytes) {
-    void *mapped = mmap(NULL, bytes, PROT_READ, MAP_SHARED, file->fd, 0);
-    if (mapped == MAP_FAILED)
-        return ERR_MEMORY;
-    /* No read-ahead: pages that nobody asked for would count as memory of the process. */
-    (void)madvise(mapped, bytes, MADV_RANDOM);
-    *out_bytes = mapped;
-    return OK;
-}
-
-void disk_map_forget(const void *mapped, uint64_t bytes) {
-    (void)madvise((void *)(uintptr_t)mapped, bytes, MADV_DONTNEED);
-}
-
-void disk_unmap(const void *mapped, uint64_t bytes) {
-    (void)munmap((void *)(uintptr_t)mapped, bytes);
 }
 
 Status disk_size(DiskFile *file, uint64_t *out_bytes) {

@@ -8,6 +8,10 @@ typedef struct Lock {
     pthread_mutex_t mutex;
 } Lock;
 
+/* For a static one, in place of lock_init. */
+#define LOCK_INITIALIZER                                                                           \
+    { PTHREAD_MUTEX_INITIALIZER }
+
 static inline void lock_init(Lock *lock) {
     (void)pthread_mutex_init(&lock->mutex, NULL);
 }

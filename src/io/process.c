@@ -24,26 +24,6 @@ void process_restart(char **argv) {
     (void)execv((const char *)getauxval(AT_EXECFN), argv);
 }
 
-void process_restart_at_once(char **argv, const char *variable) {
-    static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2};
-    size_t count = 0;
-    sigset_t pending;
-
-    while (environ[count])
-        count++;
-    const char **variables = mem_zalloc((count + 2) * sizeof *variables);
-    variables[0] = variable;
-    memcpy((void *)(variables + 1), (const void *)environ, count * sizeof *variables);
-    (void)sigemptyset(&pending);
-    for (size_t i = 0; i < sizeof handled / sizeof handled[0]; i++)
-        (void)sigaddset(&pending, handled[i]);
-    (void)pthread_sigmask(SIG_SETMASK, &pending, NULL); /* threads block all, and exec keeps that */
-    (void)execve((const char *)getauxval(AT_EXECFN), argv, (char *const *)(uintptr_t)variables);
-    const int why = errno;
-    mem_free((void *)variables);
-    errno = why;
-}
-
 int process_pid(void) {
     return (int)getpid();
 }

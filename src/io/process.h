@@ -42,9 +42,6 @@ MUST_CHECK Status process_signal(int pid, int number);
 /* Runs the program again in this process, from the path by which it was started. Blocked signals
  * stay pending. Returns only if that fails: see errno. */
 void process_restart(char **argv);
-/* The same from any thread while others run, which end as by a kill. variable: NAME=value, added to
- * the environment. */
-void process_restart_at_once(char **argv, const char *variable);
 
 /* Broken-down local time, for log lines. */
 typedef struct LocalTime {

@@ -170,6 +170,10 @@ void workers_free(Worker **all) {
     mem_free(all);
 }
 
+bool worker_is_this_thread(void) {
+    return current != NULL;
+}
+
 bool worker_is_current(const Worker *worker) {
     return current == worker || !atomic_load_explicit(&is_running, memory_order_relaxed);
 }

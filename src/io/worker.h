@@ -73,6 +73,8 @@ void workers_free(Worker **all);
 /* True on worker's own thread, and on any thread while workers are not started (set-up, recovery)
  * or are joined. */
 bool worker_is_current(const Worker *worker);
+/* The caller runs on any started worker. */
+bool worker_is_this_thread(void);
 
 #define ASSERT_HOME(thing) ASSERT(worker_is_current((thing)->home))
 

@@ -7,6 +7,7 @@
 #include "io/disk.h"
 #include "journal/journal_private.h"
 #include "store/format/path.h"
+#include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
 
 typedef struct Sweep {
@@ -39,13 +40,14 @@ static void remove_unless_needed(void *cookie, const char *name, bool is_dir) {
     buf_printf(&path, "%s/%s", sweep->dir, name);
     if (map_get(&sweep->needed, buf_slice(&path)))
         sweep->kept_bytes += file_bytes(buf_text(&path));
-    else if (!is_dir && disk_remove(buf_text(&path)) != OK)
+    else if (!is_dir &&
+             (index_handle_keep_open(buf_text(&path)) != OK || disk_remove(path.ptr) != OK))
         LOG_DEBUG("unneeded index file not removed", "path=%s", path.ptr);
     buf_done(&path);
 }
 
 static void remove_positions_unless_needed(void *cookie, const char *name, bool is_dir) {
-    if (index_positions_is_name(name))
+    if (index_positions_is_name(name) || index_parity_is_name(name))
         remove_unless_needed(cookie, name, is_dir);
 }
 
@@ -74,6 +76,7 @@ uint64_t index_dir_sweep(const char *store_dir, const char *dir, const IndexFile
         const IndexFolder folder = {dir, needed->at[i].group, store_dir};
         const uint64_t generation = needed->at[i].generation;
         (void)add_needed(&sweep, arena, index_folder_path(folder, generation));
+        (void)add_needed(&sweep, arena, index_parity_path(folder, generation));
         if (add_needed(&sweep, arena, index_positions_path(folder, generation)))
             keep_positions(folder, generation);
     }

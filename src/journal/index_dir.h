@@ -17,5 +17,5 @@ typedef VEC(IndexFileName) IndexFileNames;
 void index_dir_note_needs(IndexFileNames *needed, const JournalGroup *group, Slice state);
 
 /* Gives each needed file of dir a positions file in store_dir, and removes all others of both
- * kinds. Returns the bytes of those that stay. Blocks. */
+ * kinds, with their parity files. Returns the bytes of those that stay. Blocks. */
 uint64_t index_dir_sweep(const char *store_dir, const char *dir, const IndexFileNames *needed);

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/index_watch.h"
 #include "journal/raft/replica_private.h"
 
 enum { SCRATCH_BYTES = 16 * 1024, HAND_OVER_BYTES = 64 * 1024, LARGE_BYTES = 32 * 1024 };
@@ -679,6 +680,7 @@ static void on_turn(TurnHook *hook) {
         worker_run_next_turn(journal->home, &journal->more);
     allow_next_turn(journal);
     if (journal->home->index == 0) {
+        index_watch_consider(journal->store->index_watch);
         cleaner_consider(journal->store->cleaner);
         checkpointer_consider(journal->store->checkpointer);
         journal_note_rest(journal->store);

@@ -190,9 +190,8 @@ typedef struct JournalOptions {
     uint64_t clean_ns; /* between two looks at the log's segments; 0 = default 1 s */
     bool is_cleaned;   /* else segments are given up only when nothing in them is live */
     struct JournalProgress *progress; /* NULL: nobody asks */
-    /* With a handler, recovery checks only so many bytes of index files: see IndexCheck. */
-    uint64_t index_check_bytes;
-    IndexCorruptHandler on_index_corrupt;
+    uint64_t index_check_bytes;       /* see IndexCheck; 0 = all */
+    bool watches_index_files;         /* index_watch.h: for the only store of a process */
 } JournalOptions;
 
 /* Set-up, before workers start: opens the store, and one Journal for each working worker of all[]

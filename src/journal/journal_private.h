@@ -131,8 +131,8 @@ struct JournalStore {
     Scrubber *scrubber;
     Cleaner *cleaner;
     char *index_dir;
-    IndexCheck index_check; /* of index_check_job once the store is started */
-    OffloadJob index_check_job;
+    IndexCheck index_check;
+    struct IndexWatch *index_watch; /* may be NULL */
     uint64_t checkpoint_bytes;
     uint64_t retained_bytes_max; /* of log that a leader keeps for a late follower */
     Witness *witness;
@@ -148,8 +148,6 @@ struct JournalStore {
     AtomicCount packed_bytes, frame_bytes; /* records that were compressed; what they take */
     AtomicCount pack_asks;                 /* groups want compression that did not before */
     AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
-    Mail copied;           /* to all[0]: an index file was copied to memory (io/page_guard.h) */
-    AtomicCount is_copied_out;
     bool is_started;
     bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */
     bool needs_repair;       /* journal_store_needs_repair */

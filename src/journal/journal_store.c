@@ -4,8 +4,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/disk.h"
-#include "io/page_guard.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/index_watch.h"
 #include "journal/maintenance/scrubber.h"
 
 /* Two segments, or on small disks a twentieth. */
@@ -65,9 +65,10 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     buf_printf(&index_dir, "%s/idx", options->log.dir);
     (void)buf_text(&index_dir);
     store->index_dir = index_dir.ptr;
-    if (store->offload)
-        store->index_check = (IndexCheck){.bytes_left = options->index_check_bytes,
-                                          .on_corrupt = options->on_index_corrupt};
+    store->index_check.bytes_left =
+        options->index_check_bytes ? options->index_check_bytes : UINT64_MAX;
+    if (options->watches_index_files && store->offload)
+        store->index_watch = index_watch_new(store);
     store->retained_bytes_max = space_to_retain(store);
     store->syncs_always = options->log.sync_interval_ns == 0;
     store->witness = witness_new(store);
@@ -76,32 +77,6 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     store->cleaner = options->is_cleaned ? cleaner_new(store, options->clean_ns) : NULL;
     *out_store = store;
     return OK;
-}
-
-/* Another process is changing an index file. Two checkpoints replace it, so that no start needs it.
- */
-static void replace_copied_files(Worker *here, Mail *mail) {
-    (void)here;
-    JournalStore *store = CONTAINER_OF(mail, JournalStore, copied);
-    atomic_count_publish(&store->is_copied_out, 0);
-    journal_request_checkpoints(store);
-}
-
-static void on_index_file_copied(void *cookie) {
-    JournalStore *store = cookie;
-    if (atomic_count_add(&store->is_copied_out, 1) > 1)
-        return;
-    store->copied.arrive = replace_copied_files;
-    worker_post_now(store->all[0], &store->copied);
-}
-
-static void check_index_files(OffloadJob *job) {
-    JournalStore *store = CONTAINER_OF(job, JournalStore, index_check_job);
-    const size_t count = store->index_check.unchecked.len;
-
-    index_check_finish(&store->index_check, &store->is_hurried);
-    if (!atomic_count_get(&store->is_hurried))
-        LOG_INFO("index files checked", "count=%zu", count);
 }
 
 IndexCheck *journal_index_check(const Journal *journal) {
@@ -114,11 +89,6 @@ Status journal_store_start(JournalStore *store) {
     if (!store->is_started)
         return status;
     scrubber_start(store->scrubber);
-    page_guard_on_copied(on_index_file_copied, store);
-    if (store->index_check.unchecked.len) {
-        store->index_check_job = (OffloadJob){.run = check_index_files, .home = store->all[0]};
-        offload_submit(store->offload, &store->index_check_job);
-    }
     return OK;
 }
 
@@ -157,16 +127,14 @@ void journal_store_set_key(JournalStore *store, Slice key) {
 void journal_store_close(JournalStore *store) {
     if (store == NULL)
         return;
-    if (store->is_started) {
-        page_guard_on_copied(NULL, NULL);
+    if (store->is_started)
         log_stop(store->log);
-    }
     unsigned count = store->all[0]->count;
     if (!store->is_started && log_submitted_bytes(store->log))
         log_commit_now(store->log); /* a stepped log has no thread that would take them */
     for (unsigned i = 0; i < count; i++)
         journal_done(&store->journals[i]);
-    index_check_done(&store->index_check);
+    index_watch_free(store->index_watch);
     scrubber_free(store->scrubber);
     cleaner_free(store->cleaner);
     checkpointer_free(store->checkpointer);

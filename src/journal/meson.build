@@ -15,6 +15,7 @@ journal_sources = files(
   'maintenance/clean_pack.c',
   'maintenance/clean_round.c',
   'maintenance/cleaner.c',
+  'maintenance/index_watch.c',
   'maintenance/scrubber.c',
   'raft/catch_up.c',
   'raft/replica.c',

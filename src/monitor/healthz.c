@@ -214,6 +214,9 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
                        "leads refuse writes",
                        warning.len ? "; " : "",
                        storage == STORAGE_FILE ? "max_file_store" : "max_memory_store");
+    if (all && index_file_stats().failing_files)
+        buf_printf(&warning, "%sJetStream store has a damaged or missing index file: see the log",
+                   warning.len ? "; " : "");
     if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);

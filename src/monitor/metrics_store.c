@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "io/block_cache.h"
 #include "monitor/metrics_text.h"
+#include "store/index_file/index_file.h"
 #include "store/log/blob_table.h"
 
 void store_stats_take(const JetStream *js, StoreStats *out_stats) {
@@ -17,6 +19,7 @@ void store_stats_take(const JetStream *js, StoreStats *out_stats) {
 
 static void write_space(const StoreStats *stats, Slice labels, Buf *out) {
     const JournalSpace *space = &stats->space;
+    const IndexFileStats index = index_file_stats();
     const struct {
         const char *name;
         MetricType type;
@@ -34,6 +37,14 @@ static void write_space(const StoreStats *stats, Slice labels, Buf *out) {
         {"holdwater_log_dead_bytes", METRIC_GAUGE,
          "Bytes of records that two more checkpoints give up", space->dead_bytes},
         {"holdwater_index_bytes", METRIC_GAUGE, "Bytes of index runs", space->index_bytes},
+        {"holdwater_index_cache_bytes", METRIC_GAUGE, "Memory of cached index blocks",
+         block_cache_bytes()},
+        {"holdwater_index_reads_total", METRIC_COUNTER, "Index blocks that were not in the cache",
+         index.reads},
+        {"holdwater_index_blocking_reads_total", METRIC_COUNTER,
+         "Index blocks for which a worker waited for the disk", index.blocking_reads},
+        {"holdwater_index_repaired_blocks_total", METRIC_COUNTER,
+         "Reads of index blocks that were reconstructed from parity", index.repaired_blocks},
         {"holdwater_clean_moved_records_total", METRIC_COUNTER, "Records moved by cleaning",
          space->moved_records},
         {"holdwater_clean_moved_bytes_total", METRIC_COUNTER, "Bytes moved by cleaning",

@@ -111,8 +111,7 @@ struct Server {
     char *pid_file, *ports_file; /* owned; as written */
     HandOver hand_over;
     bool is_lame_duck, is_stopping, is_in_haste, is_quitting;
-    AtomicCount is_ending; /* for other threads: 1 in lame duck mode and once it stops */
-    StoreFate store_fate;  /* server_rejoin */
+    StoreFate store_fate; /* server_rejoin */
     int exit_code;
 };
 

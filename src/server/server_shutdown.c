@@ -103,7 +103,6 @@ void server_shut_down(Server *server) {
     if (server->is_stopping)
         return;
     server->is_stopping = true;
-    atomic_count_set(&server->is_ending, 1);
     atomic_count_set(&server->is_store_unwanted, 1);
     LOG_INFO("Initiating Shutdown...", "%s", "");
     if (server->store_fate == STORE_IN_USE) /* else the process goes on */
@@ -130,7 +129,6 @@ static void begin_lame_duck(Server *server) {
     if (server->is_lame_duck || server->is_stopping)
         return;
     server->is_lame_duck = server->monitor.is_lame_duck = true;
-    atomic_count_set(&server->is_ending, 1);
     LOG_INFO("Entering lame duck mode, stop accepting new clients", "%s", "");
     service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
     stop_accepting(server, CLOSE_AT_LAME_DUCK);

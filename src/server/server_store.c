@@ -23,8 +23,6 @@
 
 static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
 
-#define CHECK_WHOLE_INDEX "HOLDWATER_CHECK_WHOLE_INDEX"
-
 enum {
     TEMPORARY_PATIENCE_NS = 100 * NS_PER_MS,
     STORE_RETRY_NS = 10 * NS_PER_MS,
@@ -78,38 +76,13 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     derive_storage(server);
 }
 
-/* Only a start can do without an index file, so the server starts again, as after a kill, and this
- * time checks all files first. */
-static void restart_for_corrupt_index(void *cookie, const char *path) {
-    const Server *server = cookie;
-    char reason[128];
-
-    if (atomic_count_get(&server->is_ending)) {
-        LOG_ERR("index file is corrupt: the next start rebuilds it",
-                "path=%s next=\"check the disk\"", path);
-        _exit(1);
-    }
-    LOG_ERR("index file is corrupt: the server restarts to rebuild it",
-            "path=%s next=\"check the disk\"", path);
-    process_restart_at_once(server->line->argv, CHECK_WHOLE_INDEX "=1");
-    FATAL("Can't restart:", "%s. Start the server again", server_os_error(reason));
-    _exit(1);
-}
-
-static void bound_index_check(Server *server, JournalOptions *journal) {
-    const int64_t bytes = server->options->jetstream.index_check_bytes;
-
-    if (bytes < 0 || getenv(CHECK_WHOLE_INDEX))
-        return;
-    journal->index_check_bytes = (uint64_t)bytes;
-    journal->on_index_corrupt = (IndexCorruptHandler){restart_for_corrupt_index, server};
-}
-
 /* Retries while the store is locked: the process that holds the lock may be about to exit. */
 static Status open_patiently(Server *server, uint64_t patience_ns) {
     JetStreamOptions *js = &server->jetstream_options;
     uint64_t until = clock_mono_ns() + patience_ns;
-    bound_index_check(server, &js->journal);
+    const int64_t check_bytes = server->options->jetstream.index_check_bytes;
+    js->journal.index_check_bytes = check_bytes < 0 ? 0 : check_bytes ? (uint64_t)check_bytes : 1;
+    js->journal.watches_index_files = true;
     for (;;) {
         Status status = jetstream_open(js, server->all, &server->store);
         if (status != ERR_BUSY || clock_mono_ns() >= until)

@@ -1,7 +1,6 @@
 """A stream with several index files: what a checkpoint writes, and what the loss of a file costs."""
 
 import base64
-import contextlib
 import json
 import os
 import re
@@ -16,7 +15,6 @@ from wire import Wire
 OFTEN = " checkpoint_bytes: 256KB\n"  # a checkpoint for each 1,024 messages
 NO_MOVES = " clean: false\n"  # which would make a file due for a merge
 SMALL_SEGMENTS = " segment_bytes: 256KB\n"
-LATE_CHECK = " index_check_bytes: 1\n"
 ENCRYPTED = ' key: "a key that is long enough for any cipher"\n'
 KEYS = 100
 
@@ -96,6 +94,7 @@ def a_checkpoint_writes_what_has_changed_whatever_is_stored(context):
 def a_corrupt_older_file_costs_nothing(context):
     with Server(context.binary, jetstream=NO_MOVES, monitor=True) as server:
         oldest = with_several_files(server, max_msgs=20_000)
+        (oldest.parent.parent / f"parity.{oldest.stem}").unlink()
         with oldest.open("r+b") as file:
             file.seek(8192)
             file.write(bytes(4096))
@@ -103,44 +102,6 @@ def a_corrupt_older_file_costs_nothing(context):
         assert f"path={oldest} places_lost=0" in server.log_text()
         check(server, 4001, 24_000)
         until(lambda: not oldest.exists(), "the file to go")
-
-
-def descriptors_of(server, path):
-    count = 0
-    for link in Path(f"/proc/{server.process.pid}/fd").iterdir():
-        with contextlib.suppress(FileNotFoundError):
-            count += link.samefile(path)
-    return count
-
-
-def corrupt_a_file_that_is_checked_late(context, options):
-    count = 200_000
-    with Server(context.binary, jetstream=NO_MOVES + LATE_CHECK + options, monitor=True) as server:
-        oldest = fill(server, count)
-        check(server, 1, count)
-        until(lambda: "index files checked count=1" in server.log_text(), "the check")
-        until(lambda: descriptors_of(server, oldest) <= 1, "only the lease to keep the file open")
-        server.stop()
-        with oldest.open("r+b") as file:
-            file.seek(400_000)  # among the messages, of which a start reads none
-            file.write(bytes(4096))
-        server.launch(server.process.args)
-        until(lambda: "is ready" in server.log_text().partition("places_lost=0")[2], "the restart")
-        assert server.log_text().count("the server restarts to rebuild it") == 1
-        server.port = int(re.findall(r"client connections on .*:(\d+)", server.log_text())[-1])
-        check(server, 1, count)
-        until(lambda: not oldest.exists(), "the file to go")
-        assert server.stop() == 0
-
-
-@test()
-def a_large_index_file_is_checked_after_the_start_and_rebuilt_by_a_restart(context):
-    corrupt_a_file_that_is_checked_late(context, "")
-
-
-@test()
-def an_encrypted_index_file_is_checked_late_too(context):
-    corrupt_a_file_that_is_checked_late(context, ENCRYPTED)
 
 
 def tool(context, *words):

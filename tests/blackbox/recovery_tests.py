@@ -132,7 +132,8 @@ def rot(path, at):
 
 def rot_index_files(server):
     """In the first section: both copies of the positions stay whole."""
-    for path in store_files(server, "idx/*.run"):
+    """Beyond what their parity repairs."""
+    for path in *store_files(server, "idx/*.run"), *store_files(server, "parity.*"):
         rot(path, 4096)
 
 

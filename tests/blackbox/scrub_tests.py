@@ -181,14 +181,15 @@ def outlives(context, harm):
             check(wire)
             until(lambda: not set(hit) & set(glob.glob(pattern)), "the files are replaced")
         server.kill()
+        logged = len(server.log_text())
         server.start()
         with Wire(server.port) as wire:
             check(wire)
-        assert "damaged" not in server.log_text()
+        assert "damaged" not in server.log_text()[logged:]
 
 
 @test()
-def overwriting_a_mapped_index_file_changes_no_answer(context):
+def overwriting_an_open_index_file_changes_no_answer(context):
     def overwrite(path):
         with open(path, "r+b") as file:
             flipped = bytes(byte ^ 1 for byte in file.read())
@@ -199,12 +200,12 @@ def overwriting_a_mapped_index_file_changes_no_answer(context):
 
 
 @test()
-def cutting_a_mapped_index_file_changes_no_answer(context):
+def cutting_an_open_index_file_changes_no_answer(context):
     outlives(context, lambda path: os.truncate(path, 5000))
 
 
 @test()
-def a_damaged_index_run_is_never_written_on(context):
+def an_index_file_in_which_the_scrubber_finds_damage_is_replaced(context):
     with Server(context.binary, SYSTEM, monitor=True, jetstream=" scrub: off, checkpoint_bytes: 1M\n") as server:
         with Wire(server.port) as wire:
             fill(wire, streams="S", count=600)
@@ -212,21 +213,16 @@ def a_damaged_index_run_is_never_written_on(context):
         server.stop()
         runs = glob.glob(f"{server.dir}/store/jetstream/idx/*.run")
         assert runs
-        with contextlib.ExitStack() as writers:  # the server gets no lease on these files
-            for run in runs:
-                writers.enter_context(open(run, "r+b"))
-            server.start()
-            with Wire(server.port) as wire:
-                wire.api("STREAM.INFO.S")
+        server.start()
         with Wire(server.port) as wire:
             for run in runs:
                 flip(run, 4096 + 8)
             found = scrub(server)
-            assert found["damages"] >= len(runs), found
+            assert found["damages"] >= 1, found
             for i in range(200):
                 wire.pub("S.x", "y" * 10_000)
             wire.request("S.x", "last")
-            until(lambda: "index file not written" in server.log_text(), "the refusal")
+            until(lambda: not any(map(os.path.exists, runs)), "the files are replaced")
             state = wire.api("STREAM.INFO.S")["state"]
         server.stop()
         server.start()

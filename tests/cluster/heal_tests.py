@@ -1,6 +1,5 @@
 """What the disk of one server loses comes back from the others."""
 
-import contextlib
 import datetime
 import os
 import re
@@ -112,34 +111,48 @@ def what_the_scrubber_finds_is_repaired_unasked(context):
         assert contents(cluster["n3"], "S") == wanted
 
 
+def with_unread_index_file(cluster, member):
+    create(cluster, "S")
+    with cluster["n1"].wire() as wire:
+        publish_many(wire, [(f"S.{n}", b"") for n in range(9000)])
+    contents(member, "S")
+    member.stop()
+    member.start()
+    cluster.until_healthy()
+    (path,) = store_of(member).glob("idx/*.run")
+    return path
+
+
 @test(only_ours=True)
-def an_index_file_that_is_damaged_while_it_is_mapped_is_replaced(context):
-    with three(context) as cluster, cluster["n1"].wire() as wire:
+def a_leader_decides_rightly_while_its_index_file_rots(context):
+    with three(context, "clean: false") as cluster:
         hit = cluster["n3"]
-        create(cluster, "PAD", max_msgs=1)
-        create(cluster, "S")
-        publish_many(wire, [("S.a.only.once", b"")] + numbered(0, 600))
-        outrun_logs(cluster)
+        path = with_unread_index_file(cluster, hit)
+        lead(hit, "S")
+        with path.open("r+b") as file:
+            file.seek(int.from_bytes(file.read(72)[64:], "little"))  # the hash of subjects
+            file.write(bytes(32768))
+        with hit.wire() as wire:
+            for n in range(0, 9000, 300):
+                create_only = {"Nats-Expected-Last-Subject-Sequence": "0"}
+                assert b"wrong last sequence" in wire.request(f"S.{n}", b"", headers=create_only).data
+            assert publish(wire, "S.new")["seq"] == 9001
+        until(lambda: not path.exists(), "the file is replaced")
+        assert contents(hit, "S") == contents(cluster["n1"], "S")
+        assert "replica is damaged" not in hit.log_text()
 
-        def is_damage_found():
-            """False: the cleaner has made the server write a new file before the damage came."""
-            hit.stop()
-            with contextlib.ExitStack() as stack:  # the server gets no lease on these files
-                paths = list(store_of(hit).glob("idx/*.run"))
-                files = [stack.enter_context(open(path, "r+b")) for path in paths]
-                hit.start()
-                cluster.until_healthy()
-                for file in files:
-                    if (at := file.read().find(b"only.once")) >= 0:
-                        file.seek(at)
-                        file.write(b"rot")
-            publish_many(wire, numbered(600, 1200))
-            outrun_logs(cluster)  # no checkpoint is made from that file
-            return "its index file is damaged" in hit.log_text()
 
-        until(is_damage_found, "the damage is found")
+@test(only_ours=True)
+def a_replica_whose_index_file_is_lost_with_its_parity_gets_a_snapshot(context):
+    with three(context, "clean: false") as cluster:
+        hit = cluster["n3"]
+        path = with_unread_index_file(cluster, hit)
+        for lost in store_of(hit) / f"parity.{path.stem}", path:
+            os.truncate(lost, 4096)
+        hit.until_logged("its index file is damaged")
         hit.until_logged("replica is repaired")
         assert contents(hit, "S") == contents(cluster["n1"], "S")
+        until(lambda: hit.get("/healthz") == {"status": "ok"}, "health")
 
 
 @test(only_ours=True)

@@ -167,14 +167,13 @@ def an_encrypted_index_is_not_kept_in_memory(context):
     with Server(context.binary, jetstream=options, monitor=True) as server:
         with Wire(server.port) as wire:
             call(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"]})
-        for starts, size in enumerate((50_000, 400_000), 1):
+        for size in 50_000, 400_000:
             grow(server, size, 5000)
             server.stop()
             server.start()
             with Wire(server.port) as wire:
                 for n in range(0, size, size // 100):
                     assert call(wire, "STREAM.MSG.GET.S", {"last_by_subj": f"S.{n:08}"})["message"]["seq"] == n + 1
-            until(lambda starts=starts: server.log_text().count("index files checked") == starts, "the check")
             heaps.append(memory_kib(server, "RssAnon"))
     assert heaps[1] < heaps[0] + 2500, heaps  # the index grows by 7 MB
 

@@ -475,7 +475,7 @@ def a_takeover_outlasts_an_index_that_shrinks(context):
 
 @test
 def a_failing_sector_under_an_index_file_costs_nothing(context):
-    """Behind the end of a file that became shorter there are no pages, as where a sector fails."""
+    """Behind the end of a file that became shorter nothing can be read, as where a sector fails."""
     server, load = fresh(context, " checkpoint_bytes: 300000\n", 87)
 
     async def fill():
@@ -502,7 +502,7 @@ def a_failing_sector_under_an_index_file_costs_nothing(context):
         asyncio.run(fill())
         server.kill()
         lost = glob.glob(server.store("idx/*.run"))
-        writers = [os.open(path, os.O_WRONLY) for path in lost]  # a failing sector breaks no lease: the server gets none
+        writers = [os.open(path, os.O_WRONLY) for path in lost]
         server.start()
         asyncio.run(load.check(server.url))
         for writer in writers:

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "io/disk.h"
+#include "store/index_file/index_parity.h"
 
 Buf world_frozen;
 
@@ -32,6 +33,9 @@ void world_flip_index_file(uint64_t generation) {
          *path = index_folder_path(journal_index_folder(script.js->journal, 7), generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
+    char *parity = index_parity_path(journal_index_folder(script.js->journal, 7), generation);
+    assert_int_not_equal(disk_remove(parity), ERR_IO); /* it would repair the file */
+    mem_free(parity);
     bytes[5000] ^= 1;
     assert_int_equal(disk_write_file(path, slice_from(bytes, len), 0600), OK);
     mem_free(bytes);

@@ -283,7 +283,7 @@ static void shared_blob_rots(void) {
 }
 
 static void flip_if_index_file(const char *path) {
-    if (strstr(path, "/idx/"))
+    if (strstr(path, "/idx/") || strstr(path, "/parity."))
         (void)disk_sim_flip(path, 4096, 1);
 }
 

@@ -378,11 +378,13 @@ static void healed_store_restarts_at_once(void) {
 static void rot_if_index_file(const char *path) {
     if (strstr(path, "/idx/"))
         file_rot(path);
+    else if (strstr(path, "/parity."))
+        file_cut(path);
 }
 
-/* A byte of its first section: both copies of the positions stay whole. */
+/* A byte of its first section, and its parity: both copies of the positions stay whole. */
 static void flip_if_index_file(const char *path) {
-    if (strstr(path, "/idx/"))
+    if (strstr(path, "/idx/") || strstr(path, "/parity."))
         (void)disk_sim_flip(path, 4096, 1);
 }
 

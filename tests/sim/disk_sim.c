@@ -34,7 +34,7 @@ typedef struct NameChange {
 struct DiskFile {
     Inode *inode;
     uint64_t life;
-    bool is_direct;
+    bool is_direct, is_index_file;
     char *lock_path;
 };
 
@@ -426,6 +426,7 @@ Status disk_open(const char *path, int flags, DiskFile **out_file) {
     file->inode = inode;
     file->life = disk->life;
     file->is_direct = flags & DISK_DIRECT;
+    file->is_index_file = slice_ends_with(slice_of_text(path), LIT(".run"));
     *out_file = file;
     return OK;
 }
@@ -466,7 +467,13 @@ void disk_prefetch(DiskFile *file, size_t len, uint64_t offset) {
     (void)offset;
 }
 
+/* Index files are always in the page cache, with whatever damage they have: a server that could not
+ * read them at all would exit, and the simulation with it. */
 Status disk_read_cached(DiskFile *file, void *to, size_t len, uint64_t offset) {
+    if (file->is_index_file && offset + len <= file->inode->now_len) {
+        memcpy(to, file->inode->now + offset, len);
+        return OK;
+    }
     if (rand_below(&disk->rand, 2))
         return ERR_AGAIN;
     return disk_read(file, to, len, offset);
@@ -531,27 +538,6 @@ Status disk_write_durably(DiskFile *file, const struct iovec *parts, int part_co
     else if (turn == TURN_FAIL && !was_stopped)
         fail_sync(file->inode, file->is_direct);
     return turn == TURN_GO ? OK : ERR_IO;
-}
-
-Status disk_map(DiskFile *file, uint64_t bytes, const void **out_bytes) {
-    char *copy = mem_alloc(bytes);
-    Status status = disk_read(file, copy, bytes, 0);
-    if (status) {
-        mem_free(copy);
-        return status;
-    }
-    *out_bytes = copy;
-    return OK;
-}
-
-void disk_unmap(const void *mapped, uint64_t bytes) {
-    (void)bytes;
-    mem_free((void *)(uintptr_t)mapped);
-}
-
-void disk_map_forget(const void *mapped, uint64_t bytes) {
-    (void)mapped;
-    (void)bytes;
 }
 
 Status disk_size(DiskFile *file, uint64_t *out_bytes) {

@@ -14,6 +14,7 @@ transferred-killed (behind the checkpoint, the streams went from another account
 stacked-killed (a bucket has several index files, and the checkpoint has removals and edits of the older ones),
 mirrored-stacked-killed (the same with positions files, so that it opens without its index files too; a mirror keeps a lease),
 key-indexed-killed, chacha-indexed-killed, indexed-killed (index files of many pages, by the release in the name),
+parity-indexed-killed, key-parity-indexed-killed (the same with parity files, so that it opens with bad sectors too),
 erasing-stopped (only the checkpoint tells of a pending erasure),
 reset-keeps-killed, reset-removes-killed (a reset skipped messages of an interest stream, before and since its entry removes them),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
@@ -561,7 +562,21 @@ def check(binary, name):
             want = json.load(file)
         if glob.glob(f"{folder}/store/**/positions.*", recursive=True):
             yield from check_without_index_files(binary, name, folder, want)
+        if "-parity-" in name:
+            yield from check_with_bad_sectors(binary, name, folder, want)
         yield from (check_target if name.endswith("-target") else check_store)(binary, name, folder, want)
+
+
+def check_with_bad_sectors(binary, name, folder, want):
+    shutil.copytree(f"{folder}/store", f"{folder}/rotten/store")
+    for path in glob.glob(f"{folder}/rotten/store/**/*.run", recursive=True):
+        with open(path, "r+b") as file:
+            file.seek(4096)
+            file.write(bytes(512))
+    with Server(binary, jetstream=lines_of(name), directory=f"{folder}/rotten") as server, Wire(server.port) as wire:
+        yield from (f"with bad sectors: {line}" for line in differences(want, json.loads(json.dumps(look(wire)))))
+        if "reconstructed from parity" not in server.log_text() or "places_lost" in server.log_text():
+            yield "the parity files were not used"
 
 
 def check_without_index_files(binary, name, folder, want):

@@ -6,7 +6,7 @@
  * much as live ones. Sequences are only added at the end. Slot pointers are good until the next add
  * or remove.
  *
- * Below the pages there may be a base: mapped files with the messages as they were at a checkpoint
+ * Below the pages there may be a base: index files with the messages as they were at a checkpoint
  * (msg_base.h). Its slots are given as copies: a caller that changes one gets it with
  * msg_index_edit. A copy is good until 32 more were asked for.
  *

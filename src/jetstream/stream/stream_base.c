@@ -314,12 +314,11 @@ static bool apply_part(Stream *stream, const BasePart *part) {
 }
 
 static void push_dues(Stream *stream, const IndexFile *file) {
-    size_t count;
-    const IndexFileDue *dues = index_file_dues(file, &count);
-    for (size_t i = 0; i < count; i++) {
-        const MsgSlot *slot = msg_index_get(stream->index, dues[i].seq);
+    for (size_t i = 0, count = index_file_due_count(file); i < count; i++) {
+        const IndexFileDue due = index_file_due(file, i);
+        const MsgSlot *slot = msg_index_get(stream->index, due.seq);
         if (slot && slot->size & MSG_HAS_TTL)
-            ttl_queue_push(&stream->parts->expiry.ttls, dues[i].due_ns, dues[i].seq);
+            ttl_queue_push(&stream->parts->expiry.ttls, due.due_ns, due.seq);
     }
 }
 
@@ -465,7 +464,8 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slic
                          journal_cipher(journal), journal_index_check(journal), &failed, &stack);
     if (status == OK)
         status = stand_on(stream, stack, &part, from);
-    else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED)
+    else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED &&
+             status != ERR_FULL)
         status = rebuild_without(stream, &layout, failed, status, &part, from);
     index_layout_done(&layout);
     return status;

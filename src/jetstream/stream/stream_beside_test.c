@@ -17,6 +17,7 @@
 #include "jetstream/stream/stream_build.h"
 #include "rig/world_stream.h"
 #include "sim/disk_sim.h"
+#include "store/index_file/index_parity.h"
 
 #define COUNTED   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
 #define SCHEDULED "{\"name\":\"S\",\"subjects\":[\"s.>\",\"t.>\"],\"allow_msg_schedules\":true}"
@@ -58,6 +59,9 @@ static void damage_run(uint64_t generation) {
          *path = index_folder_path(journal_index_folder(script.js->journal, GROUP), generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
+    char *parity = index_parity_path(journal_index_folder(script.js->journal, GROUP), generation);
+    assert_int_not_equal(disk_remove(parity), ERR_IO); /* it would repair the file */
+    mem_free(parity);
     bytes[5000] ^= 1;
     assert_int_equal(disk_write_file(path, slice_from(bytes, len), 0600), OK);
     mem_free(bytes);

@@ -2,72 +2,63 @@
 
 #include "store/index_file/index_file_private.h"
 
-static const void *section(const IndexFile *index_file, IndexFileSectionKind kind) {
-    return index_file->sections[kind];
+static inline uint64_t offset_of(const IndexFile *index_file, IndexFileSectionKind kind,
+                                 uint64_t in_section) {
+    return index_file->head.sections[kind].at + in_section;
 }
 
-/* Checks and decrypts that range of the section. The result is good until this thread reads the
- * same kind of section again. */
-static const char *prepare(const IndexFile *index_file, IndexFileSectionKind kind, uint64_t offset,
-                           uint64_t end) {
-    const IndexFileSection range = {index_file->head.sections[kind].at + offset, end - offset};
-
-    index_file_check_range(index_file, range.at, range.bytes);
-    return index_file->cipher
-               ? index_cipher_read(index_file->cipher, index_file->bytes, kind, range)
-               : index_file->bytes + range.at;
+static inline void prefetch(const IndexFile *index_file, uint64_t at) {
+    if (at < index_file->head.body_end)
+        block_cache_prefetch(&index_file->blocks, index_file_block_of(at),
+                             at % INDEX_FILE_BLOCK_BYTES);
 }
 
-/* A block of the section, whose offsets stand in the other one. */
+/* A block of texts or states, whose offsets stand in the other section. */
 static inline const char *use_block(const IndexFile *index_file, IndexFileSectionKind kind,
                                     IndexFileSectionKind index_kind, uint32_t block) {
     const IndexFileSection *sections = index_file->head.sections;
-    const uint64_t *offsets = section(index_file, index_kind);
-
-    if (!index_file_has_duties(index_file))
-        return index_file->sections[kind] + offsets[block];
+    const uint64_t *offsets = index_file->lists[index_kind];
     const bool is_last = block + 1 == sections[index_kind].bytes / sizeof *offsets;
-    return prepare(index_file, kind, offsets[block],
-                   is_last ? sections[kind].bytes : offsets[block + 1]);
+    const uint64_t end = is_last ? sections[kind].bytes : offsets[block + 1];
+
+    return index_file_bytes(index_file, kind, offset_of(index_file, kind, offsets[block]),
+                            end - offsets[block]);
 }
 
 /* The columns' own head gives their length: releases before 0.3 wrote the last page's first. */
-static inline const char *slots_of(const IndexFile *index_file, const IndexFilePage *page) {
+const char *index_file_slots(const IndexFile *index_file, const IndexFilePage *page) {
+    const uint64_t at = offset_of(index_file, INDEX_FILE_SLOTS, page->at);
     IndexFileSlotsHead head;
 
-    if (!index_file_has_duties(index_file))
-        return index_file->sections[INDEX_FILE_SLOTS] + page->at;
-    const uint64_t columns_at = page->at + sizeof head;
-    memcpy(&head, prepare(index_file, INDEX_FILE_SLOTS, page->at, columns_at), sizeof head);
+    memcpy(&head, index_file_bytes(index_file, INDEX_FILE_SLOTS, at, sizeof head), sizeof head);
     const unsigned width =
         head.place_width + head.time_width + head.size_width + head.subject_width + head.next_width;
-    return prepare(index_file, INDEX_FILE_SLOTS, page->at, columns_at + width * page->count);
+    return index_file_bytes(index_file, INDEX_FILE_SLOTS, at, sizeof head + width * page->count);
 }
 
-const char *index_file_slots(const IndexFile *index_file, const IndexFilePage *page) {
-    return slots_of(index_file, page);
+static inline uint64_t bucket_offset(const IndexFile *index_file, uint64_t b) {
+    return offset_of(index_file, INDEX_FILE_HASH, b * sizeof(IndexFileBucket));
 }
 
 static inline const IndexFileBucket *bucket_at(const IndexFile *index_file, uint64_t b) {
-    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
+    return (const void *)index_file_bytes(index_file, INDEX_FILE_HASH, bucket_offset(index_file, b),
+                                          sizeof(IndexFileBucket));
+}
 
-    if (!index_file_has_duties(index_file))
-        return &buckets[b];
-    return (const void *)prepare(index_file, INDEX_FILE_HASH, b * sizeof *buckets,
-                                 (b + 1) * sizeof *buckets);
+/* NULL unless one cached block has all these bytes. */
+static inline const void *peek(const IndexFile *index_file, IndexFileSectionKind kind, uint64_t at,
+                               size_t len) {
+    return index_file_is_in_one_block(at, len) ? index_file_cached(index_file, kind, at) : NULL;
 }
 
 Slice index_file_section(const IndexFile *index_file, IndexFileSectionKind kind) {
-    const uint64_t len = index_file->head.sections[kind].bytes;
-
-    if (index_file_is_list(kind) || kind == INDEX_FILE_PLACES)
-        return slice_from(section(index_file, kind), len);
-    return slice_from(prepare(index_file, kind, 0, len), len);
+    const IndexFileSection range = index_file->head.sections[kind];
+    return slice_from(index_file_bytes(index_file, kind, range.at, range.bytes), range.bytes);
 }
 
 const IndexFilePage *index_file_pages(const IndexFile *index_file, size_t *out_count) {
     *out_count = index_file->head.sections[INDEX_FILE_PAGES].bytes / sizeof(IndexFilePage);
-    return section(index_file, INDEX_FILE_PAGES);
+    return index_file->lists[INDEX_FILE_PAGES];
 }
 
 uint64_t index_file_message_count(const IndexFile *index_file) {
@@ -80,19 +71,25 @@ uint32_t index_file_subject_count(const IndexFile *index_file) {
 
 const IndexFileSegment *index_file_segments(const IndexFile *index_file, size_t *out_count) {
     *out_count = index_file->head.sections[INDEX_FILE_SEGMENTS].bytes / sizeof(IndexFileSegment);
-    return section(index_file, INDEX_FILE_SEGMENTS);
+    return index_file->lists[INDEX_FILE_SEGMENTS];
 }
 
-const IndexFileDue *index_file_dues(const IndexFile *index_file, size_t *out_count) {
-    *out_count = index_file->head.sections[INDEX_FILE_DUES].bytes / sizeof(IndexFileDue);
-    return section(index_file, INDEX_FILE_DUES);
+size_t index_file_due_count(const IndexFile *index_file) {
+    return index_file->head.sections[INDEX_FILE_DUES].bytes / sizeof(IndexFileDue);
+}
+
+IndexFileDue index_file_due(const IndexFile *index_file, size_t i) {
+    IndexFileDue due;
+    const uint64_t at = offset_of(index_file, INDEX_FILE_DUES, i * sizeof due);
+    memcpy(&due, index_file_bytes(index_file, INDEX_FILE_DUES, at, sizeof due), sizeof due);
+    return due;
 }
 
 /* ---- messages ---- */
 
 bool index_file_page_places(const IndexFile *index_file, const IndexFilePage *page,
                             LogPosition *out_least, LogPosition *out_greatest) {
-    const char *at = slots_of(index_file, page);
+    const char *at = index_file_slots(index_file, page);
     uint64_t least = UINT64_MAX, greatest = 0;
     IndexFileSlotsHead head;
     memcpy(&head, at, sizeof head);
@@ -110,48 +107,75 @@ bool index_file_page_places(const IndexFile *index_file, const IndexFilePage *pa
     return true;
 }
 
+/* Reads the columns of one message in turn. Most pages lie in two blocks, and joining these would
+ * cost more than the look-up. */
+typedef struct SlotColumns {
+    const IndexFile *file;
+    uint64_t at; /* of the next column */
+    size_t count, rank;
+    const char *bytes; /* what the file has in [from, to) */
+    uint64_t from, to;
+} SlotColumns;
+
+static void seek_slots(SlotColumns *columns, uint64_t at, size_t len) {
+    const size_t rest = INDEX_FILE_BLOCK_BYTES - at % INDEX_FILE_BLOCK_BYTES;
+    columns->from = at;
+    columns->to = at + (len < rest ? rest : len);
+    columns->bytes = index_file_bytes(columns->file, INDEX_FILE_SLOTS, at, columns->to - at);
+}
+
+static inline uint64_t take_slot(SlotColumns *columns, unsigned width) {
+    const uint64_t at = columns->at + width * columns->rank;
+    if (width == 0)
+        return 0;
+    if (at + width > columns->to)
+        seek_slots(columns, at, width);
+    columns->at += width * columns->count;
+    return index_file_column_get(columns->bytes + (at - columns->from), width, 0);
+}
+
 void index_file_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                         IndexFileMessage *out_message) {
-    const char *at = slots_of(index_file, page);
-    size_t rank = index_file_rank(page->has, i), count = page->count;
+    const uint64_t at = offset_of(index_file, INDEX_FILE_SLOTS, page->at);
     IndexFileSlotsHead head;
-    memcpy(&head, at, sizeof head);
-    at += sizeof head;
-    uint64_t place = index_file_column_get(at, head.place_width, rank);
+    SlotColumns columns = {.file = index_file,
+                           .at = at + sizeof head,
+                           .count = page->count,
+                           .rank = index_file_rank(page->has, i)};
+
+    seek_slots(&columns, at, sizeof head);
+    memcpy(&head, columns.bytes, sizeof head);
+    const uint64_t place = take_slot(&columns, head.place_width);
     out_message->place = place ? head.place + ((place - 1) << head.place_shift) : 0;
-    at += head.place_width * count;
-    out_message->time_ns =
-        (int64_t)((uint64_t)head.time_ns + index_file_column_get(at, head.time_width, rank));
-    at += head.time_width * count;
-    out_message->size = head.size + (uint32_t)index_file_column_get(at, head.size_width, rank);
-    at += head.size_width * count;
-    out_message->subject =
-        head.subject + (uint32_t)index_file_column_get(at, head.subject_width, rank);
+    out_message->time_ns = (int64_t)((uint64_t)head.time_ns + take_slot(&columns, head.time_width));
+    out_message->size = head.size + (uint32_t)take_slot(&columns, head.size_width);
+    out_message->subject = head.subject + (uint32_t)take_slot(&columns, head.subject_width);
     if (out_message->subject >= index_file->head.subject_count)
         out_message->subject = INDEX_FILE_NO_SUBJECT;
-    at += head.subject_width * count;
-    uint32_t next = (uint32_t)index_file_column_get(at, head.next_width, rank);
+    const uint32_t next = (uint32_t)take_slot(&columns, head.next_width);
     out_message->next = next >> 1;
     out_message->is_marked = next & 1;
 }
 
 void index_file_prefetch_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                                  unsigned step) {
-    if (index_file->cipher)
-        return;
-    const char *at = slots_of(index_file, page);
-    if (step == 0) {
-        __builtin_prefetch(at);
+    uint64_t at = offset_of(index_file, INDEX_FILE_SLOTS, page->at);
+    IndexFileSlotsHead head;
+    const void *cached = step ? peek(index_file, INDEX_FILE_SLOTS, at, sizeof head) : NULL;
+
+    if (!cached) {
+        prefetch(index_file, at);
+        prefetch(index_file, at + sizeof head - 1);
         return;
     }
-    IndexFileSlotsHead head;
-    memcpy(&head, at, sizeof head);
+    memcpy(&head, cached, sizeof head);
     at += sizeof head;
     const uint8_t widths[] = {head.place_width, head.time_width, head.size_width,
                               head.subject_width, head.next_width};
     size_t rank = index_file_rank(page->has, i);
     for (size_t column = 0; column < sizeof widths; column++) {
-        __builtin_prefetch(at + widths[column] * rank);
+        if (widths[column])
+            prefetch(index_file, at + widths[column] * rank);
         at += widths[column] * page->count;
     }
 }
@@ -230,25 +254,38 @@ bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
     return false;
 }
 
-void index_file_prefetch(const IndexFile *index_file, uint64_t hash, unsigned step) {
-    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
-    const uint64_t b = index_file_bucket_of(hash, index_file->head.bucket_count);
-    if (step == 0 || index_file->cipher) {
-        __builtin_prefetch(&buckets[b]);
-        return;
+static void prefetch_subject(const IndexFile *index_file, uint32_t ordinal) {
+    const uint64_t *texts = index_file->lists[INDEX_FILE_TEXT_INDEX];
+    const uint64_t *states = index_file->lists[INDEX_FILE_STATE_INDEX];
+    const uint64_t text =
+        offset_of(index_file, INDEX_FILE_TEXTS, texts[ordinal / INDEX_FILE_TEXT_BLOCK]);
+    const uint64_t state =
+        offset_of(index_file, INDEX_FILE_STATES, states[ordinal / INDEX_FILE_STATE_BLOCK]);
+
+    prefetch(index_file, text);
+    prefetch(index_file, text + 64);
+    prefetch(index_file, state);
+    prefetch(index_file, state + 64);
+}
+
+uint32_t index_file_prefetch(const IndexFile *index_file, uint64_t hash, unsigned step) {
+    const uint64_t at =
+        bucket_offset(index_file, index_file_bucket_of(hash, index_file->head.bucket_count));
+    const IndexFileBucket *bucket =
+        step ? peek(index_file, INDEX_FILE_HASH, at, sizeof *bucket) : NULL;
+
+    if (!bucket) {
+        prefetch(index_file, at);
+        prefetch(index_file, at + sizeof *bucket - 1); /* it need not begin a cache line */
+        return INDEX_FILE_NO_SUBJECT;
     }
-    const IndexFileBucket *bucket = bucket_at(index_file, b);
     uint8_t tag = index_file_tag_of(hash);
     for (unsigned i = 0; i < INDEX_FILE_BUCKET_IDS; i++)
         if (bucket->tags[i] == tag) {
-            const char *text = text_block(index_file, bucket->ids[i] / INDEX_FILE_TEXT_BLOCK);
-            const char *state = state_block(index_file, bucket->ids[i] / INDEX_FILE_STATE_BLOCK);
-            __builtin_prefetch(text);
-            __builtin_prefetch(text + 64);
-            __builtin_prefetch(state);
-            __builtin_prefetch(state + 64);
-            return;
+            prefetch_subject(index_file, bucket->ids[i]);
+            return bucket->ids[i];
         }
+    return INDEX_FILE_NO_SUBJECT;
 }
 
 /* Reads the columns of one entry in turn. */
@@ -370,15 +407,11 @@ void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal) {
         scan->ordinal = begin;
 }
 
-/* scan->at points into the mapping, since a decrypted block does not last until the next call. */
 static void scan_text(IndexFileScan *scan) {
-    const uint32_t block = scan->ordinal / INDEX_FILE_TEXT_BLOCK;
-    const uint64_t *offsets = section(scan->file, INDEX_FILE_TEXT_INDEX);
-    const char *mapped = scan->file->sections[INDEX_FILE_TEXTS] + offsets[block];
-    const char *begin = text_block(scan->file, block);
-    const ptrdiff_t done = scan->ordinal % INDEX_FILE_TEXT_BLOCK ? scan->at - mapped : 0;
+    const char *begin = text_block(scan->file, scan->ordinal / INDEX_FILE_TEXT_BLOCK);
+    const size_t done = scan->ordinal % INDEX_FILE_TEXT_BLOCK ? scan->at : 0;
 
-    scan->at = mapped + (next_text(begin + done, &scan->text, &scan->shared) - begin);
+    scan->at = (size_t)(next_text(begin + done, &scan->text, &scan->shared) - begin);
 }
 
 bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out_text) {

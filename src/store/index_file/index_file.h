@@ -1,9 +1,10 @@
-/* IndexFile: what is known of a range of a large group's messages, in one immutable file that is
- * mapped: their places, times, sizes and subjects, found by sequence and by subject. It takes no
- * memory of the process but what is touched, and that can be dropped again. A stream reads its
- * files through an IndexStack.
+/* IndexFile: what is known of a range of a large group's messages, in one immutable file: their
+ * places, times, sizes and subjects, found by sequence and by subject. A stream reads its files
+ * through an IndexStack.
  *
- * Every byte is checked before it is used; a PageGuard then keeps it unchanged.
+ * Look-ups read through the block cache, on any thread, and do not fail. A block is verified each
+ * time it comes from the disk, and a bad one is reconstructed (index_parity.h). If that is not
+ * possible, the process exits.
  * docs/internals/format.md draws the format. */
 #pragma once
 
@@ -95,56 +96,63 @@ typedef struct IndexFileDue {
     int64_t due_ns;
 } IndexFileDue;
 
-/* Called on any thread, in the middle of a look-up that has no way to fail. It must not return. */
-typedef struct IndexCorruptHandler {
-    void (*run)(void *cookie, const char *path);
-    void *cookie;
-} IndexCorruptHandler;
-
-/* Bounds what a start reads. Beyond bytes_left, each part of a file is checked when it is first
- * used, and all of it by index_check_finish. Without a handler there is no bound. */
+/* Bounds the bytes that a start verifies ahead of their use. */
 typedef struct IndexCheck {
     uint64_t bytes_left;
-    IndexCorruptHandler on_corrupt;
-    VEC(IndexFile *) unchecked; /* references */
 } IndexCheck;
 
-struct AtomicCount;
-/* Checks the rest, until *is_hurried is not 0, and calls index_check_done. Blocking. */
-void index_check_finish(IndexCheck *check, const struct AtomicCount *is_hurried);
-void index_check_done(IndexCheck *check);
+typedef struct IndexFileOptions {
+    const char *parity_path; /* NULL: the parity is computed, and stays in memory */
+    IndexCheck *check;
+} IndexFileOptions;
 
-/* OK; ERR_NOT_FOUND, ERR_IO, ERR_VERSION; ERR_CORRUPT: it is not what was written: use
- * index_file_read_places; ERR_DENIED: it is encrypted, and cipher (may be NULL) is not its.
- * Blocking: reads all of it unless check (may be NULL) says otherwise, without keeping it in the
- * memory of the process. */
-MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher, IndexCheck *check,
-                                  IndexFile **out_index_file);
+/* OK; ERR_NOT_FOUND, ERR_IO, ERR_VERSION, ERR_MEMORY; ERR_FULL: no descriptor; ERR_CORRUPT: it is
+ * not what was written: use index_file_read_places; ERR_DENIED: it is encrypted, and cipher (may be
+ * NULL) is not its. Without options it repairs nothing and writes nothing. Blocking: verifies all
+ * of it, unless it has a parity file and is larger than what is left of the check. */
+MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher,
+                                  const IndexFileOptions *options, IndexFile **out_index_file);
 /* Any thread. */
 IndexFile *index_file_ref(IndexFile *file);
 void index_file_unref(IndexFile *file);
-/* What was touched of it counts as memory of the process no longer. Any thread. */
+/* Evicts its blocks from the cache. Any thread. */
 void index_file_forget(const IndexFile *file);
 
-/* The disk no longer gives parts of it, or another process writes to it. Memory has what it held
- * (io/page_guard.h), and it should be written anew. Any thread. */
+/* A fault was found in it, so it should be written anew. Any thread. */
 bool index_file_is_failing(const IndexFile *file);
 
-/* Whether what is mapped is still what was written. Reads all of it. Any thread. */
-bool index_file_is_whole(const IndexFile *file);
+/* Reads all of it. ERR_CORRUPT: neither the disk, nor parity, nor the cache has one of its blocks,
+ * and the next start will verify the file. ERR_FULL: no descriptor. Any thread. */
+MUST_CHECK Status index_file_verify(const IndexFile *file);
+
+/* Of all files since the process began. */
+typedef struct IndexFileStats {
+    uint64_t reads;          /* of blocks that look-ups missed in the cache */
+    uint64_t blocking_reads; /* by workers, of blocks that the page cache lacked too */
+    uint64_t repaired_blocks;
+    uint64_t faults;        /* files that began to fail */
+    uint64_t failing_files; /* those of them that are still open */
+} IndexFileStats;
+IndexFileStats index_file_stats(void);
+
+uint64_t index_file_open_count(void);
+/* Takes the next open files of the process. One that its path no longer leads to, or whose parity
+ * file is gone, is failing from now on. Blocking. */
+void index_file_inspect(uint64_t count_max);
 
 const IndexFilePage *index_file_pages(const IndexFile *file, size_t *out_count);
 uint64_t index_file_message_count(const IndexFile *file);
 uint32_t index_file_subject_count(const IndexFile *file);
 const IndexFileSegment *index_file_segments(const IndexFile *file, size_t *out_count);
-const IndexFileDue *index_file_dues(const IndexFile *file, size_t *out_count);
+size_t index_file_due_count(const IndexFile *file);
+IndexFileDue index_file_due(const IndexFile *file, size_t i);
 
 /* The i-th sequence of the page, which is there. O(1). */
 void index_file_message(const IndexFile *file, const IndexFilePage *page, unsigned i,
                         IndexFileMessage *out_message);
 
 /* It will be asked for soon: brings near what tells where it stands (step 0), or, some time later,
- * what stands there (step 1). */
+ * what stands there (step 1). Prefetching never reads the disk. */
 void index_file_prefetch_message(const IndexFile *file, const IndexFilePage *page, unsigned i,
                                  unsigned step);
 
@@ -155,8 +163,9 @@ bool index_file_page_places(const IndexFile *file, const IndexFilePage *page,
 /* False when there is none. hash: index_file_hash of it. O(1), one or two cache misses. */
 bool index_file_find(const IndexFile *file, Slice subject, uint64_t hash, uint32_t *out_ordinal);
 /* It will be looked for soon: brings its bucket near (step 0), or, some time later, its text and
- * what index_file_subject tells of it (step 1). */
-void index_file_prefetch(const IndexFile *file, uint64_t hash, unsigned step);
+ * what index_file_subject tells of it (step 1). Returns the ordinal that it probably has, if step 1
+ * finds one; else INDEX_FILE_NO_SUBJECT. */
+uint32_t index_file_prefetch(const IndexFile *file, uint64_t hash, unsigned step);
 /* ordinal < index_file_subject_count. */
 void index_file_subject(const IndexFile *file, uint32_t ordinal, IndexFileSubject *out_subject);
 void index_file_follows(const IndexFile *file, uint32_t ordinal, IndexFileFollows *out_follows);
@@ -178,7 +187,7 @@ typedef struct IndexFileScan {
     Slice prefix;
     uint32_t ordinal; /* the next one */
     size_t shared;    /* with the one before; 0 where a block begins */
-    const char *at;
+    size_t at;        /* of the next one, in its block of texts */
     Buf text;
 } IndexFileScan;
 void index_file_scan_begin(IndexFileScan *scan, const IndexFile *file, Slice prefix);

@@ -13,8 +13,10 @@ enum {
     INDEX_FILE_HEAD_BYTES = 4096,
     INDEX_FILE_CIPHER_AT = 4064,       /* the CipherHead of an encrypted one; owner: 0 */
     INDEX_FILE_SUM_BYTES = 256 * 1024, /* of body for each checksum */
-    INDEX_FILE_TEXT_BLOCK = 32,        /* subjects in a block of texts */
-    INDEX_FILE_STATE_BLOCK = 64,       /* subjects in a block of states */
+    INDEX_FILE_BLOCK_BYTES = 4096,     /* of body that are read and verified together */
+    INDEX_FILE_SUM_BLOCKS = INDEX_FILE_SUM_BYTES / INDEX_FILE_BLOCK_BYTES,
+    INDEX_FILE_TEXT_BLOCK = 32,  /* subjects in a block of texts */
+    INDEX_FILE_STATE_BLOCK = 64, /* subjects in a block of states */
     INDEX_FILE_BUCKET_IDS = 12,
     INDEX_FILE_BUCKET_FULL = 8,   /* on average, at most */
     INDEX_FILE_PLACES_PAGES = 64, /* pages in a piece of places */
@@ -87,7 +89,7 @@ typedef struct IndexFilePlacesHead {
 } IndexFilePlacesHead;
 
 /* index_file.c, index_file_open.c */
-/* Good until the next look-up in any file. */
+/* Of the body. Good until the next look-up in any file. */
 Slice index_file_section(const IndexFile *file, IndexFileSectionKind kind);
 uint64_t index_file_sums_bytes(const IndexFileHead *head);
 /* OK, ERR_CORRUPT, ERR_VERSION. */
@@ -97,6 +99,19 @@ Status index_file_head_read(DiskFile *file, IndexFileHead *out_head, uint64_t *o
 
 /* index_file_salvage.c */
 uint64_t index_file_places_checksum(const IndexFilePlacesHead *head, const char *bytes);
+
+static inline uint64_t index_file_block_count(const IndexFileHead *head) {
+    return (head->body_end - INDEX_FILE_HEAD_BYTES + INDEX_FILE_BLOCK_BYTES - 1) /
+           INDEX_FILE_BLOCK_BYTES;
+}
+
+/* Where those blocks lie, up to the end of the body. */
+static inline IndexFileSection index_file_blocks(const IndexFileHead *head, uint64_t first,
+                                                 uint64_t count) {
+    const uint64_t at = INDEX_FILE_HEAD_BYTES + first * INDEX_FILE_BLOCK_BYTES;
+    const uint64_t left = head->body_end - at, bytes = count * INDEX_FILE_BLOCK_BYTES;
+    return (IndexFileSection){at, left < bytes ? left : bytes};
+}
 
 static inline uint64_t index_file_hash(Slice subject) {
     return hash_checksum(subject.ptr, subject.len);

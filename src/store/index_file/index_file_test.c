@@ -6,13 +6,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "base/mem.h"
 #include "base/rand.h"
 #include "io/disk.h"
-#include "store/index_file/index_file_format.h"
+#include "store/format/path.h"
+#include "store/index_file/index_file_private.h"
 
 enum { SLOTS = INDEX_FILE_PAGE_SLOTS, NONE = INDEX_FILE_NO_SUBJECT, TEXT_BYTES = 24 };
 
@@ -252,7 +254,7 @@ static Status write_with(Model *model, Slice (*text)(void *cookie, uint32_t name
     model->written = model->known.len;
     const IndexFile *file = next->levels[next->len - 1].file;
     for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS; kind++)
-        model->bytes_written += index_file_section(file, kind).len;
+        model->bytes_written += file->head.sections[kind].bytes;
     model->bytes_written += next->layout_bytes.len;
     return OK;
 }
@@ -560,13 +562,12 @@ static void an_index_file_without_messages_is_one(void **state) {
 
 static void a_file_has_the_dues_of_its_own_messages(void **state) {
     Model model = model_new(1, 5);
-    size_t count;
     add_many(&model, 2000);
     write_stack(&model);
     add_many(&model, 100);
     write_stack(&model);
-    assert_true(index_file_dues(model.stack->levels[1].file, &count)->seq == model.last_seq - 1);
-    assert_int_equal(count, 1);
+    assert_true(index_file_due(model.stack->levels[1].file, 0).seq == model.last_seq - 1);
+    assert_int_equal(index_file_due_count(model.stack->levels[1].file), 1);
     model_done(&model);
 }
 
@@ -645,12 +646,6 @@ static void no_bad_sector_takes_both_copies_of_a_place(void **state) {
     model_done(&model);
 }
 
-static jmp_buf corruption_found;
-
-static void jump_back(void *cookie, const char *path) {
-    longjmp(corruption_found, 1);
-}
-
 static void compare_messages(const IndexFile *good, const IndexFile *file) {
     size_t count;
     const IndexFilePage *pages = index_file_pages(good, &count);
@@ -679,62 +674,94 @@ static void compare_subjects(const IndexFile *good, const IndexFile *file, Buf *
     }
 }
 
-typedef enum Finder { FINDER_NONE, FINDER_OPEN, FINDER_USE, FINDER_FINISH } Finder;
-
-static Finder find_corruption(const IndexFile *good, const char *path, bool is_used) {
-    static IndexCheck check; /* these keep their values over longjmp */
-    static IndexFile *file;
-    static Buf text;
-    static Finder finder;
-
-    check = (IndexCheck){.on_corrupt.run = jump_back};
-    if (index_file_open(path, cipher, &check, &file) != OK)
-        return FINDER_OPEN;
-    assert_int_equal(check.unchecked.len, 1);
-    if (setjmp(corruption_found) == 0) {
-        finder = FINDER_USE;
-        if (is_used) {
-            compare_messages(good, file);
-            compare_subjects(good, file, &text);
-        }
-        finder = FINDER_FINISH;
-        index_check_finish(&check, NULL);
-        finder = FINDER_NONE;
-    }
-    index_check_done(&check);
-    index_file_unref(file);
-    buf_done(&text);
-    return finder;
+static void overwrite(const char *path, uint64_t at, size_t len) {
+    DiskFile *file;
+    char *bytes = memset(mem_alloc(len), 0x5a, len);
+    assert_int_equal(disk_open(path, DISK_WRITE, &file), OK);
+    assert_int_equal(disk_write(file, &(struct iovec){bytes, len}, 1, at), OK);
+    disk_close(file);
+    mem_free(bytes);
 }
 
-static void a_file_that_is_checked_late_gives_out_nothing_corrupt(void **state) {
-    Model model = model_new(5, 100000);
-    Buf bytes = {0};
-    char *path = index_folder_path(folder(), 1), *other = index_folder_path(folder(), 2);
-    unsigned found_by_use = 0;
-    IndexFileHead head;
-    add_many(&model, 100000);
+/* Copies the first file as generation 2, and returns that path. */
+static char *copy_file(void) {
+    CLEANUP(path_free) char *from = index_folder_path(folder(), 1);
+    char *to = index_folder_path(folder(), 2), *bytes;
+    size_t len;
+    assert_int_equal(disk_read_file(from, 1 << 24, &bytes, &len), OK);
+    assert_int_equal(disk_write_file(to, slice_from(bytes, len), 0600), OK);
+    mem_free(bytes);
+    return to;
+}
+
+/* Verifies nothing ahead, if there is a parity file. */
+static IndexFile *open_copy(void) {
+    IndexFile *file = NULL;
+    assert_int_equal(index_folder_open(folder(), 2, cipher, &(IndexCheck){0}, &file), OK);
+    return file;
+}
+
+/* Takes file. */
+static void compare_files(const Model *model, IndexFile *file, bool is_failing) {
+    Buf text = {0};
+    compare_messages(model->stack->levels[0].file, file);
+    compare_subjects(model->stack->levels[0].file, file, &text);
+    assert_int_equal(index_file_verify(file), OK);
+    assert_int_equal(index_file_is_failing(file), is_failing);
+    index_file_unref(file);
+    buf_done(&text);
+}
+
+static Model model_with_file(uint64_t seed, uint64_t messages) {
+    Model model = model_new(seed, 1000);
+    add_many(&model, messages);
     write_stack(&model);
-    const IndexFile *good = model.stack->levels[0].file;
-    assert_int_equal(find_corruption(good, path, true), FINDER_NONE);
-    for (size_t at = INDEX_FILE_HEAD_BYTES;; at += INDEX_FILE_SUM_BYTES) {
-        assert_int_equal(disk_read_file(path, 1 << 24, &bytes.ptr, &bytes.len), OK);
-        memcpy(&head, bytes.ptr, sizeof head);
-        if (at + INDEX_FILE_SUM_BYTES > head.body_end)
-            break;
-        memset(bytes.ptr + at, 0x5a, INDEX_FILE_SUM_BYTES);
-        assert_int_equal(disk_write_file(other, buf_slice(&bytes), 0600), OK);
-        mem_free(bytes.ptr);
-        const Finder finder = find_corruption(good, other, true);
-        assert_true(finder == FINDER_OPEN || finder == FINDER_USE);
-        assert_true(finder == FINDER_OPEN || find_corruption(good, other, false) == FINDER_FINISH);
-        found_by_use += finder == FINDER_USE;
+    return model;
+}
+
+static void any_block_is_reconstructed_from_the_parity_file(void **state) {
+    Model model = model_with_file(5, 3000);
+    const IndexFileHead *head = &model.stack->levels[0].file->head;
+    for (uint64_t at = INDEX_FILE_HEAD_BYTES; at < head->body_end; at += INDEX_FILE_BLOCK_BYTES) {
+        CLEANUP(path_free) char *path = copy_file();
+        IndexFile *running = open_copy();
+        const bool has_parity_file = !running->parity.stripes; /* not on a full volume */
+        overwrite(path, at, INDEX_FILE_BLOCK_BYTES);
+        compare_files(&model, running, true);
+        if (has_parity_file)
+            compare_files(&model, open_copy(), true);
     }
-    assert_true(found_by_use >= 6);
-    mem_free(bytes.ptr);
-    mem_free(other);
-    mem_free(path);
     model_done(&model);
+}
+
+static void as_many_blocks_in_a_row_may_fail_as_there_are_stripes(void **state) {
+    Model model = model_with_file(5, 20000);
+    CLEANUP(path_free) char *path = copy_file();
+    IndexFile *file;
+    assert_int_equal(index_file_open(path, cipher, NULL, &file), OK);
+    const uint64_t first = file->parity.block_count - file->parity.stripe_count;
+    assert_true(first > 2 * file->parity.stripe_count);
+    const uint64_t at = index_file_blocks(&file->head, first, 1).at;
+    assert_int_equal(truncate(path, (off_t)at), 0);
+    compare_files(&model, index_file_ref(file), true);
+    assert_int_equal(truncate(path, 0), 0);
+    assert_int_equal(index_file_verify(file), ERR_CORRUPT);
+    index_file_unref(file);
+    model_done(&model);
+}
+
+static void a_bad_or_stale_parity_file_does_no_harm(void **state) {
+    CLEANUP(path_free) char *parity = index_parity_path(folder(), 2);
+    for (uint64_t seed = 1; seed <= 2; seed++) { /* the second finds the first's parity file */
+        Model model = model_with_file(seed, 3000);
+        path_free(copy_file());
+        compare_files(&model, open_copy(), false);
+        for (uint64_t at = 0; at < 80 && path_file_bytes(parity, &(uint64_t){0}) == OK; at += 8) {
+            overwrite(parity, at, 8);
+            compare_files(&model, open_copy(), false);
+        }
+        model_done(&model);
+    }
 }
 
 static void files_that_do_not_belong_together_are_refused(void **state) {
@@ -755,29 +782,20 @@ static void files_that_do_not_belong_together_are_refused(void **state) {
     model_done(&model);
 }
 
-static FILE *harmed;
-
-/* Hits the first bucket of the hash of an index file without messages. */
 static Slice harm_and_give_text(void *cookie, uint32_t name) {
-    assert_int_equal(fseek(harmed, 4096, SEEK_SET), 0);
-    assert_true(fputs("damage", harmed) >= 0);
-    assert_int_equal(fflush(harmed), 0);
+    CLEANUP(path_free) char *path = index_folder_path(folder(), 1);
+    overwrite(path, INDEX_FILE_HEAD_BYTES, 512);
     return text_of(cookie, name);
 }
 
-static void damage_during_a_merge_gets_no_good_checksum(void **state) {
-    Model model = model_new(1, 5);
-    char *path = index_folder_path(folder(), 1);
-    write_stack(&model);
-    index_stack_free(model.stack);
-    harmed = fopen(path, "r+b"); /* so the base gets no lease */
-    IndexLayout layout = {.files = {{1}, 1}};
-    assert_int_equal(
-        index_stack_open(folder(), &layout, cipher, NULL, &(uint64_t){0}, &model.stack), OK);
+static void damage_during_a_merge_does_not_reach_the_new_file(void **state) {
+    Model model = model_with_file(1, 3000);
+    const uint64_t repaired = index_file_stats().repaired_blocks;
     add_many(&model, 20);
-    assert_int_equal(write_with(&model, harm_and_give_text), ERR_CORRUPT);
-    assert_int_equal(fclose(harmed), 0);
-    mem_free(path);
+    model.merge_from = 0;
+    assert_int_equal(write_with(&model, harm_and_give_text), OK);
+    assert_true(index_file_stats().repaired_blocks > repaired);
+    check_all(&model);
     model_done(&model);
 }
 
@@ -810,11 +828,14 @@ int main(void) {
         TEST(a_file_has_the_dues_of_its_own_messages),
         TEST(damage_is_found_and_the_places_survive),
         TEST(no_bad_sector_takes_both_copies_of_a_place),
-        TEST(a_file_that_is_checked_late_gives_out_nothing_corrupt),
+        TEST(any_block_is_reconstructed_from_the_parity_file),
+        TEST(as_many_blocks_in_a_row_may_fail_as_there_are_stripes),
+        TEST(a_bad_or_stale_parity_file_does_no_harm),
         TEST(files_that_do_not_belong_together_are_refused),
-        TEST(damage_during_a_merge_gets_no_good_checksum),
+        TEST(damage_during_a_merge_does_not_reach_the_new_file),
         TEST(an_encrypted_index_file_needs_its_key),
     };
+    block_cache_set_memory(2 * 1024 * 1024); /* 15 blocks */
     int failed = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
     for (CipherKind kind = CIPHER_AES; kind <= CIPHER_CHACHA; kind++) {
         if (cipher_new(kind, &cipher) != OK)

@@ -3,8 +3,9 @@
 #include "base/mem.h"
 #include "io/io_memory.h"
 #include "store/index_file/index_file_merge.h"
+#include "store/index_file/index_handle.h"
 
-/* After so many pages of the merged files, what was read leaves the memory of the process. */
+/* After so many pages of the merged files, what was read leaves the block cache. */
 enum { FORGET_PAGES = 8192 };
 
 /* ---- pages: those of the merged files, then the new ones ---- */
@@ -297,11 +298,12 @@ static void write_places(IndexFileMerge *merge, IndexFileFill *page) {
 
 /* ---- the file ---- */
 
-static bool are_merged_whole(const IndexFileMerge *merge) {
-    for (size_t l = merge->kept; l < merge->base->len; l++)
-        if (!index_file_is_whole(merge->base->levels[l].file))
-            return false;
-    return true;
+/* A block that is beyond repair fails the merge here, and not the process in a look-up. */
+static Status verify_merged(const IndexFileMerge *merge) {
+    Status status = OK;
+    for (size_t l = merge->kept; l < merge->base->len && status == OK; l++)
+        status = index_file_verify(merge->base->levels[l].file);
+    return status;
 }
 
 static void write_body(IndexFileMerge *merge) {
@@ -333,16 +335,16 @@ Status index_file_write(const char *path, const IndexInput *input, size_t kept) 
         .in = input, .out = &out, .base = input->base ? input->base : &none, .kept = kept};
 
     merge.start = index_stack_end(merge.base, kept);
-    if (!are_merged_whole(&merge))
-        return ERR_CORRUPT;
-    Status status = index_writer_open(path, input->cipher, &out);
+    Status status = verify_merged(&merge);
+    if (status == OK)
+        status = index_handle_keep_open(path); /* a failed checkpoint's generation is used again */
+    if (status == OK)
+        status = index_writer_open(path, input->cipher, &out);
     if (status != OK)
         return status;
     out.is_hurried = input->is_hurried;
     write_body(&merge);
     index_lookup_done(&merge.lookup);
-    if (out.status == OK && !are_merged_whole(&merge)) /* damaged meanwhile */
-        out.status = ERR_CORRUPT;
     forget_merged(&merge);
     return index_writer_finish(&out, input->folder.dir, path);
 }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "store/format/path.h"
 #include "store/index_file/index_file_format.h"
+#include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
 
 enum { HAS_REMOVALS = 1, HAS_EDITS = 2, HAS_MOVES = 4 }; /* page_patches */
@@ -25,6 +26,14 @@ char *index_folder_path(IndexFolder folder, uint64_t generation) {
 }
 
 /* ---- opening ---- */
+
+Status index_folder_open(IndexFolder folder, uint64_t generation, const Cipher *cipher,
+                         IndexCheck *check, IndexFile **out_file) {
+    CLEANUP(path_free) char *path = index_folder_path(folder, generation);
+    CLEANUP(path_free) char *parity_path = index_parity_path(folder, generation);
+    const IndexFileOptions options = {parity_path, check};
+    return index_file_open(path, cipher, check ? &options : NULL, out_file);
+}
 
 /* Takes file. False: it does not fit above the others. */
 static bool add_file(IndexStack *stack, IndexFile *file) {
@@ -116,9 +125,7 @@ Status index_stack_open(IndexFolder folder, IndexLayout *layout, const Cipher *c
     IndexStack *stack = mem_zalloc(sizeof *stack);
     for (size_t l = 0; l < layout->files.len; l++) {
         IndexFile *file;
-        char *path = index_folder_path(folder, layout->files.at[l]);
-        Status status = index_file_open(path, cipher, check, &file);
-        mem_free(path);
+        Status status = index_folder_open(folder, layout->files.at[l], cipher, check, &file);
         if (status == OK && !add_file(stack, file))
             status = ERR_CORRUPT;
         *out_failed = layout->files.at[l];
@@ -373,8 +380,11 @@ bool index_stack_find(const IndexStack *stack, Slice subject, uint32_t *out_ordi
 
 void index_stack_prefetch(const IndexStack *stack, Slice subject, unsigned step) {
     const uint64_t hash = index_file_hash(subject);
-    for (size_t l = 0; l < stack->len && l < PREFETCH_FILES_MAX; l++)
-        index_file_prefetch(stack->levels[l].file, hash, step);
+    for (size_t l = 0; l < stack->len && l < PREFETCH_FILES_MAX; l++) {
+        const uint32_t ordinal = index_file_prefetch(stack->levels[l].file, hash, step);
+        if (ordinal != INDEX_FILE_NO_SUBJECT && stack->len > 1)
+            __builtin_prefetch(&stack->stale[(stack->levels[l].first_ordinal + ordinal) / 64]);
+    }
 }
 
 void index_stack_subject(const IndexStack *stack, uint32_t ordinal, IndexFileSubject *out_subject) {

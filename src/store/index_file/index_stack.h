@@ -35,11 +35,14 @@ typedef struct IndexStack {
 typedef struct IndexFolder {
     const char *dir;
     uint32_t group;
-    const char *store_dir; /* has their positions files (index_positions.h); NULL: not used */
+    const char *store_dir; /* has their positions files and parity files; NULL: not used */
 } IndexFolder;
 
 /* <dir>/<group>.<generation>.run. Owned. */
 char *index_folder_path(IndexFolder folder, uint64_t generation);
+/* index_file_open with the folder's parity file; without options if check is NULL. */
+MUST_CHECK Status index_folder_open(IndexFolder folder, uint64_t generation, const Cipher *cipher,
+                                    IndexCheck *check, IndexFile **out_file);
 
 /* Takes the layout's patch if it succeeds. It fails as index_file_open does, and with ERR_CORRUPT
  * if the files and the patch do not fit together; *out_failed is then the file's generation.

@@ -119,7 +119,8 @@ Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     if (status == OK)
         status = index_file_write(path, input, kept);
     if (status == OK)
-        status = index_file_open(path, input->cipher, NULL, &file);
+        status = index_folder_open(input->folder, input->generation, input->cipher,
+                                   &(IndexCheck){UINT64_MAX}, &file);
     if (status == OK)
         status = index_stack_on(input->base, file, &layout, out_stack);
     index_layout_done(&layout);

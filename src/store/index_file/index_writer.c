@@ -10,8 +10,7 @@
 
 enum {
     /* Written in pieces that begin at multiples of this: Linux 6.16 and later then keep each in one
-     * large page, and a process that maps the file misses fewer of its addresses (a fifth to a
-     * third of the time of a read that misses the caches). */
+     * large page. */
     WRITE_BYTES = 2 * 1024 * 1024,
     /* Synced in steps, so that the log's syncs never find much of this in their way. */
     SYNC_BYTES = 8 * 1024 * 1024,

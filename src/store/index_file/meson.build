@@ -1,15 +1,18 @@
-# Immutable, mapped index files of large streams: how they look, how they are written and merged.
+# Immutable index files of large streams: how they look, how they are written and merged.
 # May include the log, whose positions they hold.
 store_sources += files(
-  'index_cipher.c',
+  'index_blocks.c',
   'index_columns.c',
   'index_file.c',
   'index_file_open.c',
   'index_file_salvage.c',
   'index_file_subjects.c',
   'index_file_write.c',
+  'index_handle.c',
+  'index_inspect.c',
   'index_layout.c',
   'index_name_sort.c',
+  'index_parity.c',
   'index_patch.c',
   'index_positions.c',
   'index_stack.c',

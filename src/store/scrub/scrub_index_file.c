@@ -1,5 +1,7 @@
 /* Scrubs an index file: its head, its body, then each piece of places, all by their checksums. */
 #include "base/mem.h"
+#include "store/format/path.h"
+#include "store/index_file/index_parity.h"
 #include "store/scrub/scrub_private.h"
 
 static void note(Scrub *scrub, uint64_t offset, uint64_t bytes, const char *what) {
@@ -21,6 +23,14 @@ static bool read_sums(Scrub *scrub) {
     return run->sums && hash_checksum(run->sums, len) == run->head.sums_checksum;
 }
 
+/* Only for a running server, which then writes both files anew. */
+static void check_parity(Scrub *scrub) {
+    const IndexFolder folder = {.group = (uint32_t)scrub->current.group, .store_dir = scrub->dir};
+    CLEANUP(path_free) char *path = index_parity_path(folder, scrub->current.number);
+    if (scrub->log && index_parity_is_corrupt(path, &scrub->run.head))
+        note(scrub, 0, 0, "parity file");
+}
+
 Status scrub_index_file_begin(Scrub *scrub) {
     IndexFileScrub *run = &scrub->run;
     bool is_given;
@@ -39,6 +49,8 @@ Status scrub_index_file_begin(Scrub *scrub) {
         note(scrub, run->head.body_end, index_file_sums_bytes(&run->head), "checksums");
         status = ERR_CORRUPT;
     }
+    if (status == OK)
+        check_parity(scrub);
     scrub->at = status == OK ? INDEX_FILE_HEAD_BYTES : scrub->size;
     return OK;
 }

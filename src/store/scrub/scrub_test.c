@@ -427,15 +427,13 @@ static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     write_a_run();
     CLEANUP(path_free) char *path = path_join(dir, "idx/7.3.run");
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
-    DiskFile *writer; /* so the file gets no lease, and damage reaches the mapping */
-    assert_int_equal(disk_open(path, DISK_WRITE, &writer), OK);
     assert_int_equal(index_stack_open((IndexFolder){runs, 7, NULL}, &layout, log_cipher(log_), NULL,
                                       &(uint64_t){0}, &run),
                      OK);
-    disk_close(writer);
-    assert_true(index_file_is_whole(run->levels[0].file));
-    flip("idx/7.3.run", INDEX_FILE_HEAD_BYTES + 1000);
-    assert_false(index_file_is_whole(run->levels[0].file));
+    assert_int_equal(index_file_verify(run->levels[0].file), OK);
+    for (unsigned block = 0; block <= 16; block++) /* one more than its parity covers */
+        flip("idx/7.3.run", INDEX_FILE_HEAD_BYTES + block * INDEX_FILE_BLOCK_BYTES);
+    assert_int_equal(index_file_verify(run->levels[0].file), ERR_CORRUPT);
     IndexInput input = {.folder = {runs, 7}, .generation = 4, .end = UINT64_MAX, .base = run};
     assert_int_equal(index_stack_write(&input, &merged), ERR_CORRUPT);
     assert_false(exists("idx/7.4.run"));

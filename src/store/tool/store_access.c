@@ -35,6 +35,7 @@ static const Part store_parts[] = {
     {"imported", PATH_READ},
     {"checkpoint.[0-9]*", PATH_READ},
     {"checkpoint.tmp", PATH_WRITE},
+    {"parity.[0-9]*", PATH_READ},
     {"positions.[0-9]*", PATH_READ},
     {"positions.tmp", PATH_WRITE},
     {"log", PATH_WRITE, log_parts},

@@ -4,6 +4,7 @@
 
 #include "io/disk.h"
 #include "store/format/path.h"
+#include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
 #include "store/scrub/scrub.h"
 
@@ -29,9 +30,10 @@ static bool is_of_store(const char *name, bool is_dir) {
                                         "HISTORY",  "DUPLICATE", "JUMP",           NULL};
     static const char *const folders[] = {"log", "idx", "bad", NULL};
     uint64_t number;
-    return is_dir ? is_one_of(name, folders)
-                  : is_one_of(name, files) || index_positions_is_name(name) ||
-                        path_number_of(name, "checkpoint.", "", &number);
+    return is_dir
+               ? is_one_of(name, folders)
+               : is_one_of(name, files) || index_positions_is_name(name) ||
+                     index_parity_is_name(name) || path_number_of(name, "checkpoint.", "", &number);
 }
 
 static bool is_of_log(const char *name, bool is_dir) {

@@ -16,7 +16,8 @@ Status stream_fill_reset(Stream *stream) {
     StreamParts *parts = stream->parts;
     if (parts->build)
         return ERR_BUSY;
-    stream_settle_places(stream);
+    if (stream->unseen) /* only then: it reads the index files, which may be what is damaged */
+        stream_settle_places(stream);
     if (stream->leases)
         stream->js->leases->free(stream);
     txn_state_free(stream);
