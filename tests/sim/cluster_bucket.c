@@ -18,6 +18,7 @@ Book *sim_bucket_create(unsigned replicas) {
 
     (void)snprintf(book->name, sizeof book->name, OBJECTS_STREAM);
     book->created = MAYBE;
+    book->jumps = true;
     (void)snprintf(config, sizeof config,
                    "{\"name\":\"%s\",\"description\":\"%u\",\"num_replicas\":%u,%s,"
                    "\"subjects\":[\"$O.b.C.>\",\"$O.b.M.>\"],\"discard\":\"new\","

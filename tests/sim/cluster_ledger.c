@@ -154,9 +154,10 @@ static void doubt(Certainty *certainty) {
 /* What lies in its log and is not applied may come back. */
 void ledger_go_back_to(Book *book, const Stream *survivor) {
     const Consumer *consumer = consumer_set_find(survivor->consumers, LIT("C"));
-    uint64_t last = book->jumps ? 0 : survivor->state.last_seq;
+    uint64_t last = survivor->state.last_seq;
     seed_tell("%s goes back to %" PRIu64 "\n", book->name, last);
-    forget_above(book, last);
+    forget_above(book, book->jumps ? 0 : last);
+    book->last_applied = last;
     doubt(&book->deleted);
     if (!consumer)
         doubt(&book->has_consumer);

@@ -80,7 +80,8 @@ void retention_on_removal(Stream *stream, uint64_t seq) {
 
 static void note_purge(Stream *stream, Slice filter, uint64_t below, uint64_t keep) {
     const Filters filters = {&filter, filter.len > 0};
-    for (uint64_t seq = stream->state.last_seq; seq && seq >= stream->state.first_seq; seq--) {
+    for (uint64_t seq = stream->state.last_seq; seq && seq >= stream->state.first_seq;
+         seq = msg_index_prev(stream->index, seq - 1)) {
         if (!msg_index_get(stream->index, seq) || !filters_match(&filters, subject_at(stream, seq)))
             continue;
         if (keep)
