@@ -31,13 +31,13 @@ def plain_bytes(store):
     return found
 
 
-def put(server, count, first=0):
+def put(server, count, first=0, skipped=0):
     with Wire(server.port) as wire:
         if first == 0:
             wire.api("STREAM.CREATE.KV_B", {"name": "KV_B", "description": "MARKER", "subjects": ["$KV.B.>"], "max_msgs_per_subject": 1, "allow_rollup_hdrs": True, "deny_delete": True, "allow_direct": True, "num_replicas": 1})
         for i in range(first, first + count):
             reply = json.loads(wire.request(f"$KV.B.MARKER{i}", MARKER + b" %d" % i, {"MARKER-Header": "MARKER"}).data)
-            assert reply.get("seq") == i + 1, reply
+            assert reply.get("seq") == skipped + i + 1, reply
 
 
 def get(server, count):
@@ -216,7 +216,9 @@ def tools_verify_without_the_key_and_look_into_records_with_it(context):
         shutil.move(copy, store)
         again(server, block("one"))
         get(server, 400)
-        put(server, 10, 400)
+        with Wire(server.port) as wire:
+            next_seq = wire.api("STREAM.INFO.KV_B")["hw_jump"]["next_seq"]
+        put(server, 10, 400, skipped=next_seq - 401)
         get(server, 410)
 
 

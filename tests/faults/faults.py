@@ -829,6 +829,11 @@ def a_kill_in_the_first_start_of_a_restored_store_leaves_no_erased_message(conte
 
 
 @test
+def a_restored_bucket_jumps_although_its_first_write_fails(context):
+    restored.faults_cost_no_jump(context)
+
+
+@test
 def power_cuts_at_every_step_of_a_start(context):
     server, load = fresh(context, " checkpoint_bytes: 300000\n", 101)
     try:

@@ -1,11 +1,13 @@
-"""A store that was restored from a backup, whose old segments hold a message that was erased since."""
+"""Faults in the first start of a store that was restored from a backup."""
 
+import contextlib
+import json
 import os
 import shutil
 import subprocess
 from typing import Any
 
-from layer import KILL, REMOVE, RENAME
+from layer import ERROR, KILL, REMOVE, RENAME, WRITE
 from load import must
 from space import SMALL, files_with, until_erased
 from wire import Wire
@@ -50,3 +52,30 @@ def kills_leave_no_erased_message(context: Any) -> None:
             until(lambda: not files_with(server, secret), lambda: files_with(server, secret))
             with Wire(server.port) as wire:
                 must("message" in wire.api("STREAM.MSG.GET.S", {"seq": 2}), "a message is lost")
+
+
+def put_when_possible(server: Any) -> int:
+    with Wire(server.port) as wire:
+        return int(until(lambda: json.loads(wire.request("KV_b", "x").data).get("seq"), "a put"))
+
+
+def faults_cost_no_jump(context: Any) -> None:
+    with context.server(SMALL) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.KV_b", {"name": "KV_b"})
+        backup, store = f"{server.dir}/backup", server.store()
+        subprocess.run([server.binary, "backup", store, backup], check=True, capture_output=True)
+        for kind in ERROR, KILL:
+            lost = put_when_possible(server)
+            server.kill()
+            shutil.rmtree(store)
+            subprocess.run([server.binary, "restore", backup, store], check=True, capture_output=True)
+            server.rule(WRITE, kind=kind, count=1, pattern=".log")
+            with contextlib.suppress(RuntimeError):
+                server.start()
+            until(server.hits, "the fault")
+            server.heal()
+            if kind == KILL:
+                server.kill()
+                server.start()
+            must(put_when_possible(server) > lost + 1, "a revision is reused")
