@@ -111,18 +111,20 @@ void sim_bucket_use(unsigned via) {
 
 /* ---- the audit ---- */
 
+/* A step-down needs another replica, whose disk has not been slow of late. */
 static void renew_leader(void) {
     enum { RETRY_MS = 60 * 1000 };
     static Book bucket = {.name = OBJECTS_STREAM};
     const unsigned leader = sim_bucket_leader();
 
-    if (leader != NOBODY && server_stream(leader, OBJECTS_STREAM)->config->num_replicas == 1) {
-        server_end(leader, END_STOP);
-        server_start(leader);
-        world_run(RETRY_MS); /* its first pass may come before the stream is served */
-    } else if (!client_wait(client_step_down(0, &bucket))) {
-        seed_fail("the bucket's leader does not step down");
-    }
+    if (leader == NOBODY)
+        seed_fail("the bucket has lost its leader");
+    if (server_stream(leader, OBJECTS_STREAM)->config->num_replicas > 1 &&
+        client_wait(client_step_down(0, &bucket)))
+        return;
+    server_end(leader, END_STOP);
+    server_start(leader);
+    world_run(RETRY_MS); /* its first pass may come before the stream is served */
 }
 
 /* That many days after the start. A new leader applies the rules and sweeps, without the hour's
