@@ -12,6 +12,7 @@
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/meta_members.h"
 #include "journal/raft/replica_renew.h"
 #include "link_sim.h"
 
@@ -299,10 +300,32 @@ static bool has_joined(unsigned n, unsigned region) {
            !catalog_is_shut_out(own);
 }
 
+/* A replica in a third region that has not heard of the failover yet will follow its former leader
+ * when that returns. The audit requires that it is replaced. */
+static void give_up_unaware_replicas(Book *book, unsigned region) {
+    const Stream *streams[SERVERS_MAX] = {0};
+    uint64_t newest_term = 0;
+
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = regions_of(n) == region ? NULL : server_stream(n, book->name);
+        if (!stream || ledger_book_of(stream) != book || !stream->group.replica ||
+            !stream->group.index_applied)
+            continue;
+        streams[n] = stream;
+        if (journal_term(&stream->group) > newest_term)
+            newest_term = journal_term(&stream->group);
+    }
+    for (unsigned n = 0; n < world.count; n++)
+        if (streams[n] && journal_term(&streams[n]->group) + RESCUE_TERM_GAP <= newest_term)
+            vec_push(&book->outdated_replicas, journal_replica(&streams[n]->group));
+}
+
 void failover_return(unsigned region, void (*use)(unsigned via)) {
     const uint64_t until_ms = world.now_ms + PATIENCE_MS;
 
     fault_heal_all();
+    for (unsigned i = 0; i < ledger.book_count; i++)
+        give_up_unaware_replicas(&ledger.books[i], region);
     for (unsigned n = 0; use && n < world.count; n++) /* its old leaders answer until they hear */
         while (regions_of(n) == region && !catalog_is_shut_out(catalog_on(n)) &&
                !has_joined(n, region) && world.now_ms < until_ms)
