@@ -259,6 +259,10 @@ static bool bring_over(const Move *move, bool is_mirrored, bool has_mirror) {
     json_auto_t *info = move_info(move, move->to);
     (void)printf("%s: moved%s%s; it took no writes for %.1f s\n", move->name,
                  cluster_of(info)[0] ? " to cluster " : "", cluster_of(info), paused_s);
+    if (mark_of(info, "_holdwater.s3.policy")[0])
+        (void)printf("%s: the old bucket keeps its policy, so what was public there stays so until "
+                     "you delete it\n",
+                     move->name);
     return consumers_resume(move, move->to);
 }
 

@@ -90,6 +90,7 @@ server_sources = files(
   'command/repository_command.c',
   'command/repository_drill.c',
   'command/repository_list.c',
+  'command/restore_notes.c',
   'command/restore_plan.c',
   'command/signal_command.c',
   'command/store_command.c',

@@ -85,10 +85,12 @@ def stored_keys_go_from_one_server_to_three_into_backups_and_back_to_one(context
     def tool(*words):
         done = subprocess.run([context.binary, *words], capture_output=True, text=True)
         assert done.returncode == 0, done
+        return done.stdout
 
     def restore(member, *flags):
         shutil.rmtree(f"{member.dir}/store")
-        tool("restore", f"{member.dir}/backup", f"{member.dir}/store", "--key-file", key_file, *flags)
+        said = tool("restore", f"{member.dir}/backup", f"{member.dir}/store", "--key-file", key_file, *flags)
+        assert '"kept"' in said and '"gone"' not in said, said
 
     try:
         key_file.write_text("the key of the store")
@@ -173,3 +175,15 @@ def members_warn_when_their_configured_s3_keys_differ(context):
         assert "n1 and n2" not in n1.log_text()
         n3.reload(more=before)
         until(lambda: "different keys" not in warnings(), warnings)
+
+
+@test(only_ours=True)
+def purging_an_account_revokes_its_keys(context):
+    with with_s3(context) as cluster, cluster["n2"].wire(**SYSTEM) as system, cluster["n1"].wire() as wire:
+        cluster.until_healthy()
+        keys = create_keys(cluster["n1"], "one", "two")
+        ask(wire, "STREAM.CREATE.S", {"name": "S"})
+        ask(system, "ACCOUNT.PURGE.OTHER")
+        assert_keys(cluster, keys, [])
+        assert ask(system, "ACCOUNT.PURGE.A")["initiated"] and ask(wire, "STREAM.NAMES")["total"] == 0
+        until(lambda: all(try_key(member, one) == "InvalidAccessKeyId" for member in cluster for one in keys))

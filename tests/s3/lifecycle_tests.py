@@ -2,6 +2,7 @@
 
 import email.utils
 import json
+import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -207,3 +208,29 @@ def a_rule_without_a_filter_applies_to_all_objects(context):
         put(s3, b"x")
         put_rules(s3, [{"Status": "Enabled", "Expiration": PAST}])
         until(lambda: keys(s3) == [], "the expiry")
+
+
+@test(servers=(1,))
+def a_restore_keeps_rules_from_removing_objects_again(context):
+    with context.start() as servers, Programs(servers) as programs:
+        s3, store = plain_bucket(servers), f"{servers[0].dir}/store"
+        put(s3, b"precious")
+        put_rules(s3, [rule(Expiration=PAST)])
+        until(lambda: not keys(s3))
+        with servers.wire() as wire:
+            removed = datetime.fromisoformat(wire.api("STREAM.INFO.OBJ_one")["state"]["last_ts"])
+        point = "--at", (removed - timedelta(milliseconds=100)).isoformat()
+        programs.run(context.binary, "backup", store, "backup")
+        servers[0].stop(), shutil.rmtree(store)
+        assert 'change them:\n  "A" > "OBJ_one"' in programs.run(context.binary, "restore", "backup", store, *point)
+        servers[0].start(), servers.until_ready()
+        s3.create_bucket(Bucket="new"), s3.put_object(Bucket="new", Key="k")
+        s3.put_bucket_lifecycle_configuration(Bucket="new", LifecycleConfiguration={"Rules": [rule(Expiration=PAST)]})
+        until(lambda: not s3.list_objects_v2(Bucket="new")["KeyCount"], "a later pass")
+        assert keys(s3) == ["k"]
+        put_rules(s3, [rule("changed", Expiration=PAST)])
+        until(lambda: not keys(s3))
+
+        programs.run("nats", "stream", "rm", "--force", "OBJ_one")
+        programs.run(context.binary, "restore", "backup", "--to", programs.env["NATS_URL"], "--stream", "OBJ_one", *point)
+        assert s3.get_bucket_lifecycle_configuration(**ONE)["Rules"][0]["Status"] == "Disabled" and keys(s3) == ["k"]

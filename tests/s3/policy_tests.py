@@ -339,7 +339,7 @@ def a_policy_follows_its_bucket_but_not_a_copy(context):
         programs.run("nats", "stream", "rm", "--force", "OBJ_b12")
         assert "policy" not in restore("OBJ_b12")
         assert ask(old, "/b12/pub/a") == 200
-        programs.run(context.binary, "move", "--from", url, "--to", url.replace(old[0].client_url, new[0].client_url), "OBJ_b12")
+        assert "keeps its policy" in programs.run(context.binary, "move", "--from", url, "--to", url.replace(old[0].client_url, new[0].client_url), "OBJ_b12")
         assert (ask(new, "/b12/pub/a"), ask(new, "/b12/secret")) == (200, DENIED)
 
 

@@ -8,6 +8,7 @@
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -471,6 +472,8 @@ void catalog_on_account_purge(ApiCall *call) {
         api_reply_error(call, error);
         return;
     }
+    if (catalog_purge_key(catalog, call))
+        return;
     catalog_page(catalog, call->stream, (Slice){0}, PURGED_AT_ONCE, api_arena(call), &page);
     LOG_INFO("account purge asked for", "account=%.*s streams=%zu", SLICE_ARG(call->stream),
              page.total);

@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/sort.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/sequence_jump.h"
 #include "jetstream/config/versioning.h"
 #include "proto/json_members.h"
@@ -34,6 +35,7 @@ static void take_config(StreamSummary *stream, Slice json) {
     if (!json.len || stream_config_parse_stored(json, &config) != OK)
         return;
     stream->reuses_sequences = sequences_are_reused(config, true);
+    stream->has_lifecycle_rules = s3_metadata_get(config, S3_LIFECYCLE_KEY).len > 0;
     stream_config_free(config);
 }
 

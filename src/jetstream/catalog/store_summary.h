@@ -14,6 +14,7 @@ typedef struct StreamSummary {
     uint32_t group;
     Assignment assignment;
     bool reuses_sequences; /* after a restore (sequence_jump.h) */
+    bool has_lifecycle_rules;
 } StreamSummary;
 
 typedef struct StoreSummary {

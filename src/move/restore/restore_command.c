@@ -1,5 +1,6 @@
 #include "move/restore/restore_command.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "move/admin_connect.h"
@@ -12,7 +13,11 @@ enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 static const char *const passed_flags[] = {
     "--config",   "--at",     "--from",    "--key-file",         "--work-dir",
     "--endpoint", "--region", "--ca-file", "--credentials-file", "--history"};
-enum { PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0], PASSED_CONFIG = 0 };
+enum {
+    PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0],
+    PASSED_CONFIG = 0,
+    PASSED_AT = 1
+};
 
 typedef struct Command {
     Admin admin;
@@ -139,6 +144,24 @@ static void drop_rules_of_copy(const Command *command) {
             stderr);
 }
 
+/* They would remove the restored objects again within seconds. */
+static void disable_rules(const Command *command) {
+    json_t *metadata = json_object_get(json_object_get(command->reader.head, "config"), "metadata");
+    json_auto_t *lifecycle = json_loads(text_of(metadata, "_holdwater.s3.lifecycle"), 0, NULL);
+    const json_t *rules = json_object_get(lifecycle, "rules");
+
+    if (json_array_size(rules) == 0)
+        return;
+    for (size_t i = 0; i < json_array_size(rules); i++)
+        json_object_set_new(json_array_get(rules, i), "disabled", json_true());
+    char *text = json_dumps(lifecycle, JSON_COMPACT);
+    json_object_set_new(metadata, "_holdwater.s3.lifecycle", json_string(text));
+    free(text);
+    (void)fputs(
+        "warning: the bucket's lifecycle rules are disabled: check them, and enable them again\n",
+        stderr);
+}
+
 static bool run(Command *command) {
     Side *to = &command->admin.side;
 
@@ -151,6 +174,8 @@ static bool run(Command *command) {
         return false;
     drop_foreign_policy(command);
     drop_rules_of_copy(command);
+    if (command->passed[PASSED_AT])
+        disable_rules(command);
     if (stream_restore_run(&command->restore))
         return true;
     if (to->code == CODE_NO_PEERS || to->code == CODE_NOT_CLUSTERED)

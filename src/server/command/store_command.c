@@ -19,6 +19,7 @@
 #include "server/command/check_command.h"
 #include "server/command/import_command.h"
 #include "server/command/repository_command.h"
+#include "server/command/restore_notes.h"
 #include "server/command/restore_plan.h"
 #include "server/config/command_line.h"
 #include "server/store_dir.h"
@@ -196,10 +197,12 @@ static Status make_standalone(const Words *words, const char *dir, bool *is_dama
     return status;
 }
 
-static void write_reusing(const Words *words, const char *dir, Buf *out) {
+static void write_notes(const Words *words, const char *dir, Buf *out) {
     StoreSummary summary;
-    if (store_summary_read(dir, words->key, NULL, &summary) == OK)
+    if (store_summary_read(dir, words->key, NULL, &summary) == OK) {
+        restore_notes_write(out, &summary, words->is_json);
         store_summary_write_reusing(out, &summary, words->is_json);
+    }
     store_summary_done(&summary);
 }
 
@@ -219,7 +222,7 @@ static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out
         return not_done(words, status, "the streams cannot be copied into a single server's store");
     }
     if (is_restore)
-        write_reusing(words, dir, out);
+        write_notes(words, dir, out);
     if (words->is_json)
         buf_append(out, losses.is_locked || status != OK ? LIT(",\"locked\":true}\n") : LIT("}\n"));
     else if (losses.is_locked && is_restore)
@@ -476,15 +479,17 @@ static int restore(const Words *words) {
         buf_append_lit(&time, ", newest entry of ");
     if (is_time_known || words->is_json)
         time_write(&time, report.last_time_ns);
-    buf_printf(&out,
-               words->is_json
-                   ? "{\"done\":true,\"segments\":%llu,\"records\":%llu,\"last_block\":%llu,"
-                     "\"checkpoint\":%llu,\"damaged_blocks\":%llu,\"last_time\":\"%.*s\""
-                   : "%llu segments, %llu records, up to block %llu, checkpoint %llu, %llu damaged "
-                     "blocks%.*s\n",
-               (unsigned long long)report.segments, (unsigned long long)report.records,
-               (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
-               (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
+    if (words->is_json || !words->repository || report.damaged_blocks) /* --seq needs blocks */
+        buf_printf(
+            &out,
+            words->is_json
+                ? "{\"done\":true,\"segments\":%llu,\"records\":%llu,\"last_block\":%llu,"
+                  "\"checkpoint\":%llu,\"damaged_blocks\":%llu,\"last_time\":\"%.*s\""
+                : "%llu segments, %llu records, up to block %llu, checkpoint %llu, %llu damaged "
+                  "blocks%.*s\n",
+            (unsigned long long)report.segments, (unsigned long long)report.records,
+            (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
+            (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
     buf_done(&time);
     write_destination(words, "directory", "restored", &out);
     buf_append(&out, buf_slice(&notes));

@@ -23,6 +23,17 @@ void catalog_propose_revocation(Catalog *catalog, Slice id, ApiCall *call) {
     catalog_append(catalog, catalog_new_proposal(catalog, call), RECORD_S3_KEY, id, (Slice){0});
 }
 
+bool catalog_purge_key(Catalog *catalog, ApiCall *call) {
+    const StoredKey *key;
+
+    for (size_t at = 0; (key = key_table_next(&catalog->keys, &at)) != NULL;)
+        if (slice_equal(key->account, call->stream)) {
+            catalog_propose_revocation(catalog, key->id, call);
+            return true;
+        }
+    return false;
+}
+
 static void log_change(const Catalog *catalog, const char *event, const StoredKey *key) {
     if (catalog->is_started)
         LOG_INFO(event, "name=%.*s access_key=%.*s account=%.*s buckets=\"%.*s\"",
@@ -52,6 +63,8 @@ void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
     catalog_write_again(catalog, record);
     if (key)
         key_api_answer_created(call, key);
+    else if (call->endpoint->run == catalog_on_account_purge)
+        catalog_on_account_purge(call);
     else
         revocation_finish(call);
 }

@@ -9,6 +9,9 @@ size_t catalog_key_count(const Catalog *catalog);
 /* Both take call, which may be NULL. */
 void catalog_propose_key(Catalog *catalog, const StoredKey *key, ApiCall *call);
 void catalog_propose_revocation(Catalog *catalog, Slice id, ApiCall *call);
+/* For ACCOUNT.PURGE: takes call and revokes one key of its account, after which the purge goes on.
+ * False: the account has none. */
+bool catalog_purge_key(Catalog *catalog, ApiCall *call);
 /* RECORD_S3_KEY. Takes call, which may be NULL. */
 void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call);
 /* Keys follow their buckets to another account. */

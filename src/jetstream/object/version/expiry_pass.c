@@ -29,6 +29,7 @@ struct ExpiryPass {
     Timer timer;
     Buf rules; /* their JSON; empty: no pass is planned or under way */
     Buf prefix;
+    bool has_new_rules; /* since this server has led the bucket */
     ObjectCall list;
     Arena *arena; /* of page */
     ListPage page;
@@ -61,7 +62,9 @@ static void stop(ObjectState *state) {
 
 static void schedule(ExpiryPass *pass, uint64_t wait_ns) {
     const Stream *stream = pass->state.stream;
+    const bool has_new_rules = pass->has_new_rules;
     stop(&pass->state);
+    pass->has_new_rules = has_new_rules;
     buf_append(&pass->rules, s3_metadata_get(stream->config, S3_LIFECYCLE_KEY));
     if (pass->rules.len)
         timer_set(stream->group.home, &pass->timer, clock_mono_ns() + wait_ns);
@@ -220,10 +223,18 @@ static void on_page(ObjectCall *call, ObjectResult result, const ObjectMessage *
 
 /* ---- when ---- */
 
+static bool is_paused(const ExpiryPass *pass) {
+    const Stream *stream = pass->state.stream;
+    const int64_t restored_ns = stream->js->jump_ns;
+    return !pass->has_new_rules && stream->created_ns < restored_ns &&
+           clock_wall_ns() - restored_ns < (int64_t)RULES_PAUSED_HOURS * 3600 * NS_PER_S;
+}
+
 static void on_timer(Timer *timer) {
     ExpiryPass *pass = CONTAINER_OF(timer, ExpiryPass, timer);
     Stream *stream = pass->state.stream;
-    if (!stream_is_served(stream) || object_store_check_writable(stream).status != OBJECT_OK) {
+    if (!stream_is_served(stream) || is_paused(pass) ||
+        object_store_check_writable(stream).status != OBJECT_OK) {
         finish(pass, RETRY_NS);
         return;
     }
@@ -243,8 +254,11 @@ void expiry_pass_watch(Stream *stream) {
     static const ObjectStateOps ops = {.size = sizeof(ExpiryPass), .init = init, .stop = stop};
     if (!stream->is_started || !stream_is_object_store(stream))
         return;
-    const ExpiryPass *pass = object_state_find(stream, &ops);
-    if (!slice_equal(s3_metadata_get(stream->config, S3_LIFECYCLE_KEY),
-                     pass ? buf_slice(&pass->rules) : (Slice){0}))
-        schedule(object_state_get(stream, &ops), FIRST_PASS_NS);
+    ExpiryPass *pass = object_state_find(stream, &ops);
+    if (slice_equal(s3_metadata_get(stream->config, S3_LIFECYCLE_KEY),
+                    pass ? buf_slice(&pass->rules) : (Slice){0}))
+        return;
+    if (pass && pass->rules.len)
+        pass->has_new_rules = true;
+    schedule(object_state_get(stream, &ops), FIRST_PASS_NS);
 }

@@ -7,5 +7,9 @@
 
 #include "jetstream/message/stream_read.h"
 
+/* A store may be restored to get back what a wrong rule has removed. So its buckets have no pass
+ * for so long, unless their rules change. */
+enum { RULES_PAUSED_HOURS = 24 };
+
 /* JetStream.watch_lifecycle: any stream has started, or has a new config. */
 void expiry_pass_watch(Stream *stream);
