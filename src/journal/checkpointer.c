@@ -3,6 +3,7 @@
  * It asks one worker after the other to save its groups, a few per turn. A worker has applied all
  * entries before the floor by then, since the log mails a batch home before it moves its head. */
 
+#include "base/arith.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
@@ -13,6 +14,8 @@
 
 /* A checkpoint for the sake of space follows at least so many times its own size in log. */
 enum { LOG_PER_STATE_MIN = 4 };
+/* One is due when the log has grown by this share of the room that publishes have left. */
+enum { ROOM_SHARE = 4 };
 
 typedef enum Phase { PHASE_IDLE, PHASE_SAVING, PHASE_WRITING, PHASE_DISABLED } Phase;
 
@@ -29,6 +32,7 @@ struct Checkpointer {
     uint64_t records_last, records; /* in the log before those heads; 0 after a start */
     LogPosition considered;         /* the log's head at the last checkpointer_consider */
     uint64_t state_bytes;
+    uint64_t failures;
     bool is_due;
     unsigned requested; /* checkpoints that shall follow at once */
     CheckpointWriter *writer;
@@ -61,6 +65,7 @@ typedef struct Saving {
     size_t bytes; /* of all states */
     Buf replicas; /* their notes (replica_save) */
     LogPosition retained;
+    uint64_t merge_bytes; /* the largest of a group */
     GroupFreeze freeze;
     uint32_t frozen; /* the group that is saved meanwhile */
     bool is_freezing, has_failed;
@@ -150,6 +155,10 @@ bool checkpointer_is_disabled(const Checkpointer *checkpointer) {
     return checkpointer->phase == PHASE_DISABLED;
 }
 
+uint64_t checkpointer_failures(const Checkpointer *checkpointer) {
+    return checkpointer->failures;
+}
+
 LogPosition checkpointer_own_floor(const Checkpointer *checkpointer) {
     LogPosition floor = log_floor(checkpointer->store->log);
     return checkpointer->own_floor > floor ? checkpointer->own_floor : floor;
@@ -185,6 +194,15 @@ static bool needs_space(const Checkpointer *checkpointer) {
     return grown >= log_reclaim_step(log) && grown / LOG_PER_STATE_MIN >= checkpointer->state_bytes;
 }
 
+/* Index files grow with the log since the last checkpoint, and must still fit. */
+static bool outgrows_room(const Checkpointer *checkpointer) {
+    const JournalStore *store = checkpointer->store;
+    const SpaceBudget budget = store_space_budget(store->space);
+    const uint64_t grown = log_bytes_after(store->log, checkpointer->begun_last);
+    return grown >= budget.step && grown >= checkpointer->state_bytes &&
+           grown >= minus_or_zero(log_room(store->log), budget.publish) / ROOM_SHARE;
+}
+
 /* A fill has thousands of messages in one record, and can outrun any checkpoint. So it stops for
  * one after as many messages as there may be records between two. */
 static bool has_filled_much(const JournalStore *store, const AtomicCount *since) {
@@ -218,7 +236,8 @@ void checkpointer_consider(Checkpointer *checkpointer) {
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
     checkpointer->considered = head;
-    if (checkpointer->is_due || has_grown(checkpointer) || needs_space(checkpointer))
+    if (checkpointer->is_due || has_grown(checkpointer) || needs_space(checkpointer) ||
+        outgrows_room(checkpointer))
         begin(checkpointer);
 }
 
@@ -415,6 +434,8 @@ static void save_some(Task *task) {
         }
         list_remove(&saving->marker);
         list_push_front(next, &saving->marker);
+        if (group->merge_bytes > saving->merge_bytes)
+            saving->merge_bytes = group->merge_bytes;
         if (group->is_memory || save_kept(saving, group))
             continue;
         if (begin_freeze(saving, group))
@@ -460,6 +481,7 @@ static void on_saved(Worker *here, Mail *mail) {
     }
     checkpointer->retained = saving->retained;
     checkpointer->state_bytes = saving->bytes;
+    store_space_note_checkpoint(checkpointer->store->space, saving->bytes, saving->merge_bytes);
     State traces = {.group = CHECKPOINT_TRACES};
     log_traces_save(checkpointer->store->log, &traces.bytes);
     if (traces.bytes.len)
@@ -544,6 +566,8 @@ static void write_done(Worker *here, OffloadJob *job) {
                     "next=\"no data is lost; check the disk and its free space\"",
                     checkpointer->store->dir, status_text(write->status));
     }
+    checkpointer->failures = write->status == OK ? 0 : checkpointer->failures + 1;
+    store_space_end_checkpoint(checkpointer->store->space);
     if (write->status == ERR_FULL)
         log_lend_space(checkpointer->store->log);
     atomic_count_publish(&checkpointer->store->filled_saved,

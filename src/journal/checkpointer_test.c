@@ -21,7 +21,8 @@ static void checkpoints_free_the_log_and_are_what_a_restart_begins_with(void **s
     for (int i = 0; i < 1000; i++)
         for (unsigned k = 0; k <= WORKERS; k++)
             worker_turn(all[k], false);
-    assert_true(journal_store_bytes(store) < 25 * 1024 * 1024); /* of 60 MB written */
+    assert_true(log_bytes_used(journal_log(all[0]->journal)) <
+                25 * 1024 * 1024); /* of 60 MB written */
     close_store();
 
     open_store(1024 * 1024);

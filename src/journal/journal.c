@@ -91,7 +91,7 @@ Status journal_health(const Journal *journal) {
     const Log *log = journal->store->log;
     if (log_is_failed(log))
         return ERR_IO;
-    return log_is_full(log) ? ERR_FULL : OK;
+    return store_space_is_full(journal->store->space) ? ERR_FULL : OK;
 }
 
 void journal_add_group(Journal *journal, JournalGroup *group) {
@@ -179,7 +179,7 @@ static void push_context(Buf *contexts, JournalGroup *group, const ProposalConte
 }
 
 /* Why an entry cannot even be submitted. */
-static Status refusal(const Journal *journal, const JournalGroup *group, const Record *draft,
+static Status refusal(Journal *journal, const JournalGroup *group, const Record *draft,
                       bool is_small) {
     if (draft->subject.len > UINT16_MAX ||
         RECORD_HEADER_BYTES + draft->subject.len + draft->headers.len + draft->payload.len >
@@ -192,7 +192,11 @@ static Status refusal(const Journal *journal, const JournalGroup *group, const R
     const Log *log = journal->store->log;
     if (log_is_failed(log) || journal->is_refusing || journal->refused != 0)
         return ERR_IO;
-    return log_is_full(log) && !is_small ? ERR_FULL : OK;
+    const bool is_admitted = store_space_admits(journal->store->space, draft, is_small);
+    if (is_small)
+        return is_admitted ? OK : ERR_FULL;
+    journal->lacks_room |= !is_admitted;
+    return journal->lacks_room ? ERR_FULL : OK;
 }
 
 /* With room for the heads of its block, and of the note in which a fill sends it. */
@@ -240,6 +244,8 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
     if (__builtin_expect(group->replica != NULL, 0)) {
         if (why == OK && !fits_segment(journal, draft))
             why = ERR_FULL; /* a refusal by the log would cost the replica its lead */
+        if (why == OK && !is_small && replica_majority_is_full(group->replica))
+            why = ERR_FULL;
         if (why == OK && replica_takes(group->replica))
             replica_append(group->replica, draft, context);
         else
@@ -640,6 +646,9 @@ static void on_nudged(Worker *here, Mail *mail) {
 
 static void nudge_when_grown(Journal *journal) {
     LogPosition head = log_head(journal->store->log);
+    const StoreSpace *space = journal->store->space;
+    journal->wants_nudge |= store_space_is_unwatched(space) &&
+                            (head != journal->nudged_at || store_space_delays(space));
     if (journal->is_nudge_out ||
         (!journal->wants_nudge &&
          head - journal->nudged_at < checkpointer_step(journal->store->checkpointer)))
@@ -679,8 +688,10 @@ static void on_turn(TurnHook *hook) {
     if (delivered >= JOURNAL_ENTRIES_PER_TURN || !list_is_empty(&journal->due))
         worker_run_next_turn(journal->home, &journal->more);
     allow_next_turn(journal);
+    journal->lacks_room = false;
     if (journal->home->index == 0) {
         index_watch_consider(journal->store->index_watch);
+        store_space_consider(journal->store->space);
         cleaner_consider(journal->store->cleaner);
         checkpointer_consider(journal->store->checkpointer);
         journal_note_rest(journal->store);

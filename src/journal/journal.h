@@ -61,6 +61,7 @@ struct GroupMove {
     uint64_t plain_new_bytes;           /* and of these, from floor_segment on */
     uint64_t packed_bytes, frame_bytes; /* out: of records that were compressed; what they take */
     uint64_t bytes_left;                /* of log that may still be written */
+    uint64_t room_min;                  /* with less room in the log, no bytes are left */
     uint64_t records, bytes;            /* out: that were moved, and of log that it took */
     uint64_t entries;                   /* out: that were appended */
     uint64_t entry_bytes;               /* of an entry, about: more may not fit into a segment */
@@ -169,6 +170,7 @@ struct JournalGroup {
     bool wants_index_file; /* set by the group: its next freeze must write a file */
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */
+    uint64_t merge_bytes;    /* set by the group: its index files need so much room for a merge */
     struct Replica *replica; /* NULL: not replicated */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
@@ -181,8 +183,7 @@ struct JournalGroup {
 };
 
 typedef struct JournalOptions {
-    LogOptions log;            /* journal_store_open fills in what it knows itself: free_low_bytes,
-                                  recovered, to_recover */
+    LogOptions log; /* journal_store_open fills in what it knows itself: recovered, to_recover */
     uint64_t checkpoint_bytes; /* of log between two checkpoints; 0 = default 256 MiB */
     uint64_t cache_bytes;      /* per worker, of recent records; 0 = default 32 MiB */
     uint64_t scrub_interval_ns, scrub_rate; /* scrubber.h; interval 0 = only when asked for; rate in
@@ -356,8 +357,10 @@ void journal_ask_pack(Journal *journal, bool has_old);
 /* OK, ERR_FULL or ERR_IO: whether a publish would be accepted now. */
 Status journal_health(const Journal *journal);
 
-/* Reports and stats for monitoring. Any thread. */
+/* The files of the log, the indexes and the checkpoints. Blocking, any thread. */
 uint64_t journal_store_bytes(const JournalStore *store);
+
+/* Reports and stats for monitoring. Any thread. */
 typedef struct JournalSpace {
     uint64_t segments;                   /* of the log */
     uint64_t log_bytes;                  /* files of segments */

@@ -11,6 +11,7 @@
 #include "journal/raft/replica_bulk.h"
 #include "journal/raft/replica_fill.h"
 #include "journal/raft/replica_quiet.h"
+#include "journal/store_space.h"
 #include "store/format/checkpoint.h"
 #include "store/log/log_traces.h"
 
@@ -32,10 +33,9 @@ enum {
     JOURNAL_CHECKPOINT_RECORD_SHARE = 256,
     /* A group keeps a message in the checkpoint for so many bytes of log between two of them. */
     JOURNAL_INLINE_SHARE = 32 * 1024,
-    /* A leader keeps the log of so many checkpoints for a late follower, but at most this share of
-       the disk. A follower that is further behind is filled. */
+    /* A leader keeps the log of so many checkpoints for a late follower, if the volume has room.
+       A follower that is further behind is filled. */
     JOURNAL_RETAINED_CHECKPOINTS = 8,
-    JOURNAL_RETAINED_DISK_SHARE = 10,
     /* A checkpoint saves groups until one of these is passed, then lets the turn end. */
     JOURNAL_SAVES_PER_TURN = 64,
     JOURNAL_SAVE_BYTES_PER_TURN = 256 * 1024,
@@ -89,6 +89,7 @@ struct Journal {
     LogSource source;
     uint64_t refusals_seen; /* of source */
     bool is_refusing;       /* groups are being told of a refusal */
+    bool lacks_room;        /* a message was refused in this turn, and later ones may build on it */
     uint64_t refused;       /* entries that the log never saw, as it had failed; not yet told */
     List in_flight;         /* with the log, or being delivered */
     unsigned submitted;     /* of these, with the log */
@@ -115,6 +116,7 @@ struct Journal {
     bool has_damage;       /* the log, at the start */
     JournalTicks ticks;
     bool has_slow_disk; /* journal_set_slow_disk */
+    bool was_full;      /* at the last tick */
     unsigned fetches;   /* of entries, with the reader */
     List queued_fetches;
 };
@@ -134,7 +136,7 @@ struct JournalStore {
     IndexCheck index_check;
     struct IndexWatch *index_watch; /* may be NULL */
     uint64_t checkpoint_bytes;
-    uint64_t retained_bytes_max; /* of log that a leader keeps for a late follower */
+    StoreSpace *space;
     Witness *witness;
     /* Checkpoints of this run, counted from 1: see journal_want_checkpoint. */
     AtomicCount checkpoint_wanted, checkpoint_begun, checkpoint_durable;
@@ -193,6 +195,8 @@ void scrubber_free(Scrubber *scrubber);
 /* None is being made, and none is asked for. */
 bool checkpointer_is_idle(const Checkpointer *checkpointer);
 bool checkpointer_is_disabled(const Checkpointer *checkpointer);
+/* In a row, up to the last one. */
+uint64_t checkpointer_failures(const Checkpointer *checkpointer);
 /* Where the log's floor would be if nothing were kept for late followers. */
 LogPosition checkpointer_own_floor(const Checkpointer *checkpointer);
 /* Of the newest one. */
@@ -206,6 +210,9 @@ Cleaner *cleaner_new(JournalStore *store, uint64_t interval_ns);
 void cleaner_free(Cleaner *cleaner);
 /* At each submit step of all[0]. */
 void cleaner_consider(Cleaner *cleaner);
+/* Takes the next step for a tight log. is_low: publishes wait or are refused, so small gains count
+ * too. False: no more room is to be expected. NULL-safe. */
+bool cleaner_make_room(Cleaner *cleaner, bool is_low);
 /* The last look found nothing to do, and nothing has changed since. */
 bool cleaner_is_at_rest(const Cleaner *cleaner);
 
@@ -217,6 +224,7 @@ typedef struct CleanOrder {
     size_t count;
     uint64_t from_segment, to_segment, floor_segment; /* else */
     uint64_t bytes_max;                               /* of log that it may take */
+    bool makes_room;                                  /* it may use the reserve */
     bool is_busy;                                     /* clients have just written */
 } CleanOrder;
 /* done: move says what was done; borrowed. */

@@ -7,24 +7,8 @@
 #include "journal/journal_private.h"
 #include "journal/maintenance/index_watch.h"
 #include "journal/maintenance/scrubber.h"
-
-/* Two segments, or on small disks a twentieth. */
-static uint64_t space_to_leave(const JournalOptions *options) {
-    uint64_t free_bytes, total;
-    uint64_t want = 128 * 1024 * 1024;
-    if (disk_free_bytes(options->log.dir, &free_bytes, &total) == OK && total / 20 < want)
-        want = total / 20;
-    return want;
-}
-
-static uint64_t space_to_retain(const JournalStore *store) {
-    uint64_t free_bytes, total;
-    uint64_t want = JOURNAL_RETAINED_CHECKPOINTS * store->checkpoint_bytes;
-    if (disk_free_bytes(store->dir, &free_bytes, &total) == OK &&
-        total / JOURNAL_RETAINED_DISK_SHARE < want)
-        want = total / JOURNAL_RETAINED_DISK_SHARE;
-    return want;
-}
+#include "store/format/path.h"
+#include "store/log/log_space.h"
 
 static Status make_dirs(const char *dir) {
     Buf index_dir = {0};
@@ -40,7 +24,6 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     if (status != OK)
         return status;
     LogOptions log_options = options->log;
-    log_options.free_low_bytes = space_to_leave(options);
     log_options.recovered = options->progress ? &options->progress->done : NULL;
     log_options.to_recover = options->progress ? &options->progress->total : NULL;
     Log *log;
@@ -69,7 +52,7 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
         options->index_check_bytes ? options->index_check_bytes : UINT64_MAX;
     if (options->watches_index_files && store->offload)
         store->index_watch = index_watch_new(store);
-    store->retained_bytes_max = space_to_retain(store);
+    store->space = store_space_new(store);
     store->syncs_always = options->log.sync_interval_ns == 0;
     store->witness = witness_new(store);
     store->checkpointer = checkpointer_new(store, options->checkpoint_bytes);
@@ -84,6 +67,7 @@ IndexCheck *journal_index_check(const Journal *journal) {
 }
 
 Status journal_store_start(JournalStore *store) {
+    store_space_plan(store->space);
     Status status = log_start(store->log);
     store->is_started = status == OK;
     if (!store->is_started)
@@ -137,6 +121,7 @@ void journal_store_close(JournalStore *store) {
     index_watch_free(store->index_watch);
     scrubber_free(store->scrubber);
     cleaner_free(store->cleaner);
+    store_space_free(store->space);
     checkpointer_free(store->checkpointer);
     kept_states_done(&store->kept_states);
     witness_free(store->witness);
@@ -161,8 +146,28 @@ void journal_request_checkpoints(JournalStore *store) {
     checkpointer_request(store->checkpointer, 2);
 }
 
+typedef struct FileSum {
+    const char *dir;
+    uint64_t bytes;
+} FileSum;
+
+static void add_file(void *cookie, const char *name, bool is_dir) {
+    FileSum *sum = cookie;
+    CLEANUP(path_free) char *path = path_join(sum->dir, name);
+    uint64_t bytes;
+    if (!is_dir && path_file_bytes(path, &bytes) == OK)
+        sum->bytes += bytes;
+}
+
+static uint64_t bytes_in(const char *dir) {
+    FileSum sum = {.dir = dir};
+    if (disk_list(dir, add_file, &sum) != OK)
+        LOG_DEBUG("files not counted", "dir=%s", dir);
+    return sum.bytes;
+}
+
 uint64_t journal_store_bytes(const JournalStore *store) {
-    return log_bytes_used(store->log);
+    return log_file_bytes(store->log) + bytes_in(store->dir) + bytes_in(store->index_dir);
 }
 
 void journal_note_rest(JournalStore *store) {

@@ -11,6 +11,7 @@ foreach name : [
   'journal_append',
   'journal_apply_again',
   'journal_confirm',
+  'journal_delays_messages',
   'journal_health',
   'journal_inline_max',
   'journal_move_pause_ns',

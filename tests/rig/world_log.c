@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "journal/store_space.h"
 #include "rig/world_stream.h"
 #include "rig/wrap.h"
 #include "store/log/log_traces.h"
@@ -79,6 +80,11 @@ WRAP(void, journal_confirm, Journal *journal, JournalGroup *group, JournalRead *
 
 WRAP(Status, journal_health, const Journal *journal) {
     return script.worker ? script.health : __real_journal_health(journal);
+}
+
+WRAP(bool, journal_delays_messages, const Journal *journal, const JournalGroup *group,
+     uint64_t in_flight_bytes) {
+    return !script.worker && __real_journal_delays_messages(journal, group, in_flight_bytes);
 }
 
 void world_apply_one(Stream *stream) {

@@ -1,5 +1,6 @@
 /* Runs in which a second fault meets the first one, or its repair. */
 #include "cluster_stage.h"
+#include "store/log/log_space.h"
 
 enum { REPAIR_MS = 60 * 1000, SMALL_DISK_BYTES = 2 << 20, LARGE_BYTES = 12 * 1024 };
 
@@ -40,7 +41,8 @@ static void take_free_space(unsigned n) {
         (void)client_wait(client_step_down(a, NULL));
         world_run(FAILOVER_MS);
     }
-    for (world_run(ELECTIONS_MS); log_room(world.servers[n].store->log) < 4 * LARGE_BYTES;
+    const Log *log = world.servers[n].store->log;
+    for (world_run(ELECTIONS_MS); log_file_bytes(log) - log_bytes_used(log) < 4 * LARGE_BYTES;
          world_run(ELECTIONS_MS)) /* the cleaner comes to rest */
         publish(a, book, 2);
     machine_enter(n);
@@ -248,8 +250,8 @@ static void fill_leaves_the_last_room(void) {
     }
     world.servers[c].is_disk_stalled = true;
     world_run(FAILOVER_MS);
-    if (log_submitted_bytes(log) > log_room(log) + 2 * LARGE_BYTES)
-        seed_fail("a fill has handed the log %" PRIu64 " bytes, which has room for %" PRIu64,
+    if (log_submitted_bytes(log) == 0 || log_room(log) < LARGE_BYTES)
+        seed_fail("a fill has handed the log %" PRIu64 " bytes, and left room for %" PRIu64,
                   log_submitted_bytes(log), log_room(log));
     purge_all(a, book);
     cluster_finish();

@@ -7,10 +7,14 @@
 #include "base/mem.h"
 #include "base/rand.h"
 #include "base/vec.h"
+#include "clock_sim.h"
 #include "io/clock.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
+#include "jetstream/stream/publish_queue.h"
+#include "jetstream/stream/stream_parts.h"
 #include "journal/maintenance/erase.h"
+#include "journal/store_space.h"
 #include "lead_sim.h"
 #include "machine_sim.h"
 #include "offload_sim.h"
@@ -236,6 +240,16 @@ bool sim_is_erasing(void) {
     return journal_store_is_erasing(sim->store);
 }
 
+static bool has_waiting_publishes(void) {
+    uint64_t group;
+    void *stream;
+    for (unsigned i = 0; i < sim->workers; i++)
+        for (size_t at = 0; map64_next(&sim->all[i]->jetstream->streams, &at, &group, &stream);)
+            if (!publish_queue_is_empty(((Stream *)stream)->parts->intake.queue))
+                return true;
+    return false;
+}
+
 static void run(bool is_to_the_end) {
     Log *log = journal_log(sim->all[0]->journal);
     for (unsigned turn = 0, quiet = 0; turn < TURNS_MAX && quiet < TURNS_QUIET; turn++) {
@@ -254,6 +268,11 @@ static void run(bool is_to_the_end) {
         quiet = sim->got.len + sim->watched.len == before && log_head(log) == head && !has_run
                     ? quiet + 1
                     : 0;
+        if (quiet == TURNS_QUIET && has_waiting_publishes()) { /* for the cleaner */
+            clock_sim_move_mono((uint64_t)SPACE_POLL_MS * NS_PER_MS);
+            is_to_the_end = true;
+            quiet = 0;
+        }
     }
 }
 

@@ -656,10 +656,8 @@ static bool run_seed(uint64_t seed, char *out_problem, size_t problem_size) {
         here.options.cipher =
             (CipherOptions){seed % 8 == 3 ? CIPHER_AES : CIPHER_CHACHA, LIT("red"), {0}};
     uint64_t capacity = 0;
-    if (rand_below(&here.rand, 4) == 0) {
+    if (rand_below(&here.rand, 4) == 0)
         capacity = 400 * 1024 + rand_below(&here.rand, 1024 * 1024);
-        here.options.free_low_bytes = 40 * 1024;
-    }
     here.capacity = capacity;
     disk_sim_reset(seed, capacity);
     bool was_power_cut = false;

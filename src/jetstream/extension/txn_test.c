@@ -235,7 +235,7 @@ static void publish_until(const char *answer) {
 
 static void on_a_full_disk_nothing_is_stored(void **state) {
     (void)state;
-    disk_sim_set_capacity(disk_sim_used());
+    disk_sim_set_capacity(1); /* else cleaning would make room for the overwrites */
     publish_until("\"err_code\":10047");
     const char *got = world_ask(TXN, "{\"ops\":[{\"bucket\":\"a\",\"key\":\"t\",\"text\":\"1\"},"
                                      "{\"bucket\":\"b\",\"key\":\"t\",\"text\":\"1\"}]}");

@@ -8,6 +8,7 @@
 #include "jetstream/object/object_service.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/stream_write.h"
+#include "journal/store_space.h"
 
 /* A stream without subscriptions does not tell when its congestion ends. */
 #define QUEUE_LOOK_NS ((uint64_t)100 * NS_PER_MS)
@@ -135,16 +136,19 @@ typedef struct WriteQueue {
 
 static void queue_wait(WriteQueue *queue) {
     Worker *home = queue->state.stream->group.home;
+    const uint64_t wait_ns = stream_waits_for_room(queue->state.stream)
+                                 ? (uint64_t)SPACE_POLL_MS * NS_PER_MS
+                                 : QUEUE_LOOK_NS;
 
     bus_wait_for_drain(home->bus, &queue->drain);
-    timer_set(home, &queue->timer, home->now_ns + QUEUE_LOOK_NS);
+    timer_set(home, &queue->timer, home->now_ns + wait_ns);
 }
 
 static void queue_pump(WriteQueue *queue) {
     Stream *stream = queue->state.stream;
 
     while (!list_is_empty(&queue->waits)) {
-        if (stream_is_congested(stream)) {
+        if (stream_is_congested(stream) || stream_waits_for_room(stream)) {
             queue_wait(queue);
             return;
         }
@@ -185,7 +189,8 @@ static void run_write(ApiCall *call, Stream *stream) {
     WriteQueue *queue = object_state_get(stream, &queue_ops);
     const bool is_first = list_is_empty(&queue->waits);
 
-    if (is_first && !(open->request.message.chunk_count && stream_is_congested(stream))) {
+    if (is_first && !stream_waits_for_room(stream) &&
+        !(open->request.message.chunk_count && stream_is_congested(stream))) {
         run_verb(call, stream);
         return;
     }

@@ -8,6 +8,7 @@
 #include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_space.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 
@@ -290,7 +291,9 @@ static void on_data(SourceOrigin *source, const Message *message) {
         return;
     if (delivered.sseq <= source->taken_seq) /* delivered once more */
         return;
-    if (api_failed(stream_check_server(source_stream(source), NULL))) {
+    Stream *stream = source_stream(source);
+    if (journal_delays_messages(stream->js->journal, &stream->group, 0) ||
+        api_failed(stream_check_server(stream, NULL))) {
         source_origin_restart(source);
         return;
     }

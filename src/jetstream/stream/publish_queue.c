@@ -1,8 +1,10 @@
 #include "jetstream/stream/publish_queue.h"
 
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/stream/held_message.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_space.h"
 
 /* What each publish that has waited spends of the budget, however little it makes. */
 enum { PUBLISH_UNITS = WORKER_BUDGET / 2048 };
@@ -12,6 +14,7 @@ struct PublishQueue {
     List held;
     HeldTotals totals;
     Task task;
+    Timer timer; /* while room is short */
 };
 
 /* The end of the congestion calls publish_queue_go_on, now or when the log has caught up. */
@@ -20,16 +23,29 @@ static void wait_for_turn(Stream *stream) {
     stream_end_congestion(stream);
 }
 
+static bool may_take(const Stream *stream) {
+    return !worker_is_spent(stream->group.home) && !stream_waits_for_room(stream);
+}
+
+static void on_timer(Timer *timer) {
+    stream_end_congestion(CONTAINER_OF(timer, PublishQueue, timer)->stream);
+}
+
 /* The first one goes in each turn, whatever others have left of the budget. */
 static void on_turn(Task *task) {
     PublishQueue *queue = CONTAINER_OF(task, PublishQueue, task);
     Stream *stream = queue->stream;
+    Worker *home = stream->group.home;
+    if (stream_waits_for_room(stream)) {
+        timer_set(home, &queue->timer, home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+        return;
+    }
     do {
         HeldMessage *first = held_message_first(&queue->held);
         stream_take_publish(stream, &first->message);
         held_message_free(&queue->totals, first);
-        worker_spend(stream->group.home, PUBLISH_UNITS);
-    } while (!list_is_empty(&queue->held) && !worker_is_spent(stream->group.home));
+        worker_spend(home, PUBLISH_UNITS);
+    } while (!list_is_empty(&queue->held) && may_take(stream));
     task_cancel(task); /* a refusal by the journal may have listed it */
     wait_for_turn(stream);
 }
@@ -42,6 +58,7 @@ void publish_queue_open(Stream *stream) {
     queue->stream = stream;
     list_init(&queue->held);
     task_init(&queue->task, on_turn);
+    timer_init(&queue->timer, on_timer);
 }
 
 void publish_queue_close(Stream *stream) {
@@ -50,6 +67,7 @@ void publish_queue_close(Stream *stream) {
         return;
     stream->parts->intake.queue = NULL;
     task_cancel(&queue->task);
+    timer_cancel(stream->group.home, &queue->timer);
     while (!list_is_empty(&queue->held))
         held_message_free(&queue->totals, held_message_first(&queue->held));
     mem_free(queue);
@@ -58,7 +76,7 @@ void publish_queue_close(Stream *stream) {
 void publish_queue_take(Stream *stream, const Message *message) {
     PublishQueue *queue = stream->parts->intake.queue;
     const bool is_first = list_is_empty(&queue->held);
-    if (is_first && !worker_is_spent(stream->group.home)) {
+    if (is_first && may_take(stream)) {
         stream_take_publish(stream, message);
         return;
     }

@@ -1,14 +1,14 @@
-/* PublishQueue: publishes that wait, in order, for the budget of a later turn. A short increment of
- * a long counter makes much work. A connection of the stream's worker yields then, but mail cannot.
- * To the stream it is as if they had arrived later, so requests may pass them. */
+/* PublishQueue: publishes that wait, in order, for room on the volume or for the budget of a later
+ * turn. A short increment of a long counter makes much work. A connection of the stream's worker
+ * yields then, but mail cannot. To the stream it is as if they had arrived later, so requests may
+ * pass them. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
 
 typedef struct PublishQueue PublishQueue;
 
-/* The stream has had a costly publish: from now on publishes wait whenever the turn's budget is
- * spent. */
+/* From now on publishes wait whenever room is short, or the turn's budget is spent. */
 void publish_queue_open(Stream *stream);
 /* Drops what waits, without answers. Harmless when the stream has no queue. */
 void publish_queue_close(Stream *stream);

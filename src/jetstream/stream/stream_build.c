@@ -11,6 +11,7 @@
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_build_private.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_space.h"
 
 enum {
     SLICE_NS = 100 * 1000,           /* of a turn */
@@ -76,6 +77,10 @@ static void finish(StreamBuild *build, Status status) {
     freeze->done(freeze);
 }
 
+static Status why_failed(const StreamBuild *build) {
+    return build->status == ERR_FULL ? ERR_FULL : ERR_IO;
+}
+
 static void finish_and_free(StreamBuild *build, Status status) {
     Worker *home = build->stream->group.home;
     Offload *offload = journal_offload(build->stream->js->journal);
@@ -124,11 +129,18 @@ static uint64_t first_to_replace(const Stream *stream) {
     return failing ? failing : UINT64_MAX;
 }
 
+/* No file can be written without a merge, and that has not fitted. The changes then stay in the
+ * checkpoint, which frees the room. */
+static bool awaits_room(const Stream *stream) {
+    return stream->group.merge_bytes > journal_index_room(stream->js->journal).bytes &&
+           first_to_replace(stream) != UINT64_MAX;
+}
+
 static bool needs_index_file(const Stream *stream, uint64_t cut) {
     const MsgIndex *index = stream->index;
     const MsgBase *base = index->base;
     uint64_t end = msg_index_base_end(index);
-    if (cut <= end && !base)
+    if (base ? awaits_room(stream) : cut <= end)
         return false;
     if (stream->group.wants_index_file || (base && index_stack_failing(base->stack)))
         return true;
@@ -191,6 +203,8 @@ bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *s
     StreamParts *parts = stream->parts;
     uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
     bool wants_index_file = !stream->unseen && needs_index_file(stream, cut);
+    if (!stream->index->base)
+        stream->group.merge_bytes = 0;
     if (parts->build ||
         (!wants_index_file && consumer_set_count(stream->consumers) <= CONSUMERS_MANY))
         return false;
@@ -219,6 +233,7 @@ static void begin_writing(StreamBuild *build) {
     Worker *home = build->stream->group.home;
     Offload *offload = journal_offload(build->stream->js->journal);
     build->phase = PHASE_WRITING;
+    build->room = journal_index_room(build->stream->js->journal);
     build->is_ordered = build->stream->subjects.order != NULL;
     build->job = (OffloadJob){.run = stream_build_write, .done = on_written, .home = home};
     if (offload) {
@@ -236,6 +251,7 @@ static void on_written(Worker *here, OffloadJob *job) {
         stream_build_unref(build, here, NULL);
         return;
     }
+    stream->group.merge_bytes = build->is_void ? 0 : build->merge_bytes;
     if (build->status) {
         char *path = index_folder_path(build->folder, build->generation);
         LOG_WARNING("index file not written",
@@ -248,7 +264,7 @@ static void on_written(Worker *here, OffloadJob *job) {
         stream_state_add_layout(&build->freeze->state, build->next->stack);
     }
     if (build->is_void) {
-        finish_and_free(build, build->status ? ERR_IO : OK);
+        finish_and_free(build, build->status ? why_failed(build) : OK);
         return;
     }
     if (build->status == ERR_CORRUPT) /* every further checkpoint would fail in the same way */
@@ -423,7 +439,7 @@ static void take_back(StreamBuild *build) {
     subject_index_let_go(&stream->subjects);
     mem_free(stream->parts->objects);
     stream->parts->objects = NULL;
-    finish_and_free(build, ERR_IO);
+    finish_and_free(build, why_failed(build));
 }
 
 /* ---- the consumers ---- */
@@ -454,7 +470,7 @@ static void run_slice(Task *task) {
         if (build->phase == PHASE_SAVING)
             consumer_set_save_end(build->stream->consumers, NULL);
         finish_and_free(build, is_written                          ? OK
-                               : build->phase == PHASE_TAKING_BACK ? ERR_IO
+                               : build->phase == PHASE_TAKING_BACK ? why_failed(build)
                                                                    : ERR_AGAIN);
     } else if (build->phase == PHASE_CATCHING_UP) {
         catch_up(build);

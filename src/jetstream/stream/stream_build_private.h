@@ -19,9 +19,10 @@ struct StreamBuild {
     Status status;
     Task task;
     IndexFolder folder;
-    uint64_t generation, merge_from, full_count; /* as in IndexInput */
+    uint64_t generation, merge_from, full_count, merge_bytes; /* as in IndexInput */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
+    IndexRoom room;
     bool is_void; /* the stream lost all messages meanwhile: only the checkpoint uses the index file
                    */
     bool has_index_file; /* false: only the consumers need more than a turn */

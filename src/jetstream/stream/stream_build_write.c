@@ -77,6 +77,8 @@ void stream_build_write(OffloadJob *job) {
                               .base_segment_count = build->base_segment_count,
                               .merge_from = build->merge_from,
                               .full_count = build->full_count,
+                              .room = build->room.claimed ? &build->room : NULL,
+                              .out_merge_bytes = &build->merge_bytes,
                               .cookie = build,
                               .name_count = (uint32_t)build->names.len,
                               .text = text_of_name,

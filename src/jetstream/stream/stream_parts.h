@@ -56,7 +56,7 @@ typedef struct Intake {
     struct Subscribing *subscribing; /* takes the steps, unless a job does */
     uint64_t step_ns;                /* clock_mono_ns of the last one */
     Transform *transform;
-    struct PublishQueue *queue; /* NULL: no publish has been costly */
+    struct PublishQueue *queue; /* NULL: no publish has had to wait */
     struct Handoff *handoff;    /* NULL: no step-down is under way */
     uint64_t bytes;             /* of messages in flight */
     uint64_t accounted_bytes;   /* the same, as the server's limit counts them */

@@ -14,6 +14,7 @@
 #include "jetstream/stream/sub_set.h"
 #include "jetstream/stream/update_race.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_space.h"
 
 enum { NS_PER_SECOND = 1000000000 };
 
@@ -120,6 +121,11 @@ static bool holds_up_log(const Stream *stream) {
 static bool pauses_publishers(const Stream *stream) {
     const JetStreamOptions *options = stream->js->options;
     return !options->max_in_flight && !options->max_in_flight_bytes;
+}
+
+bool stream_waits_for_room(const Stream *stream) {
+    return journal_delays_messages(stream->js->journal, &stream->group,
+                                   stream->parts->intake.bytes);
 }
 
 bool stream_is_congested(Stream *stream) {
@@ -299,6 +305,8 @@ void stream_on_publish(Stream *stream, const Message *message) {
     if (__builtin_expect(stream->parts->intake.handoff != NULL, 0) &&
         handoff_takes(stream, message))
         return;
+    if (__builtin_expect(stream_waits_for_room(stream), 0))
+        publish_queue_open(stream);
     if (__builtin_expect(stream->parts->intake.queue != NULL, 0))
         publish_queue_take(stream, message);
     else

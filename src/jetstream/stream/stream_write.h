@@ -40,6 +40,8 @@ void stream_take_publish(Stream *stream, const Message *message);
 bool stream_is_crowded(const Stream *stream);
 /* More is on its way to the log than shall be. */
 bool stream_is_congested(Stream *stream);
+/* See journal_delays_messages. */
+bool stream_waits_for_room(const Stream *stream);
 /* The entry as it would be stored; its bytes may lie in the turn's arena. */
 Record stream_draft(Stream *stream, const Message *message, const PubHeaders *ask);
 /* The subject as the stream's transform makes it; may lie in the turn's arena. */

@@ -43,7 +43,7 @@ void eraser_done(Eraser *eraser) {
 }
 
 bool eraser_has_work(const Eraser *eraser, const JournalStore *store) {
-    if (log_is_tight(store->log) || log_is_failed(store->log) || store->needs_repair)
+    if (store_space_is_low(store->space) || log_is_failed(store->log) || store->needs_repair)
         return false;
     return eraser->stage != ERASE_IDLE || eraser->erasure != log_erasures_asked(store->log);
 }

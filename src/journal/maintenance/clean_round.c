@@ -104,15 +104,17 @@ CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
     round->order = *order;
     round->done = done;
     round->cookie = cookie;
-    round->move = (GroupMove){.kind = order->kind,
-                              .from_segment = order->from_segment,
-                              .to_segment = order->to_segment,
-                              .floor_segment = order->floor_segment,
-                              .segments = round->order.segments,
-                              .segment_count = order->count,
-                              .bytes_left = order->bytes_max,
-                              .entry_bytes = entry_bytes_max(store),
-                              .done = on_moved};
+    round->move =
+        (GroupMove){.kind = order->kind,
+                    .from_segment = order->from_segment,
+                    .to_segment = order->to_segment,
+                    .floor_segment = order->floor_segment,
+                    .segments = round->order.segments,
+                    .segment_count = order->count,
+                    .bytes_left = order->bytes_max,
+                    .room_min = order->makes_room ? 0 : store_space_budget(store->space).move,
+                    .entry_bytes = entry_bytes_max(store),
+                    .done = on_moved};
     timer_init(&round->timer, on_timer);
     begin_pace(store, &round->move, order->is_busy);
     ask(round);
@@ -220,6 +222,8 @@ static uint64_t busy_piece_bytes(const GroupMove *move, Piece piece) {
 uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move) {
     const JournalStore *store = journal->store;
     Piece piece = {.bytes = move->bytes - move->bytes_seen};
+    if (log_room(store->log) < move->room_min)
+        move->bytes_left = 0;
     if (store->offload == NULL || piece.bytes == 0)
         return 0; /* stepped; or nothing was written */
     uint64_t now_ns = clock_mono_ns(), others = count_others(store, move);
@@ -240,6 +244,8 @@ uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move) {
         pause_ns = 0;
         move->piece_bytes = clamp(piece.share, 0, ROUND_PIECE_ENTRIES_MAX * move->entry_bytes);
     }
+    if (move->kind == MOVE_OUT && store_space_is_low(store->space))
+        move->piece_bytes = ROUND_PIECE_ENTRIES_MAX * move->entry_bytes;
     move->pause_ns = clamp(pause_ns, 0, ROUND_PAUSE_NS_MAX);
     move->head = log_head(store->log);
     move->bytes_seen = move->bytes;

@@ -6,10 +6,11 @@
  * space (log_space.h). When they do not, checkpoints are made until what is dead is given up, then
  * the emptiest segments are cleaned until the log is little larger than what is live in it; at last
  * the log goes on in a smaller segment. When much of the store is removed, checkpoints follow at
- * once, and spare segments go without the usual wait. When space is low, whatever yields most goes
- * first, as far as there is room for it. Otherwise erasures go first (clean_erase.c). Replicas
- * deduplicate their payloads in rounds of the same kind (share.h). */
+ * once, and spare segments go without the usual wait. On a tight volume, rounds and checkpoints run
+ * side by side without pauses (store_space.h). Otherwise erasures go first (clean_erase.c).
+ * Replicas deduplicate their payloads in rounds of the same kind (share.h). */
 
+#include "base/arith.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sort.h"
@@ -17,6 +18,7 @@
 #include "io/clock.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/share.h"
+#include "store/format/block.h"
 #include "store/log/log_space.h"
 
 enum {
@@ -62,6 +64,18 @@ typedef struct Tried { /* segments that were cleaned and still hold something */
     uint64_t number, live;
 } Tried;
 
+/* Making room in a tight log. */
+typedef struct Reclaim {
+    unsigned checkpoints;   /* that may still give something up */
+    uint64_t waste;         /* the least since they were granted */
+    uint64_t active_ns;     /* when the last of them was asked for */
+    uint64_t retry_ns;      /* no round before: the last one did not come to its end */
+    uint64_t bytes, live;   /* of the segments of the round */
+    LogPosition head;       /* when it began */
+    unsigned dense_percent; /* segments that are so live were no smaller once moved; 0 = none */
+    bool was_low, was_full;
+} Reclaim;
+
 struct Cleaner {
     JournalStore *store;
     Timer timer;
@@ -79,6 +93,7 @@ struct Cleaner {
     CleanRound *round;
     CleanOrder order;
     bool is_stepping; /* the round gains one reclaim step, and the next one follows it at once */
+    Reclaim reclaim;
     Packer packer;
     Eraser eraser;
     AtomicCount share_requests;
@@ -95,13 +110,17 @@ struct Cleaner {
 };
 
 typedef struct Look {
-    uint64_t used, live; /* of all segments; of the head only what is written */
-    uint64_t gain;       /* what checkpoints alone give up, or make cleanable */
+    uint64_t used, live;   /* of all segments; of the head only what is written */
+    uint64_t gain;         /* what checkpoints alone give up, or make cleanable */
+    uint64_t emptied;      /* segments without live records that checkpoints give up */
+    uint64_t recent;       /* what is not live in the mostly dead ones after the floor */
+    uint64_t recent_share; /* of the emptiest one after the floor */
     LogSegment head;
 } Look;
 
 static void on_timer(Timer *timer);
 static void take_next_step(Cleaner *cleaner);
+static void note_reclaimed(Cleaner *cleaner, const GroupMove *move);
 
 Cleaner *cleaner_new(JournalStore *store, uint64_t interval_ns) {
     Cleaner *cleaner = mem_zalloc(sizeof *cleaner);
@@ -140,27 +159,51 @@ static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-/* Also tells the log what is live. */
+/* The live part, in thousandths. */
+static uint64_t share(const LogSegment *segment) {
+    return segment->live * 1000 / segment->bytes;
+}
+
+static void count_recent(const LogSegment *segment, Look *seen) {
+    const uint64_t gain = minus_or_zero(segment->bytes, segment->live);
+    seen->gain += gain;
+    seen->recent_share = least(seen->recent_share, share(segment));
+    if (!segment->live)
+        seen->emptied += gain;
+    else if (share(segment) < 10 * CLEAN_LIVE_PERCENT)
+        seen->recent += gain;
+}
+
+/* Also tells the log and the budget what is live. */
 static void look(const Cleaner *cleaner, Look *out) {
-    Log *log = cleaner->store->log;
+    const JournalStore *store = cleaner->store;
+    Log *log = store->log;
     LogPosition head = log_head(log);
-    /* Checkpoints free what is kept for late followers only when space is low. */
-    uint64_t floor = log_position_segment(
-        log_is_tight(log) ? log_floor(log) : checkpointer_own_floor(cleaner->store->checkpointer));
+    const uint64_t floor = log_position_segment(log_floor(log));
+    /* Checkpoints free what is kept for late followers only when the store is full. */
+    const uint64_t retained_end =
+        store_space_is_full(store->space)
+            ? floor
+            : log_position_segment(checkpointer_own_floor(store->checkpointer));
+    uint64_t largest = 0;
     LogSegment segment;
-    *out = (Look){0};
+    *out = (Look){.recent_share = UINT64_MAX};
     for (uint64_t n = 0; log_segment_at(log, n, &segment); n = segment.number + 1) {
-        bool is_head = segment.number == log_position_segment(head);
+        bool is_head = segment.number >= log_position_segment(head);
         out->live += segment.live;
         out->used += is_head ? log_position_offset(head) : segment.bytes;
+        largest = segment.bytes > largest ? segment.bytes : largest;
         if (is_head)
             out->head = segment;
-        else if (segment.number >= floor)
-            out->gain += segment.bytes - least(segment.live, segment.bytes);
+        else if (segment.number >= retained_end)
+            count_recent(&segment, out);
         else if (segment.dead)
             out->gain += segment.live ? segment.dead : segment.bytes;
+        if (!is_head && segment.number < floor && !segment.live)
+            out->emptied += segment.bytes;
     }
     log_note_live(log, out->live);
+    store_space_note_segments(store->space, out->live, largest);
 }
 
 /* Less than this is not worth a checkpoint. */
@@ -226,11 +269,6 @@ static Tried *find_tried(const Cleaner *cleaner, uint64_t number) {
     return NULL;
 }
 
-/* Share that is live, for comparing. */
-static uint64_t share(const LogSegment *segment) {
-    return segment->live * 1000 / segment->bytes;
-}
-
 static int by_share(const void *a, const void *b) {
     uint64_t x = share(a), y = share(b);
     return (x > y) - (x < y);
@@ -254,11 +292,12 @@ static void choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t b
     }
     sort_vec(&all, by_share);
     for (size_t i = 0; i < all.len && order->count < CLEAN_SEGMENTS_MAX && gain; i++) {
-        uint64_t takes = all.at[i].live + all.at[i].live / 16 + 64 * 1024;
-        if (order->bytes_max + takes > bytes_max)
-            break;
+        const uint64_t live = all.at[i].live, takes = live + live / 64; /* with its padding */
+        if (takes > bytes_max)
+            continue;
+        bytes_max -= takes;
         order->segments[order->count++] = all.at[i].number;
-        order->bytes_max += takes;
+        order->bytes_max += live + live / 16 + 64 * 1024;
         gain -= least(gain, all.at[i].bytes - all.at[i].live);
     }
     vec_done(&all);
@@ -275,14 +314,20 @@ static void forget_gone(Cleaner *cleaner) {
             vec_remove_unordered(&cleaner->tried, i);
 }
 
+/* It is not chosen until its live bytes change. False: it has been tried before. */
+static bool note_tried(Cleaner *cleaner, const LogSegment *segment) {
+    Tried *tried = find_tried(cleaner, segment->number);
+    if (tried)
+        tried->live = segment->live;
+    else
+        vec_push(&cleaner->tried, ((Tried){segment->number, segment->live}));
+    return !tried;
+}
+
 /* What is left in a segment cannot be moved: damaged records, and what a snapshot holds. */
 static void note_left(Cleaner *cleaner, const LogSegment *segment) {
-    Tried *tried = find_tried(cleaner, segment->number);
-    if (tried) {
-        tried->live = segment->live;
+    if (!note_tried(cleaner, segment))
         return;
-    }
-    vec_push(&cleaner->tried, ((Tried){segment->number, segment->live}));
     LOG_INFO("log segment stays for now: it has records that a snapshot holds, or damaged ones",
              "segment=%llu bytes=%llu", (unsigned long long)segment->number,
              (unsigned long long)segment->live);
@@ -294,6 +339,8 @@ static void on_round_done(void *cookie, const GroupMove *move) {
     LogSegment segment;
     cleaner->round = NULL;
     forget_gone(cleaner);
+    if (cleaner->order.makes_room)
+        note_reclaimed(cleaner, move);
     if (move->kind == MOVE_SHARE) {
         cleaner->has_shared = !move->is_cut_short;
         (void)atomic_count_add(&cleaner->share_requests, move->is_cut_short);
@@ -393,6 +440,119 @@ static bool shrink(Cleaner *cleaner, const Look *seen) {
     return true;
 }
 
+/* --- making room --- */
+
+static unsigned live_percent_max(const Cleaner *cleaner, bool is_low) {
+    const uint64_t percent =
+        least_nonzero(is_low ? CLEAN_LIVE_PERCENT_MAX : CLEAN_LIVE_PERCENT_THOROUGH,
+                      cleaner->reclaim.dense_percent);
+    return percent > CLEAN_LIVE_PERCENT ? (unsigned)percent : CLEAN_LIVE_PERCENT;
+}
+
+static bool awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool is_low) {
+    return seen->emptied || seen->recent_share < 10 * (uint64_t)live_percent_max(cleaner, is_low);
+}
+
+/* Moving adds a head to each record, and pads each stream's last block. So a round may gain
+ * nothing. Then neither its output nor segments that are as dense as its input are cleaned. */
+static void note_reclaimed(Cleaner *cleaner, const GroupMove *move) {
+    const Log *log = cleaner->store->log;
+    Reclaim *reclaim = &cleaner->reclaim;
+    const uint64_t too_much = reclaim->bytes / 100 * (CLEAN_LIVE_PERCENT_MAX + 1);
+    const uint64_t taken =
+        least(move->bytes + move->entries * BLOCK_ALIGN, log_bytes_after(log, reclaim->head));
+    LogSegment segment;
+
+    reclaim->checkpoints = CLEAN_CHECKPOINTS;
+    if (move->is_cut_short)
+        reclaim->retry_ns = clock_mono_ns() + cleaner->interval_ns;
+    store_space_end_round(cleaner->store->space,
+                          move->is_cut_short ? 0 : minus_or_zero(reclaim->bytes, taken));
+    if (move->bytes > too_much)
+        reclaim->dense_percent = (unsigned)(reclaim->live * CLEAN_LIVE_PERCENT_MAX / move->bytes);
+    for (uint64_t n = log_position_segment(reclaim->head);
+         taken > too_much && log_segment_at(log, n, &segment); n = segment.number + 1)
+        (void)note_tried(cleaner, &segment);
+}
+
+/* Checkpoints are tried for each new reason, since not all that they give up is known before. */
+static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
+    const JournalStore *store = cleaner->store;
+    Reclaim *reclaim = &cleaner->reclaim;
+    const uint64_t waste = minus_or_zero(seen->used, seen->live);
+    const bool is_full = store_space_is_full(store->space);
+
+    if ((is_low && !reclaim->was_low) || (is_full && !reclaim->was_full) ||
+        waste > reclaim->waste + store_space_budget(store->space).step / 4) {
+        reclaim->checkpoints = CLEAN_CHECKPOINTS;
+        reclaim->waste = waste;
+    }
+    if (checkpointer_failures(store->checkpointer) > 1) /* decide() goes on, more slowly */
+        reclaim->checkpoints = 0;
+    reclaim->waste = least(reclaim->waste, waste);
+    reclaim->was_low = is_low;
+    reclaim->was_full = is_full;
+}
+
+/* The reserve is for one segment at a time, and only when nothing else brings room: a round that
+ * cannot end would leave less room than it found. */
+static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
+    const JournalStore *store = cleaner->store;
+    const SpaceBudget budget = store_space_budget(store->space);
+    Reclaim *reclaim = &cleaner->reclaim;
+    const bool is_saving = reclaim->checkpoints || !checkpointer_is_idle(store->checkpointer);
+    const uint64_t room = log_room(store->log), usable = minus_or_zero(room, budget.last);
+    const uint64_t coming = is_saving ? seen->emptied + seen->recent : 0;
+    const uint64_t unreserved = store_space_for_moves(store->space);
+    const unsigned percent = live_percent_max(cleaner, is_low);
+    LogSegment segment;
+
+    if (room + coming >= budget.tight || clock_mono_ns() < reclaim->retry_ns)
+        return;
+    choose(cleaner, percent, 1, usable);
+    if (cleaner->order.bytes_max <= unreserved)
+        choose(cleaner, percent, (budget.tight - budget.wanted) / 2, unreserved);
+    else if (!is_low || coming)
+        return;
+    reclaim->bytes = reclaim->live = 0;
+    for (size_t i = 0; i < cleaner->order.count; i++)
+        if (log_segment_at(store->log, cleaner->order.segments[i], &segment)) {
+            reclaim->bytes += segment.bytes;
+            reclaim->live += segment.live;
+        }
+    reclaim->head = log_head(store->log);
+    store_space_begin_round(store->space, reclaim->live);
+    cleaner->order.makes_room = true;
+    cleaner->order.bytes_max = usable;
+    (void)begin(cleaner);
+}
+
+bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
+    if (!cleaner || cleaner->store->needs_repair || log_is_failed(cleaner->store->log) ||
+        checkpointer_is_disabled(cleaner->store->checkpointer))
+        return false;
+    Checkpointer *checkpointer = cleaner->store->checkpointer;
+    Reclaim *reclaim = &cleaner->reclaim;
+    const uint64_t now_ns = clock_mono_ns();
+    Look seen;
+
+    look(cleaner, &seen);
+    grant_checkpoints(cleaner, &seen, is_low);
+    if (!cleaner->round)
+        begin_reclaiming(cleaner, &seen, is_low);
+    const bool is_wanted =
+        cleaner->round ? seen.emptied != 0 : is_low || awaits_checkpoints(cleaner, &seen, false);
+    if (is_wanted && reclaim->checkpoints && checkpointer_is_idle(checkpointer)) {
+        reclaim->checkpoints--;
+        reclaim->active_ns = now_ns;
+        checkpointer_request(checkpointer, 1);
+    }
+    if (cleaner->round || (is_wanted && reclaim->checkpoints))
+        return true;
+    /* The log recycles a moment after the checkpoint. */
+    return seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns;
+}
+
 /* --- deciding --- */
 
 /* One that failed is not asked for again at once; when space is low, at the next look: the log has
@@ -401,24 +561,13 @@ static bool ask_for_checkpoint(Cleaner *cleaner) {
     Checkpointer *checkpointer = cleaner->store->checkpointer;
     uint64_t generation = checkpointer_generation(checkpointer), now_ns = clock_mono_ns();
     if (cleaner->asked_ns && cleaner->asked_generation == generation &&
-        !log_is_tight(cleaner->store->log) &&
+        !store_space_is_low(cleaner->store->space) &&
         now_ns - cleaner->asked_ns < CLEAN_QUIET_FACTOR * cleaner->interval_ns)
         return false;
     cleaner->asked_generation = generation;
     cleaner->asked_ns = now_ns;
     checkpointer_request(checkpointer, 1);
     return true;
-}
-
-/* Half of the room stays for deletes and acks. */
-static bool make_room(Cleaner *cleaner, const Look *seen) {
-    uint64_t room = log_room(cleaner->store->log) / 2, min = worthwhile(cleaner, seen);
-    if (log_is_full(cleaner->store->log) && min > CLEAN_SEGMENT_BYTES_MIN / 4)
-        min = CLEAN_SEGMENT_BYTES_MIN / 4;
-    if (seen->gain >= min)
-        return ask_for_checkpoint(cleaner);
-    choose(cleaner, CLEAN_LIVE_PERCENT_MAX, UINT64_MAX, least(room, CLEAN_ROUND_BYTES));
-    return begin(cleaner);
 }
 
 /* False: the head is as small as a segment gets. */
@@ -461,7 +610,7 @@ static bool erase(Cleaner *cleaner) {
 static bool has_share_requests(const Cleaner *cleaner) {
     const JournalStore *store = cleaner->store;
     return atomic_count_get(&cleaner->share_requests) != cleaner->share_requests_seen &&
-           !log_is_tight(store->log) && !log_is_failed(store->log) && !store->needs_repair;
+           !store_space_is_low(store->space) && !log_is_failed(store->log) && !store->needs_repair;
 }
 
 /* A trickle of repeated payloads gets every other look, so that the cleaner tidies too. */
@@ -542,16 +691,18 @@ static bool decide(Cleaner *cleaner) {
             take_next_step(cleaner);
         return true;
     }
-    if (log_is_tight(log)) /* it may be the spare segments that fill the disk */
-        return make_room(cleaner, &seen) ||
+    if (store_space_is_low(cleaner->store->space)) /* the last checkpoints may have failed */
+        return (awaits_checkpoints(cleaner, &seen, true) && ask_for_checkpoint(cleaner)) ||
                (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && trim(cleaner));
+    if (!log_is_tight(log))
+        cleaner->reclaim.dense_percent = 0;
     if (erase(cleaner))
         return true;
     if (follows_removal(cleaner))
         (void)trim(cleaner);
     if (generation != cleaner->generation) {
         cleaner->generation = generation;
-        if (clean_emptiest(cleaner, &seen))
+        if (!log_is_tight(log) && clean_emptiest(cleaner, &seen))
             return true;
         cleaner->packer.is_due = true;
     }

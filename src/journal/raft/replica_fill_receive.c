@@ -349,7 +349,7 @@ static Status begin(FillReceiver *receiver) {
 
 static bool must_wait(const Replica *replica, const Record *chunk) {
     return checkpointer_lags_behind_fills(replica->journal->store) ||
-           (chunk->type == RECORD_MOVED && replica_lacks_room_for_chunk(replica));
+           (chunk->type == RECORD_MOVED && store_space_delays(replica->journal->store->space));
 }
 
 static Status write_chunk(FillReceiver *receiver) {

@@ -296,14 +296,16 @@ static bool prefers_a_snapshot(const Replica *replica, uint64_t member) {
 
 static bool may_retain(const JournalStore *store, LogPosition place) {
     uint64_t bytes = log_bytes_after(store->log, place);
-    return bytes <= store->retained_bytes_max && bytes <= log_size_goal(store->log) / 2;
+    return bytes <= JOURNAL_RETAINED_CHECKPOINTS * store->checkpoint_bytes &&
+           bytes <= store_space_budget(store->space).retained &&
+           bytes <= log_size_goal(store->log) / 2;
 }
 
 LogPosition replica_retained_floor(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     ConsensusProgress members[REPLICA_MEMBERS_MAX];
     LogPosition floor = 0;
-    if (!replica->is_leading || log_is_tight(store->log))
+    if (!replica->is_leading || store_space_is_full(store->space))
         return 0;
     replica_forget(replica, log_floor(store->log));
     size_t count = consensus_progress(replica->engine, members, REPLICA_MEMBERS_MAX);

@@ -116,6 +116,7 @@ typedef struct LateNote {
 
 typedef struct ReplicaHeard {
     uint64_t replica, at_ns;
+    uint64_t window; /* replica_room.c */
     bool has_readers, is_reluctant;
     /* A commit whose acknowledgement the leader is timing, and since when. */
     uint64_t goal, goal_ns;
@@ -487,8 +488,14 @@ bool replica_is_swamped(const Replica *replica);
 /* It drops the append that is being received, with records of so many bytes. The leader sends it
  * again. */
 bool replica_lacks_room(Replica *replica, size_t bytes);
-/* The next chunk of a fill waits until the log has written the others, and knows if it is full. */
-bool replica_lacks_room_for_chunk(const Replica *replica);
+void replica_room_on_send(const Replica *replica, ConsensusMessage *message);
+void replica_room_on_receive(ReplicaHeard *heard, const ConsensusMessage *message);
+/* With each tick. */
+void replicas_look_at_room(Journal *journal);
+/* A leader refuses messages then. */
+bool replica_majority_is_full(const Replica *replica);
+/* With so many bytes uncommitted, a leader lets further messages wait. */
+bool replica_exceeds_window(const Replica *replica, uint64_t bytes);
 /* It counts as reluctant then, so its leader keeps no log for it (replica_retained_floor). */
 bool replica_is_full_and_behind(const Replica *replica);
 

@@ -15,6 +15,22 @@ static bool is_durable(const Replica *replica) {
     return last > replica->group->index_applied && replica_place_of(replica, last)->place;
 }
 
+/* A small volume is full long before the usual limit. There the entries move as soon as they are a
+ * small part of the log that they hold, and fit. */
+static bool holds_too_much(const Replica *replica, uint64_t held) {
+    const JournalStore *store = replica->journal->store;
+    if (held > HELD_CHECKPOINTS_MAX * store->checkpoint_bytes)
+        return true;
+    const SpaceBudget budget = store_space_budget(store->space);
+    if (held <= budget.tight || held <= log_room(store->log))
+        return false;
+    uint64_t bytes = 0;
+    for (uint64_t index = replica_tail_last(&replica->tail); index > replica->group->index_applied;
+         index--)
+        bytes += replica_place_of(replica, index)->bytes;
+    return bytes < held / 2 && bytes + budget.deletion < log_room(store->log);
+}
+
 void replica_consider_reappend(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     uint64_t applied = replica->group->index_applied;
@@ -22,8 +38,7 @@ void replica_consider_reappend(Replica *replica) {
     if (replica->reappend_next || is_applying || !is_durable(replica))
         return;
     LogPosition floor = replica_floor(replica, applied);
-    if (!floor ||
-        log_bytes_after(store->log, floor) <= HELD_CHECKPOINTS_MAX * store->checkpoint_bytes)
+    if (!floor || !holds_too_much(replica, log_bytes_after(store->log, floor)))
         return;
     replica->reappend_next = applied + 1;
     if (replica->voids_pending) /* else a start looks for what stood between them and the tail */

@@ -1,71 +1,147 @@
-/* What a follower does about a full disk. Like a leader it takes no more messages: the room that is
- * left belongs to purges, deletes and the cleaner, which give the disk space back. It makes an
- * exception when no majority commits without it, as a purge may wait behind those messages. */
+/* What replicas do about a volume with little room (space_budget.h).
+ *
+ * A follower drops appends with messages while its own publishers would wait, or when it is full;
+ * the leader sends them again. A purge may wait behind such messages. So a follower takes them from
+ * its reserve when no majority commits without it, and its leader keeps them few: each reply says
+ * how many bytes the leader may have uncommitted, or that the follower is full. A leader refuses
+ * messages unless a majority has room. */
 #include "io/clock.h"
 #include "journal/raft/replica_private.h"
+#include "journal/store_space.h"
+#include "store/format/delete_flag.h"
 
 /* If the others have not committed what it dropped by then, they need it. */
 #define NEEDED_AFTER_NS ((uint64_t)1 * NS_PER_S)
-/* Even then it keeps so much room, or this share of a small segment. */
-enum { LAST_ROOM_BYTES = 256 * 1024, LAST_ROOM_SEGMENT_SHARE = 4 };
+
+/* In commit_term of a reply, which Raft uses only for votes. Any other value is a window in bytes.
+ * Older releases send 0, and ignore it. */
+enum { WINDOW_UNLIMITED = 0, WINDOW_FULL = 1 };
+
+static const StoreSpace *space_of(const Replica *replica) {
+    return replica->journal->store->space;
+}
+
+static bool is_reply(const ConsensusMessage *message) {
+    return message->type == CONSENSUS_APPEND_REPLY || message->type == CONSENSUS_HEARTBEAT_REPLY;
+}
+
+typedef bool MemberTest(const Replica *replica, uint64_t member, uint64_t bytes);
+
+/* Most voters are there and pass the test. */
+static bool has_majority(const Replica *replica, MemberTest *passes, uint64_t bytes) {
+    ConsensusMember members[REPLICA_MEMBERS_MAX];
+    size_t count = journal_members(replica->group, members, REPLICA_MEMBERS_MAX);
+    size_t voters = 0, passed = 0;
+    for (size_t i = 0; i < count && i < REPLICA_MEMBERS_MAX; i++) {
+        const uint64_t member = members[i].replica;
+        if (members[i].is_learner)
+            continue;
+        voters++;
+        passed += !replica_is_away(replica, member) && passes(replica, member, bytes);
+    }
+    return 2 * passed > voters;
+}
+
+/* --- a follower --- */
 
 static bool has_messages(const Replica *replica) {
     for (size_t i = 0; i < replica->received.len; i++) {
         Record record;
         if (record_parse_trusted(replica->received.at[i], &record, &(size_t){0}) == OK &&
             (record.type == RECORD_PUBLISH || record_type_is_batch(record.type) ||
-             record.type == RECORD_COPY))
+             record.type == RECORD_COPY) &&
+            !(record_is_delete(&record) && store_space_admits(space_of(replica), &record, true)))
             return true;
     }
     return false;
 }
 
-static bool takes_the_last_room(const Log *log, size_t bytes) {
-    uint64_t share = log_segment_bytes(log) / LAST_ROOM_SEGMENT_SHARE;
-    return log_room(log) <
-           log_submitted_bytes(log) + bytes + (share < LAST_ROOM_BYTES ? share : LAST_ROOM_BYTES);
-}
-
-static bool are_too_many_away(const Replica *replica) {
-    ConsensusMember members[REPLICA_MEMBERS_MAX];
-    size_t count = journal_members(replica->group, members, REPLICA_MEMBERS_MAX);
-    size_t voters = 0, others = 0;
-    for (size_t i = 0; i < count && i < REPLICA_MEMBERS_MAX; i++) {
-        uint64_t member = members[i].replica;
-        voters += !members[i].is_learner;
-        others +=
-            !members[i].is_learner && member != replica->id && !replica_is_away(replica, member);
-    }
-    return 2 * others <= voters;
+static bool is_another(const Replica *replica, uint64_t member, uint64_t bytes) {
+    (void)bytes;
+    return member != replica->id;
 }
 
 static bool is_needed(const Replica *replica) {
-    return are_too_many_away(replica) ||
+    return !has_majority(replica, is_another, 0) ||
            (!replica_is_full_and_behind(replica) &&
             replica->journal->home->now_ns - replica->full_since_ns >= NEEDED_AFTER_NS);
 }
 
 bool replica_lacks_room(Replica *replica, size_t bytes) {
-    const Log *log = replica->journal->store->log;
-    if (!log_is_full(log)) {
+    const StoreSpace *space = space_of(replica);
+    if (!store_space_is_full(space)) {
         replica->full_since_ns = 0;
-        return false;
+        return bytes && store_space_delays(space) && has_messages(replica);
     }
-    if (bytes == 0 || !has_messages(replica))
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t room = log_room(replica->journal->store->log);
+    if (bytes == 0 || !has_messages(replica) ||
+        (room >= budget.follow + bytes && !log_is_full(replica->journal->store->log)))
         return false;
     if (!replica->full_since_ns)
         replica->full_since_ns = replica->journal->home->now_ns;
-    return !is_needed(replica) || takes_the_last_room(log, bytes);
-}
-
-/* A chunk that does not fit into the head leaves nearly its size unused there. */
-bool replica_lacks_room_for_chunk(const Replica *replica) {
-    const Log *log = replica->journal->store->log;
-    return log_is_tight(log) && log_submitted_bytes(log) != 0 &&
-           takes_the_last_room(log, 2 * journal_chunk_bytes(replica->journal));
+    return !is_needed(replica) || room < budget.last + bytes;
 }
 
 bool replica_is_full_and_behind(const Replica *replica) {
-    return log_is_full(replica->journal->store->log) &&
+    return store_space_is_full(space_of(replica)) &&
            replica->contact.commit > replica_tail_last(&replica->tail);
+}
+
+void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
+    if (!is_reply(message))
+        return;
+    const SpaceBudget budget = store_space_budget(space_of(replica));
+    if (store_space_is_full(space_of(replica)))
+        message->commit_term = WINDOW_FULL;
+    else if (log_room(replica->journal->store->log) < budget.window_below)
+        message->commit_term = budget.window;
+}
+
+/* A follower that is awake calls its leader, and tells the news in its reply to a heartbeat. */
+void replicas_look_at_room(Journal *journal) {
+    const bool is_full = store_space_is_full(journal->store->space);
+    if (is_full == journal->was_full)
+        return;
+    journal->was_full = is_full;
+    LIST_FOR_EACH(link, &journal->replicas) {
+        Replica *replica = CONTAINER_OF(link, Replica, link);
+        if (replica->quiet.is_quiet && !replica->is_leading)
+            replica_wake(replica);
+    }
+}
+
+/* --- the leader --- */
+
+void replica_room_on_receive(ReplicaHeard *heard, const ConsensusMessage *message) {
+    if (is_reply(message))
+        heard->window = message->commit_term;
+}
+
+static uint64_t window_of(const Replica *replica, uint64_t member) {
+    const ReplicaHeard *heard = replica_heard_of(replica, member);
+    return heard ? heard->window : WINDOW_UNLIMITED;
+}
+
+static bool takes_more(const Replica *replica, uint64_t member, uint64_t bytes) {
+    const uint64_t window = window_of(replica, member);
+    return window == WINDOW_UNLIMITED || (window != WINDOW_FULL && bytes < window);
+}
+
+/* The first loop spares the usual publish a call of the engine. */
+static bool majority_takes_more(const Replica *replica, uint64_t bytes) {
+    for (size_t i = 0; replica->is_leading && i < replica->contact.heard.len; i++) {
+        const ReplicaHeard *heard = &replica->contact.heard.at[i];
+        if (heard->window != WINDOW_UNLIMITED && !takes_more(replica, heard->replica, bytes))
+            return has_majority(replica, takes_more, bytes);
+    }
+    return true;
+}
+
+bool replica_majority_is_full(const Replica *replica) {
+    return !majority_takes_more(replica, 0);
+}
+
+bool replica_exceeds_window(const Replica *replica, uint64_t bytes) {
+    return !majority_takes_more(replica, bytes) && !replica_majority_is_full(replica);
 }

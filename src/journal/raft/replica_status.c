@@ -45,6 +45,7 @@ static void note_heard(Replica *replica, const ConsensusMessage *message, uint64
         heard = &contact->heard.at[contact->heard.len - 1];
     }
     heard->at_ns = now_ns;
+    replica_room_on_receive(heard, message);
     if (message->type == CONSENSUS_APPEND_REPLY)
         heard->has_readers = message->is_forced;
     if (message->type == CONSENSUS_APPEND_REPLY && !message->is_rejected)

@@ -80,6 +80,7 @@ static void on_timer(Timer *timer) {
     ticks->last_ns = clock_mono_ns();
     replicas_send_calls(journal);
     replicas_look_at_servers(journal);
+    replicas_look_at_room(journal);
     LIST_FOR_EACH(link, &ticks->awake) {
         Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
         give_tick(replica);

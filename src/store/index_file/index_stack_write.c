@@ -1,12 +1,18 @@
 /* Chooses the files that stay, and makes their patch. */
 #include "store/index_file/index_stack_write.h"
 
+#include "base/arith.h"
 #include "base/mem.h"
+#include "io/atomic_count.h"
+#include "io/disk.h"
+#include "store/format/path.h"
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_positions.h"
 
 /* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
 enum { PATCH_WEIGHT = 32 };
+/* About the most that a message or a subject takes in a file, beside the text. */
+enum { BYTES_PER_WEIGHT = 24 };
 
 /* The new file links a subject's first new message to the older ones, so an edit that says no more
  * is not needed. */
@@ -56,6 +62,32 @@ static uint64_t weigh_new(const IndexInput *in) {
     return weight;
 }
 
+static uint64_t estimate_new(const IndexInput *in, uint64_t weight) {
+    uint64_t bytes = weight * BYTES_PER_WEIGHT;
+    for (uint32_t name = 0; name < in->name_count; name++)
+        bytes += in->text(in->cookie, name).len;
+    return bytes;
+}
+
+/* What the remaining messages of a file add to a merge, with a quarter for wider columns and the
+ * positions file. */
+static uint64_t estimate_level(const IndexInput *in, size_t level, uint64_t removed) {
+    CLEANUP(path_free) char *path = index_folder_path(in->folder, in->base->layout.files.at[level]);
+    const uint64_t messages = index_file_message_count(in->base->levels[level].file);
+    uint64_t bytes = messages * 2 * BYTES_PER_WEIGHT;
+    if (messages && path_file_bytes(path, &bytes) == OK)
+        bytes = (bytes / messages + 1) * (messages - removed);
+    return bytes + bytes / 4;
+}
+
+static uint64_t room_for_merge(const IndexInput *in) {
+    uint64_t free_bytes, total;
+    if (!in->room || disk_free_bytes(in->folder.dir, &free_bytes, &total) != OK)
+        return UINT64_MAX;
+    free_bytes = minus_or_zero(free_bytes, in->room->free_min);
+    return free_bytes < in->room->bytes ? free_bytes : in->room->bytes;
+}
+
 /* A long merge delays the next checkpoint, while the heap and the log that a start reads grow. Only
  * a stream with many subjects gains enough from it, as it has fewer files to ask. */
 static bool is_full(const IndexInput *in, const IndexFile *file) {
@@ -67,11 +99,13 @@ static bool is_full(const IndexInput *in, const IndexFile *file) {
 /* A file weighs as much as it has messages and subjects. It is merged, with all later ones, when
  * these and its own changes weigh as much; a full one, when the changes of all these outweigh what
  * is left. So a message is written O(log n) times, and each merge costs about what has changed
- * since the last. */
+ * since the last. Of the merges that are due, the largest one that fits is made. */
 static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
     const IndexStack *base = in->base;
     const uint64_t merge_from = in->merge_from < in->generation ? in->merge_from : in->generation;
     uint64_t later = weigh_new(in), all_changed = 0;
+    const uint64_t room = room_for_merge(in);
+    uint64_t bytes = estimate_new(in, later), fit_bytes = 0, unfit_bytes = 0;
     size_t kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1;
 
     for (size_t l = base->len; l-- > 0;) {
@@ -86,10 +120,20 @@ static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
         all_changed += changed;
         const bool is_due =
             is_full(in, file) ? all_changed >= later + weight - removed : later + changed >= weight;
-        if (is_due || base->layout.files.at[l] >= merge_from)
+        const bool is_forced = base->layout.files.at[l] >= merge_from;
+        bytes += estimate_level(in, l, removed);
+        if (is_forced || (is_due && bytes <= room))
             kept = l;
+        if ((is_forced || is_due) && bytes > room)
+            unfit_bytes = bytes;
+        else if (kept == l && bytes <= room)
+            fit_bytes = bytes;
         later += weight - removed;
     }
+    if (in->room)
+        (void)atomic_count_add(in->room->claimed, fit_bytes);
+    if (in->out_merge_bytes)
+        *in->out_merge_bytes = unfit_bytes;
     return kept;
 }
 

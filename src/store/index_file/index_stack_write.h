@@ -13,6 +13,13 @@ typedef struct IndexFileFill {
     uint64_t bytes[INDEX_FILE_PAGE_SLOTS];            /* of their records */
 } IndexFileFill;
 
+/* A merge that does not fit is put off, unless merge_from demands it. */
+typedef struct IndexRoom {
+    uint64_t bytes;              /* that it may take */
+    uint64_t free_min;           /* that it must leave on the volume */
+    struct AtomicCount *claimed; /* gets its size before it begins, so that nobody takes that */
+} IndexRoom;
+
 typedef struct IndexInput {
     IndexFolder folder;
     uint64_t generation; /* of the new file */
@@ -25,6 +32,8 @@ typedef struct IndexInput {
     size_t base_segment_count;
     uint64_t merge_from; /* files of this generation and later ones are merged in any case */
     uint64_t full_count; /* growth alone does not merge a file of so many messages; 0 = no limit */
+    const IndexRoom *room;     /* NULL: every merge fits */
+    uint64_t *out_merge_bytes; /* NULL, or gets the size of a due merge that does not fit, or 0 */
 
     /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
      * for each subject that has got or lost messages since base and still has some. */

@@ -34,7 +34,8 @@ Status log_open_dir(const LogOptions *options, Log **out_log) {
     log->sizes = atomic_count_table_new();
     log->ranges = atomic_count_table_new();
     log->traces = log_traces_new();
-    log->wipe.dirty_end = UINT64_MAX; /* nobody knows what the head was before */
+    log->wipe.dirty_end = UINT64_MAX;            /* nobody knows what the head was before */
+    atomic_count_set(&log->capacity, INT64_MAX); /* until it is measured */
     Status status = open_files(log);
     if (status != OK) {
         log_close(log);
@@ -225,6 +226,7 @@ static void on_wake(Worker *here, Mail *mail) {
     mem_free(wake);
     atomic_count_publish(&log->wakes, 0);
     log_recycle(log);
+    log->space_checked_ns = 0; /* a checkpoint writes and removes files */
     if (!atomic_count_observe(&log->is_end_asked))
         return;
     atomic_count_set(&log->is_end_asked, false);

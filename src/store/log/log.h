@@ -23,7 +23,6 @@ typedef struct LogOptions {
     const char *dir;           /* made when absent */
     uint64_t segment_bytes;    /* 64 MiB unless a test says otherwise */
     uint64_t sync_interval_ns; /* 0 = sync before each acknowledgement (default) */
-    uint64_t free_low_bytes;   /* below this much free disk log_is_full turns true */
     CipherOptions cipher;      /* its keys are needed until log_open_dir returned */
     struct Offload *offload;   /* for log_reader_fetch; NULL: it reads at once */
     struct AtomicCount *recovered,
@@ -137,7 +136,8 @@ void log_wait_for_seal(Log *log, LogWait *wait);
  * directly. */
 void log_commit_now(Log *log);
 
-/* Any thread, relaxed: writes are refused since space is low; deletes and acks still pass. */
+/* Any thread, relaxed: the log cannot get its next segment, or the volume has less than
+ * LogLimits.free_min. It still writes what fits. */
 bool log_is_full(const Log *log);
 /* Any thread: a write or sync failed; everything is refused until the disk is found to work again
  * (log_resume.c), at the latest 5 s after it does. */
@@ -166,7 +166,8 @@ typedef struct LogSegment {
 } LogSegment;
 /* The first segment whose number is >= from. False: there is none. Any thread. */
 bool log_segment_at(const Log *log, uint64_t from, LogSegment *out_segment);
-/* Room for records without another file: in the head and in spare segments. Any thread. */
+/* What the log can write beyond the submitted batches: in the head, in spare segments, and in the
+ * free space that it may take. Any thread. */
 uint64_t log_room(const Log *log);
 /* Of files of spare segments. Any thread. */
 uint64_t log_spare_bytes(const Log *log);
@@ -178,7 +179,7 @@ void log_lend_space(Log *log);
 /* The next block goes to a new segment of about that size; larger spare files are removed. Any
  * thread. */
 void log_shrink(Log *log, uint64_t segment_bytes);
-/* Any thread, relaxed: log_is_full will soon be true. */
+/* Any thread, relaxed: it is full, or has less room than LogLimits.tight_room. */
 bool log_is_tight(const Log *log);
 /* With sync_interval: what was written from `from` on is brought to disk. Blocking, any thread. */
 MUST_CHECK Status log_sync_from(const Log *log, LogPosition from);

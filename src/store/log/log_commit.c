@@ -45,7 +45,7 @@ static uint64_t wait_until(Log *log) {
         return log->is_resuming ? 0 : log->resume_at_ns;
     if (log_is_wiping_head(log))
         return clock_mono_ns();
-    if (log_is_full(log))
+    if (log_is_tight(log))
         until = clock_mono_ns() + (uint64_t)LOG_SPACE_CHECK_MS * NS_PER_MS;
     if (log->sync_due_ns && !log->is_sync_running && (until == 0 || log->sync_due_ns < until))
         until = log->sync_due_ns;
@@ -74,8 +74,7 @@ static uint64_t run_once(Log *log) {
         if (log->pending_first)
             log_wipe_some(log);
     }
-    if (log_is_full(log) || log->options.sync_interval_ns)
-        log_check_space(log);
+    log_check_space(log);
     if (log->sync_due_ns && !log->is_sync_running && !log_is_failed(log) &&
         clock_mono_ns() >= log->sync_due_ns)
         log_begin_sync(log);

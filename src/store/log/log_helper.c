@@ -75,6 +75,8 @@ static void job_done(Worker *here, Mail *mail) {
         log_on_spare_not_removed(log, job->spare, job->status);
     if (job->kind == JOB_WIPE)
         log_on_spare_wiped(log, job->spare, job->status);
+    if (job->kind != JOB_SYNC && !log_is_failed(log))
+        log_measure_space(log);
     if (job->kind == JOB_RESUME)
         log_tried_resume(log, job->status);
     if (job->kind == JOB_SYNC) {

@@ -130,7 +130,9 @@ struct Log {
 
     /* Any thread. */
     AtomicCount records; /* read by this life's recovery and written since */
-    AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
+    AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_failed;
+    AtomicCount file_bytes, capacity; /* as last measured; the second with the free space */
+    AtomicCount segment_max, free_min, free_for_spares, tight_room; /* LogLimits */
     AtomicCount last_block, is_end_asked;
     AtomicCount size_goal;       /* 0: none */
     AtomicCount wasteful_bytes;  /* a log of this size is mostly dead; 0: not known */
@@ -164,7 +166,8 @@ void log_recycle(Log *log);
  * may hold messages that were erased since. They are removed before any spare is made, so a start
  * after a crash goes on with it. If an erasure is pending, its pass wipes them instead. */
 void log_remove_old_segments(Log *log);
-/* Looks at the free space when it is time to. */
+/* Looks at the free space: now; when it is time to, and then acts on it. */
+void log_measure_space(Log *log);
 void log_check_space(Log *log);
 void log_ask_for_spare(Log *log, uint64_t bytes_min);
 void log_on_spare_made(Log *log, Segment spare, Status status);

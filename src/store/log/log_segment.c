@@ -1,6 +1,7 @@
 /* Segments of the log: rolling to the next one, preparing it ahead, recycling, free space. */
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
@@ -8,7 +9,9 @@
 #include "store/log/log_private.h"
 #include "store/log/log_space.h"
 
-static void set_full(Log *log, bool is_full);
+/* A tight log gives back the unused end of a segment if that is larger than this share. Else
+ * cleaning would gain nothing from segments of large messages. */
+enum { UNUSED_END_SHARE = 64 };
 
 /* --- segments --- */
 
@@ -82,10 +85,16 @@ static void cut_head_for_good(Log *log) {
         log_traces_note_leftovers(log, log_head_segment(log)->number);
 }
 
+static bool wastes_end_of_head(Log *log) {
+    const uint64_t bytes = log->segments.len ? log_head_segment(log)->bytes : 0;
+    return log->offset && log->offset < bytes - bytes / UNUSED_END_SHARE && log_is_tight(log);
+}
+
 /* Its old blocks carry their old number, so nothing has to be cleared. When this fails, a file of
  * the new name may be there: it holds no block, and log_undo_roll removes it. */
 static Status roll(Log *log, size_t spare_index) {
-    bool is_leaving = log_is_leaving_head(log), is_cut = log->shrink_bytes || is_leaving;
+    bool is_leaving = log_is_leaving_head(log);
+    bool is_cut = log->shrink_bytes || is_leaving || wastes_end_of_head(log);
     Status status = is_cut ? OK : log_wipe_rest_of_head(log);
     if (status != OK)
         return status;
@@ -182,11 +191,15 @@ static bool is_early_roll_due(const Log *log, uint64_t need) {
     return spare >= 0 && log->spares.at[spare].bytes <= log->shrink_bytes;
 }
 
-/* Segments grow only when they are full. Else each erasure would make a larger one. */
-static void cut_to_size_of_head(Log *log, Segment *spare, uint64_t need) {
-    uint64_t bytes = log_head_segment(log)->bytes;
-    if (bytes < LOG_SEGMENT_BYTES_FIRST)
-        bytes = LOG_SEGMENT_BYTES_FIRST;
+/* A spare may be older than the limits. And segments grow only when they are full, or each erasure
+ * would make a larger one. */
+static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
+    uint64_t bytes = atomic_count_get(&log->segment_max);
+    if (log_is_leaving_head(log)) {
+        const uint64_t head = log_head_segment(log)->bytes;
+        bytes =
+            least_nonzero(bytes, head > LOG_SEGMENT_BYTES_FIRST ? head : LOG_SEGMENT_BYTES_FIRST);
+    }
     if (need <= bytes && bytes < spare->bytes)
         log_cut_spare(log, spare, bytes);
 }
@@ -201,11 +214,10 @@ Status log_make_room(Log *log, uint64_t need) {
     if (spare < 0)
         spare = wait_for_spare(log, need);
     if (spare < 0) {
-        set_full(log, true);
+        atomic_count_set(&log->is_full, true);
         return ERR_FULL;
     }
-    if (log_is_leaving_head(log))
-        cut_to_size_of_head(log, &log->spares.at[spare], need);
+    cut_to_size(log, &log->spares.at[spare], need);
     Status status = roll(log, (size_t)spare);
     if (status != OK) {
         log_fail(log, LOG_FAILURE_SEGMENT);
@@ -398,30 +410,16 @@ void log_remove_spares(Log *log, size_t max) {
 
 /* --- space --- */
 
-static void set_full(Log *log, bool is_full) {
-    if (is_full == log_is_full(log))
-        return;
-    atomic_count_set(&log->is_full, is_full);
-    if (is_full)
-        LOG_WARNING("no space for more log: publishes are refused",
-                    "dir=%s "
-                    "next=\"no data is lost; enlarge the volume, or purge streams\"",
-                    log->dir);
-    else
-        LOG_INFO("space is back: publishes are accepted", "dir=%s", log->dir);
-}
-
-/* On a disk that is nearly full, a smaller one is better than none. 0: not even that. */
+/* On a volume that is nearly full, a segment leaves half of the space to index files. 0: not even
+ * need fits. */
 static uint64_t bytes_that_fit(const Log *log, uint64_t want, uint64_t need) {
     uint64_t free_bytes, total;
     if (disk_free_bytes(log->dir, &free_bytes, &total) != OK)
         return want;
-    uint64_t least = LOG_SEGMENT_BYTES_FIRST < want ? LOG_SEGMENT_BYTES_FIRST : want;
-    least = least < need ? need : least;
-    uint64_t usable =
-        free_bytes > log->options.free_low_bytes ? free_bytes - log->options.free_low_bytes : 0;
-    while (want > usable && want > least)
-        want = want / 4 > least ? want / 4 & ~(uint64_t)(BLOCK_ALIGN - 1) : least;
+    const uint64_t usable = minus_or_zero(free_bytes, atomic_count_get(&log->free_min));
+    const uint64_t half = usable / 2 & ~(uint64_t)(BLOCK_ALIGN - 1);
+    if (want > half)
+        want = half > need ? half : need;
     return want <= usable ? want : 0;
 }
 
@@ -442,7 +440,7 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min) {
     uint64_t want = log_next_spare_bytes(log, bytes_min);
     if (want == 0) {
         log->spare_failed_ns = clock_mono_ns();
-        set_full(log, true);
+        atomic_count_set(&log->is_full, true);
         return;
     }
     log->is_spare_coming = true;
@@ -457,19 +455,17 @@ void log_check_space(Log *log) {
     if (log->is_threaded && now - log->space_checked_ns < (uint64_t)LOG_SPACE_CHECK_MS * NS_PER_MS)
         return;
     log->space_checked_ns = now;
-    uint64_t free_bytes, total;
-    if (disk_free_bytes(log->dir, &free_bytes, &total) != OK)
-        return;
-    bool was_full = log_is_full(log);
-    bool is_full = free_bytes < log->options.free_low_bytes;
-    atomic_count_set(&log->is_tight, free_bytes / 2 < log->options.free_low_bytes);
+    const bool was_full = log_is_full(log);
     if (was_full)
         log_recycle(log);
-    if (!is_full && log->spares.len == 0 && was_full && may_try_to_make(log))
+    log_measure_space(log);
+    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
+    if (free_bytes < atomic_count_get(&log->free_for_spares) && log->spares.len > 1)
+        log_remove_spares(log, log->spares.len / 2);
+    if (was_full && log->spares.len == 0 && may_try_to_make(log))
         log_ask_for_spare(log, 0);
-    if (log->spares.len == 0 && was_full)
-        is_full = true; /* until there is a segment in reserve again */
-    set_full(log, is_full);
+    atomic_count_set(&log->is_full, free_bytes < atomic_count_get(&log->free_min) ||
+                                        (was_full && log->spares.len == 0));
 }
 
 void log_on_spare_made(Log *log, Segment spare, Status status) {
@@ -483,5 +479,5 @@ void log_on_spare_made(Log *log, Segment spare, Status status) {
     LOG_WARNING("no next log segment", "dir=%s bytes=%llu why=%s", log->dir,
                 (unsigned long long)spare.bytes, status_text(status));
     log->spare_failed_ns = clock_mono_ns();
-    set_full(log, true);
+    atomic_count_set(&log->is_full, true);
 }

@@ -2,6 +2,7 @@
  * again. */
 #include "store/log/log_space.h"
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/path.h"
@@ -16,6 +17,24 @@ enum {
 };
 
 /* --- any thread --- */
+
+void log_set_limits(Log *log, const LogLimits *limits) {
+    const bool was_tight = log_is_tight(log);
+    atomic_count_set(&log->segment_max, limits->segment_bytes);
+    atomic_count_set(&log->free_min, limits->free_min);
+    atomic_count_set(&log->free_for_spares, limits->free_for_spares);
+    atomic_count_set(&log->tight_room, limits->tight_room);
+    if (!was_tight && log_is_tight(log)) /* it watches the free space from now on */
+        log_wake(log);
+}
+
+uint64_t log_file_bytes(const Log *log) {
+    return atomic_count_get(&log->file_bytes);
+}
+
+uint64_t log_capacity(const Log *log) {
+    return atomic_count_get(&log->capacity);
+}
 
 void log_set_size_goal(Log *log, uint64_t bytes) {
     atomic_count_set(&log->size_goal, bytes > SIZE_GOAL_MIN ? bytes : SIZE_GOAL_MIN);
@@ -53,7 +72,8 @@ uint64_t log_reclaim_step(const Log *log) {
 }
 
 uint64_t log_usual_segment_bytes(const Log *log) {
-    uint64_t max = log->options.segment_bytes, step = step_towards(log, log_size_goal(log));
+    uint64_t max = least_nonzero(log->options.segment_bytes, atomic_count_get(&log->segment_max));
+    uint64_t step = step_towards(log, log_size_goal(log));
     uint64_t bytes = USUAL_SEGMENT_BYTES_MIN;
     while (bytes < max && 2 * bytes <= step)
         bytes *= 2;
@@ -109,14 +129,13 @@ uint64_t log_spare_bytes(const Log *log) {
 }
 
 uint64_t log_room(const Log *log) {
-    LogPosition head = log_head(log);
-    uint64_t bytes = count_of(log->sizes, log_position_segment(head) - log->base);
-    uint64_t left = bytes > log_position_offset(head) ? bytes - log_position_offset(head) : 0;
-    return left + log_spare_bytes(log);
+    const uint64_t files = log_file_bytes(log);
+    const uint64_t max = minus_or_zero(log_capacity(log), atomic_count_get(&log->free_min));
+    return minus_or_zero(max > files ? max : files, log_bytes_used(log) + log_submitted_bytes(log));
 }
 
 bool log_is_tight(const Log *log) {
-    return log_is_full(log) || atomic_count_get(&log->is_tight) != 0;
+    return log_is_full(log) || log_room(log) < atomic_count_get(&log->tight_room);
 }
 
 Status log_sync_from(const Log *log, LogPosition from) {
@@ -141,6 +160,21 @@ Status log_sync_from(const Log *log, LogPosition from) {
 }
 
 /* --- on the log thread --- */
+
+/* The sum does not change when a spare is made or removed, but cannot be measured meanwhile. */
+void log_measure_space(Log *log) {
+    uint64_t free_bytes, total;
+    if (log->is_spare_coming || log->wipe.jobs_out || log->segments.len == 0)
+        return;
+    uint64_t files = log->closed_bytes + log_head_segment(log)->bytes;
+    for (size_t i = 0; i < log->spares.len; i++)
+        files += log->spares.at[i].bytes;
+    for (size_t i = 0; i < log->wipe.queue.len; i++)
+        files += log->wipe.queue.at[i].bytes;
+    atomic_count_set(&log->file_bytes, files);
+    if (disk_free_bytes(log->dir, &free_bytes, &total) == OK)
+        atomic_count_set(&log->capacity, files + free_bytes);
+}
 
 typedef struct ShrinkMail {
     Mail mail; /* first */

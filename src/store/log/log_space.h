@@ -1,5 +1,4 @@
-/* The size that the log's files should stay near: the server's max_file_store. Nothing is refused
- * for it; segments get smaller, and checkpoints and cleaning come sooner. Any thread. */
+/* How much of its volume the log may take, and should. Any thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -7,6 +6,19 @@
 
 typedef struct Log Log;
 
+typedef struct LogLimits {
+    uint64_t segment_bytes; /* of new segments, unless a block needs more; 0 = as the options say */
+    uint64_t free_min;      /* of the volume: no segment takes it */
+    uint64_t free_for_spares; /* with less, only one spare segment stays */
+    uint64_t tight_room;      /* see log_is_tight */
+} LogLimits;
+void log_set_limits(Log *log, const LogLimits *limits);
+/* The files of segments and spares; the same with the volume's free space. As last measured. */
+uint64_t log_file_bytes(const Log *log);
+uint64_t log_capacity(const Log *log);
+
+/* The size that the log's files should stay near: the server's max_file_store. Nothing is refused
+ * for it; segments get smaller, and checkpoints and cleaning come sooner. */
 void log_set_size_goal(Log *log, uint64_t bytes);
 /* UINT64_MAX: there is none. Never so small that checkpoints would follow each other all the time.
  */

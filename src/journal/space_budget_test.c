@@ -1,0 +1,79 @@
+#include "journal/space_budget.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define MIB (UINT64_C(1) << 20)
+#define GIB (UINT64_C(1) << 30)
+
+static void the_levels_follow_the_volume_its_segments_and_its_merges(void **state) {
+    (void)state;
+    static const struct {
+        uint64_t capacity, segment_max, largest, merge; /* all in MiB */
+        uint64_t segment, reserve, publish, wanted, tight;
+    } cases[] = {
+        {64, 64, 2, 0, 2, 4, 8, 9, 13},
+        {512, 64, 4, 0, 4, 8, 16, 24, 32},
+        {4096, 64, 32, 0, 32, 64, 128, 192, 256},
+        {65536, 64, 64, 0, 64, 128, 256, 1280, 2304},
+        {4096, 1, 1, 0, 1, 64, 128, 192, 256},           /* small segments reserve no less */
+        {65536, 256, 256, 0, 256, 320, 448, 1472, 2496}, /* large ones more */
+        {1024, 64, 64, 0, 8, 72, 88, 104, 120},          /* also old ones */
+        {128, 64, 64, 0, 4, 20, 28, 30, 38},             /* but not half of the volume */
+        {4096, 64, 32, 500, 32, 64, 128, 692, 756},      /* a merge refuses no publish */
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const SpaceFacts facts = {.capacity = cases[i].capacity * MIB,
+                                  .segment_max = cases[i].segment_max * MIB,
+                                  .largest_segment = cases[i].largest * MIB,
+                                  .merge_bytes = cases[i].merge * MIB};
+        const SpaceBudget budget = space_budget(&facts);
+        assert_int_equal(budget.segment, cases[i].segment * MIB);
+        assert_int_equal(budget.reserve, cases[i].reserve * MIB);
+        assert_int_equal(budget.publish, cases[i].publish * MIB);
+        assert_int_equal(budget.wanted, cases[i].wanted * MIB);
+        assert_int_equal(budget.tight, cases[i].tight * MIB);
+    }
+}
+
+static void every_volume_holds_the_default_limit_and_can_clean_a_segment(void **state) {
+    (void)state;
+    for (uint64_t capacity = 32 * MIB; capacity < 1000000 * GIB; capacity += capacity / 7) {
+        const SpaceFacts facts = {.capacity = capacity,
+                                  .live = capacity / 4 * 3,
+                                  .segment_max = 64 * MIB,
+                                  .checkpoint_bytes = capacity / 100};
+        const SpaceBudget b = space_budget(&facts);
+        const uint64_t levels[] = {b.tight,   b.wanted,   b.publish, b.follow, b.move,
+                                   b.reserve, b.deletion, b.last,    0};
+
+        for (size_t i = 1; i < sizeof levels / sizeof levels[0]; i++)
+            assert_true(levels[i - 1] > levels[i]);
+        assert_true(facts.live + b.retained + b.tight + b.checkpoint_free < capacity);
+        assert_true(b.retained > 0);
+        assert_true(b.publish - b.move > b.segment);
+        assert_true(b.reserve - b.last > b.segment);
+        assert_true(b.checkpoint_free > facts.checkpoint_bytes);
+    }
+}
+
+static void a_volume_of_live_records_keeps_no_log_for_followers(void **state) {
+    (void)state;
+    SpaceFacts facts = {.capacity = 10 * GIB, .segment_max = 64 * MIB};
+    assert_int_equal(space_budget(&facts).retained, GIB);
+    facts.live = facts.capacity - space_budget(&facts).tight;
+    assert_int_equal(space_budget(&facts).retained, 0);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_levels_follow_the_volume_its_segments_and_its_merges),
+        cmocka_unit_test(every_volume_holds_the_default_limit_and_can_clean_a_segment),
+        cmocka_unit_test(a_volume_of_live_records_keeps_no_log_for_followers),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

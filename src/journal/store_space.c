@@ -1,0 +1,260 @@
+#include "journal/store_space.h"
+
+#include "base/arith.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "journal/journal_private.h"
+#include "journal/raft/replica_private.h"
+#include "store/format/delete_flag.h"
+#include "store/log/log_space.h"
+
+enum {
+    /* Between two looks at a tight store in which nothing happens. */
+    IDLE_POLL_MS = 250,
+    /* Each time that publishers have waited so long, they get half of the headroom. */
+    HEADROOM_WAIT_MS = 1000,
+    /* After so long they are refused, even though the cleaner is at work. */
+    WAIT_MS_MAX = 30 * 1000,
+};
+
+struct StoreSpace {
+    JournalStore *store;
+    Timer timer;
+    uint64_t planned_capacity, planned_claim;
+    LogPosition head;               /* at the last look */
+    uint64_t waiting_ns, halved_ns; /* since when publishers wait, or 0; see HEADROOM_WAIT_MS */
+
+    /* all[0] writes these, and any thread reads them. */
+    AtomicCount live, largest_segment, checkpoint_bytes, merge_bytes, round_bytes;
+    AtomicCount unclaimed_capacity; /* before the merges of this checkpoint began */
+    /* Publishers wait so far above the level `publish`. It approaches the level `wanted` by half of
+     * what cleaning gains, so that they never wait for all of that at once. */
+    AtomicCount headroom;
+    AtomicCount is_full, is_reclaiming, is_watched;
+
+    AtomicCount claimed; /* IndexRoom */
+};
+
+static void on_timer(Timer *timer);
+
+StoreSpace *store_space_new(JournalStore *store) {
+    StoreSpace *space = mem_zalloc(sizeof *space);
+    space->store = store;
+    timer_init(&space->timer, on_timer);
+    return space;
+}
+
+void store_space_free(StoreSpace *space) {
+    timer_cancel(space->store->all[0], &space->timer);
+    mem_free(space);
+}
+
+/* --- any thread --- */
+
+/* What merges have claimed and not yet written. The capacity falls as they write. */
+static uint64_t open_claim(const StoreSpace *space) {
+    const uint64_t written = minus_or_zero(atomic_count_get(&space->unclaimed_capacity),
+                                           log_capacity(space->store->log));
+    return minus_or_zero(atomic_count_get(&space->claimed), written);
+}
+
+SpaceBudget store_space_budget(const StoreSpace *space) {
+    const Log *log = space->store->log;
+    const SpaceFacts facts = {.capacity = log_capacity(log),
+                              .live = atomic_count_get(&space->live),
+                              .segment_max = log_segment_bytes(log),
+                              .largest_segment = atomic_count_get(&space->largest_segment),
+                              .checkpoint_bytes =
+                                  atomic_count_get(&space->checkpoint_bytes) + open_claim(space),
+                              .merge_bytes = atomic_count_get(&space->merge_bytes)};
+    return space_budget(&facts);
+}
+
+IndexRoom journal_index_room(const Journal *journal) {
+    StoreSpace *space = journal->store->space;
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t kept = budget.reserve + atomic_count_get(&space->round_bytes);
+    return (IndexRoom){.bytes = minus_or_zero(log_room(space->store->log), kept),
+                       .free_min = budget.merge_free,
+                       .claimed = &space->claimed};
+}
+
+bool store_space_is_unwatched(const StoreSpace *space) {
+    return log_is_tight(space->store->log) && !atomic_count_get(&space->is_watched);
+}
+
+bool store_space_is_full(const StoreSpace *space) {
+    return atomic_count_get(&space->is_full);
+}
+
+/* While the log cannot get a next segment, what is left of its head is not for publishes. */
+static uint64_t room_for_publishes(const Log *log) {
+    return log_is_full(log) ? 0 : log_room(log);
+}
+
+bool store_space_delays(const StoreSpace *space) {
+    const Log *log = space->store->log;
+    if (!log_is_tight(log) || log_is_failed(log))
+        return false;
+    const SpaceBudget budget = store_space_budget(space);
+    if (store_space_is_full(space))
+        return atomic_count_get(&space->is_reclaiming) && room_for_publishes(log) < budget.follow;
+    return room_for_publishes(log) < budget.publish + atomic_count_get(&space->headroom);
+}
+
+bool store_space_is_low(const StoreSpace *space) {
+    return store_space_is_full(space) || store_space_delays(space);
+}
+
+bool store_space_admits(const StoreSpace *space, const Record *draft, bool is_small) {
+    const Log *log = space->store->log;
+    if (!log_is_tight(log))
+        return is_small || !store_space_is_full(space);
+    const SpaceBudget budget = store_space_budget(space);
+    if (is_small)
+        return !record_is_delete(draft) || log_room(log) >= budget.deletion;
+    return !store_space_is_full(space) && room_for_publishes(log) >= budget.reserve;
+}
+
+uint64_t store_space_for_moves(const StoreSpace *space) {
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t room = log_room(space->store->log);
+    const uint64_t headroom = atomic_count_get(&space->headroom);
+    const uint64_t merge_bytes = atomic_count_get(&space->merge_bytes);
+    const uint64_t kept = budget.publish + headroom;
+
+    return minus_or_zero(room < kept ? room : kept,
+                         budget.move + (merge_bytes < headroom ? merge_bytes : headroom));
+}
+
+bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
+                             uint64_t in_flight_bytes) {
+    return !group->is_memory &&
+           (store_space_delays(journal->store->space) ||
+            (group->replica && replica_exceeds_window(group->replica, in_flight_bytes)));
+}
+
+/* --- on all[0] --- */
+
+static void set_headroom(StoreSpace *space, uint64_t bytes) {
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t max = budget.wanted - budget.publish;
+    atomic_count_set(&space->headroom, bytes < max ? bytes : max);
+}
+
+void store_space_plan(StoreSpace *space) {
+    Log *log = space->store->log;
+    space->planned_capacity = log_capacity(log);
+    space->planned_claim = atomic_count_get(&space->claimed);
+    if (!space->planned_claim)
+        atomic_count_set(&space->unclaimed_capacity, space->planned_capacity);
+    const SpaceBudget budget = store_space_budget(space);
+
+    log_set_limits(log, &(LogLimits){.segment_bytes = budget.segment,
+                                     .free_min = budget.checkpoint_free,
+                                     .free_for_spares = budget.spare_free,
+                                     .tight_room = budget.tight});
+    set_headroom(space,
+                 log_room(log) >= budget.wanted ? UINT64_MAX : atomic_count_get(&space->headroom));
+}
+
+void store_space_note_segments(StoreSpace *space, uint64_t live, uint64_t largest) {
+    atomic_count_set(&space->live, live);
+    atomic_count_set(&space->largest_segment, largest);
+    store_space_plan(space);
+}
+
+void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes) {
+    atomic_count_set(&space->checkpoint_bytes, bytes);
+    atomic_count_set(&space->merge_bytes, merge_bytes);
+    store_space_plan(space);
+}
+
+void store_space_end_checkpoint(StoreSpace *space) {
+    atomic_count_set(&space->claimed, 0);
+}
+
+void store_space_begin_round(StoreSpace *space, uint64_t bytes) {
+    atomic_count_set(&space->round_bytes, bytes);
+}
+
+void store_space_end_round(StoreSpace *space, uint64_t gain) {
+    atomic_count_set(&space->round_bytes, 0);
+    set_headroom(space, atomic_count_get(&space->headroom) + gain / 2);
+}
+
+static void set_full(StoreSpace *space, bool is_full) {
+    if (atomic_count_swap(&space->is_full, is_full) == is_full)
+        return;
+    if (is_full)
+        LOG_WARNING("no space for more log: publishes are refused",
+                    "dir=%s next=\"no data is lost; delete data, or enlarge the volume\"",
+                    space->store->dir);
+    else
+        LOG_INFO("space is back: publishes are accepted", "dir=%s", space->store->dir);
+}
+
+/* False: publishers have waited for too long. */
+static bool limit_wait(StoreSpace *space, bool waits, uint64_t now_ns) {
+    if (!waits) {
+        space->waiting_ns = 0;
+        return true;
+    }
+    if (!space->waiting_ns)
+        space->waiting_ns = space->halved_ns = now_ns;
+    if (now_ns - space->halved_ns >= (uint64_t)HEADROOM_WAIT_MS * NS_PER_MS) {
+        space->halved_ns = now_ns;
+        set_headroom(space, atomic_count_get(&space->headroom) / 2);
+    }
+    return now_ns - space->waiting_ns < (uint64_t)WAIT_MS_MAX * NS_PER_MS;
+}
+
+/* Room is read before the cleaner looks. So a store is full only if the cleaner has seen it low. */
+static bool look(StoreSpace *space, uint64_t now_ns) {
+    const JournalStore *store = space->store;
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t room = room_for_publishes(store->log);
+    const bool was_full = store_space_is_full(space);
+    const bool waits =
+        room < (was_full ? budget.follow : budget.publish + atomic_count_get(&space->headroom));
+    const bool is_cleaning = cleaner_make_room(store->cleaner, was_full || waits);
+    const bool is_reclaiming = limit_wait(space, waits && is_cleaning, now_ns) && is_cleaning;
+    const bool lacks_room = was_full ? room < budget.publish + budget.step / 4
+                                     : room < budget.publish && !is_reclaiming;
+
+    atomic_count_set(&space->is_reclaiming, is_reclaiming);
+    if (was_full || (waits && !is_reclaiming))
+        set_headroom(space, 0);
+    set_full(space, lacks_room);
+    return is_cleaning;
+}
+
+static void on_timer(Timer *timer) {
+    StoreSpace *space = CONTAINER_OF(timer, StoreSpace, timer);
+    const Log *log = space->store->log;
+    const uint64_t now_ns = clock_mono_ns();
+    const bool is_active = look(space, now_ns) || log_head(log) != space->head;
+
+    space->head = log_head(log);
+    atomic_count_set(&space->is_watched, is_active);
+    if ((is_active && log_is_tight(log)) || store_space_is_low(space))
+        timer_set(space->store->all[0], timer,
+                  now_ns + (uint64_t)(is_active ? SPACE_POLL_MS : IDLE_POLL_MS) * NS_PER_MS);
+    else
+        atomic_count_set(&space->is_watched, false);
+}
+
+void store_space_consider(StoreSpace *space) {
+    const Log *log = space->store->log;
+    if (log_capacity(log) != space->planned_capacity ||
+        atomic_count_get(&space->claimed) != space->planned_claim)
+        store_space_plan(space);
+    const bool has_news = (store_space_is_unwatched(space) &&
+                           (log_head(log) != space->head || store_space_delays(space))) ||
+                          (!timer_is_set(&space->timer) && store_space_is_full(space));
+    if (!has_news)
+        return;
+    atomic_count_set(&space->is_watched, true);
+    timer_set(space->store->all[0], &space->timer, clock_mono_ns());
+}

@@ -1,0 +1,126 @@
+"""One server on a small volume: overwrites go on, and whatever is deleted from a full one is room again."""
+import contextlib
+import glob
+import itertools
+import json
+import os
+import shutil
+
+from run import test
+from server import Server, until
+from volume import MIB, OUT_OF_SPACE, Bucket, volume
+from wire import Wire
+
+SIZE = 128 * MIB
+NO_LIMIT = "max_file_store: 10GB\n"
+
+
+@contextlib.contextmanager
+def on_a_volume(context, jetstream=True, size=SIZE):
+    server = Server(context.binary, monitor=True, jetstream=jetstream)
+    with contextlib.closing(server), volume(f"{server.dir}/store", size):
+        try:
+            yield server.start()
+        finally:
+            server.stop()
+
+
+def create(wire, name, size):
+    bucket = Bucket(name, size)
+    assert "error" not in wire.api(f"STREAM.CREATE.KV_{name}", bucket.config())
+    return bucket
+
+
+def fill(wire, *buckets):
+    """Side by side, so that each segment has values of all."""
+    for key, bucket in enumerate(itertools.cycle(buckets)):
+        if error := bucket.put(wire, [key]):
+            assert error["err_code"] == OUT_OF_SPACE, error
+            return
+
+
+def refill(server, wire, bucket, count):
+    for key in range(-count, 0):
+        until(lambda key=key: not bucket.put(wire, [key]), lambda: server.get("/jsz")["hw_store"])
+
+
+def check_overwrites(context, size, jetstream=True):
+    with on_a_volume(context, jetstream) as server:
+        limit = server.get("/jsz")["config"]["max_storage"]
+        assert limit > SIZE * 0.72
+        with Wire(server.port) as wire:
+            bucket, count, at_once = create(wire, "b", size), SIZE * 70 // 100 // size, 2 * MIB // size
+            assert not bucket.put(wire, range(count), at_once)
+            assert not bucket.put(wire, bucket.random_keys(count), at_once), server.log_text()
+        server.kill()
+        server.start()
+        assert server.get("/jsz")["config"]["max_storage"] > limit * 0.96
+        with Wire(server.port) as wire:
+            assert not bucket.put(wire, bucket.random_keys(count // 4), at_once), server.log_text()
+            bucket.check(wire)
+
+
+@test()
+def large_values_within_the_default_limit_are_overwritten_without_a_refusal(context):
+    check_overwrites(context, MIB)
+
+
+@test()
+def encrypted_values_with_index_files_are_overwritten_without_a_refusal(context):
+    check_overwrites(context, 8000, 'key: "secret"\n')
+
+
+def check_room_returns(context, remove):
+    with on_a_volume(context, NO_LIMIT) as server:
+        with Wire(server.port) as wire:
+            kept, removed = create(wire, "kept", 200_000), create(wire, "removed", 200_000)
+            fill(wire, kept, removed, kept)
+        assert (len(kept.values) + len(removed.values)) * 200_000 > SIZE * 0.8
+        server.kill()
+        server.start()
+        with Wire(server.port) as wire:
+            remove(wire, removed)
+            refill(server, wire, kept, len(removed.values) * 3 // 4)
+            kept.check(wire)
+
+
+@test()
+def a_purge_frees_a_volume_that_two_streams_have_filled(context):
+    check_room_returns(context, lambda wire, _: wire.api("STREAM.PURGE.KV_removed"))
+
+
+@test()
+def deleting_a_stream_frees_a_volume_that_two_streams_have_filled(context):
+    check_room_returns(context, lambda wire, _: wire.api("STREAM.DELETE.KV_removed"))
+
+
+def put_long_keys(wire, count):
+    for at in range(1, count + 1):
+        subject = f"$KV.keys.{os.urandom(500).hex()}"
+        if at % 500:
+            wire.pub(subject, b"v")
+        else:
+            assert "error" not in json.loads(wire.request(subject, b"v").data)
+
+
+def check_merge_without_room(context, more):
+    with on_a_volume(context, f"{NO_LIMIT}checkpoint_bytes: 8MB\n{more}") as server, Wire(server.port) as wire:
+        create(wire, "keys", 16)
+        logs = create(wire, "logs", 200_000)
+        put_long_keys(wire, 14_000)
+        assert not logs.put(wire, range(300))
+        put_long_keys(wire, 9_000)
+        for key in itertools.count(300):
+            if logs.put(wire, [key]):
+                break
+        index_bytes = sum(map(os.path.getsize, glob.glob(f"{server.dir}/store/**/idx/*.run", recursive=True)))
+        assert index_bytes > shutil.disk_usage(f"{server.dir}/store").free
+        assert wire.api("STREAM.PURGE.KV_logs")["success"]
+        refill(server, wire, logs, 200)
+        assert wire.api("STREAM.INFO.KV_keys")["state"]["messages"] == 23_000
+        return server.log_text()
+
+
+@test()
+def a_merge_that_does_not_fit_is_put_off(context):
+    assert "not written" not in check_merge_without_room(context, "")

@@ -1,0 +1,114 @@
+"""Three replicas on small volumes."""
+
+import contextlib
+import itertools
+
+from replicated import call, create, lead
+from rig import ACCOUNTS, Cluster
+from run import test
+from server import until
+from volume import MIB, OUT_OF_SPACE, Bucket, volume
+
+SIZE, VALUE = 96 * MIB, 100_000
+NO_LIMIT = "max_file_store: 10GB"
+ANSWER_S = 20  # a leader that steps down answers no more
+
+
+@contextlib.contextmanager
+def on_volumes(context, room="", sizes=(SIZE, SIZE, SIZE)):
+    cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, room=room)
+    with contextlib.closing(cluster), contextlib.ExitStack() as stack:
+        for member, size in zip(cluster, sizes, strict=True):
+            stack.enter_context(volume(f"{member.dir}/store", size))
+            stack.callback(member.kill)
+            member.start()
+        cluster.until_healthy()
+        yield cluster
+
+
+def create_bucket(cluster, name):
+    bucket = Bucket(name, VALUE)
+    create(cluster, **bucket.config())
+    return bucket
+
+
+def put(wire, bucket, keys):
+    """False: the volumes are full. Whatever else fails is sent again."""
+    outcome = []
+
+    def is_decided():
+        outcome.append(bucket.put(wire, keys, len(keys), ANSWER_S))
+        return not outcome[-1] or outcome[-1]["err_code"] == OUT_OF_SPACE
+
+    until(is_decided, lambda: outcome[-1])
+    return not outcome[-1]
+
+
+def put_all(wire, bucket, keys):
+    for at in range(0, len(keys), 16):
+        assert put(wire, bucket, keys[at:at + 16]), f"refused after {at}"
+
+
+def check_replicas(cluster, bucket):
+    until(lambda: cluster["n1"].health("?js-settled=true")[0] == 200, lambda: [member.health() for member in cluster])
+    for member in cluster:
+        lead(member, f"KV_{bucket.name}")
+        with member.wire() as wire:
+            bucket.check(wire)
+
+
+@test(only_ours=True)
+def replicas_are_overwritten_without_a_refusal_also_while_one_is_away(context):
+    with on_volumes(context) as cluster, cluster["n2"].wire() as wire:
+        bucket, count = create_bucket(cluster, "b"), SIZE * 70 // 100 // VALUE
+        put_all(wire, bucket, range(count))
+        put_all(wire, bucket, bucket.random_keys(count // 2))
+        cluster["n3"].kill()
+        put_all(wire, bucket, bucket.random_keys(count // 2))
+        cluster["n3"].start()
+        put_all(wire, bucket, bucket.random_keys(count // 2))
+        check_replicas(cluster, bucket)
+
+
+def check_room_returns(cluster, remove, at_once):
+    kept, removed = create_bucket(cluster, "kept"), create_bucket(cluster, "removed")
+    with cluster["n1"].wire() as wire:
+        refusals = 0
+        for at, bucket in enumerate(itertools.cycle([kept, removed])):
+            refusals += not put(wire, bucket, range(at * at_once, (at + 1) * at_once))
+            if refusals == 4:
+                break
+    remove(removed)
+    with cluster["n2"].wire() as wire:
+        for key in range(-len(removed.values) // 2, 0):
+            until(lambda key=key: put(wire, kept, [key]), lambda: [member.get("/jsz")["hw_store"] for member in cluster])
+    check_replicas(cluster, kept)
+
+
+@test(only_ours=True)
+def three_full_servers_restart_and_take_the_deletes_of_keys(context):
+    def remove(bucket):
+        for member in cluster:
+            member.kill()
+        for member in cluster:
+            member.start()
+        with cluster["n3"].wire() as wire:
+            def delete(key):
+                answer = wire.request(f"$KV.removed.{key}", headers={"KV-Operation": "DEL"}, timeout=ANSWER_S)
+                return answer and answer.data and b"error" not in answer.data
+
+            for key in bucket.values:
+                until(lambda key=key: delete(key), "a delete")
+
+    with on_volumes(context, f'{NO_LIMIT}, key: "secret"') as cluster:
+        check_room_returns(cluster, remove, 4)
+
+
+@test(only_ours=True)
+def a_purge_passes_when_both_followers_are_full_and_the_leader_is_not(context):
+    def remove(_):
+        with cluster["n3"].wire() as wire:
+            assert call(wire, "STREAM.PURGE.KV_removed")["success"]
+
+    with on_volumes(context, NO_LIMIT, (10 * SIZE, SIZE, SIZE)) as cluster:
+        check_room_returns(cluster, remove, 250)  # more at once than the followers have in reserve

@@ -1,0 +1,66 @@
+"""A small volume for a store, and a bucket that fills it."""
+import contextlib
+import json
+import os
+import random
+import subprocess
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from runner import Skip
+
+MIB = 1 << 20
+OUT_OF_SPACE = 10047
+
+
+@contextlib.contextmanager
+def volume(folder: str, size: int) -> Iterator[None]:
+    os.makedirs(folder, exist_ok=True)
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", folder], capture_output=True, check=False).returncode:
+        raise Skip("mounting a small file system needs root")
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+class Bucket:
+    """Values of one size, all different. It knows which one each key must have."""
+
+    def __init__(self, name: str, size: int) -> None:
+        self.name, self.filler = name, os.urandom(size - 16)
+        self.values: dict[int, bytes] = {}
+        self.chance = random.Random(1)
+
+    def config(self, **more: Any) -> dict[str, Any]:
+        return {"name": f"KV_{self.name}", "subjects": [f"$KV.{self.name}.>"], "max_msgs_per_subject": 1,
+                "allow_direct": True, "allow_rollup_hdrs": True, "discard": "new", **more}
+
+    def random_keys(self, count: int) -> list[int]:
+        return self.chance.choices(list(self.values), k=count)
+
+    def put(self, wire: Any, keys: Iterable[int], at_once: int = 8, timeout: float | None = None) -> dict[str, Any] | None:
+        """Stops at the first refusal, and returns it. A put without an answer counts as {"err_code": 0}."""
+        keys = list(keys)
+        for at in range(0, len(keys), at_once):
+            sent = [(key, os.urandom(16), wire.new_inbox()) for key in keys[at:at + at_once]]
+            for key, mark, inbox in sent:
+                wire.pub(f"$KV.{self.name}.{key}", mark + self.filler, inbox)
+            errors = [self.take_ack(wire, *one, timeout) for one in sent]
+            if any(errors):
+                return next(filter(None, errors))
+        return None
+
+    def take_ack(self, wire: Any, key: int, mark: bytes, inbox: str, timeout: float | None) -> dict[str, Any] | None:
+        answer = wire.take(lambda op: getattr(op, "subject", None) == inbox, timeout)
+        if not answer or not answer.data:
+            self.values.pop(key, None)
+            return {"err_code": 0}
+        error: dict[str, Any] | None = json.loads(answer.data).get("error")
+        if not error:
+            self.values[key] = mark
+        return error
+
+    def check(self, wire: Any) -> None:
+        for key, mark in self.values.items():
+            assert wire.request(f"$JS.API.DIRECT.GET.KV_{self.name}.$KV.{self.name}.{key}").data == mark + self.filler, key
