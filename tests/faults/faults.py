@@ -4,6 +4,7 @@ jump. Real clients work meanwhile; afterwards nothing acknowledged is lost, noth
 
   faults.py --binary PATH --layer PATH [--rounds N] [--seed N] [--jobs N] [WORD ...]     --rounds: power cuts; WORD: only tests whose names have it"""
 import argparse, asyncio, glob, json, os, random, shutil, subprocess, sys, time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import nats
@@ -471,6 +472,27 @@ def a_takeover_outlasts_an_index_that_shrinks(context):
             must(wire.api("STREAM.INFO.S")["state"]["messages"] == 2, "the messages are not as they were")
     finally:
         server.close()
+
+
+@test
+def an_index_file_that_gives_only_read_errors_is_replaced(context):
+    with context.server(" clean: false\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"]})
+            wire.send("".join(f"PUB S.{n} 0\r\n\r\n" for n in range(1, 9000)))
+            wire.request("S.last", "")
+        server.stop()
+        server.start()
+        (path,) = glob.glob(server.store("idx/*.run"))
+        server.rule(READ, pattern=os.path.basename(path))
+        with Wire(server.port) as wire:
+            for n in range(1, 9000, 97):
+                reply = wire.api("STREAM.MSG.GET.S", {"last_by_subj": f"S.{n}"})
+                must(reply["message"]["seq"] == n, "a wrong answer:", reply)
+        with urllib.request.urlopen(server.monitor + "/metrics", timeout=HANG_S) as page:
+            (line,) = (line for line in page if line.startswith(b"holdwater_index_blocking_reads_total"))
+        must(int(line.split()[-1]) > 0, "no read has counted as blocking")
+        until_now(lambda: not os.path.exists(path), "the file is replaced")
 
 
 @test
