@@ -12,7 +12,7 @@
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/raft/replica_renew.h"
 #include "link_sim.h"
 
@@ -301,23 +301,21 @@ static bool has_joined(unsigned n, unsigned region) {
 }
 
 /* A replica in a third region that has not heard of the failover yet will follow its former leader
- * when that returns. The audit requires that it is replaced. */
+ * when that returns. The catalog must have dropped it. */
 static void give_up_unaware_replicas(Book *book, unsigned region) {
-    const Stream *streams[SERVERS_MAX] = {0};
-    uint64_t newest_term = 0;
+    const Catalog *newest = NULL;
 
-    for (unsigned n = 0; n < world.count; n++) {
-        const Stream *stream = regions_of(n) == region ? NULL : server_stream(n, book->name);
-        if (!stream || ledger_book_of(stream) != book || !stream->group.replica ||
-            !stream->group.index_applied)
-            continue;
-        streams[n] = stream;
-        if (journal_term(&stream->group) > newest_term)
-            newest_term = journal_term(&stream->group);
-    }
     for (unsigned n = 0; n < world.count; n++)
-        if (streams[n] && journal_term(&streams[n]->group) + RESCUE_TERM_GAP <= newest_term)
-            vec_push(&book->outdated_replicas, journal_replica(&streams[n]->group));
+        if (regions_of(n) != region &&
+            (!newest || catalog_on(n)->group.index_applied > newest->group.index_applied))
+            newest = catalog_on(n);
+    const Asset *asset = book->group ? map64_get(&newest->by_group, book->group) : NULL;
+    for (unsigned n = 0; asset && n < world.count; n++) {
+        const Stream *stream = regions_of(n) == region ? NULL : server_stream(n, book->name);
+        if (stream && ledger_book_of(stream) == book && stream_is_read_replica(stream) &&
+            assignment_marks(&asset->assignment, journal_replica(&stream->group)) & MARK_LOST)
+            vec_push(&book->outdated_replicas, journal_replica(&stream->group));
+    }
 }
 
 void failover_return(unsigned region, void (*use)(unsigned via)) {
