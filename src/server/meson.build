@@ -28,6 +28,7 @@ backup_lib = static_library(
   'backup/target.c',
   'backup/target_folder.c',
   'backup/target_s3.c',
+  'backup/transfers.c',
   'backup/upload.c',
   'backup/verify.c',
   'http_client.c',

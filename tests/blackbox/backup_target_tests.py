@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import subprocess
+import threading
 from pathlib import Path
 
 import backup_schedule_tests as schedule
@@ -13,7 +14,7 @@ import fake_s3
 from backup_repository_tests import KEEP_TWO, SMALL, TO, new_site, now
 from fake_s3 import error
 from run import test
-from server import Server
+from server import HANG_S, Server
 from wire import Wire
 
 
@@ -181,3 +182,22 @@ def a_backup_leaves_out_the_padding_of_encrypted_blocks(context):
         assert f"{chunk.name} is corrupt" in site.run("backup", "--verify", TO, code=1)
         site.back_up("--repair")
         assert site.restored() == site.values
+
+
+@test()
+def large_chunks_travel_together_and_the_failure_of_one_counts(context):
+    with new_site(context, "segment_bytes: 32M\n") as site:
+        site.put(*range(40), size=500_000)
+        site.server.stop()
+        meeting = threading.Barrier(2, timeout=HANG_S)
+        with site.s3.intercepted(lambda request: "_4194304_" in request.path and error(403, "AccessDenied")):
+            assert "AccessDenied" in site.back_up(to=TO + "-other", code=2)["error"]
+        largest = max(site.s3.root.rglob("log-*_8388608_*")).name.split("_")[0]
+
+        def meet(request):
+            if any(f"{largest}_{at << 22}_" in request.path for at in (0, 1)):
+                meeting.wait()
+
+        with site.s3.intercepted(meet):
+            site.back_up()
+            assert site.restored() == site.values and not meeting.broken

@@ -1,10 +1,12 @@
 #include "server/backup/fetch.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "base/hash.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "server/backup/transfers.h"
 #include "store/format/path.h"
 
 #define PROGRESS_NS ((uint64_t)5 * NS_PER_S)
@@ -64,9 +66,10 @@ static bool has_chunk(DiskFile *file, const Chunk *chunk, Buf *buffer) {
 }
 
 /* An archived chunk is not lost, so the restore waits for the operator. */
-static Status fetch_chunk(Fetch *fetch, Series series, const ManifestFile *file, const Chunk *chunk,
-                          Buf *out) {
-    const Status status = repository_read_chunk(fetch->repository, series, file->path, chunk, out);
+static Status accept_chunk(Fetch *fetch, const ManifestFile *file, ChunkTransfer *got) {
+    const Status status = got->status;
+    const Chunk *chunk = &got->chunk;
+    Buf *out = &got->bytes;
     fetch->has_target_failed =
         status == TARGET_ARCHIVED || (status != OK && !repository_is_damage(status));
     if (status == OK || fetch->has_target_failed)
@@ -86,7 +89,22 @@ static void tell_progress(Fetch *fetch) {
                 fetch->repository->folder, fetch->bytes_done >> 20, fetch->bytes >> 20);
 }
 
-static Status fetch_file(Fetch *fetch, Series series, const ManifestFile *file) {
+/* Writes chunks until at most `left` are under way. */
+static Status write_chunks(Fetch *fetch, Transfers *transfers, size_t left,
+                           const ManifestFile *file, DiskFile *to) {
+    Status status = OK;
+    while (status == OK && transfers->count > left) {
+        ChunkTransfer *got = transfers_take(transfers);
+        status = accept_chunk(fetch, file, got);
+        if (status == OK)
+            status = disk_write(to, &(struct iovec){got->bytes.ptr, got->chunk.bytes}, 1,
+                                got->chunk.offset);
+    }
+    return status;
+}
+
+static Status fetch_file(Fetch *fetch, Transfers *transfers, Series series,
+                         const ManifestFile *file) {
     CLEANUP(path_free) char *path = path_join(fetch->folder, file->path);
     Buf bytes = {0};
     DiskFile *to = NULL;
@@ -97,10 +115,11 @@ static Status fetch_file(Fetch *fetch, Series series, const ManifestFile *file) 
         fetch->bytes_done += chunk->bytes;
         if (has_chunk(to, chunk, &bytes))
             continue;
-        status = fetch_chunk(fetch, series, file, chunk, &bytes);
-        if (status == OK)
-            status = disk_write(to, &(struct iovec){bytes.ptr, chunk->bytes}, 1, chunk->offset);
+        transfers_get(transfers, series, file->path, chunk);
+        status = write_chunks(fetch, transfers, transfers_allowed(transfers, chunk), file, to);
     }
+    if (status == OK)
+        status = write_chunks(fetch, transfers, 0, file, to);
     if (status == OK)
         status = disk_sync(to);
     disk_close(to);
@@ -109,12 +128,16 @@ static Status fetch_file(Fetch *fetch, Series series, const ManifestFile *file) 
 }
 
 Status fetch_files(Fetch *fetch, const Manifest *manifest, const Manifest *but) {
+    Transfers transfers = {fetch->repository};
     Status status = OK;
     for (size_t i = 0; i < manifest->files.len; i++)
         if (!manifest_find(but, manifest->files.at[i].path))
             fetch->bytes += manifest->files.at[i].bytes;
     for (size_t i = 0; i < manifest->files.len && status == OK; i++)
         if (!manifest_find(but, manifest->files.at[i].path))
-            status = fetch_file(fetch, manifest->name.series, &manifest->files.at[i]);
+            status = fetch_file(fetch, &transfers, manifest->name.series, &manifest->files.at[i]);
+    const int cause = errno;
+    transfers_done(&transfers);
+    errno = cause;
     return status;
 }

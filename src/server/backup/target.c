@@ -28,6 +28,15 @@ Status target_open(const TargetSettings *settings, const AtomicCount *is_stopped
     return OK;
 }
 
+Target *target_copy(const Target *target) {
+    Target *copy = mem_alloc(sizeof *copy);
+    *copy = (Target){target->ops, target->is_stopped, .is_restoring = target->is_restoring,
+                     .s3 = target->s3 ? target_s3_copy(target) : NULL};
+    buf_append(&copy->name, buf_slice(&target->name));
+    (void)buf_text(&copy->name);
+    return copy;
+}
+
 void target_close(Target *target) {
     if (!target)
         return;

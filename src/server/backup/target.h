@@ -24,6 +24,8 @@ bool target_is_s3(Slice to);
  * While *is_stopped (may be NULL) is not 0, requests end with ERR_CLOSED within a second. */
 MUST_CHECK Status target_open(const TargetSettings *settings, const AtomicCount *is_stopped,
                               Buf *out_error, Target **out_target);
+/* For another thread. Close it before the original. */
+Target *target_copy(const Target *target);
 void target_close(Target *target); /* NULL-safe */
 
 /* The URL or the absolute path, without a slash at its end. */

@@ -23,4 +23,5 @@ struct Target {
 /* Both set ops and name. settings->to has no slash at its end. */
 MUST_CHECK Status target_folder_open(Target *target, const TargetSettings *settings);
 MUST_CHECK Status target_s3_open(Target *target, const TargetSettings *settings);
+S3Client *target_s3_copy(const Target *target);
 void target_s3_close(S3Client *s3); /* NULL-safe */

@@ -1,6 +1,7 @@
 /* A Target in an S3 bucket: PutObject, GetObject, DeleteObject and ListObjectsV2. */
 #include <time.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "front/s3/auth/signing.h"
 #include "front/s3/s3_xml.h"
@@ -276,6 +277,20 @@ Status target_s3_open(Target *target, const TargetSettings *settings) {
                                  &target->error, &s3->tls);
     return status == OK ? http_session_open(target->is_stopped, &target->error, &s3->session)
                         : status;
+}
+
+/* It borrows the texts of aws. */
+S3Client *target_s3_copy(const Target *target) {
+    const S3Client *s3 = target->s3;
+    S3Client *copy = mem_alloc(sizeof *copy);
+    *copy = (S3Client){
+        .aws = s3->aws, .tls = s3->tls ? tls_context_ref(s3->tls) : NULL, .scheme = s3->scheme};
+    buf_append(&copy->host, buf_slice(&s3->host));
+    buf_append(&copy->root, buf_slice(&s3->root));
+    buf_append(&copy->prefix, buf_slice(&s3->prefix));
+    const Status status = http_session_open(target->is_stopped, &(Buf){0}, &copy->session);
+    ASSERT(status == OK); /* libcurl is loaded */
+    return copy;
 }
 
 void target_s3_close(S3Client *s3) {

@@ -7,6 +7,7 @@
 #include "io/clock.h"
 #include "io/path_check.h"
 #include "proto/lz4_block.h"
+#include "server/backup/transfers.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
 #include "store/tool/store_check_files.h"
@@ -28,6 +29,7 @@ typedef struct Upload {
     bool is_end_unreadable; /* of the log */
     uint64_t bytes_written;
     Buf buffer, packed;
+    Transfers transfers;
 } Upload;
 
 static Status not_read(Upload *upload, Status status, const char *path) {
@@ -85,21 +87,27 @@ static Slice pack(Upload *upload, Slice bytes, Chunk *chunk) {
     return chunk->packed_bytes ? slice_from(packed, chunk->packed_bytes) : bytes;
 }
 
-static Status put_chunk(Upload *upload, const char *path, const Chunk *chunk, Slice bytes) {
-    const UploadRequest *request = &upload->request;
-    Buf name = {0};
-    chunk_name_write(&name, path, chunk);
-    Status status = check_room(upload, bytes.len);
-    if (status == OK)
-        status = target_put(
-            upload->target,
-            repository_chunk_path(request->repository, request->series, buf_slice(&name)), bytes);
-    if (status == OK) {
-        chunk_set_add(request->stored, buf_slice(&name), bytes.len);
-        upload->bytes_written += bytes.len;
+/* Waits until at most `left` chunks are under way. */
+static Status await_puts(Upload *upload, size_t left) {
+    while (upload->transfers.count > left) {
+        const ChunkTransfer *put = transfers_take(&upload->transfers);
+        Buf name = {0};
+        if (put->status != OK)
+            return put->status;
+        chunk_name_write(&name, put->path, &put->chunk);
+        chunk_set_add(upload->request.stored, buf_slice(&name), put->bytes.len);
+        upload->bytes_written += put->bytes.len;
+        buf_done(&name);
     }
-    buf_done(&name);
-    return status;
+    return OK;
+}
+
+static Status put_chunk(Upload *upload, const char *path, const Chunk *chunk, Slice bytes) {
+    const Status status = check_room(upload, bytes.len);
+    if (status != OK)
+        return status;
+    transfers_put(&upload->transfers, upload->request.series, path, chunk, bytes);
+    return await_puts(upload, transfers_allowed(&upload->transfers, chunk));
 }
 
 /* A known chunk keeps its name and form, so one that is sent again also repairs earlier backups. */
@@ -362,6 +370,8 @@ static Status run_pass(Upload *upload) {
         status = send_open_file(upload, &snapshot.files.at[i]);
     for (size_t i = 0; i < snapshot.texts.len && status == OK && !upload->has_missed; i++)
         status = send_small_file(upload, &snapshot.texts.at[i]);
+    if (status == OK)
+        status = await_puts(upload, 0);
     sum_up(upload, &snapshot);
     store_snapshot_close(&snapshot);
     manifest_done(&upload->known);
@@ -395,7 +405,8 @@ static Status read_previous(Upload *upload) {
 
 Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
                   Manifest *out_manifest) {
-    Upload upload = {*request, request->repository->target, request->scan, .has_missed = true};
+    Upload upload = {*request, request->repository->target, request->scan, .has_missed = true,
+                     .transfers = {request->repository}};
     Status status = read_previous(&upload);
     const uint64_t parent = continues(upload.scan, &upload.known) ? upload.known.name.number : 0;
     if (status == OK)
@@ -412,6 +423,7 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
     else
         manifest_done(&upload.known);
     *out_bytes_written += upload.bytes_written;
+    transfers_done(&upload.transfers);
     buf_done(&upload.packed);
     buf_done(&upload.buffer);
     return status;

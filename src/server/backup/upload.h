@@ -2,7 +2,7 @@
  *
  * A pass takes a snapshot of the store and sends what the target lacks of it. The server goes on
  * meanwhile. If it recycles a segment before that is read, another pass follows, which reuses all
- * that was sent. Takes memory for one segment and two chunks. */
+ * that was sent. Takes memory for one segment and a few chunks. */
 #pragma once
 
 #include "server/backup/repository.h"
