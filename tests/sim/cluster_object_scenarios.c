@@ -176,6 +176,30 @@ static void late_writes_meet_newer_objects(void) {
     finish();
 }
 
+static void stay_paused(JournalGroup *group, void *cookie) {
+}
+
+/* The pause of a step-down that fails holds the put back beyond its deadline, without an index. */
+static void given_up_write_waits_behind_a_step_down(void) {
+    begin_roles();
+    objects_expect(objects_put(c, 0, ALWAYS, 0), OBJECT_OK);
+    sim_bucket_settle();
+    Stream *led = server_stream(b, OBJECTS_STREAM);
+    journal_pause(led->js->journal, &led->group, stay_paused, NULL);
+    const ObjectRequest *put = objects_put(c, 0, ALWAYS, 0);
+    world_run(RETRY_MS);
+    fault_isolate(c);
+    objects_expect(put, OBJECT_OUTCOME_UNKNOWN);
+    (void)objects_get(b, 0);
+    world_run(RETRY_MS);
+    (void)client_ask(b, &bucket, "$JS.API.STREAM.INFO." OBJECTS_STREAM, ""); /* wakes the waits */
+    world_run(LOOK_MS);
+    machine_enter(b);
+    journal_resume(led->js->journal, &led->group);
+    world.servers[b].due = UINT32_MAX;
+    finish();
+}
+
 /* Nobody else writes, so each must succeed, wherever the kill finds it. */
 static void conditional_writes_lose_their_leader(void) {
     begin_roles();
@@ -391,6 +415,7 @@ const ClusterScenario cluster_object_scenarios[] = {
     {"versions_meet_faults", cluster_run_versions},
     SCENARIO(bucket_is_deleted_under_faults),
     SCENARIO(late_writes_meet_newer_objects),
+    SCENARIO(given_up_write_waits_behind_a_step_down),
     SCENARIO(conditional_writes_lose_their_leader),
     SCENARIO(delete_in_a_full_bucket_loses_its_leader),
     SCENARIO(deposed_leader_has_a_clients_delete),

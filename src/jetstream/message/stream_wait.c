@@ -173,6 +173,8 @@ Status stream_wait_for_state(Stream *stream, StateWait *wait, int64_t wait_ns_ma
     stream->messages->state_wait_count++;
     wait->stream = stream;
     wait->step = (Wait){.mark = stream->group.index_last, .done = on_step};
+    if (wait->wanted.counts_held)
+        wait->step.mark += stream->group.held;
     wait->read.ready = on_confirmed;
     link_init(&wait->read.link);
     timer_init(&wait->deadline, on_deadline);

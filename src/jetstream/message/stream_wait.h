@@ -31,6 +31,7 @@ typedef struct StateWanted {
     /* Whatever other servers have acknowledged must be applied. Even the leader asks a quorum, as
      * another one may have taken its place. */
     bool is_linearizable;
+    bool counts_held; /* is_settling also covers the entries that a pause holds back */
 } StateWanted;
 
 /* True: there is nothing to wait for. */

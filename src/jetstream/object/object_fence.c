@@ -149,7 +149,8 @@ bool fence_delays(ApiCall *call, Stream *stream) {
     if (has_arrived || !stream->group.in_flight || !has_overdue_entry(stream))
         return false;
     Delay *delay = mem_alloc(sizeof *delay);
-    *delay = (Delay){{.wanted.is_settling = true, .done = on_settled}, call};
+    *delay =
+        (Delay){{.wanted = {.is_settling = true, .counts_held = true}, .done = on_settled}, call};
     if (stream_wait_for_state(stream, &delay->wait, FENCE_NS) != OK) {
         mem_free(delay);
         object_abandon(call);
