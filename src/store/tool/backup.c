@@ -16,8 +16,9 @@
 #include "store/tool/store_check_files.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
+#include "store/tool/store_snapshot.h"
 
-enum { ATTEMPTS = 5, SMALL_FILE_BYTES_MAX = 1 << 30 };
+enum { ATTEMPTS = 20, SMALL_FILE_BYTES_MAX = 1 << 30 };
 
 /* The counts of a Backup before it read that segment. */
 typedef struct LogProgress {
@@ -34,6 +35,7 @@ typedef struct Backup {
     LogWalk walk;
     bool has_missed;        /* the store has recycled a listed segment before it was read */
     bool is_end_unreadable; /* of the log: it may hide acknowledged blocks */
+    bool is_snapshot;       /* the store may have gone far beyond the copy */
     BackupOptions options;
 } Backup;
 
@@ -79,24 +81,28 @@ static bool is_whole_checkpoint(Slice bytes) {
            checksum == hash_checksum(body.ptr, body.len);
 }
 
+static bool has_checkpoint(const Backup *backup, uint64_t generation) {
+    return checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
+}
+
 /* The target may have another one of that generation: a start that sets a checkpoint aside uses its
  * number again. A damaged one replaces no whole one. */
+static Status write_checkpoint(Backup *backup, uint64_t generation, Slice bytes) {
+    CLEANUP(path_free) char *to = path_numbered(backup->target, "checkpoint.", generation, "");
+    bool is_whole = is_whole_checkpoint(bytes);
+    bool is_there = is_whole ? has_content(to, bytes) : has_checkpoint(backup, generation);
+    backup->report->damaged_checkpoints += !is_whole && !is_there;
+    return is_there ? OK : write_small(backup, to, bytes);
+}
+
 static Status copy_checkpoint(Backup *backup, uint64_t generation) {
     CLEANUP(path_free) char *from = path_numbered(backup->scan.dir, "checkpoint.", generation, "");
-    CLEANUP(path_free) char *to = path_numbered(backup->target, "checkpoint.", generation, "");
     char *text;
     size_t len;
     Status status = disk_read_file(from, SMALL_FILE_BYTES_MAX, &text, &len);
-    Slice bytes = status == OK ? slice_from(text, len) : (Slice){0};
-    bool is_whole = is_whole_checkpoint(bytes);
-    bool is_there = is_whole
-                        ? has_content(to, bytes)
-                        : checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
     if (status != OK)
-        return is_there && status != ERR_NOT_FOUND ? OK : status;
-    backup->report->damaged_checkpoints += !is_whole && !is_there;
-    if (!is_there)
-        status = write_small(backup, to, bytes);
+        return status != ERR_NOT_FOUND && has_checkpoint(backup, generation) ? OK : status;
+    status = write_checkpoint(backup, generation, slice_from(text, len));
     mem_free(text);
     return status;
 }
@@ -255,7 +261,7 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     return status == OK ? OK : fail(backup, status, "log not written");
 }
 
-/* A further attempt reads only what is new, so that it ends before two more checkpoints do. */
+/* A further attempt reads only what is new, so that it ends before that is recycled. */
 static Status copy_log(Backup *backup) {
     BackupReport *report = backup->report;
     const LogProgress from = backup->resume;
@@ -333,13 +339,77 @@ static Status copy_once(Backup *backup) {
     return status == OK ? copy_checkpoints(backup) : status;
 }
 
-static Status copy_all(Backup *backup) {
-    for (int i = 0; i < ATTEMPTS; i++) {
-        Status status = copy_once(backup);
-        if (status != ERR_AGAIN)
-            return status;
+/* Copies those of the snapshot's index files that the store has dropped since. */
+static Status copy_held_index_files(Backup *backup, const StoreSnapshot *snapshot) {
+    CLEANUP(path_free) char *folder = path_join(backup->target, "idx");
+    CLEANUP(path_free) char *temporary = path_join(folder, "copy.tmp");
+    Status status = OK;
+    for (size_t i = 0; i < snapshot->files.len && status == OK; i++) {
+        const SnapshotFile *held = &snapshot->files.at[i];
+        CLEANUP(path_free) char *from = kept_file_path(backup->scan.dir, &held->name);
+        CLEANUP(path_free) char *to = kept_file_path(backup->target, &held->name);
+        if (held->name.kind == KEPT_CHECKPOINT || look_for(from) == OK)
+            continue;
+        status =
+            store_scan_copy_open_file(held->file, to, temporary, &backup->report->bytes_written);
+        backup->report->damaged_index_files +=
+            status == OK && held->name.kind == KEPT_INDEX_FILE &&
+            store_check_index_file(backup->target, &held->name) == ERR_CORRUPT;
     }
-    return fail(backup, ERR_BUSY, "the store changes too fast");
+    return status == OK ? disk_sync_dir(folder) : fail(backup, status, "index file not copied");
+}
+
+static Status copy_held_checkpoints(Backup *backup, const StoreSnapshot *snapshot) {
+    Status status = OK;
+    Buf bytes = {0};
+    backup->report->damaged_checkpoints = 0;
+    for (size_t i = 0; i < snapshot->files.len && status == OK; i++) {
+        const SnapshotFile *held = &snapshot->files.at[i];
+        if (held->name.kind != KEPT_CHECKPOINT)
+            continue;
+        backup->checkpoint = held->name.number;
+        status = held->bytes > SMALL_FILE_BYTES_MAX
+                     ? ERR_FULL
+                     : disk_read(held->file, buf_reserve(&bytes, held->bytes), held->bytes, 0);
+        if (status == OK)
+            status =
+                write_checkpoint(backup, held->name.number, slice_from(bytes.ptr, held->bytes));
+    }
+    buf_done(&bytes);
+    return status == OK ? OK : fail(backup, status, "checkpoint not copied");
+}
+
+/* A nearly full store makes many checkpoints a second. Held open, they outlast the copy of the log.
+ */
+static Status copy_snapshot(Backup *backup) {
+    CLEANUP(path_free) char *log = path_join(backup->target, "log");
+    StoreSnapshot snapshot;
+    Status status = store_snapshot_open(&backup->scan, (const char *const[]){NULL}, &snapshot);
+    if (status != OK)
+        return status == ERR_AGAIN ? status : fail(backup, status, "store not listed");
+    backup->has_missed = false;
+    backup->is_snapshot = true;
+    backup->scan.super.durable = snapshot.durable; /* later blocks may be in unlisted segments */
+    status = copy_log(backup);
+    if (status == OK)
+        status = backup->has_missed ? ERR_AGAIN : disk_sync_dir(log);
+    if (status == OK)
+        status = copy_index_files(backup);
+    if (status == OK)
+        status = copy_held_index_files(backup, &snapshot);
+    if (status == OK)
+        status = copy_held_checkpoints(backup, &snapshot);
+    store_snapshot_close(&snapshot);
+    return status;
+}
+
+/* The first attempt takes long, and so holds no files: they would keep their space on the volume.
+ */
+static Status copy_all(Backup *backup) {
+    Status status = copy_once(backup);
+    for (int i = 1; i < ATTEMPTS && status == ERR_AGAIN; i++)
+        status = copy_snapshot(backup);
+    return status == ERR_AGAIN ? fail(backup, ERR_BUSY, "the store changes too fast") : status;
 }
 
 static Status write_super(Backup *backup) {
@@ -350,6 +420,8 @@ static Status write_super(Backup *backup) {
         return fail(backup, status, "SUPER is damaged: start the server once to mend it");
     if (status != OK)
         return status;
+    if (backup->is_snapshot)
+        super.floor = backup->scan.super.floor;
     super.durable = 0;
     super.durable_end = 0;
     status = super_write(backup->target, &super, true);

@@ -29,7 +29,7 @@ static unsigned opens;        /* of files, so far */
 static unsigned failing_open; /* the one that fails; 0: none */
 static bool is_killed;        /* all later ones fail too */
 
-static bool is_slow; /* the store makes two checkpoints whenever its first segment is opened */
+static bool is_slow;           /* the store makes two checkpoints whenever a segment is opened */
 static bool is_checkpoint_due; /* or one, once */
 static uint64_t generation;
 
@@ -92,7 +92,7 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
 WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {
     count_down_to_erasing();
     bool is_first_segment = strstr(path, "store/") && strstr(path, "/1.log");
-    for (int i = 0; i < 2 && is_slow && is_first_segment; i++)
+    for (int i = 0; i < 2 && is_slow && strstr(path, "store/") && strstr(path, ".log"); i++)
         write_checkpoint();
     if (is_checkpoint_due && is_first_segment) {
         is_checkpoint_due = false;

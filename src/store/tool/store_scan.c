@@ -391,19 +391,26 @@ static Status copy_bytes(DiskFile *from, DiskFile *to, uint64_t size) {
 
 Status store_scan_copy_file(const char *from_path, const char *to_path, const char *temporary,
                             uint64_t *out_bytes) {
-    DiskFile *from, *to;
-    uint64_t size = 0;
+    DiskFile *from;
     Status status = disk_open(from_path, DISK_READ, &from);
     if (status != OK)
         return status;
-    status = disk_size(from, &size);
+    status = store_scan_copy_open_file(from, to_path, temporary, out_bytes);
+    disk_close(from);
+    return status;
+}
+
+Status store_scan_copy_open_file(DiskFile *from, const char *to_path, const char *temporary,
+                                 uint64_t *out_bytes) {
+    DiskFile *to;
+    uint64_t size = 0;
+    Status status = disk_size(from, &size);
     if (status == OK)
         status = disk_open(temporary, DISK_WRITE | DISK_CREATE | DISK_TRUNCATE, &to);
     if (status == OK) {
         status = copy_bytes(from, to, size);
         disk_close(to);
     }
-    disk_close(from);
     if (status == OK)
         status = disk_rename(temporary, to_path);
     if (status == ERR_NOT_FOUND)

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/vec.h"
+#include "io/disk.h"
 #include "store/format/block.h"
 #include "store/format/cipher.h"
 #include "store/format/record.h"
@@ -91,6 +92,8 @@ MUST_CHECK Status store_scan_copy_folder(const StoreScan *scan, const char *name
  * *out_bytes. ERR_NOT_FOUND: the source file was removed meanwhile. */
 MUST_CHECK Status store_scan_copy_file(const char *from_path, const char *to_path,
                                        const char *temporary, uint64_t *out_bytes);
+MUST_CHECK Status store_scan_copy_open_file(DiskFile *from, const char *to, const char *temporary,
+                                            uint64_t *out_bytes);
 /* Copies SERVER, TAKEOVER and HISTORY, if they are there: what the store knows of its origin. */
 MUST_CHECK Status store_scan_copy_origin(const StoreScan *scan, const char *to_dir);
 /* Lists anew. */
