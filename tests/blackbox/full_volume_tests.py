@@ -5,6 +5,7 @@ import itertools
 import json
 import os
 import shutil
+import subprocess
 
 from run import test
 from server import Server, until
@@ -103,24 +104,50 @@ def put_long_keys(wire, count):
             assert "error" not in json.loads(wire.request(subject, b"v").data)
 
 
-def check_merge_without_room(context, more):
+def check_merge_without_room(context, more, log_values, later_keys):
     with on_a_volume(context, f"{NO_LIMIT}checkpoint_bytes: 8MB\n{more}") as server, Wire(server.port) as wire:
         create(wire, "keys", 16)
         logs = create(wire, "logs", 200_000)
         put_long_keys(wire, 14_000)
-        assert not logs.put(wire, range(300))
-        put_long_keys(wire, 9_000)
-        for key in itertools.count(300):
+        assert not logs.put(wire, range(log_values))
+        put_long_keys(wire, later_keys)
+        for key in itertools.count(log_values):
             if logs.put(wire, [key]):
                 break
         index_bytes = sum(map(os.path.getsize, glob.glob(f"{server.dir}/store/**/idx/*.run", recursive=True)))
         assert index_bytes > shutil.disk_usage(f"{server.dir}/store").free
         assert wire.api("STREAM.PURGE.KV_logs")["success"]
         refill(server, wire, logs, 200)
-        assert wire.api("STREAM.INFO.KV_keys")["state"]["messages"] == 23_000
+        assert wire.api("STREAM.INFO.KV_keys")["state"]["messages"] == 14_000 + later_keys
         return server.log_text()
 
 
 @test()
 def a_merge_that_does_not_fit_is_put_off(context):
-    assert "not written" not in check_merge_without_room(context, "")
+    assert "not written" not in check_merge_without_room(context, "", 300, 9_000)
+
+
+@test()
+def a_level_with_one_index_file_does_without_a_merge_that_does_not_fit(context):
+    check_merge_without_room(context, "max_cluster_level: 9\n", 410, 500)
+
+
+@test()
+def a_volume_that_is_full_of_large_and_half_dead_segments_recovers(context):
+    """As 0.3.0 leaves it: segments that are large for the volume, and a few percent free."""
+    with on_a_volume(context, "clean: false\nsegment_bytes: 16MB\n", 100 * SIZE) as server:
+        with Wire(server.port) as wire:
+            bucket = create(wire, "b", 200_000)
+            assert not bucket.put(wire, range(400))
+            assert not bucket.put(wire, bucket.random_keys(300))
+        server.stop()
+        store = f"{server.dir}/store"
+        for spare in glob.glob(f"{store}/**/spare.*", recursive=True):
+            os.remove(spare)
+        subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(store).used + 8 * MIB}", store], check=True)
+        server.jetstream = True
+        server.start()
+        with Wire(server.port) as wire:
+            refill(server, wire, bucket, 1)
+            assert not bucket.put(wire, bucket.random_keys(400)), server.log_text()
+            bucket.check(wire)
