@@ -9,6 +9,7 @@
 #include "base/vec.h"
 #include "journal/index_dir.h"
 #include "journal/journal_private.h"
+#include "journal/kept_state.h"
 #include "journal/raft/replica_private.h"
 #include "store/log/log_space.h"
 
@@ -40,8 +41,9 @@ struct Checkpointer {
     struct WriteJob *write;          /* PHASE_WRITING */
     IndexFileNames index_files_last; /* that the newest checkpoint needs */
     IndexFileNames index_files;      /* that the one being made needs; Saving adds them */
-    CheckpointAsk *ask;              /* NULL: nobody waits */
-    unsigned asked;                  /* checkpoints made for it, with the one that is being made */
+    KeptStates kept;    /* of the one being made; Saving adds them, and its job copies them */
+    CheckpointAsk *ask; /* NULL: nobody waits */
+    unsigned asked;     /* checkpoints made for it, with the one that is being made */
 };
 
 /* A large state is not copied on a worker: the job that writes the checkpoint takes it. */
@@ -118,6 +120,7 @@ void checkpointer_free(Checkpointer *checkpointer) {
         write_free(checkpointer->write);
     vec_done(&checkpointer->index_files_last);
     vec_done(&checkpointer->index_files);
+    kept_states_done(&checkpointer->kept);
     mem_free(checkpointer);
 }
 
@@ -220,7 +223,7 @@ void journal_count_filled(Journal *journal, uint64_t messages) {
 /* A fill waits only for a checkpoint that is certain to come. */
 bool checkpointer_lags_behind_fills(const JournalStore *store) {
     return has_filled_much(store, &store->filled_saved) && !is_held_back(store->checkpointer) &&
-           !store->needs_repair;
+           !journal_store_needs_repair(store);
 }
 
 void checkpointer_consider(Checkpointer *checkpointer) {
@@ -301,6 +304,8 @@ static void begin(Checkpointer *checkpointer) {
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
     vec_clear(&checkpointer->index_files);
+    kept_states_done(&checkpointer->kept);
+    checkpointer->kept = (KeptStates){0};
     checkpointer->writer = checkpoint_begin(store->dir, checkpointer->generation + 1);
     checkpoint_encrypt(checkpointer->writer, log_cipher(store->log));
     Saving *saving = mem_zalloc(sizeof *saving);
@@ -319,7 +324,7 @@ static bool is_saved_early(const Checkpointer *checkpointer, const Replica *repl
     return state->index < replica->recovered && state->floor &&
            log_bytes_after(checkpointer->store->log, state->floor) >=
                checkpointer_step(checkpointer) &&
-           !checkpointer->store->needs_repair;
+           !journal_store_needs_repair(checkpointer->store);
 }
 
 /* Saves the Raft state of a group, beside the group's own. */
@@ -351,18 +356,6 @@ static void save_now(Saving *saving, JournalGroup *group) {
     Buf bytes = {0};
     group->ops->save(group, &bytes);
     add_state(saving, group, index, &bytes);
-}
-
-/* False: the group has no kept state. */
-static bool save_kept(Saving *saving, const JournalGroup *group) {
-    const KeptState *kept = kept_states_find(&saving->checkpointer->store->kept_states, group);
-    Buf bytes = {0};
-    if (!kept)
-        return false;
-    buf_append(&bytes, buf_slice(&kept->bytes));
-    add_state(saving, group, group->index_loaded, &bytes);
-    saving->states.at[saving->states.len - 1].floor = kept->floor;
-    return true;
 }
 
 /* The group has applied only a part of an entry. */
@@ -436,8 +429,12 @@ static void save_some(Task *task) {
         list_push_front(next, &saving->marker);
         if (group->merge_bytes > saving->merge_bytes)
             saving->merge_bytes = group->merge_bytes;
-        if (group->is_memory || save_kept(saving, group))
+        if (group->is_memory)
             continue;
+        if (kept_state_is_needed(group)) {
+            kept_states_add(&saving->checkpointer->kept, group);
+            continue;
+        }
         if (begin_freeze(saving, group))
             return; /* goes on in on_frozen */
         save_now(saving, group);
@@ -486,10 +483,7 @@ static void on_saved(Worker *here, Mail *mail) {
     log_traces_save(checkpointer->store->log, &traces.bytes);
     if (traces.bytes.len)
         vec_push(&states, traces);
-    if (saving->replicas.len)
-        vec_push(&states, ((State){.group = CHECKPOINT_REPLICAS, .bytes = saving->replicas}));
-    else
-        buf_done(&saving->replicas);
+    vec_push(&states, ((State){.group = CHECKPOINT_REPLICAS, .bytes = saving->replicas}));
     Status saved = OK;
     if (saving->has_failed) {
         saved = saving->is_full ? ERR_FULL : ERR_IO;
@@ -505,11 +499,26 @@ static void on_saved(Worker *here, Mail *mail) {
 
 /* --- writing --- */
 
+static void add_kept_states(WriteJob *write, Buf *replicas) {
+    Checkpointer *checkpointer = write->checkpointer;
+    KeptStates *kept = &checkpointer->kept;
+
+    write->saved =
+        kept_states_copy(kept, checkpointer->store, write->writer, replicas, &write->floor);
+    for (size_t i = 0; i < kept->index_files.len; i++) {
+        vec_push(&write->needed, kept->index_files.at[i]);
+        vec_push(&checkpointer->index_files, kept->index_files.at[i]);
+    }
+}
+
 static void write_checkpoint(OffloadJob *job) {
     WriteJob *write = (WriteJob *)job;
     for (size_t i = 0; i < write->states.len; i++) {
         State *state = &write->states.at[i];
-        checkpoint_add(write->writer, state->group, state->index, buf_slice(&state->bytes));
+        if (state->group == CHECKPOINT_REPLICAS) /* the last one */
+            add_kept_states(write, &state->bytes);
+        if (state->group != CHECKPOINT_REPLICAS || state->bytes.len)
+            checkpoint_add(write->writer, state->group, state->index, buf_slice(&state->bytes));
         buf_done(&state->bytes);
     }
     /* What the states say must be in the log: with sync_interval it may still be on its way, and

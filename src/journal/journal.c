@@ -8,6 +8,8 @@
 #include "journal/raft/replica_private.h"
 
 enum { SCRATCH_BYTES = 16 * 1024, HAND_OVER_BYTES = 64 * 1024, LARGE_BYTES = 32 * 1024 };
+/* A full batch leaves room for a usual note of outcomes, which then needs no larger buffer. */
+enum { NOTE_BYTES = 128 };
 
 /* Before each context's data, which is padded to 8 bytes. */
 typedef struct ProposalHead {
@@ -73,6 +75,8 @@ void journal_done(Journal *journal) {
     free_batches(&journal->in_flight);
     free_batches(&journal->ready);
     free_batches(&journal->unused);
+    outcomes_done(&journal->outcomes);
+    map64_done(&journal->offline);
     log_reader_free(journal->reader);
     list_remove(&journal->hook.link);
     if (journal->home->journal == journal)
@@ -149,7 +153,7 @@ static void grow(JournalBatch *batch, size_t more) {
 static char *reserve(Journal *journal, BatchKind kind, size_t bytes) {
     size_t max = kind == BATCH_LOG ? journal->batch_bytes_max : JOURNAL_MEMORY_BATCH_BYTES_MAX;
     JournalBatch *batch = journal->open[kind];
-    if (batch && batch->log.len + bytes > max) {
+    if (batch && batch->log.len + bytes + NOTE_BYTES > max) {
         hand_over(journal, kind);
         batch = NULL;
     }
@@ -187,6 +191,8 @@ static Status refusal(Journal *journal, const JournalGroup *group, const Record 
         return ERR_FULL;
     if (group->is_retired)
         return ERR_CLOSED;
+    if (group->offline)
+        return ERR_DENIED;
     if (group->is_memory)
         return OK;
     const Log *log = journal->store->log;
@@ -199,9 +205,10 @@ static Status refusal(Journal *journal, const JournalGroup *group, const Record 
     return journal->lacks_room ? ERR_FULL : OK;
 }
 
-/* With room for the heads of its block, and of the note in which a fill sends it. */
+/* For the heads of a block, and of the note in which a fill sends an entry. */
+enum { HEADS_BYTES = 1024 };
+
 static bool fits_segment(const Journal *journal, const Record *draft) {
-    enum { HEADS_BYTES = 1024 };
     return record_bytes(draft) + HEADS_BYTES <= log_segment_bytes(journal->store->log);
 }
 
@@ -233,6 +240,11 @@ void journal_refuse(Journal *journal, JournalGroup *group, const Record *draft,
     write_record(journal, group, &record, context, BATCH_REFUSED, why);
 }
 
+static void tell_appended(JournalGroup *group, const Record *draft) {
+    if (group->ops->appended && journal_notes_outcomes(group))
+        group->ops->appended(group, draft);
+}
+
 void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
                     const ProposalContext *context, bool is_small) {
     ASSERT_HOME(journal);
@@ -246,10 +258,12 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
             why = ERR_FULL; /* a refusal by the log would cost the replica its lead */
         if (why == OK && !is_small && replica_majority_is_full(group->replica))
             why = ERR_FULL;
-        if (why == OK && replica_takes(group->replica))
+        if (why == OK && replica_takes(group->replica)) {
             replica_append(group->replica, draft, context);
-        else
+            tell_appended(group, draft);
+        } else {
             journal_refuse(journal, group, draft, context, why == OK ? ERR_LEAD_LOST : why);
+        }
         return;
     }
     if (__builtin_expect(why != OK, 0)) {
@@ -261,6 +275,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
     record.term = 0;
     record.index = ++group->index_last;
     write_record(journal, group, &record, context, group->is_memory ? BATCH_MEMORY : BATCH_LOG, OK);
+    tell_appended(group, draft);
 }
 
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
@@ -350,7 +365,7 @@ static uint32_t add_witness_note(Journal *journal, JournalBatch *batch) {
     if (batch->kind != BATCH_LOG || list_is_empty(&journal->writing) || !journal->fills.heard.len)
         return 0;
     const Record note = witness_note(journal);
-    if (batch->log.len + record_bytes(&note) > journal->batch_bytes_max)
+    if (batch->log.len + record_bytes(&note) + NOTE_BYTES > journal->batch_bytes_max)
         return 0;
     record_write(&note, journal_reserve(journal, NULL, record_bytes(&note), 1, &at));
     batch->log.unread_count++;
@@ -358,11 +373,33 @@ static uint32_t add_witness_note(Journal *journal, JournalBatch *batch) {
     return 1;
 }
 
+/* The note may take the batch beyond its usual size: it has to share the fate of the entries that
+ * it predicts, as the indexes of refused ones are used again. Returns the number of records added.
+ */
+static uint32_t add_outcome_note(Journal *journal, JournalBatch *batch) {
+    if (batch->kind != BATCH_LOG || journal->outcomes.runs.len == 0)
+        return 0;
+    const size_t used = batch->log.len + HEADS_BYTES, max = log_segment_bytes(journal->store->log);
+    const Record note = outcomes_take_note(&journal->outcomes, used < max ? max - used : 0);
+    const size_t bytes = record_bytes(&note);
+    if (note.payload.len == 0)
+        return 0;
+    if (batch->log.len + bytes > shared_len(batch->log.bytes))
+        grow(batch, bytes);
+    record_write(&note, shared_bytes(batch->log.bytes) + batch->log.len);
+    batch->log.len += bytes;
+    batch->log.record_count++;
+    batch->log.unread_count++;
+    push_context(&batch->contexts, NULL, NULL, OK);
+    return 1;
+}
+
 static void hand_over(Journal *journal, BatchKind kind) {
     JournalBatch *batch = journal->open[kind];
     if (batch == NULL)
         return;
-    const uint32_t notes = add_witness_note(journal, batch);
+    uint32_t notes = add_witness_note(journal, batch);
+    notes += add_outcome_note(journal, batch);
     journal->open[kind] = NULL;
     const bool awaits_reply = close_batch(journal, batch) + notes == batch->log.record_count;
     if (kind != BATCH_LOG) {
@@ -388,6 +425,7 @@ static uint64_t write_or_hand_over(Journal *journal) {
     JournalBatch *batch = journal->open[BATCH_LOG];
     if (batch == NULL)
         return 0;
+    (void)add_outcome_note(journal, batch);
     if (journal->submitted != 0 || !log_write_here(journal->store->log, &batch->log)) {
         hand_over(journal, BATCH_LOG);
         return 0;
@@ -581,6 +619,8 @@ static void refuse_in_list(List *list, JournalGroup *group) {
 void journal_remove_group(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
     list_remove(&group->link);
+    if (group->offline && map64_get(&journal->offline, group->id) == group)
+        (void)map64_remove(&journal->offline, group->id); /* the log stays kept */
     if (group->is_retired) {
         (void)atomic_count_sub(&journal->store->retired_groups, 1);
         (void)journal_want_checkpoint(journal);

@@ -14,6 +14,7 @@
 #include "base/vec.h"
 #include "io/offload.h"
 #include "io/worker.h"
+#include "store/format/outcome_note.h"
 #include "store/format/record.h"
 #include "store/index_file/index_stack.h"
 #include "store/log/log.h"
@@ -21,6 +22,7 @@
 typedef struct JournalGroup JournalGroup;
 typedef struct Journal Journal;
 typedef struct JournalStore JournalStore;
+typedef VEC(OutcomeRun) OutcomeRuns;
 
 /* What the proposer gets back when its entry is applied or refused. journal_append copies it. */
 typedef struct ProposalContext {
@@ -83,12 +85,16 @@ typedef struct GroupOps {
 
     /* The journal refuses an entry. context is never NULL. why:
      * - ERR_FULL: the disk has no space. ERR_IO: the log has failed.
+     * - ERR_DENIED: the group is offline (offline.h).
      * - ERR_UNSURE: the log failed while it wrote the entry. A restart may find it until the log
      *   has resumed, so the client must not hear of a refusal yet.
      * - ERR_LEAD_LOST: the entry may still be committed, and then comes to apply without its
      *   context. The client gets no answer. */
     void (*refused)(JournalGroup *group, const Record *record, const ProposalContext *context,
                     Status why);
+
+    /* Optional, if journal_notes_outcomes: the entry index_last is in the open batch. */
+    void (*appended)(JournalGroup *group, const Record *draft);
 
     /* For replicated groups (replica.h). true: this replica leads and has applied all earlier
      * entries, so it may append. false: it has lost the lead; the journal says so before anything
@@ -148,6 +154,9 @@ typedef struct GroupOps {
 typedef struct GroupPause GroupPause;
 typedef struct GroupBacklog GroupBacklog;
 
+/* offline.h */
+typedef enum OfflineCause { OFFLINE_NONE, OFFLINE_LOG_DAMAGED, OFFLINE_INDEX_LOST } OfflineCause;
+
 /* The first field of a stream or of the catalog. */
 struct JournalGroup {
     Worker *home;
@@ -180,6 +189,10 @@ struct JournalGroup {
     Link link;             /* in the journal's list of groups */
     /* Recovery, set by the group: not 0: its records count from the creation of that replica on. */
     uint64_t awaited_replica;
+    uint64_t damaged_upto; /* of an only replica that has lost data: its last recovered entry */
+    uint64_t rebuilt_from, rebuilt_end; /* generations of the index files that recovery wrote */
+    OfflineCause offline;
+    bool is_loss_accepted;
 };
 
 typedef struct JournalOptions {
@@ -222,13 +235,19 @@ typedef struct JournalRecovery {
     StoreRole (*role)(void *cookie); /* asked after the log was read; may be NULL */
     /* Damaged records whose headers name the wrong entry. Recovery adds them; the caller frees. */
     VEC(LogPosition) false_headers;
+    /* What the log notes after its first damage, once a pass has read that far. Likewise. */
+    OutcomeRuns outcomes;
+    bool has_outcomes;
+    uint32_t group_max; /* out: the highest group that they name */
 } JournalRecovery;
 /* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; or the
- * whole store of a cluster's member was; or replay has believed a false header. Close, open anew,
- * and pass the same recovery. */
+ * whole store of a cluster's member was; or replay has believed a false header, or has only read
+ * the outcomes. Close, open anew, and pass the same recovery. */
 MUST_CHECK Status journal_store_recover(JournalStore *store, JournalRecovery *recovery);
-/* On all[0]: recovery could not tell which records are live, so the log only grows. */
+/* Any thread: recovery could not tell which records are live, so the log only grows. */
 bool journal_store_needs_repair(const JournalStore *store);
+/* Recovery has found damage in entries that the checkpoint may lack. */
+bool journal_has_damage(const Journal *journal);
 /* From ops->load: an index file that the checkpoint needs is lost, or a part of it that cannot be
  * had from the log. An older checkpoint stands on another one; without that, a replica is filled
  * anew. */

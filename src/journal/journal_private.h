@@ -6,7 +6,7 @@
 #include "io/atomic_count.h"
 #include "io/timer.h"
 #include "journal/journal.h"
-#include "journal/kept_state.h"
+#include "journal/outcomes.h"
 #include "journal/progress.h"
 #include "journal/raft/replica_bulk.h"
 #include "journal/raft/replica_fill.h"
@@ -103,6 +103,8 @@ struct Journal {
     LogPosition nudged_at;
     bool is_nudge_out, wants_nudge;
     CleanRound *round; /* that is at work here; NULL = none */
+    PendingOutcomes outcomes;
+    Map64 offline; /* journal_offline_groups */
 
     /* replica_private.h */
     List replicas, due, writing;
@@ -152,8 +154,12 @@ struct JournalStore {
     AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
     bool is_started;
     bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */
-    bool needs_repair;       /* journal_store_needs_repair */
-    KeptStates kept_states;
+    bool has_damage;         /* journal_has_damage */
+    bool lacks_checkpoint;   /* and the log is not complete */
+    /* For outcomes.h. They change only in recovery. */
+    bool is_past_damage;
+    OutcomeRuns outcomes;
+    uint64_t damaged_bytes;
 };
 
 /* At each submit step of all[0]: see journal_store_is_at_rest. */

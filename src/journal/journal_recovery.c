@@ -6,7 +6,9 @@
 #include "io/disk.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/share.h"
+#include "journal/offline.h"
 #include "journal/raft/replica_private.h"
+#include "journal/retire.h"
 #include "store/format/block.h"
 #include "store/format/witness_file.h"
 
@@ -34,12 +36,12 @@ typedef struct Replay {
     bool is_in_gap; /* bytes were lost since the last record; the gap may reach beyond the floor */
     bool has_replica_records; /* the log has an entry or a note of a replica */
     bool has_damage;          /* something could not be read */
+    bool needs_outcomes;      /* a replica does, after the start */
     bool is_log_needed;       /* a group wants records that its checkpoint covers */
     /* Damage that cannot be attributed to a group: how often, and how many entries it cost at most.
      */
     uint64_t damages, lost_max;
     LogPosition first_damage; /* from the floor on */
-    uint64_t damaged_bytes;   /* of all damage */
     RecordType damaged_type;  /* of the last such record; 0 = not known */
     VEC(Guess) guesses;
     bool is_misled; /* one of them was wrong, and so are the states */
@@ -81,8 +83,6 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     group->index_loaded = group->index_last = group->index_applied = index;
     replay->is_log_needed |= group->needs_log;
     checkpointer_keep_index_files(replay->store->checkpointer, group, state);
-    if (group->is_index_file_lost)
-        kept_states_add(&replay->store->kept_states, group, state);
 }
 
 static const Record *copy_record(Replay *replay, const Record *record, Record *out_copy) {
@@ -104,7 +104,28 @@ static const Record *copy_record(Replay *replay, const Record *record, Record *o
     return out_copy;
 }
 
+/* The outcome of an entry is noted after it. So from the first entry that may need one, replay
+ * only collects the notes, and then begins again. */
+static bool must_read_ahead(const Replay *replay) {
+    LogReport *report = replay->store->report;
+    report->is_first_pass |= replay->store->is_past_damage && !replay->recovery->has_outcomes;
+    return report->is_first_pass;
+}
+
+static bool has_sequences(const JournalGroup *group, const Record *record) {
+    return group->ops->appended || record->type == RECORD_TRANSACTION;
+}
+
+static void note_damage(Replay *replay, bool is_after_floor) {
+    JournalStore *store = replay->store;
+    replay->has_damage |= is_after_floor;
+    store->is_past_damage =
+        (replay->has_damage || store->is_index_file_lost) && !store->lacks_checkpoint;
+}
+
 static void report_lost(Replay *replay, JournalGroup *group, const Record *record, LogPosition at) {
+    if (has_sequences(group, record) && must_read_ahead(replay))
+        return;
     group->index_last = group->index_applied = group->index_read = record->index;
     group->damages_seen = replay->damages;
     group->has_guessed = true;
@@ -180,8 +201,8 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     Record untyped;
     if (!replay->has_damage)
         replay->first_damage = at > replay->floor ? at : replay->floor;
-    replay->damaged_bytes += bytes;
-    replay->has_damage |= at >= replay->floor;
+    replay->store->damaged_bytes += bytes;
+    note_damage(replay, at >= replay->floor);
     replay->is_in_gap |= record == NULL;
     if (record && !record_type_is_known((uint8_t)record->type)) {
         untyped = *record;
@@ -190,6 +211,8 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     }
     if (recovery->damaged)
         recovery->damaged(recovery->cookie, at, bytes);
+    if (replay->store->report->is_first_pass)
+        return;
     JournalGroup *group = record ? recovery->find(recovery->cookie, record->group) : NULL;
     if (group && (group->replica || group->awaited_replica) &&
         record->index > group->index_loaded) {
@@ -208,7 +231,8 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
         report_lost(replay, group, record, at);
     } else if (may_be_lost && group->id == CATALOG_GROUP && record->type == RECORD_TRANSACTION &&
                record->index <= group->index_loaded && group->ops->lost) {
-        group->ops->lost(group, record, at); /* its streams may not have it */
+        if (!must_read_ahead(replay))
+            group->ops->lost(group, record, at); /* its streams may not have it */
     } else if (group && is_saved(group, record)) {
         group->index_read = record->index;
     } else {
@@ -223,7 +247,9 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
  * last record. Without damage, the log refused them when the disk was full. */
 static void report_gap_lost(Replay *replay, JournalGroup *group, const Record *record) {
     uint64_t count = record->index - group->index_last - 1;
-    if (group->index_last == 0 || count == 0 || group->damages_seen == replay->damages)
+    /* The entries of a replica, or of a log without its beginning, do not begin at 1. */
+    const bool has_start = group->index_last || (!record->term && replay->store->is_past_damage);
+    if (!has_start || count == 0 || group->damages_seen == replay->damages)
         return;
     if (count > replay->lost_max)
         count = replay->lost_max;
@@ -262,6 +288,12 @@ static void on_soon(void *cookie, const Record *record, unsigned step) {
         group->ops->soon(group, record, step);
 }
 
+/* The catalog may be saved with entries that the states of their streams lack. */
+static bool wants_place(const JournalGroup *group, const Record *record) {
+    return group->needs_log || record->type == RECORD_STREAM_PUT ||
+           (record->type == RECORD_TRANSACTION && !group->replica);
+}
+
 /* A replica's notes commute with entries: a note that the checkpoint covers changes nothing. */
 static void on_record_of_replica(Replay *replay, JournalGroup *group, const Record *record,
                                  LogPosition at) {
@@ -272,14 +304,14 @@ static void on_record_of_replica(Replay *replay, JournalGroup *group, const Reco
         return;
     if (replay->has_damage && record->term && group->replica)
         replica_list_lost(group->replica, record, replay->first_damage,
-                          replay->damaged_bytes / RECORD_HEADER_BYTES);
+                          replay->store->damaged_bytes / RECORD_HEADER_BYTES);
     if (!is_old && replica_replay(group->home->journal, group, record, at, at < replay->floor))
         return;
     bool is_note = record->term == 0 && record->index == 0;
     if (!is_note)
         group->index_read = record->index;
     /* A note has no index, so the checkpoint may also cover one behind its floor. */
-    if (group->needs_log && record->index <= group->index_loaded)
+    if (wants_place(group, record) && record->index <= group->index_loaded)
         group->ops->place(group, record, at);
     if (!is_note || (group->needs_log && at < replay->floor))
         return;
@@ -295,9 +327,13 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
         on_damage(replay, record, at, damaged_bytes);
         return;
     }
-    replay->has_damage |= replay->is_in_gap && at > replay->floor;
+    note_damage(replay, replay->is_in_gap && at > replay->floor);
     replay->is_in_gap = false;
     replay->has_replica_records |= record->term || record->type == RECORD_REPLICA;
+    if (record->group == OUTCOME_GROUP && must_read_ahead(replay))
+        outcomes_read_note(&replay->store->outcomes, record);
+    if (record->group == OUTCOME_GROUP || replay->store->report->is_first_pass)
+        return;
     if (record->group == WITNESS_GROUP) {
         if (witness_load(replay->store->witness, record) != OK)
             note_unknown(replay, record, at);
@@ -318,9 +354,11 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
             on_record_of_replica(replay, group, record, at);
         return;
     }
+    if (has_sequences(group, record) && must_read_ahead(replay))
+        return;
     group->index_read = record->index;
     if (record->index <= group->index_loaded) {
-        if (group->needs_log || record->type == RECORD_TRANSACTION)
+        if (wants_place(group, record))
             group->ops->place(group, record, at);
         return;
     }
@@ -341,6 +379,10 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
 void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
     group->is_index_file_lost = true;
     journal->store->is_index_file_lost = true;
+}
+
+bool journal_has_damage(const Journal *journal) {
+    return journal->store->has_damage;
 }
 
 bool journal_has_lost_records(const Journal *journal) {
@@ -392,7 +434,7 @@ static Status load_checkpoint(Replay *replay) {
         /* Recovery cannot tell which old records are live, so the log keeps them all. */
         LOG_ERR("no whole checkpoint: log segments are kept until the store is repaired", "dir=%s",
                 store->dir);
-        store->needs_repair = true;
+        store->lacks_checkpoint = true;
         log_keep_all(store->log);
         checkpointer_disable(store->checkpointer);
     }
@@ -403,7 +445,6 @@ static Status load_checkpoint(Replay *replay) {
         if (!replay->is_log_needed)
             replay->from = replay->has_replicas ? replay->replicas_from : floor;
     }
-    kept_states_on_loaded(&store->kept_states, replay->recovery, floor);
     checkpointer_resume(store->checkpointer, generation, floor, damaged > 0);
     if (replay->is_log_needed) /* until neither of the two that are kept needs the log */
         checkpointer_request(store->checkpointer, 2);
@@ -469,19 +510,64 @@ static void end_placing(Journal *journal) {
     }
 }
 
-/* The file's records look dead now, and a kept state still needs them. */
-static void keep_log_for_lost_index(JournalStore *store, const JournalRecovery *recovery) {
-    kept_states_on_replayed(&store->kept_states, recovery);
-    if (store->kept_states.len == 0)
+/* Only the notes show that the last entries of a group are lost. */
+static void report_end_lost(Replay *replay, JournalGroup *group) {
+    const Record next = {.group = group->id,
+                         .term = group->replica ? UINT32_MAX : 0,
+                         .index = outcomes_last_index(&replay->store->outcomes, group->id) + 1};
+
+    if (next.index <= group->index_last + 1 || !replay->has_damage || group->is_memory)
         return;
-    LOG_ERR("an index file is lost: log segments are kept until the store is repaired", "dir=%s",
-            store->dir);
-    store->needs_repair = true;
-    log_keep_all(store->log);
+    if (group->replica)
+        replica_list_lost(group->replica, &next, replay->first_damage,
+                          journal_lost_records_max(group->home->journal));
+    else if (!group->awaited_replica)
+        report_gap_lost(replay, group, &next);
+}
+
+/* True: a replica has yet to apply entries that follow a loss. */
+static bool settle_losses(Replay *replay, Journal *journal) {
+    bool is_any = false;
+    LIST_FOR_EACH(link, &journal->groups) {
+        JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
+        if (!journal_is_only_replica(group) || group->fill_index) {
+            journal_end_offline(journal, group);
+            continue;
+        }
+        report_end_lost(replay, group);
+        if (group->is_index_file_lost)
+            journal_take_offline(journal, group);
+        if (group->replica && group->ops->appended &&
+            (group->replica->first_lost || group->offline || group->has_guessed))
+            group->damaged_upto = group->index_last;
+        is_any |= group->damaged_upto != 0;
+    }
+    return is_any;
+}
+
+/* The next attempt gets the outcomes if it reads the same log from the same checkpoint. */
+static void end_outcomes(const Replay *replay, Status status) {
+    JournalStore *store = replay->store;
+    JournalRecovery *recovery = replay->recovery;
+
+    store->is_past_damage = false;
+    if (status == OK && store->outcomes.len)
+        recovery->group_max = store->outcomes.at[store->outcomes.len - 1].first.group;
+    recovery->has_outcomes =
+        store->report->is_first_pass || (recovery->has_outcomes && replay->is_misled);
+    if (status == OK && replay->needs_outcomes)
+        return;
+    if (recovery->has_outcomes) {
+        outcomes_sort(&store->outcomes);
+        recovery->outcomes = store->outcomes;
+    } else {
+        vec_done(&store->outcomes);
+    }
+    store->outcomes = (OutcomeRuns){0};
 }
 
 bool journal_store_needs_repair(const JournalStore *store) {
-    return store->needs_repair;
+    return log_keeps_all(store->log);
 }
 
 Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
@@ -489,6 +575,8 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     uint8_t store_id[STORE_ID_BYTES];
     memcpy(store_id, log_store_id(store->log), sizeof store_id);
     journal_progress_enter(store->progress, STAGE_CHECKPOINT);
+    store->outcomes = recovery->outcomes;
+    recovery->outcomes = (OutcomeRuns){0};
     Status status = load_checkpoint(&replay);
     journal_progress_enter(store->progress, STAGE_LOG);
     if (status == OK) {
@@ -499,6 +587,7 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
         store->report->text = text;
     }
     replay.has_damage |= replay.is_in_gap;
+    store->has_damage = replay.has_damage;
     if (status == OK && replay.is_newer)
         status = ERR_VERSION;
     if (status == OK && !replay.is_misled)
@@ -510,11 +599,11 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     if (status == OK)
         replay.has_damage |= witness_find_copy(store->witness);
     for (unsigned i = 0; status == OK && i < store->all[0]->count; i++) {
+        replay.needs_outcomes |= settle_losses(&replay, &store->journals[i]);
         replicas_check(&store->journals[i], replay.has_damage);
         end_placing(&store->journals[i]);
     }
-    if (status == OK)
-        keep_log_for_lost_index(store, recovery);
+    end_outcomes(&replay, status);
     if (status == OK)
         witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);

@@ -123,7 +123,7 @@ void journal_store_close(JournalStore *store) {
     cleaner_free(store->cleaner);
     store_space_free(store->space);
     checkpointer_free(store->checkpointer);
-    kept_states_done(&store->kept_states);
+    vec_done(&store->outcomes);
     witness_free(store->witness);
     log_close(store->log);
     mem_free(store->journals);

@@ -9,6 +9,8 @@ journal_sources = files(
   'journal_recovery.c',
   'journal_store.c',
   'kept_state.c',
+  'offline.c',
+  'outcomes.c',
   'progress.c',
   'retire.c',
   'space_budget.c',

@@ -41,7 +41,7 @@ typedef struct Healthz {
     bool has_stream, has_consumer;
     Status journal;
     uint64_t damaged_bytes; /* that the scrubber knows of */
-    bool needs_repair;
+    bool needs_repair, has_losses;
     bool is_over_limit[2]; /* by Storage; only in a cluster */
     int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
@@ -75,6 +75,7 @@ static void visit(Gather *gather, Worker *here) {
         all->dir = log_dir(journal_log(js->journal));
         all->failure = log_failure_text(journal_log(js->journal));
     }
+    all->has_losses |= js->losses > 0;
     if (here->index == 0) {
         ScrubStatus scrub;
         journal_scrub_status(js->store, &scrub);
@@ -92,6 +93,8 @@ static void visit(Gather *gather, Worker *here) {
     if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
         diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),
                                 buf_slice(&all->stream));
+    if (all->probe == PROBE_READINESS)
+        health_write_offline(js, &all->diagnosis);
     if (account == NULL || all->stream.len == 0)
         return;
     StreamRef *ref = jetstream_find(js, account, buf_slice(&all->stream));
@@ -220,8 +223,15 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);
+    else if (all && all->has_losses)
+        buf_printf(&warning,
+                   "%sJetStream store has damage, and streams with one replica may have lost "
+                   "writes: see the log",
+                   warning.len ? "; " : "");
     if (all && all->needs_repair)
-        buf_printf(&warning, "%sJetStream store lacks a checkpoint or an index file: see the log",
+        buf_printf(&warning,
+                   "%sJetStream store lacks a checkpoint or has an offline stream, and frees no "
+                   "space: see the log",
                    warning.len ? "; " : "");
     if (all && clock_skew_is_large(all->clock_skew_ns))
         buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",

@@ -174,14 +174,18 @@ def a_loss_of_both_files_is_reported_and_ends_when_one_is_put_back(context):
         for path in positions_files(server):
             path.unlink()
         saved = oldest.rename(f"{server.dir}/saved")
-        server.start()
-        assert re.search("messages are missing.* stream=S ", server.log_text())
-        assert "lacks a checkpoint or an index file" in str(server.get("/healthz"))
-        publish(server, 24_001, 4000)
-        server.stop()
+        for _ in range(2):
+            server.start()
+            assert re.search("stream is offline.* stream=S ", server.log_text())
+            with Wire(server.port) as wire:
+                assert "index file" in wire.api("STREAM.MSG.GET.S", {"seq": 24_000})["error"]["description"]
+                wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+                for _ in range(100):
+                    wire.request("PAD", bytes(30_000))
+            server.stop()
         saved.rename(oldest)
         server.start()
-        check(server, 8001, 28_000)
+        check(server, 4001, 24_000)
         assert server.get("/healthz") == {"status": "ok"}
 
 

@@ -4,7 +4,8 @@ from replicated import call, contents, create, outrun_logs, publish_many, store_
 from run import test
 from server import until
 
-WARNING = "lacks a checkpoint or an index file"
+CONFIG = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
+WARNING = "STREAM.ACCEPT_LOSS"
 
 
 def publish_numbers(member, stream, first, end):
@@ -18,6 +19,18 @@ def restart(cluster, member):
     cluster.until_healthy()
 
 
+def restart_offline(cluster, member):
+    """Another server refuses requests for S, and names the remedy."""
+    member.kill()
+    member.start()
+    other = next(each for each in cluster if each is not member)
+    with other.wire() as wire:
+        until(lambda: "'err_code': 10194" in str(wire.api("STREAM.INFO.S", timeout=5)), "the error")
+    until(lambda: f"{WARNING}.S" in str(other.get("/clusterz")), "the remedy")
+    assert "stream is offline" in member.log_text()
+    return other
+
+
 def lose_index(cluster, member):
     """Leaves the member stopped. Returns the bytes of its index files."""
     outrun_logs(cluster)
@@ -29,24 +42,26 @@ def lose_index(cluster, member):
     return saved
 
 
+def create_single(cluster, replicas_at_first):
+    """Returns its server."""
+    with cluster["n1"].wire() as wire:
+        call(wire, "STREAM.CREATE.S", CONFIG | {"num_replicas": replicas_at_first})
+        call(wire, "STREAM.UPDATE.S", CONFIG | {"num_replicas": 1})
+        until(lambda: not call(wire, "STREAM.INFO.S")["cluster"].get("replicas"), "one replica")
+        return cluster[until(lambda: call(wire, "STREAM.INFO.S")["cluster"].get("leader"), "a leader")]
+
+
 def lose_and_put_back(context, replicas_at_first):
     with three(context) as cluster:
         create(cluster, "PAD", max_msgs=1)
         create(cluster, "THREE")
-        config = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
-        with cluster["n1"].wire() as wire:
-            call(wire, "STREAM.CREATE.S", config | {"num_replicas": replicas_at_first})
-            call(wire, "STREAM.UPDATE.S", config | {"num_replicas": 1})
-            until(lambda: not call(wire, "STREAM.INFO.S")["cluster"].get("replicas"), "one replica")
-            owner = cluster[until(lambda: call(wire, "STREAM.INFO.S")["cluster"].get("leader"), "a leader")]
+        owner = create_single(cluster, replicas_at_first)
         for stream in "S", "THREE":
             publish_numbers(owner, stream, 0, 2000)
         saved = lose_index(cluster, owner)
 
-        for first in 2000, 2300:
-            restart(cluster, owner)
-            assert "messages are missing" in owner.log_text()
-            publish_numbers(owner, "S", first, first + 300)
+        for _ in range(2):
+            restart_offline(cluster, owner)
             outrun_logs(cluster)
             assert len(contents(owner, "THREE")[1]) == 2000
             until(lambda: WARNING in str(owner.health()), "the warning")
@@ -56,7 +71,7 @@ def lose_and_put_back(context, replicas_at_first):
             if not path.exists():
                 path.write_bytes(data)
         restart(cluster, owner)
-        assert [int(data.rstrip(b"\0")) for _, data in contents(owner, "S")[1]] == list(range(2600))
+        assert [int(data.rstrip(b"\0")) for _, data in contents(owner, "S")[1]] == list(range(2000))
         assert len(contents(owner, "THREE")[1]) == 2000
         assert WARNING not in str(owner.health())
 
@@ -72,21 +87,20 @@ def a_stream_that_was_scaled_down_to_one_replica_is_too(context):
 
 
 @test(only_ours=True)
-def scaling_such_a_stream_up_replicates_what_is_left(context):
-    with three(context) as cluster:
-        create(cluster, "PAD", max_msgs=1)
-        config = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
-        with cluster["n1"].wire() as wire:
-            owner = cluster[call(wire, "STREAM.CREATE.S", config)["cluster"]["leader"]]
-        publish_numbers(owner, "S", 0, 1000)
-        lose_index(cluster, owner)
-        restart(cluster, owner)
-        publish_numbers(owner, "S", 1000, 1300)
-        outrun_logs(cluster)
-        left = contents(owner, "S")[1]
-        with owner.wire() as wire:
-            call(wire, "STREAM.UPDATE.S", config | {"num_replicas": 3})
-        assert 300 <= len(left) < 1300 and all(contents(member, "S")[1] == left for member in cluster)
-        outrun_logs(cluster)
-        restart(cluster, owner)
-        assert contents(owner, "S")[1] == left and WARNING not in str(owner.health())
+def scaling_such_a_stream_up_waits_until_the_loss_is_accepted(context):
+    for replicas_at_first in 1, 3:
+        with three(context) as cluster:
+            create(cluster, "PAD", max_msgs=1)
+            owner = create_single(cluster, replicas_at_first)
+            publish_numbers(owner, "S", 0, 1000)
+            lose_index(cluster, owner)
+            with restart_offline(cluster, owner).wire() as wire:
+                wire.api("STREAM.UPDATE.S", CONFIG | {"num_replicas": 3})
+            with restart_offline(cluster, owner).wire() as wire:
+                assert call(wire, "STREAM.ACCEPT_LOSS.S")["success"]
+            cluster.until_healthy()
+            publish_numbers(owner, "S", 1000, 1300)
+            left = contents(owner, "S")[1]
+            assert 300 <= len(left) < 1300 and all(contents(member, "S")[1] == left for member in cluster)
+            restart(cluster, owner)
+            assert contents(owner, "S")[1] == left and WARNING not in str(owner.health())

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from delete_tests import delete
 from replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
+from replicated import publish_many, store_of
 from rig import ask, healthy_cluster, store
 from run import test
 from runbook import commands_by_section, on_call
@@ -36,6 +37,28 @@ def the_advice_for_a_lost_disk_works_as_soon_as_it_is_given(context):
         answer = wire.api("STREAM.PEER.REMOVE.ORDERS", {"peer": "n3"})
         assert answer.get("success"), answer
         assert store(wire, "ORDERS", "new")["seq"] == 1
+
+
+@test(only_ours=True)
+def runbook_for_a_damaged_stream(context):
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        n3 = cluster["n3"]
+        create_filled(wire, "ORDERS", 1, ["on:n3"])
+        subject = wire.api("STREAM.MSG.GET.ORDERS", {"seq": 1})["message"]["subject"]
+        publish_many(wire, [(subject, b"v")] * 10_000)
+        for _ in range(2):  # so that both checkpoints need the index file
+            last = store(wire, "ORDERS", "old")["seq"]
+            n3.stop()
+            n3.start()
+            runbook.until_over()
+        n3.stop()
+        for path in *store_of(n3).glob("idx/*.run"), *store_of(n3).glob("positions.*"):
+            path.unlink()
+        n3.start()
+        runbook.until_symptom("has lost a part of the only copy")
+        until(lambda: '"success":true' in runbook.run("Damaged stream"), "the acceptance")
+        runbook.until_over()
+        assert store(wire, "ORDERS", "new")["seq"] == last + 1
 
 
 @test(only_ours=True)

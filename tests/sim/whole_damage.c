@@ -50,30 +50,6 @@ static bool is_like(const LedgerStream *stream, uint64_t seq, const SeenMsg *hav
            have->subject == want->subject;
 }
 
-/* An entry that was refused when it was applied, and is lost, counts as its messages: those behind
- * it are so many further on (docs/internals/write-path.md). An expiry whose time is not believed
- * makes no markers. */
-static bool is_near(const LedgerStream *stream, uint64_t seq, const SeenMsg *have) {
-    for (uint64_t at = seq > LOST_MAX ? seq - LOST_MAX : 1; at < seq + LOST_MAX; at++)
-        if (is_like(stream, at, have))
-            return true;
-    return false;
-}
-
-/* It was refused for want of room, which is there when the message that took it is lost
- * (docs/internals/write-path.md). */
-static bool was_refused(unsigned s, const SeenMsg *have) {
-    const LedgerStream *stream = &whole.now.streams[s];
-    bool was_sent = have->number < NUMBERS_MAX && have->subject < LEDGER_SUBJECTS &&
-                    (whole.sent[s][have->number] >> have->subject & 1);
-    if (!stream->config.is_new || !was_sent || !has_reported())
-        return false;
-    for (uint64_t seq = 1; seq <= stream->last; seq++)
-        if (is_like(stream, seq, have))
-            return false;
-    return true;
-}
-
 /* What expires by a later entry, as its own is lost, may leave the markers of other subjects. */
 static bool is_late_marker(const SeenMsg *have) {
     return have->number == 0 && has_reported();
@@ -84,8 +60,7 @@ static void compare(unsigned s, const Seen *seen, unsigned *lost, unsigned *othe
     for (uint64_t seq = 1; seq <= seen->last && seq < LEDGER_SEQS; seq++) {
         const SeenMsg *have = &seen->msgs[seq];
         const LedgerMsg *want = &stream->msgs[seq];
-        if (have->is_there && !is_like(stream, seq, have) && !is_near(stream, seq, have) &&
-            !was_refused(s, have) && !is_late_marker(have))
+        if (have->is_there && !is_like(stream, seq, have) && !is_late_marker(have))
             seed_fail("after a flipped bit %s has %u of %s at %llu, not %u of %s", ledger_names[s],
                       have->number, ledger_subjects[have->subject], (unsigned long long)seq,
                       want->number, ledger_subjects[want->subject]);

@@ -78,7 +78,6 @@ static bool op_create(unsigned s) {
     char body[768];
     LedgerStream *stream = &whole.now.streams[s];
     *stream = (LedgerStream){.exists = true, .kind = s == 2 ? LEDGER_COUNTER : LEDGER_PLAIN};
-    memset(whole.sent[s], 0, sizeof whole.sent[s]);
     stream->config.is_new = s < 2 && pick(4) == 0;
     stream->config.has_ttl = s < 2 && pick(2);
     stream->config.marker_ttl_s =
@@ -193,8 +192,6 @@ void draw_plain(unsigned s, LedgerPub *pub) {
         return;
     }
     draw_payload(pub);
-    if (pub->number < NUMBERS_MAX)
-        whole.sent[s][pub->number] |= (uint8_t)(1u << pub->subject);
     if (stream->config.has_ttl && pick(3) == 0) {
         pub->ttl_s = 20 * (1 + pick(2));
         (void)snprintf(pub->headers, sizeof pub->headers, "Nats-TTL: %u\r\n", pub->ttl_s);

@@ -34,6 +34,7 @@ level10-cluster-failover (a forced failover before the checkpoints and one behin
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
+hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
 versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
@@ -49,6 +50,7 @@ import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import deletes_store  # noqa: E402
 import failover_store  # noqa: E402
+import hole_store  # noqa: E402
 import jumped_store  # noqa: E402
 import keys_store  # noqa: E402
 import placeholders_store  # noqa: E402
@@ -515,6 +517,11 @@ def make_deletes(binary, name):
         pack(name, folder, deletes_store.make(binary, name, f"{folder}/store"))
 
 
+def make_hole(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, hole_store.make(binary, name, f"{folder}/store"))
+
+
 def pack(name, folder, answers):
     """folder: has the store."""
     os.makedirs(FIXTURES, exist_ok=True)
@@ -639,6 +646,8 @@ def check_fixture(binary, file):
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     elif "-deletes-" in name:
         wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")
+    elif "-hole-" in name:
+        wrong = hole_store.check(binary, f"{FIXTURES}/{file}")
     elif "-versions-" in name:
         wrong = list(versions_store.check(binary, f"{FIXTURES}/{file}", differences))
     else:
@@ -653,6 +662,7 @@ def main():
     options = runner.parse(parser, jobs=4)
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
+        maker = make_hole if "-hole-" in options.make else maker
         (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0
     for file in sorted(os.listdir(FIXTURES)):

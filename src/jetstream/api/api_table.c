@@ -7,6 +7,7 @@
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/txn.h"
+#include "jetstream/lifecycle/stream_offline.h"
 #include "proto/subject.h"
 
 #define PAGED ",\"total\":0,\"offset\":0,\"limit\":0"
@@ -34,6 +35,8 @@ static const ApiEndpoint endpoints[] = {
      api_on_stream_info},
     {LIT("STREAM.PURGE"), 1, 1, API_BODY_FREE, API_STREAM, 0, LIT("stream_purge_response"),
      LIT(",\"purged\":0"), api_on_stream_purge},
+    {LIT("STREAM.ACCEPT_LOSS"), 1, 1, API_BODY_EMPTY, API_STREAM, 0, LIT("hw_accept_loss_response"),
+     NO_FIELDS, api_on_stream_accept_loss},
     {LIT("STREAM.MSG.GET"), 1, 1, API_BODY_REQUIRED, API_STREAM,
      API_QUIET | API_SETTLED | API_READS | API_READS_CUT_OFF, LIT("stream_msg_get_response"),
      NO_FIELDS, api_on_stream_msg_get},

@@ -156,6 +156,7 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
         if (may_wait(message) && plain_call_after_doubt(port, &waiting, stream, message))
             return NULL;
         break;
+    case ROUTE_OFFLINE:
     case ROUTE_NO_STREAM:
         break;
     }

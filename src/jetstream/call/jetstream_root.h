@@ -91,8 +91,9 @@ struct JetStream {
     JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;
     uint64_t former_failed_writes; /* of streams that have left this worker */
-    bool lacks_room[2];            /* by Storage: catalog/meta/unfit.h */
-    struct UsageTable *held;       /* usage.h: the bytes among it, as other workers may read them */
+    uint64_t losses;         /* findings of damage in this run that no other replica can repair */
+    bool lacks_room[2];      /* by Storage: catalog/meta/unfit.h */
+    struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
     struct BatchCounts *batch_counts;    /* batch_counts.h; one for all workers */
     struct PrefixFilter *subjects;       /* of all streams; one for all workers */
     struct DamageWatch *damage;          /* damage.h; on worker 0 */

@@ -47,6 +47,8 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
 static void place_entry(JournalGroup *group, const Record *record, LogPosition place) {
     if (record->type == RECORD_TRANSACTION)
         txn_replay(CONTAINER_OF(group, Catalog, group)->js, record, place, NULL);
+    else if (record->type == RECORD_STREAM_PUT)
+        catalog_replay_creation(CONTAINER_OF(group, Catalog, group), record);
 }
 
 static void lost_entry(JournalGroup *group, const Record *record, LogPosition place) {

@@ -13,6 +13,8 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tombstones.h"
+#include "jetstream/lifecycle/stream_group_ops.h"
+#include "jetstream/source/source.h"
 
 enum { DELETE_BYTES = 4 };
 
@@ -148,6 +150,25 @@ static void apply_put(const Applied *applied) {
             apply_update(applied, asset, &facts, config);
         else
             apply_create(applied, asset, &facts, config);
+    }
+    arena_free(arena);
+}
+
+void catalog_replay_creation(Catalog *catalog, const Record *record) {
+    Arena *arena = arena_new_small();
+    AssetFacts facts;
+    StreamConfig *config;
+    const bool is_creation =
+        asset_facts_read(record->payload, arena, &facts) == OK && !facts.is_update;
+    Stream *stream = is_creation ? catalog_stream_of(catalog, (uint32_t)facts.group) : NULL;
+
+    if (stream && !stream->group.index_last && !stream->group.awaited_replica &&
+        stream_config_parse_stored(facts.config, &config) == OK) {
+        /* An entry that was never committed may have given the group to another stream. */
+        if (facts.created_ns == stream->created_ns)
+            sources_release_config(stream, stream_take_config(stream, config));
+        else
+            stream_config_free(config);
     }
     arena_free(arena);
 }

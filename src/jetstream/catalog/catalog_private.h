@@ -195,6 +195,9 @@ Stream *catalog_make_empty_stream(const Catalog *catalog, const Asset *asset);
 
 /* catalog_apply.c: GroupOps.apply and .refused, for all entries but transactions. */
 void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context);
+/* Recovery, for a RECORD_STREAM_PUT that the checkpoint has. A stream without a state there replays
+ * all its entries, so it must begin with its first config. */
+void catalog_replay_creation(Catalog *catalog, const Record *record);
 void catalog_refuse_entry(Catalog *catalog, const Record *record, const ProposalContext *context,
                           Status why);
 /* On a single server: appends a second copy of an entry that was just applied. */

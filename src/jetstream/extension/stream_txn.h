@@ -28,7 +28,8 @@ typedef struct TxnPart {
     Buf error_text;
     size_t failed_number;
     uint64_t current_seq;
-    Buf members; /* as they will be stored */
+    Buf members;       /* as they will be stored */
+    uint64_t last_seq; /* before them */
     bool is_memory;
     bool is_delete; /* each of them is, so they pass the storage limits */
     uint64_t bytes; /* what they take of the account's limit */

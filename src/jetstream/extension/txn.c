@@ -9,8 +9,10 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/extension/txn_cluster.h"
+#include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
+#include "journal/outcomes.h"
 
 struct Txn {
     Link link; /* in Txns.waiting */
@@ -107,8 +109,24 @@ static void let_all_go(Txn *txn) {
 
 /* --- the entry --- */
 
+static void note_outcomes(const Txn *txn, uint64_t index) {
+    for (size_t i = 0; i < txn->part_count; i++) {
+        const TxnPart *part = txn->parts[i];
+        const Record batch = {.payload = buf_slice(&part->members)};
+        const EntryOutcome outcome = {.index = index,
+                                      .base = part->last_seq,
+                                      .sequences = batch_count_members(&batch),
+                                      .group = part->group,
+                                      .kind = OUTCOME_TRANSACTION,
+                                      .verdict = VERDICT_ACCEPTED};
+        if (outcome.sequences && !part->is_memory)
+            journal_note_outcome(txn->js->journal, &outcome);
+    }
+}
+
 static void append_entry(Txn *txn) {
     JetStream *js = txn->js;
+    const uint64_t index = catalog_group(js->catalog)->index_last + 1;
     Buf payload = {0};
     bool is_delete = true;
     for (size_t i = 0; i < txn->part_count; i++) {
@@ -125,6 +143,8 @@ static void append_entry(Txn *txn) {
         .type = RECORD_TRANSACTION, .time_ns = clock_wall_ns(), .payload = buf_slice(&payload)};
     ProposalContext context = {.pointer = txn};
     journal_append_past_pause(js->journal, catalog_group(js->catalog), &draft, &context, is_delete);
+    if (catalog_group(js->catalog)->index_last == index) /* else it was refused */
+        note_outcomes(txn, index);
     buf_done(&payload);
 }
 

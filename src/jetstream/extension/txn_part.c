@@ -1,6 +1,8 @@
 /* A transaction's part on the home of one stream: decides it, then stores or drops it. */
 #include "jetstream/extension/stream_txn.h"
+#include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/usage.h"
 
@@ -67,6 +69,9 @@ static void agree(JournalGroup *group, void *cookie) {
     TxnPart *part = cookie;
 
     stream_expire_quietly(stream, part->time_ns);
+    part->last_seq = stream_used_seq(stream);
+    if (group->offline)
+        fail(part, &part->ops[0], stream_offline_error(stream), 0);
     draft_members(stream, part);
     Record entry = {.type = RECORD_TXN, .payload = buf_slice(&part->members)};
     entry.flags = delete_marker_flag_of_batch(stream, &entry);

@@ -9,6 +9,7 @@ jetstream_sources += files(
   'stream_cluster.c',
   'stream_discard.c',
   'stream_info.c',
+  'stream_offline.c',
   'stream_replica.c',
   'stream_save.c',
 )

@@ -12,12 +12,14 @@
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
+#include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/message/retained.h"
 #include "jetstream/message/stream_subjects.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/version_guard.h"
@@ -29,6 +31,7 @@
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
+#include "journal/offline.h"
 #include "journal/raft/replica.h"
 #include "journal/retire.h"
 
@@ -54,6 +57,8 @@ static void on_damaged(Stream *stream, uint64_t seq, Slice subject, bool is_dama
     consumer_set_on_damaged(stream->serving, seq, subject, is_damaged);
     if (is_damaged)
         stream_repair_start(stream, seq);
+    if (journal_is_only_replica(&stream->group) && (is_damaged || stream->js->losses))
+        stream->js->losses += is_damaged ? 1 : (uint64_t)-1;
 }
 
 void stream_note_reluctance(Stream *stream) {
@@ -145,6 +150,7 @@ void stream_start(Stream *stream) {
     ASSERT(!stream->is_started);
 
     stream_settle_places(stream);
+    stream_outcome_end_replay(stream);
     if (stream->is_replicated) /* a follower may have read its clock before it knew the time */
         stream->clock_ns = stream->applied_ns;
     stream->is_started = true;
@@ -170,6 +176,10 @@ void stream_start(Stream *stream) {
     hosting_on_lead(stream);
     sources_start(stream);
     mirror_direct_configure(stream);
+    if (stream->group.offline) {
+        stream_offline_log(stream);
+        stream_serve(stream, false);
+    }
 }
 
 void stream_stop(Stream *stream) {
@@ -194,7 +204,7 @@ void stream_stop(Stream *stream) {
 void stream_serve(Stream *stream, bool is_served) {
     ASSERT_HOME(&stream->group);
 
-    is_served &= !stream->is_leaving && !stream->is_in_doubt;
+    is_served &= !stream->is_leaving && !stream->is_in_doubt && !stream->group.offline;
     if (!stream->is_started || stream->is_unserved == !is_served)
         return;
     stream->is_unserved = !is_served;
@@ -299,6 +309,7 @@ void stream_delete(Stream *stream) {
     mirror_direct_configure(stream);
     consumer_set_stop(stream->serving);
     stream_drop_log_bytes(stream);
+    journal_end_offline(stream->js->journal, &stream->group);
     stream_free(stream);
 }
 
@@ -341,6 +352,7 @@ void stream_free(Stream *stream) {
     stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, (Slice){0});
     restore_free(stream->restore);
+    stream_acceptance_free(stream);
     waits_end(&stream->replica_waits, WAIT_ABANDONED);
     if (stream->leases)
         stream->js->leases->free(stream);

@@ -7,6 +7,7 @@
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
+#include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
@@ -16,6 +17,7 @@
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/replica/stream_fill.h"
@@ -347,10 +349,12 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
         stream->clock_ns = record->time_ns;
     if (tells_time(record))
         clock_step_on_entry(stream, record);
+    stream_outcome_begin(stream, &entry);
     if (!apply_step(stream, &entry)) {
         journal_apply_again(stream->js->journal, group);
         return;
     }
+    stream_outcome_end(stream, &entry);
     if (context && context->kind == PROPOSED_COPY && is_restored(record)) {
         stream_copy_completed(stream, record);
         restore_completed(stream);
@@ -371,6 +375,8 @@ static void on_soon(const JournalGroup *group, const Record *record, unsigned st
 static ApiError refusal(Stream *stream, Status why) {
     if (why == ERR_FULL)
         return api_error(JSStorageResourcesExceededErr);
+    if (why == ERR_DENIED)
+        return stream_offline_error(stream);
     if (why == ERR_CLOSED)
         return api_error(JSStreamNotFoundErr);
     if (why == ERR_LEAD_LOST)
@@ -562,6 +568,7 @@ static void describe(const JournalGroup *group, Buf *out) {
 const GroupOps stream_group_ops = {
     .apply = on_apply,
     .refused = on_refused,
+    .appended = stream_predict,
     .lead = on_lead,
     .leader = on_leader,
     .accepts = stream_accepts,

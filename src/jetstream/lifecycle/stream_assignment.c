@@ -11,6 +11,7 @@
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
+#include "journal/offline.h"
 #include "journal/raft/replica_renew.h"
 
 /* What a failing disk may have refused is tried again after so long. */
@@ -39,6 +40,8 @@ static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t
         setup.has_forgotten = is_outdated;
         setup.term = is_seed ? assignment->rescue_term : 0;
     }
+    if (!is_seed) /* other replicas have the stream */
+        journal_end_offline(stream->js->journal, &stream->group);
     Status status = journal_replicate(stream->js->journal, &stream->group, &setup);
     if (status != OK)
         LOG_ERR("stream cannot be replicated", "account=%.*s stream=%.*s why=%s",
@@ -91,6 +94,8 @@ static void found(Stream *stream) {
         stream_doubt(stream, true);
         txn_state_stop(stream); /* no outcome comes to this copy, and the pause must drain */
         timer_set(home, &stream->assigned->found_timer, home->now_ns + FOUND_AGAIN_NS);
+    } else if (stream->group.offline) {
+        return;
     } else if (stream->hold == HOLD_OVERDUE) {
         /* The pause waits for a transaction's outcome. A server that has started since the change
          * does not know where to send that. */

@@ -10,6 +10,7 @@
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_group.h"
+#include "journal/offline.h"
 
 /* Leaves the messages and the config. */
 static Status reset(Stream *stream) {
@@ -17,6 +18,7 @@ static Status reset(Stream *stream) {
     Status status = stream->is_started ? ERR_BUSY : stream_fill_reset(stream);
     if (status != OK)
         return status;
+    journal_end_offline(stream->js->journal, &stream->group);
     hosting_renew_consumers(stream);
     object_states_stop(stream);
     sources_free(stream->sources);

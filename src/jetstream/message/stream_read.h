@@ -100,6 +100,7 @@ struct Stream {
     struct DirectMirrors *direct_mirrors; /* likewise; NULL: no mirror shares its gets */
     struct Restore *restore;              /* archive/; NULL: it is not being filled by one */
     struct StreamAssignment *assigned;    /* lifecycle/; NULL: its replicas have never changed */
+    struct Acceptance *acceptance;        /* likewise; NULL: no loss is being accepted */
     struct Leases *leases;                /* extension/; NULL: there was none yet */
 };
 

@@ -370,6 +370,7 @@ ObjectResult object_result_of(ApiError error) {
         break;
     case JSClusterNotAvailErr:
     case JSStreamOfflineErr:
+    case JSStreamOfflineReasonErrF:
     case JSStreamTooManyRequests:
     case HWTransactionAbortedErr:
         result.status = OBJECT_NOT_DONE;

@@ -3,6 +3,7 @@
 #include "jetstream/source/source_origin.h"
 
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/stream_group.h"
 
 typedef enum SourceVerdict {
@@ -142,6 +143,15 @@ static void come_back(SourceOrigin *source, SourceVerdict verdict) {
     source_origin_settled(source);
 }
 
+static SourceVerdict settle(Stream *stream, const Record *record, SourceVerdict verdict) {
+    const bool takes_sequence = verdict == SOURCE_STORE || verdict == SOURCE_SKIP;
+    if (stream_outcome_settle(stream, record, takes_sequence) == takes_sequence)
+        return verdict;
+    if (takes_sequence) /* the origin is asked again */
+        return SOURCE_DETACHED;
+    return stream_passes_by(stream, record->subject) ? SOURCE_SKIP : SOURCE_STORE;
+}
+
 void source_apply(Stream *stream, const Entry *applied) {
     const Record *record = applied->record;
     const ProposalContext *context = applied->context;
@@ -174,6 +184,7 @@ void source_apply(Stream *stream, const Entry *applied) {
     SourceVerdict verdict = follows(source, &entry)
                                 ? decide(stream, &entry, &message, ask, context != NULL)
                                 : SOURCE_DETACHED;
+    verdict = settle(stream, record, verdict);
     StoreMsg store = stream_copy_of(applied, &message, ask);
     bool is_taken = verdict != SOURCE_REFUSE && verdict != SOURCE_DETACHED;
     source->entry_index = record->index;

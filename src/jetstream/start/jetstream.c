@@ -34,6 +34,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/progress.h"
 #include "journal/raft/replica.h"
+#include "journal/retire.h"
 #include "store/format/jump_file.h"
 #include "store/log/blob_table.h"
 
@@ -42,6 +43,7 @@ typedef struct Recovery {
     Worker **all;
     uint64_t damages, damaged_bytes;
     VEC(LostBytes) lost; /* the first of them */
+    bool is_repeat;      /* an earlier pass has logged them */
 } Recovery;
 enum { LOST_MAX = 1000 };
 
@@ -80,6 +82,8 @@ static void on_damage(void *cookie, LogPosition at, uint64_t bytes) {
     recovery->damaged_bytes += bytes;
     if (recovery->lost.len < LOST_MAX)
         vec_push(&recovery->lost, ((LostBytes){at, bytes}));
+    if (recovery->is_repeat)
+        return;
     LOG_ERR("store damaged",
             "segment=%llu offset=%llu bytes=%llu "
             "next=\"check the disk; lost messages, if any, are logged with their streams\"",
@@ -122,7 +126,12 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
             unapplied +=
                 stream->group.replica ? stream->group.index_last - stream->group.index_applied : 0;
             damaged += stream->state.damaged;
-            if (stream->group.is_index_file_lost)
+            /* A stream's last entries may be lost without a trace. */
+            stream->js->losses += (journal_has_damage(stream->js->journal) ||
+                                   (stream->group.rebuilt_from && stream->state.damaged)) &&
+                                  !stream->group.is_memory &&
+                                  journal_is_only_replica(&stream->group);
+            if (stream->group.is_index_file_lost && !stream->group.offline)
                 log_lost_index_file(stream);
         }
     LOG_INFO("store recovered",
@@ -172,7 +181,7 @@ static Status read_jump_file(const JetStreamOptions *options, Worker **all) {
 static Status open_store(const JetStreamOptions *options, Worker **all, JournalRecovery *callbacks,
                          JournalStore **out_store) {
     LogReport report = {0};
-    Recovery recovery = {.all = all};
+    Recovery recovery = {.all = all, .is_repeat = callbacks->has_outcomes};
     JournalStore *store = NULL;
 
     Status status = journal_store_open(&options->journal, all, &report, &store);
@@ -209,6 +218,7 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalR
     if (status == OK && !options->is_stepped)
         status = journal_store_start(store);
     if (status == OK) {
+        catalog_on_group_in_log(all[0]->jetstream->catalog, callbacks->group_max);
         catalog_start(all[0]->jetstream->catalog);
         mark_lost(&recovery);
         log_report(options, all, &report);
@@ -258,10 +268,11 @@ Status jetstream_open_once(const JetStreamOptions *options, Worker **all,
     JournalRecovery callbacks = CALLBACKS;
     const Status status = try_open(options, all, &callbacks, out_store);
     vec_done(&callbacks.false_headers);
+    vec_done(&callbacks.outcomes);
     return status;
 }
 
-/* Each try has one checkpoint fewer, or believes fewer damaged headers. */
+/* Each try has one checkpoint fewer, believes fewer damaged headers, or knows the outcomes. */
 Status jetstream_open(const JetStreamOptions *options, Worker **all, JournalStore **out_store) {
     JournalRecovery callbacks = CALLBACKS;
     Status status;

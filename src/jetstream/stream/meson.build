@@ -4,6 +4,7 @@
 # replica/: Snapshots and repairs of a replica's messages.
 # batch/: Atomic and fast batches, and transactions in a cluster.
 # counter/: Counters.
+# loss/: Replay after the disk has lost entries, and the rebuild of lost index files.
 # purge/: Finding and removing the messages of a purge or a large rollup.
 # schedule/: Scheduled messages.
 # object/: The chunks of objects: reading them, and removing those that nobody needs.
@@ -37,10 +38,12 @@ jetstream_sources += files(
   'stream_jump.c',
   'stream_keys.c',
   'stream_limits.c',
-  'stream_lost.c',
+  'loss/stream_lost.c',
   'stream_messages.c',
+  'loss/stream_outcome.c',
   'stream_parts.c',
   'stream_places.c',
+  'loss/stream_predict.c',
   'stream_publish.c',
   'stream_purge.c',
   'stream_state.c',
@@ -98,7 +101,7 @@ world_tests += files(
   'stream_beside_test.c',
   'stream_stack_test.c',
   'stream_fault_test.c',
-  'stream_lost_test.c',
+  'loss/stream_lost_test.c',
   'stream_model_test.c',
   'stream_purge_test.c',
   'stream_test.c',

@@ -89,7 +89,7 @@ static void expire_one(Stream *stream, uint64_t seq, const MsgSlot *slot, int64_
             buf_append(&subject, subject_entry_text(entry));
     }
     stream_drop(stream, seq, true);
-    if (has_marker)
+    if (has_marker && stream_outcome_has_sequence_left(stream))
         store_marker(stream, buf_slice(&subject), now_ns, is_live);
     buf_done(&subject);
 }

@@ -47,7 +47,9 @@ bool stream_awaits_config(const Stream *stream);
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place);
 /* A damaged message of which nothing is known takes the next sequence. */
 void stream_add_lost(Stream *stream);
-/* The members of a batch, or of a part of a transaction. */
+/* Such messages take all sequences up to that one, which is logged. */
+void stream_lose_upto(Stream *stream, uint64_t last_seq);
+/* A part of the transaction that has batch->index in the catalog. */
 void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place);
 
 /* ---- checkpoints ---- */

@@ -11,6 +11,7 @@
 #include "jetstream/message/retained.h"
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
+#include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 #include "jetstream/stream/republish.h"
@@ -120,6 +121,7 @@ typedef struct KeyOrder {
 struct StreamParts {
     Stream *stream;
     Intake intake;
+    StreamOutcomes outcomes;
     Expiry expiry;
     ClockStep clock_step;
     DupWindow duplicates;

@@ -266,8 +266,12 @@ bool stream_apply_publish(Stream *stream, const Entry *entry, bool may_take_step
     if (ask && ask->expected_subject.len)
         expected_search_free(stream);
     bool is_stored = !api_failed(verdict.error) && !verdict.is_duplicate;
-    if (is_stored && !verdict.is_unwanted && stream->config->allow_msg_counter &&
-        !counters_fit(stream, record, context != NULL)) {
+    const bool is_stale = is_stored && !verdict.is_unwanted && stream->config->allow_msg_counter &&
+                          !counters_fit(stream, record, context != NULL);
+    if (!is_stored) /* the decision has not come that far */
+        verdict.is_unwanted = !context && stream_passes_by(stream, record->subject);
+    is_stored = stream_outcome_settle(stream, record, is_stored && !is_stale);
+    if (is_stale && !is_stored) {
         if (context)
             counters_again(stream, record, context);
     } else {
@@ -293,7 +297,7 @@ void stream_apply_fired(Stream *stream, const Entry *entry) {
     PubHeaders ask;
     if (entry->context)
         stream_note_completed(stream, record);
-    if (schedules_take_fired(stream, record)) {
+    if (stream_outcome_settle(stream, record, schedules_take_fired(stream, record))) {
         pub_headers_parse(record->headers, &ask);
         StoreMsg msg = stream_msg_of(entry, &ask, stream_passes_by(stream, record->subject));
         stream_store_and_notify(stream, &msg, entry->context);
@@ -306,6 +310,7 @@ void stream_apply_fired(Stream *stream, const Entry *entry) {
 void stream_refuse_unbacked(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
     PubHeaders headers, *ask = NULL;
+    (void)stream_outcome_settle(stream, record, false);
     if (!entry->context)
         return;
     if (record->headers.len) {

@@ -1,6 +1,7 @@
 /* Applies a transaction to a stream's state, live and in recovery. */
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/loss/stream_outcome.h"
 
 static void store(Stream *stream, uint64_t index, Slice members, LogPosition place, Shared *owner,
                   bool is_live) {
@@ -36,6 +37,7 @@ void stream_txn_replay(Stream *stream, uint64_t index, Slice members, LogPositio
         shared_ref(owner);
     if (stream->unseen)
         stream_settle_places(stream);
+    stream_outcome_on_transaction(stream, index);
     store(stream, index, members, place, owner, false);
     shared_unref(owner);
 }
@@ -43,7 +45,7 @@ void stream_txn_replay(Stream *stream, uint64_t index, Slice members, LogPositio
 void stream_txn_lost(Stream *stream, uint64_t index, Slice members, LogPosition place,
                      Shared *owner) {
     (void)owner;
-    const Record batch = {.type = RECORD_BATCH, .group = stream->group.id, .payload = members};
+    const Record batch = {.type = RECORD_BATCH, .index = index, .payload = members};
     if (index <= stream->parts->transaction_last || place < stream->group.last_place)
         return;
     stream_lost_batch(stream, &batch, place);

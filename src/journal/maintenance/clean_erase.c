@@ -43,7 +43,8 @@ void eraser_done(Eraser *eraser) {
 }
 
 bool eraser_has_work(const Eraser *eraser, const JournalStore *store) {
-    if (store_space_is_low(store->space) || log_is_failed(store->log) || store->needs_repair)
+    if (store_space_is_low(store->space) || log_is_failed(store->log) ||
+        journal_store_needs_repair(store))
         return false;
     return eraser->stage != ERASE_IDLE || eraser->erasure != log_erasures_asked(store->log);
 }

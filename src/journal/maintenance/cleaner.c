@@ -528,7 +528,8 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
 }
 
 bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
-    if (!cleaner || cleaner->store->needs_repair || log_is_failed(cleaner->store->log) ||
+    if (!cleaner || journal_store_needs_repair(cleaner->store) ||
+        log_is_failed(cleaner->store->log) ||
         checkpointer_is_disabled(cleaner->store->checkpointer))
         return false;
     Checkpointer *checkpointer = cleaner->store->checkpointer;
@@ -610,7 +611,8 @@ static bool erase(Cleaner *cleaner) {
 static bool has_share_requests(const Cleaner *cleaner) {
     const JournalStore *store = cleaner->store;
     return atomic_count_get(&cleaner->share_requests) != cleaner->share_requests_seen &&
-           !store_space_is_low(store->space) && !log_is_failed(store->log) && !store->needs_repair;
+           !store_space_is_low(store->space) && !log_is_failed(store->log) &&
+           !journal_store_needs_repair(store);
 }
 
 /* A trickle of repeated payloads gets every other look, so that the cleaner tidies too. */
@@ -739,7 +741,7 @@ static void on_timer(Timer *timer) {
     JournalStore *store = cleaner->store;
     uint64_t now_ns = clock_mono_ns(), interval_ns = cleaner->interval_ns;
     bool is_caught_up = true, is_troubled = log_is_failed(store->log) || log_is_tight(store->log);
-    if (store->needs_repair || log_is_failed(store->log)) {
+    if (journal_store_needs_repair(store) || log_is_failed(store->log)) {
         cleaner->head = log_head(store->log);
     } else {
         cleaner->has_news = cleaner->round || watch(cleaner, now_ns);

@@ -293,6 +293,8 @@ Status journal_change_member(Journal *journal, JournalGroup *group, EntryKind ki
     Replica *replica = ready_replica(group);
     if (replica == NULL)
         return ERR_CLOSED;
+    if (group->offline && id != replica->id)
+        return ERR_BUSY;
     Status status = consensus_change(replica->engine, kind, id);
     if (replica_called(replica, status))
         replica_pump(replica); /* before anything else is written */

@@ -200,6 +200,8 @@ uint64_t replica_apply(Replica *replica, uint64_t max) {
         if (!apply_next(replica, &held))
             break;
         count++;
+        if (!replica->is_gone && group->index_applied == group->damaged_upto)
+            (void)journal_want_checkpoint(journal); /* or each start finds the damage again */
     }
     let_go(&held);
     count += journal->work;

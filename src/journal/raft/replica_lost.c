@@ -90,5 +90,4 @@ void replica_apply_lost(Replica *replica) {
     replica->applied_term = replica_tail_term(&replica->tail, ++group->index_applied);
     group->ops->lost(group, &lost_of(owner)->record, lost_of(owner)->place);
     shared_unref(owner);
-    (void)journal_want_checkpoint(replica->journal);
 }

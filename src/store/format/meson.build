@@ -10,6 +10,7 @@ store_sources += files(
   'history_file.c',
   'jump_file.c',
   'key_file.c',
+  'outcome_note.c',
   'path.c',
   'record.c',
   'replica_record.c',

@@ -38,6 +38,7 @@ typedef enum RecordType {
                          i64 time_ns of that one */
     RECORD_CONSUMER_RESTORE = 13, /* group: stream. One consumer with its state; payload as in a
                                      checkpoint (consumer_state.c) */
+    RECORD_OUTCOMES = 14,         /* a note of OUTCOME_GROUP (store/format/outcome_note.h) */
     RECORD_JUMP = 17, /* group: stream. It was restored or rescued (stream/stream_jump.c) */
     RECORD_COUNTER_BASE =
         20, /* group: stream. subject; payload: last seq, total and sources of its counter */

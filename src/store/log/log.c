@@ -258,7 +258,15 @@ void log_has_reached(Log *log, LogPosition position) {
 }
 
 void log_keep_all(Log *log) {
-    log->is_keeping_all = true;
+    (void)atomic_count_add(&log->keepers, 1);
+}
+
+void log_end_keeping(Log *log) {
+    (void)atomic_count_sub(&log->keepers, 1);
+}
+
+bool log_keeps_all(const Log *log) {
+    return atomic_count_observe(&log->keepers) > 0;
 }
 
 void log_add_live(Log *log, LogPosition place, uint64_t bytes) {

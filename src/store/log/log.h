@@ -35,6 +35,9 @@ typedef struct LogReport { /* what recovery found */
     uint64_t damaged_records; /* acknowledged and unreadable: reported, kept in bad/ */
     uint64_t torn_bytes;      /* an unfinished last write, never acknowledged */
     Buf text;                 /* one line per finding, for the log */
+    /* Set by the visitor: it will read the log again. Recovery then leaves the log's end as it is,
+     * and returns ERR_AGAIN. */
+    bool is_first_pass;
 } LogReport;
 
 /* Recovery calls each record in log order. For damage damaged_bytes is not 0: what is unreadable at
@@ -194,9 +197,11 @@ void log_set_floor(Log *log, LogPosition floor);
 /* SUPER is soon to say how far the log has come, so that a start notices if it is shorter. Any
  * thread. */
 void log_save_end(Log *log);
-/* Before log_start: no segment is recycled until restart, since what is live is not known for
- * certain. */
+/* Any thread. No segment is recycled until as many calls of log_end_keeping, since what is live is
+ * not known for certain. */
 void log_keep_all(Log *log);
+void log_end_keeping(Log *log);
+bool log_keeps_all(const Log *log);
 /* NULL: nothing is encrypted. Borrowed; any thread, until log_close. */
 const Cipher *log_cipher(const Log *log);
 /* Of an encrypted log that was started: the key is this one from now on, and at the next start.

@@ -88,8 +88,8 @@ struct Log {
     LogPosition floor_saved; /* in both copies of SUPER */
     LogPosition reached;     /* by an earlier life: no position before it is used again */
     bool is_recovered;       /* before, nobody has said yet what is live: nothing may be recycled */
-    bool is_keeping_all;
-    bool is_threaded; /* between log_start and log_stop */
+    AtomicCount keepers;     /* log_keep_all */
+    bool is_threaded;        /* between log_start and log_stop */
 
     VEC(Segment) segments; /* ascending; the last one is the head */
     VEC(Segment) spares;   /* named spare.<number> */

@@ -92,7 +92,7 @@ static Status recover(Recovery *r) {
     }
     if (status == OK) {
         check_end(r);
-        status = log_continue(log, &r->end);
+        status = r->report->is_first_pass ? ERR_AGAIN : log_continue(log, &r->end);
     }
     return status;
 }
@@ -500,7 +500,8 @@ static void replay_segment(Recovery *r, size_t index) {
         const FoundBlock *block = &r->scan->found.at[i];
         bool is_followed = is_before_tail || (last_good != SIZE_MAX && i <= last_good);
         if (!is_followed && block->head.number > r->end.durable) {
-            cut_torn(r, block);
+            if (!r->report->is_first_pass)
+                cut_torn(r, block);
             continue;
         }
         if (block->head.offset > at) {

@@ -341,7 +341,7 @@ static bool remove_one(Log *log, size_t i) {
 
 /* False: there is none to give up. */
 static bool give_up_dead_segments(Log *log, bool (*give_up)(Log *log, size_t i)) {
-    if (!log->is_recovered || log->is_keeping_all || log_is_failed(log))
+    if (!log->is_recovered || log_keeps_all(log) || log_is_failed(log))
         return false;
     LogPosition floor = atomic_count_get(&log->floor); /* once: it may rise while it is saved */
     bool is_any = false;

@@ -166,7 +166,7 @@ static void inspect_meta_group(Inspection *all) {
 
 static bool is_absent(Fault fault) {
     return fault == FAULT_OFFLINE || fault == FAULT_OTHER_STORE || fault == FAULT_NO_ACCOUNT ||
-           fault == FAULT_NOT_TAKEN_OVER;
+           fault == FAULT_NOT_TAKEN_OVER || fault == FAULT_DATA_LOST;
 }
 
 static Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {
@@ -178,7 +178,7 @@ static Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t a
         return FAULT_CORRUPT;
     Fault fault = server_summary_fault(&holder->summary, asset->group);
     if (!assignment_is_replicated(assignment))
-        return fault == FAULT_NO_ACCOUNT ? fault : FAULT_NONE;
+        return is_absent(fault) ? fault : FAULT_NONE;
     /* Its server may not even have made it yet. */
     bool is_added = assignment->change != CHANGE_NONE &&
                     replica_life(assignment->replicas[at]) > assignment->epoch;

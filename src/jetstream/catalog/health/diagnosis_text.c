@@ -22,6 +22,8 @@ static const struct {
     [FAULT_CATCHING_UP] = {"catching_up", "is catching up", "are catching up"},
     [FAULT_NO_LEADER] = {"no_leader", "does not hear the leader", "do not hear the leader"},
     [FAULT_NOT_TAKEN_OVER] = {"not_taken_over", "is not taken over yet", "are not taken over yet"},
+    [FAULT_DATA_LOST] = {"data_lost", "has lost a part of the only copy",
+                         "have lost a part of the only copy"},
 };
 
 static const struct {
@@ -168,6 +170,17 @@ static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice se
     buf_done(&body);
 }
 
+static void write_loss_remedy(Buf *out, const StreamDiagnosis *stream) {
+    Buf subject = {0};
+
+    write_names(out, " Put the damaged file back on ", stream->awaited, FAULT_DATA_LOST,
+                " and restart it. To continue with what is left, run `nats req ");
+    buf_printf(&subject, "$JS.API.STREAM.ACCEPT_LOSS.%.*s", SLICE_ARG(stream->name));
+    write_shell_word(out, buf_slice(&subject));
+    buf_append_lit(out, " ''` in the stream's account.");
+    buf_done(&subject);
+}
+
 static bool is_unreachable(const Diagnosis *diagnosis, Slice cluster) {
     for (size_t i = 0; i < diagnosis->cluster_count; i++)
         if (slice_equal(diagnosis->clusters[i].name, cluster))
@@ -181,6 +194,8 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
 
     write_repairs(out, stream->awaited, stream->condition == CONDITION_UNDER_REPLICATED);
     write_account_remedy(out, stream);
+    if (count_with(stream->awaited, FAULT_DATA_LOST))
+        write_loss_remedy(out, stream);
     if (count_with(stream->awaited, FAULT_NOT_TAKEN_OVER))
         buf_append_lit(out, " Start Holdwater on the servers that have the files of nats-server. "
                             "If those are lost, delete the stream.");

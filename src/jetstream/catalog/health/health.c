@@ -6,6 +6,8 @@
 #include "jetstream/catalog/health/group_facts.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
+#include "jetstream/lifecycle/stream_offline.h"
+#include "journal/offline.h"
 
 #define SLOW_DISK ", as this server's disk is slow or hangs"
 
@@ -169,15 +171,19 @@ void health_tick(Catalog *catalog) {
 
 /* ---- on the catalog's worker ---- */
 
+static void add_unhealthy(Health *health, UnhealthyStream stream) {
+    if (health->stream_count < HEALTH_STREAMS_MAX)
+        health->streams[health->stream_count] = stream;
+    health->stream_count++;
+}
+
 static void report(Health *health, UnhealthyStream stream, GroupReasons reasons) {
     if (reasons == GROUP_SETTLED)
         return;
     stream.why = reasons == REASON_BEHIND && health->has_slow_disk
                      ? "replica is behind" SLOW_DISK
                      : group_health_stream_text(reasons);
-    if (health->stream_count < HEALTH_STREAMS_MAX)
-        health->streams[health->stream_count] = stream;
-    health->stream_count++;
+    add_unhealthy(health, stream);
 }
 
 static UnhealthyStream name_of(const Health *health, const Asset *asset) {
@@ -205,9 +211,9 @@ static void check_asset(Health *health, const Catalog *catalog, const Asset *ass
                             name_of(health, asset)}));
 }
 
-static bool is_asked_for(const Health *health, const Asset *asset) {
-    return (!health->account.len || slice_equal(health->account, asset_account(asset))) &&
-           (!health->stream.len || slice_equal(health->stream, asset->config->name));
+static bool is_asked_for(const Health *health, Slice account, Slice stream) {
+    return (!health->account.len || slice_equal(health->account, account)) &&
+           (!health->stream.len || slice_equal(health->stream, stream));
 }
 
 static void check_catalog(Health *health, Catalog *catalog) {
@@ -227,7 +233,7 @@ static void check_catalog(Health *health, Catalog *catalog) {
         return;
     }
     for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &asset);)
-        if (is_asked_for(health, asset))
+        if (is_asked_for(health, asset_account(asset), ((Asset *)asset)->config->name))
             check_asset(health, catalog, asset);
 }
 
@@ -246,9 +252,39 @@ static void check_replica(Health *health, const JetStream *js, const LocalStream
     report(health, local->name, group_health(&facts) & ~local->tolerated);
 }
 
+static void check_offline(Health *health, const JetStream *js) {
+    uint64_t id;
+    void *group;
+
+    for (size_t at = 0; map64_next(journal_offline_groups(js->journal), &at, &id, &group);) {
+        const Stream *stream = group;
+        const Slice account = account_name(stream->account);
+        if (!is_asked_for(health, account, stream_name(stream)))
+            continue;
+        if (!health->arena)
+            health->arena = arena_new();
+        add_unhealthy(health, (UnhealthyStream){arena_copy(health->arena, account),
+                                                arena_copy(health->arena, stream_name(stream)),
+                                                stream_offline_text(stream->group.offline)});
+    }
+}
+
+void health_write_offline(const JetStream *js, Buf *warning) {
+    Health health = {0};
+
+    check_offline(&health, js);
+    for (size_t i = 0; i < health.stream_count && i < HEALTH_STREAMS_MAX; i++)
+        buf_printf(warning, "%sstream '%.*s > %.*s' is offline: %s", warning->len ? "; " : "",
+                   SLICE_ARG(health.streams[i].account), SLICE_ARG(health.streams[i].stream),
+                   health.streams[i].why);
+    health_done(&health);
+}
+
 void health_visit(Health *health, const JetStream *js) {
     if (js->catalog)
         check_catalog(health, js->catalog);
+    if (health->scope != HEALTH_META)
+        check_offline(health, js);
     for (size_t i = 0; i < health->local.len; i++)
         if (jetstream_home_of(js->home, health->local.at[i].group) == js->home)
             check_replica(health, js, &health->local.at[i]);

@@ -52,3 +52,6 @@ static inline bool health_is_good(const Health *health) {
 
 /* For the reconciler: notices the end of the changes in rule 3. */
 void health_tick(Catalog *catalog);
+
+/* For probes that pass beside an offline stream: adds this worker's first ones to a warning. */
+void health_write_offline(const JetStream *js, Buf *warning);

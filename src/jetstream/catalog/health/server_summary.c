@@ -11,6 +11,7 @@
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
+#include "journal/offline.h"
 #include "proto/json.h"
 
 /* If a server lists so many replicas, the rest of them count as catching up. */
@@ -219,7 +220,7 @@ static void add_missing_accounts(Sweep *sweep, const Catalog *catalog) {
 static void check_replica(JournalGroup *group, void *cookie) {
     ReplicaStatus status;
 
-    if (group->id == 0 || !journal_replica_status(group, &status))
+    if (group->id == 0 || group->offline || !journal_replica_status(group, &status))
         return;
     const GroupReasons reasons = group_health_of_replica(&status);
     if (reasons & REASON_DAMAGED)
@@ -228,6 +229,14 @@ static void check_replica(JournalGroup *group, void *cookie) {
         add_fault(cookie, group->id, FAULT_NO_LEADER);
     else if (reasons)
         add_fault(cookie, group->id, FAULT_CATCHING_UP);
+}
+
+static void add_offline(Sweep *sweep, const Journal *journal) {
+    uint64_t id;
+    void *group;
+
+    for (size_t at = 0; map64_next(journal_offline_groups(journal), &at, &id, &group);)
+        add_fault(sweep, (uint32_t)id, FAULT_DATA_LOST);
 }
 
 static void add_holds(Sweep *sweep, const JetStream *js) {
@@ -250,6 +259,7 @@ static void on_sweep(Worker *here, Mail *mail) {
     Catalog *catalog = here->jetstream->catalog;
 
     journal_each_awake(here->journal, check_replica, sweep);
+    add_offline(sweep, here->journal);
     add_holds(sweep, here->jetstream);
     if (here->index > 0) {
         worker_post(here, here->all[here->index - 1], mail);

@@ -16,6 +16,7 @@ typedef enum Fault {
     FAULT_CATCHING_UP,
     FAULT_NO_LEADER,
     FAULT_NOT_TAKEN_OVER, /* placeholder.h */
+    FAULT_DATA_LOST,      /* journal/offline.h */
     FAULT_KINDS
 } Fault;
 

@@ -5,6 +5,7 @@
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_subscriptions.h"
 
@@ -116,6 +117,13 @@ static void route_to_stream(ApiCall *call) {
         break;
     case ROUTE_AWAIT_CATALOG:
         await_catalog(call, ref);
+        break;
+    case ROUTE_OFFLINE:
+        ASSERT(ref);
+        if (call->endpoint->run == api_on_stream_accept_loss)
+            api_on_stream_accept_loss(call);
+        else
+            api_reply_error(call, stream_offline_error(ref->stream));
         break;
     case ROUTE_NO_STREAM:
         (ref ? call->endpoint->run : run_without_stream)(call);

@@ -20,7 +20,7 @@ static __attribute__((noinline)) bool lacks_entries(const Stream *stream) {
 static bool is_whole(const StreamRef *ref) {
     Stream *stream = ref->stream;
 
-    if (stream->group.fill_index || journal_is_reapplying(&stream->group))
+    if (stream->group.offline || stream->group.fill_index || journal_is_reapplying(&stream->group))
         return false;
     if (ref->remote && journal_leader(&stream->group))
         return true;
@@ -39,7 +39,7 @@ static bool is_leaving(const Stream *stream) {
 static inline bool is_current(const StreamRef *ref) {
     const Stream *stream = ref->stream;
 
-    if (stream->is_started ? stream->is_in_doubt : !is_whole(ref))
+    if (stream->group.offline || (stream->is_started ? stream->is_in_doubt : !is_whole(ref)))
         return false;
     if (!ref->remote) /* during a change of leader, the replica may know more than the directory */
         return stream->is_started || !journal_leader(&stream->group) ||
@@ -74,7 +74,9 @@ static Route route_to_leader(const JetStream *js, const StreamRef *ref, RouteNee
         return ROUTE_OTHER_WORKER;
     if (!leads)
         return stream || jetstream_is_clustered(js) ? ROUTE_LEADER_CHANGED : ROUTE_NO_STREAM;
-    return stream->is_in_doubt ? ROUTE_AWAIT_CATALOG : ROUTE_HERE;
+    if (stream->is_in_doubt)
+        return ROUTE_AWAIT_CATALOG;
+    return stream->group.offline ? ROUTE_OFFLINE : ROUTE_HERE;
 }
 
 Route stream_route(const JetStream *js, const StreamRef *ref, RouteNeed need) {

@@ -19,6 +19,7 @@ typedef enum Route {
     ROUTE_AWAIT_LEADER,   /* none is known */
     ROUTE_LEADER_CHANGED, /* this server has stopped leading, and its catalog will hear of it */
     ROUTE_AWAIT_CATALOG,  /* only the meta leader knows whether it exists, or still lives here */
+    ROUTE_OFFLINE,        /* ref->stream would answer, but its state is uncertain */
     ROUTE_NO_STREAM,
 } Route;
 

@@ -49,3 +49,4 @@ void stream_tell_batch_trace(Stream *stream, Trace *trace, const BatchVerdict *v
  * bytes are not understood. place is the batch's (0: members have none either). */
 bool batch_next_member(const Record *batch, LogPosition place, size_t *at, Record *out_member,
                        LogPosition *out_place);
+size_t batch_count_members(const Record *batch);

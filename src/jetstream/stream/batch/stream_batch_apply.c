@@ -17,7 +17,7 @@ bool batch_next_member(const Record *batch, LogPosition place, size_t *at, Recor
     return true;
 }
 
-static size_t count_members(const Record *batch) {
+size_t batch_count_members(const Record *batch) {
     Record member;
     LogPosition place;
     size_t count = 0;
@@ -50,7 +50,7 @@ void stream_decide_batch(Stream *stream, const Record *batch, Arena *texts,
     PubVerdict *verdict = &out_verdict->verdict;
 
     *out_verdict = (BatchVerdict){0};
-    batch_view_init(&view, count_members(batch));
+    batch_view_init(&view, batch_count_members(batch));
     for (size_t at = 0;
          !api_failed(verdict->error) && batch_next_member(batch, 0, &at, &member, &place);) {
         const PubHeaders *ask = parse(&member, &out_verdict->ask);
@@ -96,8 +96,10 @@ void stream_apply_batch(Stream *stream, const Entry *entry) {
         stream_note_completed(stream, record);
     stream_decide_batch(stream, record, context ? stream->group.home->turn : NULL, &verdict);
     bool is_stored = !api_failed(verdict.verdict.error) && verdict.count;
-    if (is_stored && stream->config->allow_msg_counter &&
-        !counters_fit_batch(stream, record, context != NULL)) {
+    const bool is_stale = is_stored && stream->config->allow_msg_counter &&
+                          !counters_fit_batch(stream, record, context != NULL);
+    is_stored = stream_outcome_settle(stream, record, is_stored && !is_stale);
+    if (is_stale && !is_stored) {
         if (context)
             counters_again_batch(stream, record, context);
     } else {

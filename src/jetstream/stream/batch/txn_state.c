@@ -384,6 +384,26 @@ static void prepare(Stream *stream, const Entry *entry, TxnChain *chain) {
         log_note_copy(journal_log(stream->js->journal), entry->place, log_trace_of(time_ns));
 }
 
+bool txn_state_would_accept(Stream *stream, const Record *record, uint64_t *out_sequences) {
+    Slice ops = record->headers;
+    TxnChain chain;
+
+    if (stream->hold != HOLD_NONE || (record->type == RECORD_TXN_PART &&
+                                      (!txn_chain_read(&ops, &chain) || is_fenced(stream, &chain))))
+        return false;
+    *out_sequences = prepares(record, &chain) ? 0 : batch_count_members(record);
+    return !api_failed(decide(stream, record, &ops, &(TxnOp){0}, NULL));
+}
+
+/* What follows the operations. */
+static Slice receipt_of(Slice ops) {
+    uint64_t count = 0;
+    TxnOp op;
+    for ((void)packed_read_u64(&ops, &count); count && txn_op_read(&ops, &op);)
+        count--;
+    return ops;
+}
+
 static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) {
     const Record *record = entry->record;
     const bool is_part = record->type == RECORD_TXN_PART;
@@ -393,7 +413,8 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
     TxnOp op = {0};
     Buf seqs = {0};
 
-    if (is_part && !txn_chain_read(&ops, &chain)) {
+    const bool is_understood = !is_part || txn_chain_read(&ops, &chain);
+    if (!is_understood) {
         result.error = not_understood(stream, record);
     } else if (stream->hold != HOLD_NONE || (is_part && is_fenced(stream, &chain))) {
         result.error = api_error(HWTransactionAbortedErr);
@@ -403,11 +424,15 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
         result.failed_op = op.number;
         result.current_seq = &op.seq;
     }
-    if (!api_failed(result.error) && is_part && !txn_chain_is_at_end(&chain)) {
+    const bool is_accepted =
+        is_understood && stream_outcome_settle(stream, record, !api_failed(result.error));
+    if (is_accepted && stream->hold != HOLD_NONE) /* the disk has lost the outcome */
+        release(stream);
+    if (is_accepted && is_part && !txn_chain_is_at_end(&chain)) {
         result.outcome = TXN_OPEN;
         result.chain = &chain;
         prepare(stream, entry, &chain);
-    } else if (!api_failed(result.error)) {
+    } else if (is_accepted) {
         result.outcome = TXN_COMMITTED;
         if (record->type == RECORD_TXN_PRIVATE)
             clear_subjects(stream, record->headers);
@@ -415,7 +440,7 @@ static void apply_operations(Stream *stream, const Entry *entry, ApiCall *call) 
         if (is_part)
             note_commit(stream, &chain);
         else
-            write_receipts_apply(stream, ops, record->time_ns);
+            write_receipts_apply(stream, receipt_of(record->headers), record->time_ns);
     }
     if (call) {
         complete(stream, record, call);

@@ -56,6 +56,8 @@ void txn_on_overdue(Stream *stream, const TxnChain *chain);
 /* ---- for lifecycle/ ---- */
 
 void txn_state_apply(Stream *stream, const Entry *entry);
+/* Whether the state accepts an entry with operations now, and how many sequences it takes then. */
+bool txn_state_would_accept(Stream *stream, const Record *record, uint64_t *out_sequences);
 void txn_state_refused(Stream *stream, const Record *record, ApiCall *call, Status why);
 /* Recovery: the disk has lost that entry, of any type. True: it stored the messages in its payload.
  */

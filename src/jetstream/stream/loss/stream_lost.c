@@ -6,6 +6,7 @@
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/outcomes.h"
 #include "proto/subject.h"
 
 /* Trusts the record's subject if the stream has that subject. The lost message then displaces older
@@ -57,6 +58,20 @@ void stream_add_lost(Stream *stream) {
     add_damaged(stream, &(Record){0}, 0);
 }
 
+/* A purge or a jump may have skipped more sequences than the damage has room for. */
+static void add_lost_upto(Stream *stream, uint64_t last_seq) {
+    StreamState *state = &stream->state;
+    if (stream_used_seq(stream) >= last_seq)
+        return;
+    const bool is_jump = last_seq - stream_used_seq(stream) > UINT32_MAX;
+    for (uint64_t left = is_jump ? 0 : journal_lost_records_max(stream->js->journal);
+         left && state->last_seq < last_seq; left--)
+        stream_add_lost(stream);
+    state->last_seq = last_seq;
+    if (state->messages == 0)
+        state->first_seq = last_seq + 1;
+}
+
 /* Replaces a lost config entry with the catalog's config. */
 static void take_config(Stream *stream, const Record *record) {
     const JetStream *first = stream->js->home->all[0]->jetstream;
@@ -89,41 +104,55 @@ static void log_loss(const Stream *stream, const Record *record, uint64_t first)
             (unsigned long long)(stream_next_seq(stream) - first));
 }
 
-static void add_members(Stream *stream, const Record *batch, LogPosition place) {
+void stream_lose_upto(Stream *stream, uint64_t last_seq) {
+    const uint64_t first = stream_next_seq(stream);
+    if (last_seq < first)
+        return;
+    add_lost_upto(stream, last_seq);
+    log_loss(stream, &(Record){.index = stream->lost_index}, first);
+}
+
+static void add_members(Stream *stream, const Record *batch, LogPosition place, uint64_t last_seq) {
     Record member;
     LogPosition member_place;
-    for (size_t at = 0; batch_next_member(batch, place, &at, &member, &member_place);)
+    for (size_t at = 0; stream_used_seq(stream) < last_seq &&
+                        batch_next_member(batch, place, &at, &member, &member_place);)
         add_damaged(stream, &member, member_place);
 }
 
 void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place) {
-    uint64_t first = stream_next_seq(stream);
+    uint64_t last_seq;
     if (stream->unseen)
         stream_settle_places(stream);
-    add_members(stream, batch, place);
+    if (!stream_outcome_on_lost(stream, OUTCOME_TRANSACTION, batch->index, &last_seq)) {
+        stream->parts->outcomes.presumed += batch_count_members(batch);
+        return;
+    }
+    const uint64_t first = stream_next_seq(stream);
+    add_members(stream, batch, place, last_seq);
+    add_lost_upto(stream, last_seq);
     log_loss(stream, batch, first);
 }
 
-void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
-    Stream *stream = (Stream *)group;
-    uint64_t first = stream_next_seq(stream);
+/* Does what the damaged bytes still tell, with no sequence above last_seq. */
+static void use_remains(Stream *stream, const Record *record, LogPosition place,
+                        uint64_t last_seq) {
+    const bool may_find_note = journal_is_past_damage(stream->js->journal, &stream->group);
+    const bool has_room = stream_used_seq(stream) < last_seq;
 
-    if (stream->unseen)
-        stream_settle_places(stream);
-    if (txn_state_lost(stream, record))
-        add_members(stream, record, place);
+    if (txn_state_lost(stream, record) || record->type == RECORD_BATCH)
+        add_members(stream, record, place, last_seq);
     switch ((int)record->type) {
-    case RECORD_BATCH:
-        add_members(stream, record, place);
-        break;
-    case RECORD_COPY: /* in mirrors and restored streams, the next message brings its own sequence
-                       */
-        if (record->flags & SOURCE_OF_SOURCE)
+    case RECORD_COPY: /* in mirrors and restored streams, the next message brings its sequence */
+        if (has_room && record->flags & SOURCE_OF_SOURCE)
             add_damaged(stream, record, 0);
         break;
     case 0: /* most likely a message */
     case RECORD_PUBLISH:
-        add_damaged(stream, record, place);
+        if (has_room && (place || !may_find_note) && !stream->config->has_mirror)
+            add_damaged(stream, record, place);
+        else if (last_seq == UINT64_MAX && !stream->config->has_mirror)
+            stream->parts->outcomes.presumed++;
         break;
     case RECORD_STREAM_CONFIG:
         take_config(stream, record);
@@ -138,6 +167,19 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
     default:
         break;
     }
+}
+
+void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
+    Stream *stream = (Stream *)group;
+    uint64_t last_seq = UINT64_MAX;
+
+    if (stream->unseen)
+        stream_settle_places(stream);
+    const bool is_noted = stream_outcome_on_lost(stream, OUTCOME_APPLIED, record->index, &last_seq);
+    const uint64_t first = stream_next_seq(stream);
+    use_remains(stream, record, place, last_seq);
+    if (is_noted)
+        add_lost_upto(stream, last_seq);
     if (record->type == 0 || record->type == RECORD_COUNTER_BASE)
         counters_on_lost_base(stream);
     stream->lost_index = record->index;

@@ -1,0 +1,246 @@
+"""A single server starts with a hole in its log. Later writes keep their sequences and outcomes, or their stream is offline."""
+
+import contextlib
+import json
+import os
+import urllib.error
+from pathlib import Path
+from unittest import mock
+
+from run import test
+from server import Server, until
+from wire import Wire
+
+PAGE = 4096
+OFFLINE = 10194
+BUCKET = {"name": "S", "subjects": ["S.>"], "max_msgs_per_subject": 1, "discard": "new", "allow_direct": True, "allow_atomic": True}
+
+
+def expect(seq):
+    return {"Nats-Expected-Last-Subject-Sequence": seq}
+
+
+def put(wire, key, value=b"v", headers=None):
+    """Returns the sequence, or None if nothing was stored."""
+    return put_together(wire, [(key, value, headers)])[0]
+
+
+def put_together(wire, writes):
+    """In one packet, so each is appended before the previous one is applied."""
+    inboxes, packet = [wire.new_inbox() for _ in writes], []
+    with mock.patch.object(wire, "send", packet.append):
+        for (key, value, headers), inbox in zip(writes, inboxes, strict=True):
+            wire.pub(f"S.{key}", value, inbox, headers)
+    wire.send(b"".join(packet))
+    acks = [json.loads(wire.take(lambda op, to=inbox: op.subject == to).data or "{}") for inbox in inboxes]
+    return [None if ack.get("duplicate") else ack.get("seq") or None for ack in acks]
+
+
+def put_batch(wire, keys):
+    for number, key in enumerate(keys, 1):
+        headers = {"Nats-Batch-Id": "b", "Nats-Batch-Sequence": number}
+        put(wire, key, headers=headers | ({"Nats-Batch-Commit": 1} if number == len(keys) else {}))
+
+
+def commit(wire, *keys):
+    assert "error" not in wire.api("HW.TXN", {"ops": [{"stream": "S", "subject": f"S.{key}"} for key in keys]})
+
+
+def messages(wire, first):
+    last = wire.api("STREAM.INFO.S")["state"]["last_seq"]
+    return {seq: wire.api("STREAM.MSG.GET.S", {"seq": seq}).get("message") for seq in range(first, last + 1)}
+
+
+def log_file(server):
+    return Path(server.dir, "store/jetstream/log/1.log")
+
+
+def log_end(server):
+    return -(-len(log_file(server).read_bytes().rstrip(b"\0")) // PAGE) * PAGE
+
+
+def overwrite(server, at, data):
+    """Returns what was there."""
+    with log_file(server).open("r+b") as file:
+        before = os.pread(file.fileno(), len(data), at)
+        os.pwrite(file.fileno(), data, at)
+    return before
+
+
+def write_what_gets_lost(server, wire):
+    """Entries with no sequence, with one and with several. Returns their range in the log, and the sequence of the key "hit"."""
+    begin = log_end(server)
+    put(wire, "blob", os.urandom(40_000))
+    put_batch(wire, "abcde")
+    commit(wire, "f", "g")
+    put(wire, "old", b"newer", {"Nats-Msg-Id": "once"})
+    seq = put(wire, "hit")
+    return begin, log_end(server), seq
+
+
+def swaps(wire, hit):
+    writes = [("new", b"1", expect(0)), ("hit", b"no", expect(0)), ("old", b"no", expect(1)), ("hit", b"2", expect(hit))]
+    assert put_together(wire, [*writes, ("hit", b"no", expect(hit))]) == [hit + 1, None, None, hit + 2, None]
+
+
+def repeats(wire, hit):
+    assert put_together(wire, [("x", b"1", None), ("y", b"no", {"Nats-Msg-Id": "once"})]) == [hit + 1, None]
+
+
+def check_later_writes(context, write, options=""):
+    with Server(context.binary, jetstream=f" segment_bytes: 1MB\n{options}", monitor=True) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", BUCKET)
+            put(wire, "old")
+            begin, end, hit = write_what_gets_lost(server, wire)
+            write(wire, hit)
+            before = messages(wire, hit + 1)
+        server.kill()
+        overwrite(server, begin, bytes(end - begin))
+        for stop in server.kill, server.stop, server.stop:
+            server.start()
+            with Wire(server.port) as wire:
+                assert messages(wire, hit + 1) == before
+                assert wire.api("STREAM.INFO.S")["state"]["lost"]["msgs"] == list(range(2, hit + 1))
+                assert put(wire, f"next{len(before)}") == hit + len(before) + 1
+                before = messages(wire, hit + 1)
+            stop()
+
+
+@test()
+def writes_after_a_hole_keep_their_sequences_and_outcomes(context):
+    def write(wire, hit):
+        swaps(wire, hit)
+        repeats(wire, hit + 2)
+        put_batch(wire, "hij")
+        put(wire, "last", os.urandom(40_000))
+
+    for options in "", " key: secret\n":
+        check_later_writes(context, write, options)
+
+
+@test()
+def so_do_the_last_writes_before_a_kill(context):
+    check_later_writes(context, swaps)
+    check_later_writes(context, lambda wire, hit: put(wire, "hit", headers=expect(hit)))
+    check_later_writes(context, lambda wire, _: commit(wire, "x", "y"))
+
+
+@test()
+def the_sequences_of_a_lost_end_are_not_used_again(context):
+    with Server(context.binary, args=["--workers", "1"], jetstream=" segment_bytes: 1MB\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", BUCKET)
+            wire.api("STREAM.CREATE.OTHER", {"name": "OTHER"})
+            wire.request("OTHER")
+            begin, end, hit = write_what_gets_lost(server, wire)
+            wire.request("OTHER")
+        server.kill()
+        overwrite(server, begin, bytes(end - begin))
+        server.start()
+        with Wire(server.port) as wire:
+            assert put(wire, "next") == hit + 1
+
+
+@contextlib.contextmanager
+def uncertain(context):
+    """The last write repeats a message id that is lost. Yields the server, all messages, and the hole with its bytes."""
+    with Server(context.binary, jetstream=" segment_bytes: 1MB, checkpoint_bytes: 512KB\n", monitor=True) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+            wire.api("STREAM.CREATE.S", BUCKET)
+            put(wire, "old", bytes(50_000))
+            wire.api("STREAM.UPDATE.S", BUCKET | {"max_msg_size": 45_000})
+            begin, end, hit = write_what_gets_lost(server, wire)
+            repeats(wire, hit)
+            before = messages(wire, 1)
+        server.kill()
+        saved = overwrite(server, begin, bytes(end - begin))
+        server.start()
+        yield server, before, (begin, saved)
+
+
+def pad(server):
+    with Wire(server.port) as wire:
+        for _ in range(100):
+            assert b"error" not in wire.request("PAD", bytes(30_000)).data
+
+
+def check_offline(server):
+    assert "stream is offline" in server.log_text()
+    assert "'$G > S' is offline" in server.get("/healthz?js-server-only=true")["warning"]
+    try:
+        raise AssertionError(server.get("/healthz"))
+    except urllib.error.HTTPError as error:
+        assert error.code == 503 and b"ACCEPT_LOSS" in error.read()
+    with Wire(server.port) as wire:
+        requests = {"STREAM.INFO.S": None, "STREAM.PURGE.S": None, "STREAM.MSG.GET.S": {"seq": 1}, "HW.KEYS.S": None}
+        requests["HW.TXN"] = {"ops": [{"stream": "S", "subject": "S.x"}]}
+        for verb, body in requests.items():
+            assert wire.api(verb, body)["error"]["err_code"] == OFFLINE, verb
+        for subject in "S.x", "$JS.API.DIRECT.GET.S.S.old":
+            assert wire.request(subject).headers.startswith("NATS/1.0 503")
+
+
+@test()
+def an_offline_stream_is_whole_again_when_the_log_is_put_back(context):
+    with uncertain(context) as (server, before, hole):
+        for stop in server.stop, server.kill:
+            check_offline(server)
+            pad(server)
+            stop()
+            server.start()
+        check_offline(server)
+        server.stop()
+        assert len(list(Path(server.dir).glob("store/jetstream/checkpoint.[0-9]*"))) == 2
+        overwrite(server, *hole)
+        server.start()
+        assert server.get("/healthz") == {"status": "ok"}
+        with Wire(server.port) as wire:
+            assert messages(wire, 1) == before
+
+
+@test()
+def an_accepted_loss_survives_a_kill(context):
+    with uncertain(context) as (server, before, _):
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.ACCEPT_LOSS.NONE")["error"]["code"] == 404
+            assert wire.api("STREAM.ACCEPT_LOSS.S")["success"]
+            assert put(wire, "next") > max(before)
+            left = messages(wire, 1)
+            assert left[max(before)] == before[max(before)]
+        assert "may have lost writes" in server.get("/healthz")["warning"]
+        server.kill()
+        server.start()
+        assert server.get("/healthz") == {"status": "ok"}
+        with Wire(server.port) as wire:
+            assert messages(wire, 1) == left
+            assert wire.api("STREAM.ACCEPT_LOSS.S")["success"]
+
+
+@test()
+def deleting_an_offline_stream_frees_the_log(context):
+    with uncertain(context) as (server, _, _):
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.DELETE.S")["success"]
+        pad(server)
+        until(lambda: not log_file(server).exists(), "recycling")
+        assert "offline" not in str(server.get("/healthz"))
+
+
+@test()
+def a_new_stream_inherits_nothing_from_one_whose_creation_is_lost(context):
+    with Server(context.binary, jetstream=" segment_bytes: 1MB\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", BUCKET)
+            put(wire, "first")
+            end = write_what_gets_lost(server, wire)[0]
+        server.kill()
+        overwrite(server, 0, bytes(end))
+        for seq in 1, 2:
+            server.start()
+            assert seq > 1 or "creation is lost" in server.log_text()
+            with Wire(server.port) as wire:
+                wire.api("STREAM.CREATE.S", BUCKET)
+                assert put(wire, "again") == seq
+            server.kill()
