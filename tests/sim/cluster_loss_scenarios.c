@@ -556,6 +556,33 @@ static void rescue_prefers_a_whole_replica(void) {
     cluster_finish();
 }
 
+/* The stream is never idle, and far from the next regular digest. */
+static void shift_sequences(unsigned n) {
+    char subject[128];
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.PURGE.%s", book->name);
+    damage_note_loss(n);
+    Stream *stream = server_stream(n, book->name);
+    watch_outvote(stream->group.id, journal_replica(&stream->group));
+    stream->state.last_seq += 1000;
+    for (unsigned i = 0; !journal_is_damaged(&server_stream(n, book->name)->group); i++) {
+        if (i == 6)
+            seed_fail("n%u keeps its different sequences", n);
+        (void)client_ask(a, book, subject, "{\"keep\":1000}");
+        world_run(RETRY_MS);
+    }
+    cluster_finish();
+}
+
+static void follower_with_other_sequences_stops_at_once(void) {
+    begin(3);
+    shift_sequences(b);
+}
+
+static void leader_with_other_sequences_stops_at_once(void) {
+    begin(3);
+    shift_sequences(watch_leader_of(book));
+}
+
 /* Only A and B have the last messages. B forgets them, and A is removed while it is down. */
 static void peer_is_removed_beside_a_damaged_one(void) {
     begin(5);
@@ -674,6 +701,8 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),
+    SCENARIO(follower_with_other_sequences_stops_at_once),
+    SCENARIO(leader_with_other_sequences_stops_at_once),
     SCENARIO(peer_is_removed_beside_a_damaged_one),
     SCENARIO(rescue_waits_for_a_server_that_has_just_gone),
     SCENARIO(unsynced_majority_loses_power),

@@ -148,7 +148,9 @@ static bool apply_next(Replica *replica, Held *held) {
     forget_applied(replica);
     if (replica->late_notes.len)
         replica_end_late_notes(replica, OK);
-    if (index % DIGEST_ENTRIES == 0 && !replica->is_gone)
+    if (index == replica->fills.check.index && !replica->is_gone)
+        replica_check_sequence(replica);
+    if ((index % DIGEST_ENTRIES == 0 || index == replica->fills.digest_index) && !replica->is_gone)
         replica_send_digest(replica);
     return true;
 }

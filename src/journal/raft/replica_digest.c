@@ -4,12 +4,19 @@
  *
  * MESSAGE_DIGEST: index; hint is the hash of the state, commit its version; request is the hash of
  * the entries from index_term on (0: none, as from older releases); is_forced asks for the
- * receiver's. */
+ * receiver's.
+ *
+ * Sequences are compared with each append: its hint is the leader's applied index, and its request
+ * the last sequence then. A follower that has another one raises an alarm, a MESSAGE_DIGEST with
+ * is_rejected and index 0. The leader passes it on, with the index of the next digests as hint. */
 #include "base/log.h"
+#include "io/clock.h"
 #include "journal/raft/replica_private.h"
 
 /* Raise it when a digest, or what an entry does to it, changes. */
 enum { DIGEST_VERSION = 1 };
+
+#define ALARM_INTERVAL_NS ((uint64_t)1 * NS_PER_S)
 
 static Digest *find(const Replica *replica, uint64_t member) {
     for (size_t i = 0; i < replica->fills.digests.len; i++)
@@ -86,6 +93,65 @@ void replica_send_digest(Replica *replica) {
         compare(replica, &fills->digests.at[i]);
 }
 
+static bool has_sequence(const Replica *replica) {
+    return replica->group->ops->fill && is_comparable(replica) && !replica->is_in_steps &&
+           !replica->group->fill_index;
+}
+
+void replica_add_sequence(const Replica *replica, ConsensusMessage *append) {
+    const JournalGroup *group = replica->group;
+    if (!has_sequence(replica))
+        return;
+    append->hint = group->index_applied;
+    append->request = group->ops->fill->position(group);
+}
+
+void replica_on_sequence(Replica *replica, const ConsensusMessage *append) {
+    SequenceCheck *check = &replica->fills.check;
+    const uint64_t applied = replica->group->index_applied;
+
+    if (!append->hint || (check->index > applied && check->term == replica->term))
+        return;
+    *check = (SequenceCheck){append->term, append->hint, append->request};
+    if (check->index == applied)
+        replica_check_sequence(replica);
+}
+
+static bool is_alarm_due(Replica *replica) {
+    const uint64_t now_ns = replica->group->home->now_ns;
+    if (now_ns < replica->fills.next_alarm_ns)
+        return false;
+    replica->fills.next_alarm_ns = now_ns + ALARM_INTERVAL_NS;
+    return true;
+}
+
+void replica_check_sequence(Replica *replica) {
+    const SequenceCheck *check = &replica->fills.check;
+    if (check->term != replica->term || !replica->leader || !has_sequence(replica))
+        return;
+    const uint64_t seq = replica->group->ops->fill->position(replica->group);
+    if (seq == check->seq || !is_alarm_due(replica))
+        return;
+    replica_log(replica, LOG_ERROR, "replicas differ",
+                "server=%.*s index=%llu last_seq=%llu leader_seq=%llu",
+                SLICE_ARG(replica_peer_name(replica, replica->leader)),
+                (unsigned long long)check->index, (unsigned long long)seq,
+                (unsigned long long)check->seq);
+    replica_send_aside(replica, MESSAGE_DIGEST,
+                       (ConsensusMessage){.to = replica->leader, .is_rejected = true}, NULL);
+}
+
+/* No replica has applied the next entry yet. */
+static void on_alarm(Replica *replica, const ConsensusMessage *alarm) {
+    if (alarm->from == replica->leader) {
+        replica->fills.digest_index = alarm->hint;
+    } else if (replica->is_leading && is_alarm_due(replica)) {
+        const uint64_t index = replica->fills.digest_index = replica->group->index_last + 1;
+        replica_send_aside(replica, MESSAGE_DIGEST,
+                           (ConsensusMessage){.is_rejected = true, .hint = index}, NULL);
+    }
+}
+
 void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
     ReplicaFills *fills = &replica->fills;
     const Digest digest = {message->from,
@@ -93,6 +159,8 @@ void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
                            message->hint,
                            {message->index_term, message->index, message->request}};
     Digest *known = find(replica, message->from);
+    if (message->is_rejected)
+        on_alarm(replica, message);
     if (message->commit != DIGEST_VERSION || message->index == 0)
         return;
     if (!known && fills->digests.len == REPLICA_MEMBERS_MAX) /* most have left the group */

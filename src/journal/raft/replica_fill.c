@@ -55,6 +55,8 @@ bool replica_fill_on_message(Replica *replica, const ConsensusMessage *message, 
         fill_receiver_on_offer(replica, message);
         return true;
     }
+    if (type == CONSENSUS_APPEND)
+        replica_on_sequence(replica, message);
     if (replica->fills.receiver == NULL)
         return false;
     if (type == CONSENSUS_HEARTBEAT)

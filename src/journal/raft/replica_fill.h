@@ -61,6 +61,11 @@ static inline void entry_chain_add(EntryChain *chain, uint64_t index, uint32_t c
     chain->hash = (chain->hash + checksum) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
+/* The leader's last sequence as of an entry. */
+typedef struct SequenceCheck {
+    uint64_t term, index, seq;
+} SequenceCheck;
+
 typedef struct Digest {
     uint64_t replica, index, hash;
     EntryChain chain; /* up to index; first is 0 when there is none */
@@ -70,13 +75,16 @@ typedef struct Digest {
 typedef struct ReplicaFills {
     struct FillReceiver *receiver; /* NULL: it needs no fill */
     VEC(struct FillSender *) senders;
-    bool is_worthless;     /* its data: the next fill starts from nothing */
-    bool is_retaining;     /* the last checkpoint kept log for one of its followers */
-    bool is_saved_early;   /* the last checkpoint lacks much that the start found in the log */
-    EntryChain chain;      /* of what it has applied */
-    Digest digest;         /* its own newest */
-    VEC(Digest) digests;   /* the newest of each other member */
-    uint64_t blind_voters; /* witness_blind_voters at its last commit */
+    bool is_worthless;      /* its data: the next fill starts from nothing */
+    bool is_retaining;      /* the last checkpoint kept log for one of its followers */
+    bool is_saved_early;    /* the last checkpoint lacks much that the start found in the log */
+    EntryChain chain;       /* of what it has applied */
+    Digest digest;          /* its own newest */
+    VEC(Digest) digests;    /* the newest of each other member */
+    SequenceCheck check;    /* that waits until its entry is applied */
+    uint64_t digest_index;  /* all replicas compare digests there, as their sequences differ */
+    uint64_t next_alarm_ns; /* a difference of sequences is not acted on again before */
+    uint64_t blind_voters;  /* witness_blind_voters at its last commit */
     uint64_t patrolled_index;
     uint64_t position;        /* of its fill, at the last patrol */
     unsigned stalled_patrols; /* for so many it has waited there for the disk */
@@ -136,6 +144,11 @@ LogPosition replica_retained_floor(Replica *replica);
 /* replica_digest.c */
 /* Sends the digest of the applied state to the other members. */
 void replica_send_digest(Replica *replica);
+/* Adds the leader's last sequence to an append; a follower takes it from there. */
+void replica_add_sequence(const Replica *replica, ConsensusMessage *append);
+void replica_on_sequence(Replica *replica, const ConsensusMessage *append);
+/* The replica has applied the entry of fills.check. */
+void replica_check_sequence(Replica *replica);
 void replica_on_digest(Replica *replica, const ConsensusMessage *message);
 
 /* replica_witness.c, witness_save.c. One for the store; any thread. */

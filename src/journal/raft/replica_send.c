@@ -220,6 +220,8 @@ void replicas_send(Journal *journal) {
         bool takes_bulk_lane = out->replica && is_bulk(outbox, i);
         out = &outbox->messages.at[i];
         bool is_whole = out->replica && gather(outbox, out);
+        if (is_whole && out->message.type == CONSENSUS_APPEND)
+            replica_add_sequence(out->replica, &out->message);
         if (is_whole && takes_bulk_lane)
             bulk_send(journal, out->replica->group->id, &out->message, outbox->spans.at,
                       outbox->spans.len);
