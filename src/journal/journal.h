@@ -123,11 +123,8 @@ typedef struct GroupOps {
     /* Recovery: the loaded checkpoint has this entry already. The group only notes its position, if
      * it is a live message. */
     void (*place)(JournalGroup *group, const Record *record, LogPosition place);
-    /* Optional: the same for a damaged entry that holds others. Its type and length are unchecked.
-     * The group notes the positions of the members that are whole. */
-    void (*place_damaged)(JournalGroup *group, const Record *record, LogPosition place);
-    /* Optional: recovery has read the log for a group with needs_log. The group must count its
-     * records as live now, as the log recycles segments from its start on. */
+    /* Optional: recovery has read the log for a group with needs_log or is_rebuilding. The group
+     * must count its records as live now, as the log recycles segments from its start on. */
     void (*placed)(JournalGroup *group);
 
     /* Optional, in recovery: the next entry is damaged. record has what its bytes say, unchecked.
@@ -193,6 +190,7 @@ struct JournalGroup {
     uint64_t rebuilt_from, rebuilt_end; /* generations of the index files that recovery wrote */
     OfflineCause offline;
     bool is_loss_accepted;
+    bool is_rebuilding; /* from journal_begin_rebuild to the end of recovery */
 };
 
 typedef struct JournalOptions {
@@ -252,6 +250,9 @@ bool journal_has_damage(const Journal *journal);
  * had from the log. An older checkpoint stands on another one; without that, a replica is filled
  * anew. */
 void journal_note_index_file_lost(Journal *journal, JournalGroup *group);
+/* From ops->load: the group makes its index again from the records, which the result reads. It may
+ * write index files, of generation rebuilt_end, which it then raises. */
+struct LogLookup *journal_begin_rebuild(Journal *journal, JournalGroup *group);
 
 MUST_CHECK Status journal_store_start(JournalStore *store);
 

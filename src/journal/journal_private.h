@@ -153,9 +153,11 @@ struct JournalStore {
     AtomicCount pack_asks;                 /* groups want compression that did not before */
     AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
     bool is_started;
-    bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */
-    bool has_damage;         /* journal_has_damage */
-    bool lacks_checkpoint;   /* and the log is not complete */
+    bool is_index_file_lost;    /* recovery: see journal_note_index_file_lost */
+    bool has_damage;            /* journal_has_damage */
+    uint64_t loaded_generation; /* recovery: of the checkpoint */
+    struct LogLookup *lookup;   /* while that is loaded; NULL: no index was rebuilt */
+    bool lacks_checkpoint;      /* and the log is not complete */
     /* For outcomes.h. They change only in recovery. */
     bool is_past_damage;
     OutcomeRuns outcomes;

@@ -11,6 +11,7 @@
 #include "journal/retire.h"
 #include "store/format/block.h"
 #include "store/format/witness_file.h"
+#include "store/log/log_lookup.h"
 
 enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
 
@@ -43,6 +44,7 @@ typedef struct Replay {
     uint64_t damages, lost_max;
     LogPosition first_damage; /* from the floor on */
     RecordType damaged_type;  /* of the last such record; 0 = not known */
+    uint64_t rebuilt_end;     /* the highest of all groups: checkpoints go on from there */
     VEC(Guess) guesses;
     bool is_misled; /* one of them was wrong, and so are the states */
     /* Replay copies records here, so that a group that keeps one does not pin a whole segment. */
@@ -82,6 +84,8 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     }
     group->index_loaded = group->index_last = group->index_applied = index;
     replay->is_log_needed |= group->needs_log;
+    if (group->rebuilt_end > replay->rebuilt_end)
+        replay->rebuilt_end = group->rebuilt_end;
     checkpointer_keep_index_files(replay->store->checkpointer, group, state);
 }
 
@@ -238,9 +242,6 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     } else {
         count_unknown_damage(replay, record, bytes);
     }
-    if (group && group->needs_log && group->ops->place_damaged &&
-        record->index <= group->index_loaded)
-        group->ops->place_damaged(group, record, at);
 }
 
 /* Reports the entries that are missing before record as lost, if there was damage since the group's
@@ -381,6 +382,15 @@ void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
     journal->store->is_index_file_lost = true;
 }
 
+LogLookup *journal_begin_rebuild(Journal *journal, JournalGroup *group) {
+    JournalStore *store = journal->store;
+    group->is_rebuilding = true;
+    group->rebuilt_from = group->rebuilt_end = store->loaded_generation + 1;
+    if (!store->lookup)
+        store->lookup = log_lookup_new(store->log);
+    return store->lookup;
+}
+
 bool journal_has_damage(const Journal *journal) {
     return journal->store->has_damage;
 }
@@ -400,12 +410,14 @@ static LogPosition find_start_of_replicas(const Replay *replay) {
 
 static Status load_checkpoint(Replay *replay) {
     JournalStore *store = replay->store;
-    uint64_t generation = 0;
     LogPosition floor = 0;
     unsigned damaged = 0;
     replay->is_whole = true;
     Status status = checkpoint_load(store->dir, log_cipher(store->log), on_state, replay,
-                                    &generation, &floor, &damaged, &replay->is_whole);
+                                    &store->loaded_generation, &floor, &damaged, &replay->is_whole);
+    const uint64_t generation = store->loaded_generation;
+    log_lookup_free(store->lookup);
+    store->lookup = NULL;
     bool is_whole = replay->is_whole, is_complete = log_is_complete(store->log);
     bool is_absent = status == ERR_NOT_FOUND;
     if (status != OK && !is_absent)
@@ -445,8 +457,11 @@ static Status load_checkpoint(Replay *replay) {
         if (!replay->is_log_needed)
             replay->from = replay->has_replicas ? replay->replicas_from : floor;
     }
-    checkpointer_resume(store->checkpointer, generation, floor, damaged > 0);
-    if (replay->is_log_needed) /* until neither of the two that are kept needs the log */
+    checkpointer_resume(store->checkpointer,
+                        replay->rebuilt_end ? replay->rebuilt_end - 1 : generation, floor,
+                        damaged > 0);
+    if (replay->is_log_needed ||
+        replay->rebuilt_end) /* until neither of the two that are kept needs the log */
         checkpointer_request(store->checkpointer, 2);
     return OK;
 }
@@ -505,8 +520,9 @@ static Status check_membership(Replay *replay, const uint8_t *store_id) {
 static void end_placing(Journal *journal) {
     LIST_FOR_EACH(link, &journal->groups) {
         JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
-        if (group->needs_log && group->ops->placed)
+        if ((group->needs_log || group->is_rebuilding) && group->ops->placed)
             group->ops->placed(group);
+        group->is_rebuilding = false;
     }
 }
 

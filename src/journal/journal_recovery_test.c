@@ -56,7 +56,7 @@ static void damage_payload(uint64_t value) {
     mem_free(bytes);
 }
 
-static void who_wants_its_records_is_shown_damaged_ones(void **state) {
+static void who_wants_its_records_gets_the_intact_ones(void **state) {
     (void)state;
     const uint64_t value = 0x1122334455667788;
     open_store(1024 * 1024);
@@ -75,7 +75,7 @@ static void who_wants_its_records_is_shown_damaged_ones(void **state) {
     one = tally_new(1, 0, false);
     start();
     does_load_ask_for_records = false;
-    assert_true(one->sum == value + 4 && one->placed == 2 && one->placed_damaged == 2);
+    assert_true(one->sum == value + 4 && one->placed == 2);
     close_store();
     damaged_bytes = 0;
 }
@@ -201,7 +201,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(entries_of_an_unknown_group_are_skipped),
         TEST(a_log_with_entries_of_a_later_version_is_refused),
-        TEST(who_wants_its_records_is_shown_damaged_ones),
+        TEST(who_wants_its_records_gets_the_intact_ones),
         TEST(damage_elsewhere_does_not_explain_what_was_refused),
         TEST(all_checkpoints_may_be_lost_while_the_log_has_everything),
         TEST(a_state_that_is_not_understood_gives_way_to_the_one_before_and_to_the_log),

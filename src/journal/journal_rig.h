@@ -26,7 +26,7 @@ enum { WORKERS = 2, LIVE_MAX = 64 };
  */
 typedef struct Tally {
     JournalGroup group; /* first */
-    uint64_t sum, entries, refused, lost, placed, placed_damaged;
+    uint64_t sum, entries, refused, lost, placed;
     Status why;
     struct {
         LogPosition place;
@@ -107,13 +107,6 @@ static inline void tally_place(JournalGroup *group, const Record *record, LogPos
     tally->placed++;
 }
 
-static inline void tally_place_damaged(JournalGroup *group, const Record *record,
-                                       LogPosition place) {
-    Tally *tally = (Tally *)group;
-    (void)place;
-    tally->placed_damaged = record->index;
-}
-
 static inline void tally_save(JournalGroup *group, Buf *out) {
     Tally *tally = (Tally *)group;
     buf_append_bytes(out, &tally->sum, sizeof tally->sum);
@@ -145,7 +138,6 @@ static const GroupOps tally_ops = {.apply = tally_apply,
                                    .refused = tally_refused,
                                    .lost = tally_lost,
                                    .place = tally_place,
-                                   .place_damaged = tally_place_damaged,
                                    .save = tally_save,
                                    .load = tally_load};
 

@@ -48,9 +48,7 @@ void world_check_loaded(Stream *stream, const char *config, Slice saved, bool is
         script.entries[i].live = script.entries[i].dead = 0;
     Stream *copy = stream_new(script.js, stream->account, 7, world_config(config), 1);
     assert_int_equal(stream_load(&copy->group, saved), OK);
-    assert_int_equal(copy->group.needs_log, is_rebuilt);
-    for (size_t i = 0; i < script.entry_count && is_rebuilt; i++)
-        stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
+    assert_int_equal(copy->group.is_rebuilding, is_rebuilt);
     stream_start(copy);
     assert_int_equal(copy->state.damaged, 0);
     for (uint64_t seq = 1; seq <= last; seq = jumps_advance(&stream->jumps, seq, 1)) {

@@ -5,6 +5,7 @@
 #include "journal/store_space.h"
 #include "rig/world_stream.h"
 #include "rig/wrap.h"
+#include "store/log/log_lookup.h"
 #include "store/log/log_traces.h"
 
 enum { ENTRY_OFFSET = 64 };
@@ -236,4 +237,23 @@ WRAP(void, log_reader_fetch, LogReader *reader, LogPosition place, size_t bytes,
     script.fetch_cookie = cookie;
     if (!script.worker)
         __real_log_reader_fetch(reader, place, bytes, done, cookie);
+}
+
+/* A test's own index files have low generations, and the original of a copy still uses them. */
+WRAP(LogLookup *, journal_begin_rebuild, Journal *journal, JournalGroup *group) {
+    if (!script.worker)
+        return __real_journal_begin_rebuild(journal, group);
+    group->is_rebuilding = true;
+    group->rebuilt_from = group->rebuilt_end = UINT32_MAX;
+    return NULL;
+}
+
+WRAP(Status, log_lookup_read, LogLookup *lookup, LogPosition place, Record *out_record) {
+    Shared *owner = NULL;
+    if (!script.worker)
+        return __real_log_lookup_read(lookup, place, out_record);
+    script.fetched = place;
+    const Status status = peek(place, 0, out_record, &owner);
+    shared_unref(owner);
+    return status;
 }

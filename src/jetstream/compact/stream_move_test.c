@@ -155,11 +155,7 @@ static void whole_members_of_a_damaged_entry_are_not_lost(void **state) {
 
     Stream *copy = stream_new(script.js, stream->account, 7, world_config(PLAIN), 1);
     assert_int_equal(stream_load(&copy->group, buf_slice(&saved)), OK);
-    assert_true(copy->group.needs_log);
-    for (size_t i = 0; i < newest; i++)
-        stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
-    stream_group_ops.place_damaged(&copy->group, &script.entries[newest].record,
-                                   script.entries[newest].place);
+    assert_true(copy->group.is_rebuilding);
     stream_start(copy);
     assert_int_equal(copy->state.damaged, 1);
     for (uint64_t seq = 1; seq <= MESSAGES; seq++)

@@ -339,7 +339,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     Stream *stream = (Stream *)group;
     const Entry entry = {.record = record, .place = place, .owner = owner, .context = context};
 
-    if (record_is_note(record)) { /* a later one may have the records of unseen messages */
+    if (record_is_note(record)) {
         apply_note(stream, &entry);
         return;
     }
@@ -575,7 +575,6 @@ const GroupOps stream_group_ops = {
     .describe = describe,
     .soon = on_soon,
     .place = stream_place,
-    .place_damaged = stream_place_damaged,
     .placed = on_placed,
     .lost = stream_lost,
     .save = stream_save,

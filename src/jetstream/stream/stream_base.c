@@ -8,13 +8,14 @@
  *   of all messages, those outside the index file too: count, bytes, subjects, damaged, with a time
  *     to live
  *
- * An index file that is damaged still says where its messages lie: then the whole log is read. */
+ * An index file that is damaged still says where its messages lie: then their records are read. */
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/loss/index_rebuild.h"
 #include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -356,6 +357,7 @@ typedef struct Rebuild {
     Slice removed, moved, heap;
     uint64_t removed_left, removed_seq, moved_left, moved_seq, heap_left;
     LogPosition moved_place;
+    IndexRebuild index;
     HeapPart in_heap;
 } Rebuild;
 
@@ -390,8 +392,6 @@ static bool rebuild_in_heap(Rebuild *rebuild, uint64_t seq) {
     return true;
 }
 
-/* Its record fills the slot when it comes. A message that was lost before has none, and ends as
- * damaged again. */
 static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
     Rebuild *rebuild = cookie;
     Stream *stream = rebuild->stream;
@@ -400,11 +400,7 @@ static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
         return;
     if (!place && rebuild_in_heap(rebuild, seq))
         return;
-    MsgSlot *slot = msg_index_add(stream->index, seq);
-    slot->place = place_of_moved(rebuild, seq, place);
-    slot->size = MSG_UNSEEN;
-    stream->unseen++;
-    stream_count_live(stream, (Slice){0}, slot->size, 1);
+    index_rebuild_add(&rebuild->index, seq, place_of_moved(rebuild, seq, place));
 }
 
 static Rebuild begin_rebuild(Stream *stream, const BasePart *part) {
@@ -424,6 +420,7 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
     Rebuild rebuild = begin_rebuild(stream, part);
     uint64_t lost = 0; /* UINT64_MAX: not known */
 
+    rebuild.index = index_rebuild_begin(stream);
     for (size_t l = 0; l < layout->files.len; l++)
         if (__builtin_add_overflow(
                 lost, index_stack_read_places(folder, layout, l, rebuild_one, &rebuild), &lost))
@@ -438,7 +435,9 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), path,
             (long long)lost);
     mem_free(path);
-    Status status = stream_load_messages(stream, from);
+    Status status = index_rebuild_end(&rebuild.index);
+    if (status == OK)
+        status = stream_load_messages(stream, from);
     if (lost) { /* the first message may be among them */
         uint64_t first = msg_index_next(stream->index, 0);
         stream->state.first_seq = first ? first : stream->state.last_seq + 1;

@@ -73,9 +73,7 @@ static Stream *start_again(Account *account, const char *config, const Frozen *f
                            bool is_rebuilt) {
     Stream *copy = stream_new(script.js, account, GROUP, world_config(config), world.wall_ns);
     assert_int_equal(stream_load(&copy->group, buf_slice(&frozen->state)), OK);
-    assert_int_equal(copy->group.needs_log, is_rebuilt);
-    for (size_t i = 0; i < frozen->entries && is_rebuilt; i++)
-        stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
+    assert_int_equal(copy->group.is_rebuilding, is_rebuilt);
     for (size_t i = frozen->entries; i < script.entry_count; i++)
         stream_group_ops.apply(&copy->group, &script.entries[i].record, script.entries[i].place,
                                script.entries[i].bytes, NULL);

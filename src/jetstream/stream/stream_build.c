@@ -177,10 +177,9 @@ static StreamBuild *build_new(Stream *stream, GroupFreeze *freeze) {
     return build;
 }
 
-static void begin_index_file(StreamBuild *build, uint64_t cut) {
+static void plan_index_file(StreamBuild *build, uint64_t generation, uint64_t cut) {
     Stream *stream = build->stream;
     StreamParts *parts = stream->parts;
-    uint64_t generation = build->freeze->generation;
     build->has_index_file = true;
     build->cut = cut;
     build->folder = journal_index_folder(stream->js->journal, stream->group.id);
@@ -192,11 +191,21 @@ static void begin_index_file(StreamBuild *build, uint64_t cut) {
     if (stream->index->base)
         copy_base(build, stream->index->base);
     copy_dues(build, &parts->expiry.ttls);
-    const MessagesForm form = {.generation = generation, .from = cut, .is_frozen = true};
-    build->saver->begin(stream, &form, &build->freeze->state, &build->tail);
+}
+
+static void set_heap_aside(StreamBuild *build) {
+    Stream *stream = build->stream;
     build->subjects = subject_index_set_aside(&stream->subjects);
-    build->aside = msg_index_set_aside(stream->index, cut, &stream->subjects);
-    keep_subjects_above(stream, cut);
+    build->aside = msg_index_set_aside(stream->index, build->cut, &stream->subjects);
+    keep_subjects_above(stream, build->cut);
+}
+
+static void begin_index_file(StreamBuild *build, uint64_t cut) {
+    const MessagesForm form = {
+        .generation = build->freeze->generation, .from = cut, .is_frozen = true};
+    plan_index_file(build, form.generation, cut);
+    build->saver->begin(build->stream, &form, &build->freeze->state, &build->tail);
+    set_heap_aside(build);
 }
 
 bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *saver) {
@@ -425,6 +434,15 @@ static bool take_back_one(StreamBuild *build) {
     return msg_index_settle_page(stream->index, &build->back_page);
 }
 
+static void end_taking_back(Stream *stream) {
+    if (stream->index->base)
+        msg_base_settle(stream->index->base);
+    msg_index_take_back(stream->index);
+    subject_index_let_go(&stream->subjects);
+    mem_free(stream->parts->objects);
+    stream->parts->objects = NULL;
+}
+
 static void take_back(StreamBuild *build) {
     Stream *stream = build->stream;
     TimeSlice slice = begin_slice(build);
@@ -433,13 +451,26 @@ static void take_back(StreamBuild *build) {
             go_on_later(build);
             return;
         }
-    if (stream->index->base)
-        msg_base_settle(stream->index->base);
-    msg_index_take_back(stream->index);
-    subject_index_let_go(&stream->subjects);
-    mem_free(stream->parts->objects);
-    stream->parts->objects = NULL;
+    end_taking_back(stream);
     finish_and_free(build, why_failed(build));
+}
+
+/* ---- all in one step ---- */
+
+void stream_build_now(Stream *stream, uint64_t generation, uint64_t cut) {
+    StreamBuild build = {.stream = stream};
+
+    plan_index_file(&build, generation, cut);
+    build.merge_from = UINT64_MAX; /* a checkpoint makes one file of them if its level needs that */
+    set_heap_aside(&build);
+    stream_build_write(&build.job);
+    while (build.status == OK ? carry_one(&build) : take_back_one(&build))
+        continue;
+    if (build.status == OK)
+        switch_to_new_file(&build);
+    else
+        end_taking_back(stream);
+    build_free(&build);
 }
 
 /* ---- the consumers ---- */

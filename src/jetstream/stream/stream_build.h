@@ -26,3 +26,7 @@ StreamBuild *stream_build_ref(StreamBuild *build);
 void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload);
 /* The stream goes. */
 void stream_build_leave(Stream *stream);
+
+/* In recovery: moves the messages below cut, a multiple of MSG_PAGE_SLOTS, from the heap to an
+ * index file. They stay if that cannot be written. Blocking. */
+void stream_build_now(Stream *stream, uint64_t generation, uint64_t cut);

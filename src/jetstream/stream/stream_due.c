@@ -68,7 +68,10 @@ Status stream_dues_load(Stream *stream, Slice bytes) {
     for (; count; count--) {
         if (!packed_read_u64(&bytes, &seq) || !packed_read_i64(&bytes, &due_ns) || due_ns <= 0)
             return ERR_CORRUPT;
-        if (msg_index_get(stream->index, seq))
+        const MsgSlot *slot = msg_index_get(stream->index, seq);
+        if (slot && stream->group.is_rebuilding && !(slot->size & MSG_UNSEEN))
+            stream_set_due(stream, seq, due_ns); /* its record has only the first one */
+        else if (slot)
             remember(stream, seq, due_ns); /* the queue has it, or gets it when the record comes */
         else if (!stream->group.is_index_file_lost)
             return ERR_CORRUPT;

@@ -99,9 +99,8 @@ MUST_CHECK Status stream_txn_load(Stream *stream, Slice bytes);
 /* Records that are not needed any more get older. */
 void stream_age_drops(Stream *stream);
 
-/* stream_places.c: GroupOps.place, .place_damaged. */
+/* stream_places.c: GroupOps.place. */
 void stream_place(JournalGroup *group, const Record *record, LogPosition place);
-void stream_place_damaged(JournalGroup *group, const Record *record, LogPosition place);
 /* For JournalGroup.last_place. O(messages) while some are unseen, else O(1). */
 LogPosition stream_last_place(const Stream *stream);
 /* The last record of the checkpoint came, or will never come. */

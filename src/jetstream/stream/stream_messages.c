@@ -193,22 +193,9 @@ static bool read_one(Loader *loader, Slice *from, Saved *out_saved) {
     return out_saved->subject || out_saved->size & (MSG_UNSEEN | MSG_DAMAGED);
 }
 
-/* Filled when its record comes, in its turn: others below it wait for theirs. */
-static void add_unseen(Stream *stream, uint64_t seq, LogPosition place) {
-    MsgSlot *slot = msg_index_add(stream->index, seq);
-    slot->place = place;
-    slot->size = MSG_UNSEEN;
-    stream->unseen++;
-    stream_count_live(stream, (Slice){0}, slot->size, 1);
-}
-
 static void add_one(Stream *stream, uint64_t seq, const Saved *saved) {
     StreamParts *parts = stream->parts;
     Slice subject = {0};
-    if (stream->unseen && !saved->is_in_heap && !(saved->size & MSG_UNSEEN)) {
-        add_unseen(stream, seq, saved->place);
-        return;
-    }
     MsgSlot *slot = msg_index_add(stream->index, seq);
 
     slot->time_ns = saved->time_ns;
@@ -221,11 +208,6 @@ static void add_one(Stream *stream, uint64_t seq, const Saved *saved) {
         if (saved->is_in_heap)
             slot->place = heap_place(heap_msg_new(subject, saved->headers, saved->payload));
         parts->heap_count += saved->is_in_heap;
-        if (stream->unseen && saved->is_in_heap) {
-            parts->expiry.ttl_live += (saved->size & MSG_HAS_TTL) != 0;
-            stream_put_off(stream, saved->subject, slot);
-            return;
-        }
         stream_link(stream, saved->subject, seq, slot);
     }
     stream_count_live(stream, subject, saved->size, 1);
@@ -281,8 +263,8 @@ static Status load_ttls(Stream *stream, Slice *from) {
         if (!packed_read_u64(from, &seq) || !packed_read_i64(from, &due_ns))
             return ERR_CORRUPT;
         const MsgSlot *slot = msg_index_get(stream->index, seq);
-        if (slot && slot->size & MSG_UNSEEN && !(slot->place & MSG_IN_HEAP))
-            continue; /* its record says it again */
+        if (slot && !(slot->size & MSG_HAS_TTL) && stream->group.is_rebuilding)
+            continue; /* it is damaged, or was touched: stream_dues_load follows */
         if (!slot && stream->group.is_index_file_lost)
             continue;
         if (!slot || !(slot->size & MSG_HAS_TTL))

@@ -730,7 +730,7 @@ static void load(Run *run, Stream *copy, const Buf *state) {
     assert_int_equal(stream_load(&copy->group, from), OK);
     loads_in_all += generation > 0;
     stacks_in_all += files.len > 1;
-    rebuilds_in_all += copy->group.needs_log;
+    rebuilds_in_all += copy->group.is_rebuilding;
     if (!path)
         return;
     bytes[at] ^= 1;

@@ -223,7 +223,8 @@ MUST_CHECK Status stream_load_places(Stream *stream, Slice *from);
 /* A message that is no record. seq is above all others. */
 void stream_load_in_heap(Stream *stream, uint64_t seq, int64_t time_ns, Slice subject,
                          Slice headers, Slice payload);
-/* A message that was added while others below it wait for their records, slot filled but for its
- * subject: it is counted and comes under its subject when all are there. */
-void stream_put_off(Stream *stream, SubjectId id, MsgSlot *slot);
+/* The same for one with its record. False: that is no message, and nothing was added. */
+bool stream_load_record(Stream *stream, uint64_t seq, LogPosition place, const Record *record);
+/* Logs that a start could not read so many messages, if any. */
+void stream_log_unreadable(const Stream *stream, uint64_t count, uint64_t first_seq);
 void stream_placing_free(Stream *stream);

@@ -1,6 +1,5 @@
-/* Places: how checkpoints before version 3 list the live messages, and how they
- * are found again when an index file is lost. Subjects, times and sizes then come with the records:
- * the whole log is read.
+/* Places: how checkpoints before version 3 list the live messages. Subjects, times and sizes come
+ * with the records: the whole log is read.
  *   count, then runs: gap to the previous sequence, length, and per message the distance of its
  *   place to the previous one; distance 0: the message itself follows: time, subject, headers,
  *   payload (markers, which are no records) */
@@ -9,9 +8,16 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "jetstream/index/packed.h"
-#include "jetstream/message/moved_entry.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/stream_parts.h"
+
+/* A message that is known goes under its subject when all are: in the order of sequences. */
+static void put_off(Stream *stream, SubjectId id, MsgSlot *slot) {
+    slot->subject = id;
+    slot->size |= MSG_UNSEEN;
+    stream->unseen++;
+    stream_count_live(stream, (Slice){0}, slot->size, 1);
+}
 
 void stream_load_in_heap(Stream *stream, uint64_t seq, int64_t time_ns, Slice subject,
                          Slice headers, Slice payload) {
@@ -31,7 +37,7 @@ void stream_load_in_heap(Stream *stream, uint64_t seq, int64_t time_ns, Slice su
     slot->is_tombstone = headers.len && pub_headers_are_tombstone(&ask);
     stream_await_ttl(stream, seq, due_ns);
     if (stream->unseen) {
-        stream_put_off(stream, id, slot);
+        put_off(stream, id, slot);
         return;
     }
     stream_link(stream, id, seq, slot);
@@ -144,14 +150,6 @@ void stream_placing_free(Stream *stream) {
     stream->parts->placing = NULL;
 }
 
-/* A message that is known goes under its subject when all are: in the order of sequences. */
-void stream_put_off(Stream *stream, SubjectId id, MsgSlot *slot) {
-    slot->subject = id;
-    slot->size |= MSG_UNSEEN;
-    stream->unseen++;
-    stream_count_live(stream, (Slice){0}, slot->size, 1);
-}
-
 static void fill_slot(Stream *stream, uint64_t seq, MsgSlot *slot, const Record *record) {
     PubHeaders ask;
     uint32_t size = (uint32_t)(record->headers.len + record->payload.len);
@@ -203,89 +201,51 @@ static void place_message(Stream *stream, const Record *record, LogPosition plac
     }
 }
 
-/* Those in a frame are found by their sequences. */
-static void place_frame(Stream *stream, const Record *entry, LogPosition place) {
-    FrameScan scan;
-    FrameMember member;
-    Frame frame;
-    Record message;
-    if (!frame_scan(&scan, entry, place) || frame_open(entry, &frame) != OK)
-        return;
-    for (const FrameRecord *at = frame.records; frame_next(&scan, &member); at++) {
-        MsgSlot *slot = msg_index_get(stream->index, member.seq);
-        if (!slot || slot->place != member.place || !(slot->size & MSG_UNSEEN) || slot->subject ||
-            !frame_record(&frame, at, &message))
-            continue;
-        if ((message.type == RECORD_PUBLISH || message.type == RECORD_COPY) &&
-            stream_unwrap(&message, &(uint64_t){0}) && is_plausible(&message))
-            fill_slot(stream, member.seq, slot, &message);
-    }
-    frame_done(&frame);
-}
-
 void stream_place(JournalGroup *group, const Record *record, LogPosition place) {
     Stream *stream = (Stream *)group;
     Record member;
     LogPosition member_place;
-    MovedScan moved;
-    MovedMember moved_member;
     if (!stream->unseen)
         return;
-    switch ((int)record->type) {
-    case RECORD_BATCH:
-    case RECORD_TXN:
-    case RECORD_TXN_PART:
-    case RECORD_TXN_OUTCOME:
-    case RECORD_TXN_PRIVATE:
+    if (record->type != RECORD_BATCH)
+        place_message(stream, record, place);
+    else
         for (size_t at = 0; batch_next_member(record, place, &at, &member, &member_place);)
             place_message(stream, &member, member_place);
-        break;
-    case RECORD_MOVED:
-    case RECORD_SHARED:
-        moved_scan(&moved, record, place);
-        while (moved_next(&moved, true, &moved_member))
-            place_message(stream, &moved_member.record, moved_member.place);
-        break;
-    case RECORD_FRAME:
-        place_frame(stream, record, place);
-        break;
-    default:
-        place_message(stream, record, place);
-    }
-}
-
-/* Each of them has a checksum of its own, and it is known where they lie. */
-void stream_place_damaged(JournalGroup *group, const Record *record, LogPosition place) {
-    Stream *stream = (Stream *)group;
-    const char *start = record->subject.ptr - RECORD_HEADER_BYTES;
-    size_t len = record_bytes(record), used;
-    if (!stream->unseen ||
-        (!record_type_is_batch(record->type) && record->type != RECORD_TXN_OUTCOME &&
-         record->type != RECORD_MOVED && record->type != RECORD_SHARED))
-        return;
-    Placing *placing = placing_of(stream);
-    Record member;
-    go_to(placing, place + 1);
-    for (size_t i = placing->at; i < placing->waiting.len; i++) {
-        uint64_t at = placing->waiting.at[i].place - place;
-        if (at >= len)
-            break;
-        if (record_parse(slice_from(start + at, len - at), &member, &used) == OK)
-            place_message(stream, &member, place + at);
-    }
 }
 
 /* Its record came. */
 static void link_seen(Stream *stream, uint64_t seq, MsgSlot *slot) {
     SubjectId id = slot->subject;
     Slice subject = subject_entry_text(subject_index_entry(&stream->subjects, id));
-    stream_count_live(stream, (Slice){0}, slot->size, -1);
     slot->size &= ~(uint32_t)MSG_UNSEEN;
     stream_count_live(stream, subject, slot->size, 1);
     stream_link(stream, id, seq, slot);
     if (!(slot->place & MSG_IN_HEAP))
         log_add_live(journal_log(stream->js->journal), slot->place & ~MSG_REF,
                      stream_live_bytes(subject.len, slot->place, slot->size));
+}
+
+bool stream_load_record(Stream *stream, uint64_t seq, LogPosition place, const Record *record) {
+    Record message = *record;
+    if ((record->type != RECORD_PUBLISH && record->type != RECORD_COPY) ||
+        record_refers(record) != ((place & MSG_REF) != 0) ||
+        !stream_unwrap(&message, &(uint64_t){0}) || !is_plausible(&message))
+        return false;
+    MsgSlot *slot = msg_index_add(stream->index, seq);
+    slot->place = place;
+    fill_slot(stream, seq, slot, &message);
+    link_seen(stream, seq, slot);
+    return true;
+}
+
+void stream_log_unreadable(const Stream *stream, uint64_t count, uint64_t first_seq) {
+    if (count)
+        LOG_ERR("messages lost by the disk",
+                "account=%.*s stream=%.*s messages=%llu first_seq=%llu "
+                "next=\"other replicas repair them; without any, they are lost: restore a backup\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (unsigned long long)count, (unsigned long long)first_seq);
 }
 
 static void settle_unseen(Stream *stream) {
@@ -297,6 +257,7 @@ static void settle_unseen(Stream *stream) {
     msg_scan_up(&scan, stream->index, 0);
     while ((slot = msg_scan_next_up(&scan, &seq))) {
         if (slot->size & MSG_UNSEEN && slot->subject) {
+            stream_count_live(stream, (Slice){0}, slot->size, -1);
             link_seen(stream, seq, slot);
         } else if (slot->size & MSG_UNSEEN && !(slot->size & MSG_DAMAGED)) {
             slot->size |= MSG_DAMAGED;
@@ -307,12 +268,7 @@ static void settle_unseen(Stream *stream) {
         }
         time_ns = slot->time_ns;
     }
-    if (count)
-        LOG_ERR("messages lost by the disk",
-                "account=%.*s stream=%.*s messages=%llu first_seq=%llu "
-                "next=\"other replicas repair them; without any, they are lost: restore a backup\"",
-                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
-                (unsigned long long)count, (unsigned long long)first_damaged);
+    stream_log_unreadable(stream, count, first_damaged);
     stream->unseen = 0;
     counters_settle(stream);
     schedules_settle(stream);

@@ -6,6 +6,9 @@
 #include "io/disk.h"
 #include "store/index_file/index_file_format.h"
 
+/* Positions are read through a window. A piece has at most 170 kB. */
+enum { WINDOW_BYTES = 1024 * 1024, PIECE_BYTES_MAX = 256 * 1024 };
+
 static uint64_t visit_piece(const char *at, const IndexFilePlacesHead *head,
                             void (*each)(void *cookie, uint64_t seq, LogPosition place),
                             void *cookie) {
@@ -38,12 +41,13 @@ uint64_t index_file_places_checksum(const IndexFilePlacesHead *head, const char 
     return hash_checksum(sums, sizeof sums);
 }
 
-/* Looks for a piece at every 8 bytes, so that it needs no other part of the file. */
-static uint64_t visit_places(const char *bytes, uint64_t len,
+/* Looks for a piece at every 8 bytes, so that it needs no other part of the file. *end: pieces
+ * begin before it; it is moved behind the last one. */
+static uint64_t visit_places(const char *bytes, uint64_t len, uint64_t *end,
                              void (*each)(void *cookie, uint64_t seq, LogPosition place),
                              void *cookie) {
-    uint64_t visited = 0;
-    for (uint64_t at = 0; at + sizeof(IndexFilePlacesHead) <= len;) {
+    uint64_t visited = 0, at = 0;
+    while (at < *end && at + sizeof(IndexFilePlacesHead) <= len) {
         IndexFilePlacesHead head;
         memcpy(&head, bytes + at, sizeof head);
         uint64_t rest = len - at - sizeof head;
@@ -56,24 +60,37 @@ static uint64_t visit_places(const char *bytes, uint64_t len,
         visited += visit_piece(bytes + at + sizeof head, &head, each, cookie);
         at += (sizeof head + head.bytes + 7) & ~(uint64_t)7;
     }
+    if (at > *end)
+        *end = at;
     return visited;
+}
+
+/* Page by page where it cannot be read at once. */
+static void read_or_zero(DiskFile *file, char *to, uint64_t len, uint64_t offset) {
+    if (disk_read(file, to, len, offset) == OK)
+        return;
+    for (uint64_t at = 0, n; at < len; at += n) {
+        n = DISK_ALIGN - (offset + at) % DISK_ALIGN;
+        n = n < len - at ? n : len - at;
+        if (disk_read(file, to + at, n, offset + at) != OK)
+            memset(to + at, 0, n);
+    }
 }
 
 static uint64_t visit_range(DiskFile *file, IndexFileSection range,
                             void (*each)(void *cookie, uint64_t seq, LogPosition place),
                             void *cookie) {
-    char *all = range.bytes ? mem_try_alloc(range.bytes) : NULL;
-    if (!all)
-        return 0;
-    /* Page by page where it cannot be read at once. */
-    if (disk_read(file, all, range.bytes, range.at))
-        for (uint64_t at = 0; at < range.bytes; at += DISK_ALIGN) {
-            uint64_t n = range.bytes - at < DISK_ALIGN ? range.bytes - at : DISK_ALIGN;
-            if (disk_read(file, all + at, n, range.at + at))
-                memset(all + at, 0, n);
-        }
-    const uint64_t visited = visit_places(all, range.bytes, each, cookie);
-    mem_free(all);
+    char *window = mem_alloc(WINDOW_BYTES);
+    uint64_t visited = 0;
+
+    for (uint64_t at = 0, step; at < range.bytes; at += step) {
+        const bool is_last = range.bytes - at <= WINDOW_BYTES;
+        const uint64_t len = is_last ? range.bytes - at : WINDOW_BYTES;
+        step = is_last ? len : len - PIECE_BYTES_MAX;
+        read_or_zero(file, window, len, range.at + at);
+        visited += visit_places(window, len, &step, each, cookie);
+    }
+    mem_free(window);
     return visited;
 }
 

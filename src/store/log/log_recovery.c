@@ -126,6 +126,24 @@ Status log_recover(Log *log, LogPosition from, LogVisitor *visit, LogPreview *so
 
 /* --- reading --- */
 
+Status log_scan_and_repair(LogScan *scan, size_t index, CipherStream **out_stream) {
+    LogReport report = {0};
+    Recovery r = {.log = scan->log, .scan = scan, .report = &report};
+    const Super super = r.log->super;
+    Status status = log_scan_read(scan, index);
+
+    r.log->super = super; /* a lost one is restored from the segments in their order */
+    if (status == OK)
+        status = open_cipher(&r);
+    if (status == OK)
+        repair_blocks(&r);
+    for (Slice rest = buf_slice(&report.text), line; slice_cut(&rest, '\n', &line) && line.len;)
+        LOG_WARNING("store:", "%.*s", SLICE_ARG(line));
+    buf_done(&report.text);
+    *out_stream = r.stream;
+    return status != OK ? status : r.status;
+}
+
 /* Reads and checksums a segment on another thread, while the one before is replayed. */
 static void read_ahead(Recovery *r, size_t index) {
     const Log *log = r->log;

@@ -1,6 +1,6 @@
 /* LogScan: a segment as it stands on disk, and the blocks that can be made out in it. For recovery,
  * which goes through one segment while the next one is read and summed up on a thread of its own.
- * Private to log_recovery.c. */
+ * Private to log_recovery.c and log_lookup.c. */
 #pragma once
 
 #include <stdbool.h>
@@ -41,3 +41,7 @@ MUST_CHECK Status log_scan_wait(LogScan *scan);
 
 /* A block of a later version of this program is among it. */
 bool log_scan_holds_newer(const LogScan *scan);
+
+/* log_recovery.c: log_scan_read before log_recover, which corrects flipped bits on disk. The caller
+ * frees *out_stream, which decrypts the segment or is NULL, also after a failure. */
+MUST_CHECK Status log_scan_and_repair(LogScan *scan, size_t index, CipherStream **out_stream);

@@ -9,7 +9,9 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "io/disk.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/index/msg_base.h"
 #include "rig/world_stream.h"
 #include "sim/disk_sim.h"
 #include "store/index_file/index_file.h"
@@ -203,6 +205,41 @@ static void a_transaction_that_rots_into_another_stream_costs_only_itself(void *
     all_others_must_be_whole(ROTTEN);
 }
 
+static void remove_index_files(void) {
+    for (size_t i = 0; disk_sim_name(i); i++) {
+        char path[128];
+        (void)snprintf(path, sizeof path, "%s", disk_sim_name(i));
+        if (strstr(path, "/idx/")) {
+            assert_int_equal(disk_remove(path), OK);
+            remove_index_files();
+            return;
+        }
+    }
+}
+
+static void a_rebuild_writes_index_files_as_it_goes(void **state) {
+    (void)state;
+    enum { COUNT = 8 * MESSAGES, HEAP_MAX = 2 * MESSAGES };
+    make_streams();
+    publish("S", COUNT);
+    stream->group.wants_index_file = true;
+    const uint64_t checkpoint = journal_want_checkpoint(world.all[0]->journal);
+    while (!journal_has_checkpoint(world.all[0]->journal, checkpoint))
+        world_step(1);
+    world_close();
+    remove_index_files();
+    world.options.journal.checkpoint_bytes = 256 * 1024;
+    world_open();
+    stream = world_find_stream("S");
+    assert_true(stream->group.rebuilt_end - stream->group.rebuilt_from >= COUNT / HEAP_MAX);
+    assert_true(msg_index_base_end(stream->index) >= COUNT - HEAP_MAX);
+    must_be_whole("S", COUNT, 0);
+    world_close();
+    world_open();
+    must_be_whole("S", COUNT, 0);
+    world_done();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_entry_that_rots_into_the_next_index_costs_only_itself),
@@ -211,6 +248,7 @@ int main(void) {
         cmocka_unit_test(an_entry_that_rots_into_the_catalog_costs_no_stream),
         cmocka_unit_test(an_entry_that_rots_into_a_transaction_costs_only_itself),
         cmocka_unit_test(a_transaction_that_rots_into_another_stream_costs_only_itself),
+        cmocka_unit_test(a_rebuild_writes_index_files_as_it_goes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,25 @@
+/* Makes a stream's index again at a start, from the positions of its messages. It reads each
+ * record, and writes index files as it goes, so it needs no more memory than the running stream. */
+#pragma once
+
+#include "jetstream/message/frame_entry.h"
+#include "jetstream/message/stream_read.h"
+#include "store/log/log_lookup.h"
+
+typedef struct IndexRebuild {
+    Stream *stream;
+    LogLookup *log;
+    Status status;
+    uint64_t last_seq, in_heap; /* the last message; how many are in no file yet */
+    int64_t last_time_ns;
+    uint64_t lost, first_lost;
+    LogPosition frame_at; /* of the last one that was needed */
+    Frame frame;          /* empty if that is damaged */
+} IndexRebuild;
+
+/* The stream has no messages yet. */
+IndexRebuild index_rebuild_begin(Stream *stream);
+/* In the order of sequences. A message without a readable record is added as damaged. */
+void index_rebuild_add(IndexRebuild *rebuild, uint64_t seq, LogPosition place);
+/* Fails if the log could not be read for a reason other than damage. */
+MUST_CHECK Status index_rebuild_end(IndexRebuild *rebuild);
