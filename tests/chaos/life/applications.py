@@ -45,7 +45,7 @@ class Application:
 class Subjects(Application):
     """A stream with at most one message on each subject. The subjects are the model's keys."""
 
-    source, batch = TEXT, 500
+    source, batch, silence_s = TEXT, 500, SILENCE_S
 
     def create_stream(self, **config):
         config.update(name=self.stream, num_replicas=self.nodes.replicas, allow_direct=True, compression=self.compression)
@@ -57,7 +57,7 @@ class Subjects(Application):
         for key, (write, lines) in writes.items():
             self.model.begin(key, write)
             requests.append((key, lines, b"" if write.content == MARKER else value_of(key, write.content, self.source)))
-        for (key, (write, _)), message in zip(writes.items(), wire.requests(requests)):
+        for (key, (write, _)), message in zip(writes.items(), wire.requests(requests, self.silence_s)):
             answer = json.loads(message.data) if message and message.data else {}
             if answer.get("seq"):
                 self.model.confirm(key, write, answer["seq"])

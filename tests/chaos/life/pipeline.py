@@ -41,7 +41,7 @@ class Pipeline(Wire):
         self.buffer = data[at:]
         return messages
 
-    def requests(self, requests):
+    def requests(self, requests, silence_s=SILENCE_S):
         """Takes (subject, header lines, payload). Returns their answers, and None for each without one."""
         parts, answers = [], {}
         for subject, lines, payload in requests:
@@ -54,6 +54,6 @@ class Pipeline(Wire):
                 head = f"PUB {subject} {inbox} {len(payload)}\r\n"
             parts += head.encode(), payload, b"\r\n"
         self.send(b"".join(parts))
-        while None in answers.values() and (messages := self.receive(SILENCE_S)):
+        while None in answers.values() and (messages := self.receive(silence_s)):
             answers.update((message.subject, message) for message in messages if message.subject in answers)
         return list(answers.values())

@@ -12,6 +12,7 @@ NO_SPACE = {10023, 10047, 10077}
 
 def new_bucket(life, name, prefix="KV_"):
     bucket = Bucket(life, f"life-{name}", keys=0, sizes=(VALUE, VALUE), writes=0, prefix=prefix)
+    bucket.silence_s = 15  # a put may wait for cleaning, and sending it again adds to that
     bucket.create()
     return bucket
 
@@ -22,6 +23,19 @@ def values_in(life, percent):
 
 def remove_stream(life, bucket):
     life.nats("stream", "rm", bucket.stream, "--force", or_else="not")
+
+
+def is_refused(wire, bucket, keys):
+    """Puts them, until all are stored or one is refused for lack of space."""
+    failed = dict.fromkeys(keys)
+
+    def is_decided():
+        nonlocal failed
+        failed = bucket.publish(wire, {key: bucket.new_value() for key in failed})
+        return not failed or NO_SPACE & set(failed.values())
+
+    until(is_decided, lambda: f"{bucket.stream} stores or refuses a put: {bucket.last_error}")
+    return bool(failed)
 
 
 def large_bucket(life, percent):
@@ -53,7 +67,7 @@ def overwrite_until_refused(life):
     bucket = large_bucket(life, 60)
     with life.nodes[0].wire() as wire:
         for keys in batches(twice_over(life, bucket), bucket.batch):
-            if NO_SPACE & set(bucket.publish(wire, {key: bucket.new_value() for key in keys}).values()):
+            if is_refused(wire, bucket, keys):
                 break
     life.tell(f"  {life.usage(life.nodes.group(bucket.stream)[0])}")
     return lambda: store_all(life, bucket, life.chance.sample(bucket.keys, len(bucket.keys) // 2))
@@ -65,17 +79,16 @@ def write_side_by_side(life, buckets, count):
         for bucket in itertools.islice(itertools.cycle(buckets), count // 4):
             keys = [bucket.key(len(bucket.keys) + at) for at in range(4)]
             bucket.keys += keys
-            if failed := bucket.publish(wire, {key: bucket.new_value() for key in keys}):
-                return bool(NO_SPACE & set(failed.values()))
+            if is_refused(wire, bucket, keys):
+                return True
     return False
 
 
 def until_refused(life, buckets, before=lambda: None):
-    def is_refused():
+    before()
+    while not write_side_by_side(life, buckets, 32):
+        assert len(buckets[0].keys) < values_in(life, 100), "more is acknowledged than a volume holds"
         before()
-        return write_side_by_side(life, buckets, 32)
-
-    until(is_refused, lambda: f"a full store refuses puts: {buckets[0].last_error}")
     life.tell(f"  full; {life.usage(life.nodes.group(buckets[0].stream)[0])}")
 
 
@@ -111,8 +124,9 @@ def purge(life, bucket):
 
 
 def purge_range(life, bucket):
-    life.nats("stream", "purge", bucket.stream, "--keep", "5", "--force")
-    bucket.removed(sorted(bucket.keys, key=lambda key: bucket.model.last(key).seq)[:-5])
+    keys = sorted(bucket.keys, key=lambda key: bucket.model.last(key).seq)
+    life.nats("stream", "purge", bucket.stream, f"--seq={bucket.model.last(keys[-5]).seq}", "--force")
+    bucket.removed(keys[:-5])
 
 
 def replace_stream(life, bucket):
