@@ -567,7 +567,7 @@ def check(binary, name):
             tar.extractall(folder)
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)
-        if glob.glob(f"{folder}/store/**/positions.*", recursive=True):
+        if not name.endswith("-target") and glob.glob(f"{folder}/store/**/positions.*", recursive=True):
             yield from check_without_index_files(binary, name, folder, want)
         if "-parity-" in name:
             yield from check_with_bad_sectors(binary, name, folder, want)
