@@ -18,6 +18,8 @@ container:
     NATS_USER: sys
     NATS_PASSWORD: {valueFrom: {secretKeyRef: {name: holdwater, key: SYS_PASSWORD}}}
   merge:
+    # Six hours: /healthz also waits for rebuilds, and for replicas that catch up.
+    startupProbe: {failureThreshold: 2160}
     securityContext:
       allowPrivilegeEscalation: false
       capabilities: {drop: [ALL]}

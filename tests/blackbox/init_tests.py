@@ -66,6 +66,7 @@ def init_refuses_bad_input_and_writes_nothing(context):
         "--backup-to me@host:/b": "--backup-to", "--backup-to s3://": "bucket", "--backup-endpoint http://127.0.0.1": "needs --backup-to",
         "--backup-to s3://b12 --backup-endpoint s3": "URL", "--backup-to s3://b12 --backup-ca /dev/null": "no PEM",
         "--backup-every soon": "a time", "--backup-every off": "a time",
+        "--server-names x,y": "one name for each", "--store-key /dev/null": "one line", "--store-key absent": "absent",
     }
     with Folder(context) as folder:
         for value, answer in hosts.items():

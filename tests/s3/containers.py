@@ -65,9 +65,9 @@ class Container:
     def chroot(self, user):
         return ["chroot", *([f"--userspec={user}"] if user else []), self.root]
 
-    def start(self, user=USER, expected=()):
+    def start(self, user=USER, expected=(), arguments=None):
         words = [*self.machine.prefix, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", MOUNT, "-"]
-        words += [*self.chroot(user), *json.loads(IMAGE["ENTRYPOINT"]), *self.arguments]
+        words += [*self.chroot(user), *json.loads(IMAGE["ENTRYPOINT"]), *(arguments or self.arguments)]
         self.process = processes.Process(words, f"{self.root}.log", expected, cwd=self.root, env=self.env)
         return self
 
@@ -148,6 +148,21 @@ def start_and_use(containers):
     assert done.returncode == 0, done
 
 
+def lose_and_restore(commands):
+    """commands: for each container, the arguments of those that run before it. Pods do not wait for each other."""
+    for container in commands:
+        if container.process.poll() is None:
+            container.stop()
+        shutil.rmtree(container.path("/data/jetstream"))
+    for container, runs in commands.items():
+        for arguments in runs:
+            assert container.start(expected=[0], arguments=arguments).process.wait(HANG_S) == 0
+        container.start()
+    for container in commands:
+        container.until_up()
+    assert container.s3(SECRETS["APP_PASSWORD"]).get_object(Bucket="photos", Key="a")["Body"].read() == b"cat"
+
+
 def trial():
     arguments = re.search(r"holdwater:/data holdwater (-js.*)", GUIDE)[1]
     assert arguments in (ROOT / "tools/install").read_text() and int(IMAGE["USER"].split(":")[0]) > 0
@@ -181,11 +196,14 @@ def compose(name):
     start_and_use(list(checks))
     for container, check in checks.items():
         until(lambda: container.run(*check).returncode == 0, check)
+    line = re.search(rf"-f {name}.yaml run --rm (\S+) ([^`\n]*)", (ROOT / "docs/operations/backup.md").read_text())
+    assert line[1] in ("$name", host)
+    lose_and_restore({container: [line[2].replace("$name", container.root.name).split()] for container in checks})
 
 
 def helm():
     rendered = Path(__file__).with_name("helm_rendered.yaml").read_text()
-    digest = hashlib.sha256((ROOT / "packaging/helm/values-cluster.yaml").read_bytes()).hexdigest()
+    digest = hashlib.sha256(b"".join((ROOT / f"packaging/helm/values-{name}.yaml").read_bytes() for name in ("cluster", "restore"))).hexdigest()
     assert digest in rendered, "the values have changed: run tools/render-helm"
     config, service, pods = yaml.safe_load_all(rendered)
     pod = pods["spec"]["template"]["spec"]
@@ -219,6 +237,9 @@ def helm():
     last.process.expected.add(0)
     last.run(*server["lifecycle"]["preStop"]["exec"]["command"])
     assert last.process.wait(HANG_S) == 0
+    (restore,) = pod["initContainers"]
+    assert all(restore[field] == server[field] for field in ("image", "env", "volumeMounts", "securityContext"))
+    lose_and_restore(dict.fromkeys(containers, [restore["args"]] * 2))  # it runs again when a pod is replaced
 
 
 def main():

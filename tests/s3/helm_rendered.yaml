@@ -1,4 +1,4 @@
-# Written by tools/render-helm from values with the SHA-256 aae4e9d6bb1f51a5f472fb962beadbddccf34f72554132742499dfb7af928421
+# Written by tools/render-helm from values with the SHA-256 aada053bc826c7f06c0e868cb73c538138a5f27d8545c8dccd467e866bb34652
 ---
 # Source: nats/templates/config-map.yaml
 apiVersion: v1
@@ -239,7 +239,7 @@ spec:
             drop:
             - ALL
         startupProbe:
-          failureThreshold: 90
+          failureThreshold: 2160
           httpGet:
             path: /healthz
             port: monitor
@@ -267,6 +267,85 @@ spec:
         - mountPath: /etc/nats-config
           name: config
       enableServiceLinks: false
+      initContainers:
+      - args:
+        - restore
+        - -c
+        - /etc/nats-config/nats.conf
+        - --if-empty
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: SERVER_NAME
+          value: $(POD_NAME)
+        - name: APP_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: APP_PASSWORD
+              name: holdwater
+        - name: AWS_ACCESS_KEY_ID
+          valueFrom:
+            secretKeyRef:
+              key: AWS_ACCESS_KEY_ID
+              name: holdwater
+        - name: AWS_ENDPOINT_URL
+          valueFrom:
+            secretKeyRef:
+              key: AWS_ENDPOINT_URL
+              name: holdwater
+        - name: AWS_REGION
+          valueFrom:
+            secretKeyRef:
+              key: AWS_REGION
+              name: holdwater
+        - name: AWS_SECRET_ACCESS_KEY
+          valueFrom:
+            secretKeyRef:
+              key: AWS_SECRET_ACCESS_KEY
+              name: holdwater
+        - name: BACKUP_TO
+          valueFrom:
+            secretKeyRef:
+              key: BACKUP_TO
+              name: holdwater
+        - name: MONITOR_TOKEN
+          valueFrom:
+            secretKeyRef:
+              key: MONITOR_TOKEN
+              name: holdwater
+        - name: NATS_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: SYS_PASSWORD
+              name: holdwater
+        - name: NATS_USER
+          value: sys
+        - name: ROUTE_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: ROUTE_PASSWORD
+              name: holdwater
+        - name: SYS_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: SYS_PASSWORD
+              name: holdwater
+        image: registry.example.com/holdwater:latest
+        name: restore
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+        volumeMounts:
+        - mountPath: /etc/nats-config
+          name: config
+        - mountPath: /var/run/nats
+          name: pid
+        - mountPath: /data
+          name: holdwater-nats-js
       securityContext:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch

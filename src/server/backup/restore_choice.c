@@ -137,7 +137,7 @@ static Status choose_in_history(const Repositories *all, const Repository *own, 
 
 Status restore_choose(const Repositories *all, const Repository *own, RestoreWish wish,
                       Buf *out_error, RestoreChoice *out_choice) {
-    RestoreChoice choice = {.is_time_given = wish.has_time};
+    RestoreChoice choice = {.is_time_given = wish.has_time || wish.history};
     Status status =
         own->backups.len ? choose_history(all, own, wish, out_error, &choice) : ERR_NOT_FOUND;
     if (status == OK)

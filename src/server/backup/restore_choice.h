@@ -14,7 +14,7 @@ typedef struct RestoreWish {
 typedef struct RestoreChoice {
     KnownHistory history;
     bool has_other_histories;
-    bool is_time_given;
+    bool is_time_given; /* or the history */
     int64_t time_ns;
     bool is_latest; /* no later point is to be had */
     bool is_shared; /* with the other members of a cluster */

@@ -283,8 +283,7 @@ Status target_s3_open(Target *target, const TargetSettings *settings) {
 S3Client *target_s3_copy(const Target *target) {
     const S3Client *s3 = target->s3;
     S3Client *copy = mem_alloc(sizeof *copy);
-    *copy = (S3Client){
-        .aws = s3->aws, .tls = s3->tls ? tls_context_ref(s3->tls) : NULL, .scheme = s3->scheme};
+    *copy = (S3Client){.aws = s3->aws, .tls = tls_context_ref(s3->tls), .scheme = s3->scheme};
     buf_append(&copy->host, buf_slice(&s3->host));
     buf_append(&copy->root, buf_slice(&s3->root));
     buf_append(&copy->prefix, buf_slice(&s3->prefix));

@@ -19,6 +19,10 @@
 #include "store/format/server_file.h"
 #include "store/tool/store_path.h"
 
+#define KEEP_THE_NAME                                                                              \
+    "A member of a cluster must keep its server_name on a new host: `holdwater init "              \
+    "--server-names` sets it"
+
 Slice open_target_server(const OpenTarget *source, const Repository *repository) {
     return url_unescape(slice_of_text(repository->folder), false, source->arena);
 }
@@ -64,8 +68,10 @@ static Status choose_server(OpenTarget *source, Slice server, Buf *out_error) {
     if (source->all.len) {
         buf_printf(out_error, " of server \"%.*s\", only of ", SLICE_ARG(server));
         write_servers(source, out_error);
-        buf_append_lit(out_error, ". If it has one of these names, add --server NAME. A member "
-                                  "without a backup can start with an empty store");
+        buf_append_lit(out_error,
+                       ". If it has one of these names, add --server NAME. " KEEP_THE_NAME
+                       ". A member "
+                       "without a backup can start with an empty store");
     }
     return ERR_NOT_FOUND;
 }
@@ -372,6 +378,13 @@ static int restore(const OpenTarget *source, RestoreWish wish, Download *downloa
     download->repository = source->chosen;
     if (restore_choose(&source->all, source->chosen, wish, out, &download->choice) != OK)
         return STORE_NOT_DONE;
+    if (download->choice.is_shared && source->command->is_own_store &&
+        !slice_equal(source->command->own_server, open_target_server(source, source->chosen))) {
+        buf_append_lit(out,
+                       "the configuration has another server_name than the backup. " KEEP_THE_NAME
+                       ". Or add --standalone");
+        return STORE_NOT_DONE;
+    }
     const Status status = download_run(download);
     const bool is_json = source->command->is_json && status == OK;
     if (status == OK)

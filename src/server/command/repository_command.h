@@ -12,6 +12,7 @@ typedef struct RepositoryCommand {
     Slice own_server;        /* whose file that is */
     uint64_t history;        /* the key of the one to restore or remove; 0: none is named */
     Slice key_before;        /* its prev_key */
+    bool is_own_store;       /* the directory is that server's */
     bool is_json;
 } RepositoryCommand;
 

@@ -38,6 +38,8 @@ typedef struct Words {
     int count;
     bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_drill, accepts_loss,
         is_bad;
+    bool if_empty;
+    bool is_own_store; /* DIR is that of a configuration with a server_name */
     const char *at, *seq, *key_file, *history, *removed_history, *work_dir;
     const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
     const RepositoryCommand *repository; /* NULL: the target is a plain backup */
@@ -68,7 +70,7 @@ static int usage(void) {
         "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
         "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
         "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
-        " [--standalone]"
+        " [--standalone] [--if-empty]"
         " [--key-file FILE] [--json]\n"
         "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
         "       holdwater check-store DIR [--key-file FILE] [--json]\n"
@@ -463,12 +465,23 @@ static int restore_files(const Words *words, const RestorePoint *point, RestoreR
     return status == OK ? STORE_WHOLE : not_restored(words, status, out_report);
 }
 
+static bool has_store(const char *path) {
+    CLEANUP(path_free) char *dir = store_path_find(path);
+    return restore_mark_find(dir) == ERR_NOT_FOUND &&
+           super_read(dir, &(Super){0}, &(bool){0}) == OK;
+}
+
 static int restore(const Words *words) {
     RestorePoint point;
     RestoreReport report;
     Buf out = {0}, time = {0}, notes = {0};
     if (words->count != 3 || !read_point(words, &point))
         return usage();
+    if (words->if_empty && has_store(words->words[2])) {
+        buf_append(&out, words->is_json ? LIT("{\"done\":true,\"skipped\":true}\n")
+                                        : LIT("nothing is restored: the directory has a store\n"));
+        return conclude(words, STORE_WHOLE, &out);
+    }
     point.key = words->key;
     point.needs_key = words->is_standalone;
     const int code = restore_files(words, &point, &report, &notes);
@@ -533,6 +546,7 @@ static Words parse(int argc, char **argv) {
         {"--verify", NULL, &words.is_verify},
         {"--accept-loss", NULL, &words.accepts_loss},
         {"--drill", NULL, &words.is_drill},
+        {"--if-empty", NULL, &words.if_empty},
         {NULL},
     };
     for (int i = 1; i < argc; i++) {
@@ -654,6 +668,7 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
     const bool is_about_all = count_target_actions(&words) || words.is_plan;
     RepositoryCommand command = {.config_file = words.config_file,
                                  .own_server = server,
+                                 .is_own_store = words.is_own_store,
                                  .key_before = words.key_before,
                                  .is_json = words.is_json};
     BackupJob *job = &command.job;
@@ -695,6 +710,7 @@ static int run_with_options(Words words, const Options *options) {
     if (!target[0])
         return not_done(&words, ERR_NOT_FOUND, "the configuration has no backup block");
     store_dir_choose(options, false, &dir, &(bool){0});
+    words.is_own_store = words.count == 1 && options->server_name.len;
     words.words[1] = words.words[2] = words.count == 2 ? words.words[1] : buf_text(&dir);
     words.words[target_index(&words)] = target;
     words.count = 2 + has_dir;
@@ -763,7 +779,8 @@ int store_command_run(int argc, char **argv) {
     if (words.is_bad || words.count == 0)
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if ((!is_restore && (words.at || words.seq || words.is_plan || words.is_standalone)) ||
+    if ((!is_restore &&
+         (words.at || words.seq || words.is_plan || words.is_standalone || words.if_empty)) ||
         (words.history && !is_restore && !words.is_drill) || (words.work_dir && !words.is_drill) ||
         count_target_actions(&words) > 1 ||
         ((words.is_repair || count_target_actions(&words) || words.keep) &&

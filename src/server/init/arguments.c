@@ -23,7 +23,10 @@ const char INIT_USAGE[] =
     "    --s3-port N             For S3 (9000)\n"
     "    --bind-host             Listen on the host's address only, not on all addresses\n"
     "    --name NAME             Of the cluster, AWS profile and Prometheus job (holdwater)\n"
-    "    --days N                How long certificates are valid (730)\n";
+    "    --days N                How long certificates are valid (730)\n\n"
+    "To restore a lost cluster's backups on these hosts:\n"
+    "    --server-names A,B,C    Its servers' names, one for each host (those of the hosts)\n"
+    "    --store-key FILE        Its operator/store-key (a new key)\n";
 
 typedef enum FlagUse { CHOOSES_ACTION, WITH_ANY_ACTION, WITH_CREATE } FlagUse;
 
@@ -164,6 +167,8 @@ Status init_arguments_parse(int argc, char **argv, Buf *error, InitArguments *ou
         {"--backup-ca", WITH_CREATE, .text = &read.backup_ca_file},
         {"--backup-every", WITH_CREATE, .text = &settings->backup_every},
         {"--backup-keep", WITH_CREATE, .text = &settings->backup_keep},
+        {"--server-names", WITH_CREATE, .text = &settings->server_names},
+        {"--store-key", WITH_CREATE, .text = &read.store_key_file},
         {0},
     };
     if (read_flags(flags, argc, argv, error) != OK || choose_action(flags, error, &read) != OK)

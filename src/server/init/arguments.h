@@ -7,7 +7,7 @@ typedef enum InitAction { INIT_CREATE, INIT_ADD, INIT_RENEW, INIT_HELP } InitAct
 
 typedef struct InitArguments {
     InitAction action;
-    Slice out, hosts, backup_ca_file;
+    Slice out, hosts, backup_ca_file, store_key_file;
     InitSettings settings; /* those of a new cluster, without hosts and generated secrets */
 } InitArguments;
 

@@ -102,6 +102,27 @@ static Status read_backup_ca(Init *init) {
     return OK;
 }
 
+/* --server-names and --store-key. */
+static Status read_lost_cluster(Init *init) {
+    const char *path = init->arguments.store_key_file.ptr;
+    Slice *key = &init->settings.store_key;
+    size_t names = 0;
+    for (Slice rest = init->settings.server_names, name; slice_cut(&rest, ',', &name);)
+        names++;
+    if (names && names != init->settings.host_count)
+        return init_fail(&init->error, "--server-names needs one name for each host");
+    if (path == NULL)
+        return OK;
+    if (init_folder_read(&init->folder, path, key) != OK)
+        return ERR_IO;
+    while (slice_ends_with(*key, LIT("\n")) || slice_ends_with(*key, LIT("\r")))
+        key->len--;
+    bool is_line = key->len > 0;
+    for (size_t i = 0; i < key->len; i++)
+        is_line &= (unsigned char)key->ptr[i] >= ' ';
+    return is_line ? OK : init_fail(&init->error, "%s must hold one line, the key", path);
+}
+
 /* The server's own parser judges the target, the endpoint and the times. */
 static Status check_backup_block(Init *init) {
     Buf block = {0}, messages = {0};
@@ -131,7 +152,7 @@ static Status create(Init *init) {
     init_settings_add_hosts(settings, init->arguments.hosts, init->arena);
     const size_t count = settings->host_count;
     settings->began_alone = count == 1;
-    if (read_backup_ca(init) != OK ||
+    if (read_backup_ca(init) != OK || read_lost_cluster(init) != OK ||
         init_settings_check(settings, init->arena, &init->error) != OK)
         return ERR_SYNTAX;
     if (count != 1 && count != 3 && count != 5)

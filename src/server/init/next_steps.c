@@ -85,6 +85,11 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
         "The stores and backups are encrypted. NO RESTORE WORKS WITHOUT THEIR KEY, which is in\n"
         "operator/store-key and in each holdwater.conf.\n\n",
         SLICE_ARG(dir));
+    if (settings->server_names.len)
+        buf_append_lit(out, "To get the lost cluster's data, run `holdwater restore -c "
+                            "holdwater.conf` for each host, with\n"
+                            "its server stopped and its store directory empty, BEFORE you start "
+                            "any as shown below.\n\n");
     write_start(out, settings, dir, 0);
     buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
     template_write_word(out, dir);

@@ -25,6 +25,7 @@ enum {
 static const JsonField rows[] = {
     JSON_LIST_ROW(InitSettings, hosts, host_count, "hosts", JSON_STRINGS, ),
     ROW(name, STRING),
+    JSON_ROW(InitSettings, server_names, "server_names", JSON_STRING, .flags = JSON_OMIT_EMPTY),
     ROW(operator_dir, STRING),
     ROW(store_dir, STRING),
     ROW(binds_host, BOOL),
@@ -128,7 +129,7 @@ Status init_settings_make_secrets(InitSettings *settings, Arena *arena, Buf *err
         make_password(arena, &settings->system_password, &settings->system_hash) &&
         make_secret(arena, &settings->route_password) &&
         make_secret(arena, &settings->monitor_token) && make_secret(arena, &settings->s3_secret) &&
-        make_random_hex(arena, STORE_KEY_BYTES, &settings->store_key))
+        (settings->store_key.len || make_random_hex(arena, STORE_KEY_BYTES, &settings->store_key)))
         return OK;
     return init_fail(error, "cannot make passwords: this system lacks random numbers or bcrypt");
 }
@@ -136,6 +137,14 @@ Status init_settings_make_secrets(InitSettings *settings, Arena *arena, Buf *err
 static bool is_loopback(Slice host) {
     return slice_equal(host, LIT("localhost")) || slice_equal(host, LIT("::1")) ||
            (tls_host_is_address(host) && slice_starts_with(host, LIT("127.")));
+}
+
+Slice init_server_name(const InitSettings *settings, size_t host_at) {
+    Slice rest = settings->server_names, name;
+    for (size_t i = 0; settings->server_names.len && slice_cut(&rest, ',', &name); i++)
+        if (i == host_at)
+            return name;
+    return settings->hosts[host_at];
 }
 
 bool init_is_local(const InitSettings *settings) {
@@ -205,6 +214,17 @@ static Status check_host(const InitSettings *settings, size_t at, Arena *arena, 
     return OK;
 }
 
+static Status check_server_name(const InitSettings *settings, size_t at, Buf *error) {
+    const Slice name = init_server_name(settings, at);
+    if (name.len == 0 || slice_find(name, ' ') < name.len)
+        return init_fail(error, "separate --server-names with commas, without spaces");
+    for (size_t i = 0; i < at; i++)
+        if (slice_equal(name, init_server_name(settings, i)))
+            return init_fail(error, "the server name %.*s would be in the cluster twice",
+                             SLICE_ARG(name));
+    return OK;
+}
+
 static Status check_ports(const InitSettings *settings, Buf *error) {
     const int64_t ports[] = {settings->client_port, settings->cluster_port, settings->monitor_port,
                              settings->s3_port};
@@ -257,7 +277,8 @@ Status init_settings_check(const InitSettings *settings, Arena *arena, Buf *erro
     if (count > HOSTS_MAX)
         return init_fail(error, "init can set up %d hosts at most", HOSTS_MAX);
     for (size_t i = 0; i < count; i++)
-        if (check_host(settings, i, arena, error) != OK)
+        if (check_host(settings, i, arena, error) != OK ||
+            check_server_name(settings, i, error) != OK)
             return ERR_SYNTAX;
     if (count == 2)
         return init_fail(error,

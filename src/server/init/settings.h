@@ -14,6 +14,7 @@ typedef struct InitSettings {
     Slice name, operator_dir, store_dir;
     Slice *hosts;
     size_t host_count;
+    Slice server_names; /* "a,b,c", for the first hosts; the others go by their own names */
     bool binds_host, began_alone;
     int64_t client_port, cluster_port, monitor_port, s3_port, days;
     Slice backup_to, backup_endpoint, backup_region, backup_every, backup_keep;
@@ -37,6 +38,7 @@ MUST_CHECK Status init_settings_check(const InitSettings *settings, Arena *arena
 MUST_CHECK Status init_settings_parse(Slice json, Arena *arena, Buf *error, InitSettings *out);
 void init_settings_write(Buf *out, const InitSettings *settings);
 
+Slice init_server_name(const InitSettings *settings, size_t host_at);
 /* Whether the hosts are loopback addresses, and so share this machine. */
 bool init_is_local(const InitSettings *settings);
 bool init_backs_up_to_s3(const InitSettings *settings);

@@ -100,7 +100,7 @@ void template_write_config(Buf *out, const InitSettings *settings, size_t host_a
     const Slice host = settings->hosts[host_at], listen = listen_host(settings, host);
     buf_append_lit(out,
                    "# Written by `holdwater init`. {config_dir} is the folder of this file.\n");
-    write_option(out, "server_name", host);
+    write_option(out, "server_name", init_server_name(settings, host_at));
     buf_append_lit(out, "CERTIFICATES: {\n"
                         "  cert_file: \"{config_dir}/server.pem\"\n"
                         "  key_file: \"{config_dir}/server.key\"\n"

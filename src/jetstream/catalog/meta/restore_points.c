@@ -117,23 +117,21 @@ bool restore_points_cover_all(const RestorePoints *points) {
 
 bool restore_points_differ(const RestorePoints *points) {
     const Catalog *catalog = points->catalog;
+    const int64_t own = points->has_file ? points->own.at : POINT_NEWEST;
     const Member *member;
-    const Point *previous = NULL;
-    bool has_unrestored = false, goes_back = false;
+    bool are_equal = true, goes_back = false;
+    int64_t at;
 
     if (!catalog->members || journal_leader(&catalog->group))
         return false;
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
         const Point *point = restored_to(points, member);
-        if (!is_online(points, member))
+        if (!find_point(points, member, &at))
             continue;
-        if (point && previous && point->at != previous->at)
-            return true;
-        has_unrestored |= !point;
-        goes_back |= point && point->at != POINT_NEWEST && !point->is_latest;
-        previous = point ? point : previous;
+        are_equal &= at == own;
+        goes_back |= point && at != POINT_NEWEST && !point->is_latest;
     }
-    return has_unrestored && goes_back;
+    return goes_back && !are_equal;
 }
 
 bool restore_points_write_trouble(const RestorePoints *points, Buf *out) {

@@ -1,8 +1,8 @@
 /* RestorePoints: the points in time that the members' stores were restored to. A rescue goes on
  * from the newest store. If the points differ, that would undo the restore of the others, so it
  * waits for an operator. A store that was restored without a point, or not at all, has its newest
- * state. Whoever restores the latest point does not want to go back, so that agrees with a store
- * that was not restored. */
+ * state. Whoever restores the latest point does not want to go back, so that alone makes nobody
+ * wait: each host may have a target of its own. */
 #pragma once
 
 #include "jetstream/catalog/catalog.h"
