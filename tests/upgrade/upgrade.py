@@ -99,7 +99,7 @@ def sequences_of(info):
     """From the first to the last, without those of its jump."""
     first, last = info["state"]["first_seq"], info["state"]["last_seq"]
     jump = info.get("hw_jump")
-    if not jump or first > jump["last_seq"]:
+    if not jump or not first <= jump["last_seq"] < last:
         return range(first, last + 1)
     return itertools.chain(range(first, jump["last_seq"] + 1), range(jump["next_seq"], last + 1))
 
