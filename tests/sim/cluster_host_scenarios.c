@@ -275,6 +275,27 @@ static void watcher_sees_no_entry_that_is_cut(void) {
     cluster_finish();
 }
 
+/* Soon after a rescue, a start beyond the end means that the watcher has seen lost messages. Not so
+ * if the followers have only applied more than the leader. */
+static void watcher_is_ahead_of_a_rescued_leader(void) {
+    begin(3);
+    book->created = MAYBE; /* so that no client deletes it meanwhile */
+    cluster_rescue(a, false);
+    book->created = YES;
+    give_lead_to(a);
+    publish(a, book, 2);
+    Watcher *watcher = watch(b);
+    const uint64_t seen = watcher->stream_seq;
+    world.servers[a].is_disk_stalled = true;
+    (void)client_publish(a, book);
+    world_run(NEXT_UPDATE_MS / 2);
+    if (watcher->stream_seq == seen)
+        seed_fail("the followers do not commit without the leader's disk");
+    watcher_move(watcher, a);
+    world_run(NEXT_UPDATE_MS / 2);
+    cluster_finish();
+}
+
 static void watcher_resumes_on_an_older_replica(void) {
     begin(3);
     Watcher *watcher = watch(b);
@@ -456,6 +477,7 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(cut_off_replica_lists_nothing_expired),
     SCENARIO(cut_off_replica_skips_no_damaged_message),
     SCENARIO(watcher_sees_no_entry_that_is_cut),
+    SCENARIO(watcher_is_ahead_of_a_rescued_leader),
     SCENARIO(watcher_resumes_on_an_older_replica),
     SCENARIO(snapshot_comes_under_a_watcher),
     SCENARIO(disk_hangs_under_a_watcher),

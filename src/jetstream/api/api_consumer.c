@@ -3,6 +3,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/route/host_route.h"
+#include "jetstream/consumer/consumer_resume.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/message/stream_wait.h"
@@ -105,8 +106,12 @@ static void create(ApiCall *call, CreateForm form) {
     /* A repeated request needs no entry, which would prove the lead. Sources repeat none. */
     bool is_repeat = request.config->name.len && !request.config->sourcing &&
                      consumer_set_find(stream->serving, request.config->name);
-    if (is_repeat ? stream_confirm_lead(stream, call)
-                  : stream_queue_behind_confirmations(stream, call)) {
+    const bool may_be_ahead =
+        !request.config->sourcing &&
+        consumer_starts_beyond_dense_end(stream, request.config->opt_start_seq,
+                                         jetstream_now_ns(call->js));
+    if (is_repeat || may_be_ahead ? stream_confirm_lead(stream, call)
+                                  : stream_queue_behind_confirmations(stream, call)) {
         consumer_config_free(request.config);
         return;
     }

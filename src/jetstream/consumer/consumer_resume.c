@@ -15,10 +15,10 @@ static bool is_watcher(const Consumer *consumer) {
 }
 
 /* A replica without a leader may merely be behind. */
-static bool is_beyond_dense_end(const Consumer *consumer, const Jump *jump) {
-    const Stream *stream = consumer_stream(consumer);
-    return jump->to == jump->from && consumer->next_seq > stream_next_seq(stream) &&
-           consumer->created_ns - RESUME_NS_MAX <= jump->time_ns && !stream->config->has_mirror &&
+bool consumer_starts_beyond_dense_end(const Stream *stream, uint64_t start, int64_t created_ns) {
+    const Jump *jump = jumps_newest(&stream->jumps);
+    return jump && jump->to == jump->from && start > stream_next_seq(stream) &&
+           created_ns - RESUME_NS_MAX <= jump->time_ns && !stream->config->has_mirror &&
            (!stream->group.replica || journal_leader(&stream->group));
 }
 
@@ -31,7 +31,8 @@ void consumer_resume_after_jump(Consumer *consumer) {
         return;
     if (is_watcher(consumer) && jumps_is_lost(jumps, start - 1))
         consumer_reset_to_lasts(consumer); /* they replace the lost values */
-    else if (is_beyond_dense_end(consumer, newest))
+    else if (consumer_starts_beyond_dense_end(consumer_stream(consumer), consumer->next_seq,
+                                              consumer->created_ns))
         consumer_reset(consumer, newest->from + 1); /* others get the sequences that it has seen */
 }
 
