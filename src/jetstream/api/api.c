@@ -248,18 +248,20 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message, Sli
     js->api->relay_origin = 0;
 }
 
-/* Snapshots and restores have advisories of their own, which name the client. */
-static bool has_own_advisories(Slice subject) {
+/* Their own advisories or log lines name the client. */
+static bool names_its_client(Slice subject) {
     return slice_starts_with(subject, LIT("$JS.API.STREAM.SNAPSHOT.")) ||
+           slice_starts_with(subject, LIT("$JS.API.STREAM.DELETE.")) ||
+           slice_starts_with(subject, LIT("$JS.API.STREAM.PURGE.")) ||
            slice_starts_with(subject, LIT("$JS.API.STREAM.RESTORE."));
 }
 
-/* Only where advisories are wanted, since it is longer than most requests. */
+/* Only where it is wanted, since it is longer than most requests. */
 static Slice identity_of_sender(const ApiPort *port, const Message *message, Buf *out) {
     Port *from = message->from;
 
     if (from && from->ops->identify &&
-        (has_own_advisories(message->subject) ||
+        (names_its_client(message->subject) ||
          api_advisory_is_wanted(port->api->js, port->account, LIT("ADVISORY.API"))))
         from->ops->identify(from, out);
     return buf_slice(out);

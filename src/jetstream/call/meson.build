@@ -10,6 +10,7 @@ jetstream_sources += files(
   'remote_pulls.c',
   'remote_reads.c',
   'remote_request.c',
+  'removal_log.c',
   'group_view.c',
   'jetstream_root.c',
   'late_answer.c',

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "jetstream/call/removal_log.h"
 #include "jetstream/catalog/account_transfer.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -203,6 +204,8 @@ static void apply_delete(const Applied *applied) {
         removal_of_deletion(asset_account(asset), applied->record->time_ns,
                             catalog->is_started ? jetstream_now_ns(catalog->js) : 0);
     if (catalog->is_started) {
+        removal_log_deletion(&(LoggedRemoval){asset_account(asset), asset->config->name,
+                                              applied->record->time_ns, applied->call});
         catalog_tell_removed(catalog, asset, &removal, goes_on ? NULL : applied->call);
     } else {
         Stream *stream = catalog_stream_of(catalog, group);

@@ -150,6 +150,7 @@ struct StreamParts {
     struct PurgeWalk *purge;           /* that is being applied; NULL: none */
     ApiCall *purge_call;               /* its request, once this server has lost the leadership */
     struct PurgeWalk *paused_walk;     /* of a purge or rollup, between two steps */
+    uint64_t purge_quiet_ns;           /* mono: no partial purge is logged before */
 
     /* Checkpoints. */
     uint64_t heap_count;         /* live messages that are kept in memory */

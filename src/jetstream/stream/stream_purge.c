@@ -1,10 +1,14 @@
 /* Delete and purge: proposed by the API, decided when applied. */
 #include "base/bytes.h"
+#include "io/clock.h"
 #include "jetstream/call/call.h"
+#include "jetstream/call/removal_log.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
+#include "proto/bucket.h"
+#include "proto/subject.h"
 
 enum { DELETE_BYTES = 9, PURGE_BYTES = 16 };
 
@@ -145,6 +149,23 @@ static void answer_purge(Stream *stream, const Record *record, ApiCall *call, Ap
     api_finish(call, &out);
 }
 
+/* Object clients purge one subject at each put, delete and rename. Of other partial purges, which
+ * may come once for each key, the first in an interval is logged. */
+static void log_purge(Stream *stream, const Record *record, const ApiCall *call, uint64_t purged) {
+    enum { INTERVAL_S = 60 };
+    const Slice name = stream_name(stream), filter = record->subject;
+    const bool is_partial = filter.len || stream->state.messages;
+    const uint64_t now_ns = clock_mono_ns();
+
+    if ((bucket_is_object_stream(name) && filter.len && subject_is_literal(filter)) ||
+        (is_partial && now_ns < stream->parts->purge_quiet_ns))
+        return;
+    if (is_partial)
+        stream->parts->purge_quiet_ns = now_ns + (uint64_t)INTERVAL_S * NS_PER_S;
+    removal_log_purge(&(LoggedRemoval){account_name(stream->account), name, record->time_ns, call},
+                      filter, purged);
+}
+
 bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, bool is_live) {
     StreamParts *parts = stream->parts;
     ApiError error = parts->purge ? API_OK : begin_purge(stream, record);
@@ -168,6 +189,8 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
         if (stream->serving != stream->consumers)
             consumer_set_on_purged(stream->serving, record->subject, result.first_kept);
     }
+    if (call && !call->endpoint->on_applied && result.purged)
+        log_purge(stream, record, call, result.purged);
     if (call)
         answer_purge(stream, record, call, API_OK, result.purged);
     return true;

@@ -11,6 +11,7 @@
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
+#include "proto/json_members.h"
 
 /* The catalog may wait 4 s for its leader, and as long for that of the stream. */
 #define ANSWER_WAIT_NS ((uint64_t)10 * NS_PER_S)
@@ -43,7 +44,7 @@ static void begin_headers(Buf *out, const StreamChange *change) {
         header_append(out, BUCKET_MARK_HEADER, change->mark);
 }
 
-static void call_catalog(JetStream *js, Account *account, StreamVerb verb, Slice stream,
+static void call_catalog(JetStream *js, Account *account, StreamVerb verb, Slice stream, Slice user,
                          const Message *message) {
     const ApiEndpoint *endpoint = &ENDPOINTS[verb];
     const Slice subject =
@@ -52,11 +53,18 @@ static void call_catalog(JetStream *js, Account *account, StreamVerb verb, Slice
 
     buf_append(&content, message->headers);
     buf_append(&content, message->payload);
+    if (verb == STREAM_DELETE && user.len) { /* for the log */
+        buf_append_char(&content, '{');
+        json_add_text(&content, "acc", account_name(account));
+        json_add_text(&content, "user", user);
+        buf_append_char(&content, '}');
+    }
     ApiCall *call = api_call_make(js->api, account, endpoint, subject, stream, message->reply,
                                   buf_slice(&content));
     buf_done(&content);
     call->headers = slice_first(call->body, message->headers.len);
-    call->body = slice_from_at(call->body, message->headers.len);
+    call->client = slice_from_at(call->body, message->headers.len + message->payload.len);
+    call->body = slice_from(call->body.ptr + message->headers.len, message->payload.len);
     api_move(call, js->home->all[0]);
 }
 
@@ -67,7 +75,9 @@ static bool send_to_catalog(BusRequest *base, const Message *message) {
 
     worker_fence(home); /* all workers hear of the inbox first */
     call_catalog(access->js, access->account, request->change.verb,
-                 bucket_object_stream(home->turn, access->bucket), message);
+                 bucket_object_stream(home->turn, access->bucket),
+                 access->principal.user.len ? access->principal.user : access->principal.key_id,
+                 message);
     return true;
 }
 
@@ -146,7 +156,7 @@ void stream_request_unmark(Stream *stream) {
         return;
     begin_headers(&headers, &change);
     header_end(&headers);
-    call_catalog(stream->js, stream->account, change.verb, stream_name(stream),
+    call_catalog(stream->js, stream->account, change.verb, stream_name(stream), (Slice){0},
                  &(Message){.headers = buf_slice(&headers), .payload = change.config});
     buf_done(&headers);
 }
