@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "move/admin_connect.h"
+#include "move/restore/key_restore.h"
 #include "move/restore/stream_restore.h"
 
-enum { RESTORED, INCOMPLETE, NOT_RESTORED };
 enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 
 /* These go on to export-stream as they are. */
@@ -25,7 +25,8 @@ typedef struct Command {
     StreamRename rename;
     BackupReader reader;
     StreamRestore restore;
-    json_t *login; /* what the server says of it; may be NULL */
+    KeyRestore keys; /* instead, with --keys */
+    json_t *login;   /* what the server says of it; may be NULL */
 } Command;
 
 static int usage(void) {
@@ -34,6 +35,8 @@ static int usage(void) {
         "Restores one stream (KV_<bucket>, OBJ_<bucket>) into the account of the login.\n"
         "  --as NAME           under another name, beside the original\n"
         "  --at TIME           as it was then, such as 2026-12-01T09:00:00Z\n"
+        "  --keys PATTERN      puts these keys of the live bucket back, after a preview\n"
+        "  --force             with --keys: does not ask\n"
         "  --account NAME      its account in the backup (default: that of the login)\n"
         "  --from SERVER       reads only that server's backup\n"
         "  --history ID        where the backups are of several histories\n"
@@ -48,7 +51,7 @@ static int usage(void) {
 }
 
 static bool parse(Command *command, int argc, char **argv) {
-    const char *replicas = NULL;
+    const char *replicas = NULL, *force = NULL;
     Flag flags[] = {[PASSED_FLAGS] = ADMIN_FLAGS(&command->admin),
                     {"to", &command->admin.side.urls, false},
                     {"c", &command->passed[PASSED_CONFIG], false},
@@ -56,6 +59,8 @@ static bool parse(Command *command, int argc, char **argv) {
                     {"account", &command->account, false},
                     {"as", &command->as, false},
                     {"replicas", &replicas, false},
+                    {"keys", &command->keys.keys, false},
+                    {"force", &force, true},
                     {"json", &command->json, true}};
 
     for (size_t i = 0; i < PASSED_FLAGS; i++)
@@ -63,7 +68,12 @@ static bool parse(Command *command, int argc, char **argv) {
     const int first = flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
     if (first < 0 || argc - first != (command->passed[PASSED_CONFIG] ? 0 : 1))
         return false;
+    if (command->keys.keys ? command->as || replicas : force != NULL)
+        return false;
     command->target = argv[first];
+    command->keys.stream = command->stream;
+    command->keys.is_forced = force != NULL;
+    command->keys.is_json = command->json != NULL;
     return command->stream && flag_number(replicas, 1, REPLICAS_MAX, &command->restore.replicas);
 }
 
@@ -98,9 +108,16 @@ static bool choose_account(Command *command) {
 static bool is_name_free(Command *command) {
     Side *to = &command->admin.side;
     if (succeeded(side_call(to, NULL, "STREAM.INFO.%s", command->rename.name.ptr)))
-        return side_fail(to, "a stream of that name exists. Choose another name with --as, or "
-                             "delete the stream first");
+        return side_fail(to, "a stream of that name exists. Choose another name with --as, put a "
+                             "bucket's keys back with --keys, or delete the stream first");
     return to->code == CODE_NO_STREAM;
+}
+
+static void print_warnings(const Command *command, const char *member) {
+    const json_t *lines = json_object_get(command->reader.head, member);
+
+    for (size_t i = 0; i < json_array_size(lines) && !command->json; i++)
+        (void)fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(lines, i)));
 }
 
 static bool open_backup(Command *command) {
@@ -116,7 +133,10 @@ static bool open_backup(Command *command) {
         words[count++] = command->passed[i];
     }
     words[count] = command->target;
-    if (backup_reader_open(&command->reader, words))
+    const bool is_open = backup_reader_open(&command->reader, words);
+    print_warnings(command, "problems");
+    print_warnings(command, "warnings");
+    if (is_open)
         return true;
     const char *error = text_of(command->reader.head, "error");
     return side_fail(&command->admin.side, "%s", error[0] ? error : "the backup was not read");
@@ -169,8 +189,12 @@ static bool run(Command *command) {
     if (!stream_rename_init(&command->rename, command->stream,
                             command->as ? command->as : command->stream))
         return side_fail(to, "the name is not valid: use letters, digits, - and _");
-    if (!admin_connect(&command->admin, ADMIN_APP) || !choose_account(command) ||
-        !is_name_free(command) || !open_backup(command))
+    if (!admin_connect(&command->admin, ADMIN_APP) || !choose_account(command))
+        return false;
+    if (command->keys.keys)
+        return key_restore_prepare(&command->keys) && open_backup(command) &&
+               key_restore_run(&command->keys);
+    if (!is_name_free(command) || !open_backup(command))
         return false;
     drop_foreign_policy(command);
     drop_rules_of_copy(command);
@@ -204,11 +228,9 @@ static void print_json(const Command *command, const char *error) {
 
 static void print_text(const Command *command, const char *error) {
     const StreamRestore *restore = &command->restore;
-    const json_t *head = command->reader.head, *problems = json_object_get(head, "problems");
+    const json_t *head = command->reader.head;
     const char *name = command->rename.name.ptr, *account = account_of_login(command);
 
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        (void)fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(problems, i)));
     if (error) {
         (void)fprintf(stderr, "holdwater: restore: %s %s: %s\n", name,
                       restore->exists ? "is created, but not verified" : "is not restored", error);
@@ -230,19 +252,28 @@ static void print_text(const Command *command, const char *error) {
                      name);
 }
 
+static int finish(const Command *command, const char *error) {
+    const bool has_problems =
+        json_array_size(json_object_get(command->reader.head, "problems")) > 0;
+
+    (command->json ? print_json : print_text)(command, error);
+    return !command->restore.exists ? NOT_RESTORED : error || has_problems ? INCOMPLETE : RESTORED;
+}
+
 int restore_command_run(int argc, char **argv) {
     Command command = {.admin.side.program = "holdwater restore",
-                       .restore = {&command.admin.side, &command.reader, &command.rename}};
+                       .restore = {&command.admin.side, &command.reader, &command.rename},
+                       .keys = {&command.admin.side, &command.reader}};
 
     if (!parse(&command, argc - 1, argv + 1))
         return usage();
     const char *error = run(&command) ? NULL : buf_text(&command.admin.error);
-    const bool has_problems = json_array_size(json_object_get(command.reader.head, "problems")) > 0;
-    (command.json ? print_json : print_text)(&command, error);
+    const int code =
+        command.keys.keys ? key_restore_finish(&command.keys, error) : finish(&command, error);
     backup_reader_close(&command.reader);
     stream_rename_done(&command.rename);
     json_decref(command.login);
     admin_close(&command.admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
-    return !command.restore.exists ? NOT_RESTORED : error || has_problems ? INCOMPLETE : RESTORED;
+    return code;
 }

@@ -130,13 +130,13 @@ static Status restore_near_time(Download *download, const Manifest *manifest,
                          ? "without the key, this server is restored to its backup of "
                          : "this server's log does not reach that point, so it is restored to ",
                      manifest->name.time_ns, ". A transaction in between may be incomplete");
+        download->reached_ns = manifest->name.time_ns;
         return restore_to(download, folder, (RestorePoint){0});
     }
     if (status != ERR_RANGE || previous->files.len == 0)
         return status;
-    add_line(&download->damages,
-             "no backup has the log of that time, so this server is restored to ",
-             previous->name.time_ns, "");
+    download->is_in_gap = true;
+    download->reached_ns = previous->name.time_ns;
     download->report = (RestoreReport){0};
     status = fetch(download, previous, folder);
     return status == OK ? restore_to(download, folder, (RestorePoint){0}) : status;
@@ -260,6 +260,7 @@ static Status run(Download *download) {
         add_line(&download->warnings, "this server's backup is of ", name->time_ns,
                  ". Its replicas catch up from the others; streams that only it had lose what was "
                  "written later");
+    download->reached_ns = choice->after ? choice->time_ns : name->time_ns;
     status = restore_alone(download, &manifest);
     manifest_done(&manifest);
     return status;

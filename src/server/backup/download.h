@@ -16,7 +16,9 @@ typedef struct Download {
     /* The results. The caller frees both texts, which have a sentence in each line. */
     RestoreReport report;
     Buf warnings, damages;
-    Fetch fetch; /* private */
+    int64_t reached_ns; /* the store is as of then */
+    bool is_in_gap; /* no backup has the log of the chosen time, so the one before it was taken */
+    Fetch fetch;    /* private */
 } Download;
 
 /* A missing or corrupt chunk is a damage, and the rest is restored. After a failure report.why has

@@ -111,22 +111,30 @@ static bool put(void *cookie, Slice bytes) {
            fwrite(bytes.ptr, 1, bytes.len, stdout) == bytes.len && fflush(stdout) == 0;
 }
 
+static void add_lines(Buf *out, const char *name, Slice text) {
+    VEC(Slice) lines = {0};
+
+    for (Slice line; text.len && slice_cut(&text, '\n', &line);)
+        vec_push(&lines, line);
+    json_add_list(out, name, lines.at, lines.len);
+    vec_done(&lines);
+}
+
 static bool write_stream(StreamSearch *search) {
-    VEC(Slice) problems = {0};
     Buf head = {0};
 
-    for (Slice rest = buf_slice(&search->problems), line;
-         rest.len && slice_cut(&rest, '\n', &line);)
-        vec_push(&problems, line);
     buf_append_char(&head, '{');
     json_add_text(&head, "account", search->account);
     json_add_text(&head, "server", slice_of_text(search->best.server));
     json_add_time(&head, "time", search->best.time_ns);
-    json_add_list(&head, "problems", problems.at, problems.len);
+    if (stream_search_misses_time(search, &search->best))
+        json_add_time(&head, "requested_time", search->point.time_ns);
+    json_add_true_if(&head, "incomplete", !stream_copy_is_whole(&search->best));
+    add_lines(&head, "problems", buf_slice(&search->problems));
+    add_lines(&head, "warnings", buf_slice(&search->best.warnings));
     buf_printf(&head, ",\"config\":%.*s}\n", SLICE_ARG(buf_slice(&search->best.facts.config)));
     const bool is_written =
         put(search, buf_slice(&head)) && stored_stream_read(search->best.stream, put, search);
-    vec_done(&problems);
     buf_done(&head);
     return is_written;
 }

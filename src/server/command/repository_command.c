@@ -334,12 +334,17 @@ int repository_command_plan(const RepositoryCommand *command, Buf *out) {
 
 /* ---- restore ---- */
 
-static void write_point(Buf *out, const OpenTarget *source, const RestoreChoice *choice) {
+/* Without --at, a member whose backup is older catches up to the cluster's point. */
+static void write_point(Buf *out, const OpenTarget *source, const Download *download) {
+    const RestoreChoice *choice = &download->choice;
+    const int64_t time_ns = choice->is_time_given ? download->reached_ns : choice->time_ns;
     const Slice server = open_target_server(source, source->chosen);
     if (source->command->is_json) {
         buf_append_lit(out, ",\"server\":");
         json_write_string(out, server);
-        json_add_time(out, "time", choice->time_ns);
+        json_add_time(out, "time", time_ns);
+        if (time_ns != choice->time_ns)
+            json_add_time(out, "requested_time", choice->time_ns);
         report_history_key(out, "history", choice->history.key);
         return;
     }
@@ -349,9 +354,12 @@ static void write_point(Buf *out, const OpenTarget *source, const RestoreChoice 
         buf_append_lit(out, "; `holdwater backup --list` shows the others\n");
     }
     buf_printf(out, "server \"%.*s\", point in time: ", SLICE_ARG(server));
-    time_write(out, choice->time_ns);
-    buf_append(out,
-               choice->is_shared ? LIT(" (the same on all servers of the cluster)\n") : LIT("\n"));
+    time_write(out, time_ns);
+    if (time_ns != choice->time_ns)
+        buf_append_lit(out, " (not the time of --at)");
+    else if (choice->is_shared)
+        buf_append_lit(out, " (the same on all servers of the cluster)");
+    buf_append_char(out, '\n');
 }
 
 static void write_failure(Buf *out, Status status, const Download *download) {
@@ -386,9 +394,15 @@ static int restore(const OpenTarget *source, RestoreWish wish, Download *downloa
         return STORE_NOT_DONE;
     }
     const Status status = download_run(download);
+    if (download->is_in_gap) {
+        buf_append_lit(&download->damages,
+                       "no backup has the log of that time, so this server is restored to ");
+        time_write(&download->damages, download->reached_ns);
+        buf_append_char(&download->damages, '\n');
+    }
     const bool is_json = source->command->is_json && status == OK;
     if (status == OK)
-        write_point(out, source, &download->choice);
+        write_point(out, source, download);
     else
         write_failure(out, status, download);
     report_lines(out, is_json, "errors", "error", &download->damages);

@@ -33,6 +33,7 @@ static void copy_done(StreamCopy *copy) {
         (void)nftw(copy->dir, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS);
     path_free(copy->dir);
     mem_free(copy->server);
+    buf_done(&copy->warnings);
     buf_done(&copy->facts.config);
     buf_done(&copy->facts.problems);
 }
@@ -42,7 +43,23 @@ static void note(Buf *out, const StreamCopy *copy, Slice lines) {
         buf_printf(out, "backup of %s: %.*s\n", copy->server, SLICE_ARG(line));
 }
 
-static bool is_whole(const StreamCopy *copy) {
+bool stream_search_misses_time(const StreamSearch *search, const StreamCopy *copy) {
+    return search->point.has_time && copy->time_ns != search->point.time_ns;
+}
+
+static void note_missed_time(const StreamSearch *search, const StreamCopy *copy, Buf *out) {
+    if (!stream_search_misses_time(search, copy))
+        return;
+    buf_printf(out, "backup of %s: it is as of ", copy->server);
+    time_write(out, copy->time_ns);
+    buf_printf(out, ", not the time of --at. %s\n",
+               copy->is_in_gap || copy->time_ns > search->point.time_ns
+                   ? "The log between the two was recycled before a backup had it"
+                   : "If that server still has its store, run `holdwater backup --cluster` and "
+                     "restore again");
+}
+
+bool stream_copy_is_whole(const StreamCopy *copy) {
     return !copy->is_store_damaged && !copy->facts.corrupt_messages && !copy->facts.problems.len;
 }
 
@@ -62,8 +79,8 @@ static bool is_ahead(const StreamCopy *one, const StreamCopy *other) {
 }
 
 static bool is_better(const StreamCopy *a, const StreamCopy *b) {
-    if (is_whole(a) != is_whole(b))
-        return is_whole(a);
+    if (stream_copy_is_whole(a) != stream_copy_is_whole(b))
+        return stream_copy_is_whole(a);
     return is_ahead(a, b) || (!is_ahead(b, a) && a->time_ns > b->time_ns);
 }
 
@@ -95,6 +112,7 @@ static void note_absence(StreamSearch *search, const StreamCopy *copy,
                held > STREAMS_NAMED_MAX ? ", and more"
                : held                   ? ""
                                         : " it had no streams");
+    note_missed_time(search, copy, out);
 }
 
 static void open_copy(StreamSearch *search, StreamCopy *copy) {
@@ -140,8 +158,6 @@ static void examine(StreamSearch *search, StreamCopy *copy, Status status,
             note(&search->problems, copy, LIT("give --work-dir a folder with more room"));
         return;
     }
-    if (search->point.has_time && (!copy->time_ns || search->point.time_ns < copy->time_ns))
-        copy->time_ns = search->point.time_ns;
     if (check_command_find_losses(copy->dir, search->point.key, false, &losses) != OK ||
         losses.is_any || report->damaged_blocks || report->is_mark_lost) {
         copy->is_store_damaged = true;
@@ -169,6 +185,8 @@ static void search_plain(StreamSearch *search, const char *path, const char *ser
     const Status status = backup_restore(path, copy.dir, &search->point, &report);
 
     copy.time_ns = report.end_ns;
+    if (search->point.has_time && (!copy.time_ns || search->point.time_ns < copy.time_ns))
+        copy.time_ns = search->point.time_ns;
     examine(search, &copy, status, &report);
     copy_done(&copy);
 }
@@ -197,7 +215,10 @@ static bool search_repository(StreamSearch *search, const Repositories *all, Rep
     note(status == ERR_NOT_FOUND ? &search->absences : &search->problems, &copy, buf_slice(&why));
     if (status == OK) {
         status = download_run(&download);
-        copy.time_ns = (choice->after ? choice->after : choice->before)->time_ns;
+        copy.time_ns = download.reached_ns;
+        copy.is_in_gap = download.is_in_gap;
+        note(status == OK ? &copy.warnings : &search->problems, &copy,
+             buf_slice(&download.warnings));
         copy.history_id = (choice->after ? choice->after : choice->before)->history.id;
         if (copy.history_id > (uint64_t)choice->time_ns) /* it began after the point */
             copy.history_id = choice->before ? choice->before->history.id : 0;
@@ -250,6 +271,8 @@ void stream_search_run(StreamSearch *search) {
     else if (disk_list(to, on_folder, search) != OK)
         buf_printf(&search->problems, "cannot list the folder %s\n", to);
     note(&search->problems, &search->best, buf_slice(&search->best.facts.problems));
+    if (search->best.stream)
+        note_missed_time(search, &search->best, &search->problems);
 }
 
 void stream_search_done(StreamSearch *search) {

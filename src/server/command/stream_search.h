@@ -10,6 +10,8 @@ typedef struct StreamCopy {
     char *dir, *server;
     int64_t time_ns; /* it is the stream as of then */
     bool is_store_damaged;
+    bool is_in_gap;        /* as in Download */
+    Buf warnings;          /* lines */
     uint32_t rescue_epoch; /* of the stream's assignment */
     uint64_t history_id;   /* of the backup */
     StoredStream *stream;  /* NULL: there is no copy */
@@ -35,3 +37,7 @@ typedef struct StreamSearch {
 
 void stream_search_run(StreamSearch *search);
 void stream_search_done(StreamSearch *search);
+
+bool stream_copy_is_whole(const StreamCopy *copy);
+/* The copy is of another time than the one that was asked for. */
+bool stream_search_misses_time(const StreamSearch *search, const StreamCopy *copy);
