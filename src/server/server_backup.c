@@ -14,6 +14,7 @@
 #include "server/command/check_command.h"
 #include "server/schedule/backup_thread.h"
 #include "server/server_private.h"
+#include "store/log/log_hold.h"
 #include "store/tool/backup.h"
 
 enum {
@@ -41,6 +42,7 @@ typedef struct ServerBackup {
     uint64_t requested_run; /* backups go on until so many have */
     int64_t due_ns;         /* wall */
     int64_t retry_s;        /* 0: the last backup has not failed */
+    uint64_t hold_from;     /* the first segment that is held for the next backup */
     Timer timer;
     bool is_closed;
 
@@ -63,6 +65,36 @@ static uint64_t hash_of_target(const ServerBackup *backup) {
 static void tick_in(ServerBackup *backup, int64_t wait_ns) {
     if (!backup->is_closed)
         timer_set(backup->server->main, &backup->timer, clock_mono_ns() + (uint64_t)wait_ns);
+}
+
+/* ---- log that no backup has yet ---- */
+
+static Log *log_of(const Server *server) {
+    return journal_log(server->all[0]->journal);
+}
+
+/* Without a schedule, nothing says that a backup will come. */
+static uint64_t hold_bytes_max(const Server *server) {
+    const BackupBlock *block = &server->options->backup;
+    return block->every_ns && block->unsent_log_bytes_max > 0
+               ? (uint64_t)block->unsent_log_bytes_max
+               : 0;
+}
+
+static void hold_log(const ServerBackup *backup) {
+    log_hold_from(log_of(backup->server), backup->hold_from, hold_bytes_max(backup->server));
+}
+
+void server_hold_unsent_log(const Server *server, LogOptions *log) {
+    BackupStatus status = {0};
+
+    backup_thread_write_target(&status.target, server->options);
+    buf_append(&status.endpoint, server->options->backup.endpoint);
+    if (status.target.len)
+        backup_status_load(&status, server->store_dir);
+    log->hold_from = status.last_segment;
+    log->hold_bytes_max = hold_bytes_max(server);
+    backup_status_done(&status);
 }
 
 /* ---- the schedule ---- */
@@ -114,6 +146,8 @@ static void take_outcome(ServerBackup *backup) {
     backup->running = NULL;
     backup->runs++;
     if (outcome->code != STORE_NOT_DONE)
+        backup->hold_from = backup->status.last_segment;
+    if (outcome->code != STORE_NOT_DONE)
         backup->retry_s = 0;
     else if ((backup->retry_s = backup->retry_s ? 2 * backup->retry_s : RETRY_FIRST_S) >
              RETRY_MAX_S)
@@ -159,6 +193,16 @@ static void visit_catalog(Gather *visit, Worker *here) {
     server_summary_set_backup(buf_slice(&backup->shared));
 }
 
+static void begin_backup(ServerBackup *backup) {
+    const Server *server = backup->server;
+    Log *log = log_of(server);
+
+    if (log_hold_is_broken(log)) /* the gap ends with this backup */
+        backup->hold_from = log_position_segment(log_head(log));
+    backup->running = backup_thread_start(server->options, server->store_dir, log_cipher(log),
+                                          backup->identity, &backup->status);
+}
+
 static void on_visited(Gather *visit) {
     ServerBackup *backup = CONTAINER_OF(visit, ServerBackup, visit);
     const Server *server = backup->server;
@@ -171,9 +215,8 @@ static void on_visited(Gather *visit) {
     if (backup->due_ns > next_multiple(backup, now_ns)) /* the clock was set back */
         plan(backup, 0);
     if (!backup->running && !is_blocked && is_due(backup, now_ns))
-        backup->running = backup_thread_start(server->options, server->store_dir,
-                                              log_cipher(journal_log(server->all[0]->journal)),
-                                              backup->identity, &backup->status);
+        begin_backup(backup);
+    hold_log(backup);
     const int64_t tick_ns = (int64_t)(is_busy(backup) ? RUNNING_TICK_MS : TICK_MS) * NS_PER_MS,
                   left_ns = backup->due_ns - now_ns;
     tick_in(backup, left_ns > 0 && left_ns < tick_ns ? left_ns : tick_ns);
@@ -219,6 +262,7 @@ static void change_target(ServerBackup *backup, Slice target, Slice endpoint) {
         backup->requested_run = 0;
     (void)backup_thread_free(backup->last);
     backup->last = NULL;
+    backup->hold_from = status->last_segment;
 }
 
 void server_configure_backup(Server *server) {
@@ -242,6 +286,7 @@ void server_configure_backup(Server *server) {
         !slice_equal(block->endpoint, buf_slice(&status->endpoint)))
         change_target(backup, buf_slice(&target), block->endpoint);
     buf_done(&target);
+    hold_log(backup);
 
     const int64_t due_before_ns = status->every_ns == block->every_ns ? backup->due_ns : INT64_MAX;
     status->every_ns = block->every_ns;
@@ -301,6 +346,8 @@ static void backupz_page(Page *page, void *cookie) {
     Buf *out = &page->body;
 
     write_head(out, backup);
+    if (backup->status.target.len)
+        json_add_u64(out, "unsent_log_bytes", log_held_bytes(log_of(backup->server)));
     json_add_bool(out, "requested", backup->runs < backup->requested_run);
     if (outcome && backup->runs >= backup->requested_run) {
         json_add_text_unless_empty(out, "previous_target", buf_slice(&outcome->previous_target));

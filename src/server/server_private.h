@@ -187,6 +187,8 @@ void server_end_store(Server *server);
 void server_open_backup(Server *server);
 /* Once the store is open, and after each reload. */
 void server_configure_backup(Server *server);
+/* Before the store is opened, which would recycle what was held. Blocks. */
+void server_hold_unsent_log(const Server *server, LogOptions *log);
 /* MonitorFacts.write_backup; cookie is the server. */
 void server_write_backup(void *cookie, Buf *out);
 /* Asks a backup that runs to end. server_end_backup waits for it, when no mail is under way. */

@@ -83,6 +83,7 @@ static Status open_patiently(Server *server, uint64_t patience_ns) {
     const int64_t check_bytes = server->options->jetstream.index_check_bytes;
     js->journal.index_check_bytes = check_bytes < 0 ? 0 : check_bytes ? (uint64_t)check_bytes : 1;
     js->journal.watches_index_files = true;
+    server_hold_unsent_log(server, &js->journal.log);
     for (;;) {
         Status status = jetstream_open(js, server->all, &server->store);
         if (status != ERR_BUSY || clock_mono_ns() >= until)

@@ -338,6 +338,7 @@ static Status back_up(Run *run) {
         result->name = manifest.name;
         result->bytes = manifest.name.bytes;
         result->last_block = manifest.last_block;
+        result->last_segment = manifest_last_segment(&manifest);
     }
     if (result->code == STORE_DAMAGED)
         buf_printf(&result->error,

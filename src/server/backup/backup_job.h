@@ -37,7 +37,7 @@ typedef struct BackupResult {
     Buf error;       /* one line, unless the code is STORE_WHOLE */
     Buf target;      /* "<to>/<server>" */
     int64_t time_ns; /* the backup has all that the store had by then */
-    uint64_t bytes, bytes_written, last_block, backups_removed;
+    uint64_t bytes, bytes_written, last_block, last_segment, backups_removed;
     bool is_on_same_file_system;
     BackupName name;
     bool is_unchecked; /* as BACKUP_UNCHECKED */

@@ -60,7 +60,8 @@ static bool cut_path(Slice *rest, char separator, char slash, char *out) {
     for (size_t i = 0; MANIFEST_SMALL_FILES[i]; i++)
         if (strcmp(out, MANIFEST_SMALL_FILES[i]) == 0)
             return true;
-    return kept_file_parse(out, &(KeptFile){0}) || kept_file_parse_positions(out, &(KeptFile){0});
+    return strcmp(out, MANIFEST_GAP_FILE) == 0 || kept_file_parse(out, &(KeptFile){0}) ||
+           kept_file_parse_positions(out, &(KeptFile){0});
 }
 
 void checksum_line_append(Buf *text) {
@@ -185,11 +186,18 @@ bool manifest_is_packed(const Manifest *manifest) {
     return false;
 }
 
+uint64_t manifest_last_segment(const Manifest *manifest) {
+    uint64_t number = 0;
+    for (size_t i = manifest->files.len; number == 0 && i-- > 0;)
+        number = manifest_file_segment(&manifest->files.at[i]);
+    return number;
+}
+
 static unsigned lowest_version(const Manifest *manifest) {
     for (size_t i = 0; i < manifest->files.len; i++)
         if (kept_file_parse_positions(manifest->files.at[i].path, &(KeptFile){0}))
             return 2;
-    return manifest_is_packed(manifest) ? 2 : 1;
+    return manifest_is_packed(manifest) || manifest_find(manifest, MANIFEST_GAP_FILE) ? 2 : 1;
 }
 
 void manifest_write(Buf *out, const Manifest *manifest) {

@@ -110,6 +110,10 @@ bool chunk_name_parse(Slice text, char out_path[MANIFEST_PATH_BYTES], Chunk *out
 /* The files that a backup has besides segments, checkpoints and index files. Ends with NULL. */
 extern const char *const MANIFEST_SMALL_FILES[];
 
+/* Not of the store. A backup has this file if log is missing between it and the one before. So a
+ * listing of the chunks shows the gaps, and they expire with their backups. */
+#define MANIFEST_GAP_FILE "GAP"
+
 /* Segments end up in the order of the log. */
 void manifest_sort(Manifest *manifest);
 /* NULL: it has no such file. */
@@ -119,6 +123,8 @@ bool manifest_has_chunk(const Manifest *manifest, const char *path, const Chunk 
 bool manifest_is_packed(const Manifest *manifest);
 /* The number of a segment; 0 for other files. */
 uint64_t manifest_file_segment(const ManifestFile *file);
+/* 0: it has none. */
+uint64_t manifest_last_segment(const Manifest *manifest);
 
 /* out must be empty. */
 void manifest_write(Buf *out, const Manifest *manifest);

@@ -25,8 +25,10 @@ typedef struct Upload {
     uint64_t since; /* of new chunks */
     Manifest known; /* of the previous pass, or else of the previous backup */
     Manifest made;
-    bool has_missed;        /* a segment of this pass */
-    bool is_end_unreadable; /* of the log */
+    uint64_t previous_block; /* the last of the previous backup */
+    uint64_t parent;         /* as in Manifest */
+    bool has_missed;         /* a segment of this pass */
+    bool is_end_unreadable;  /* of the log */
     uint64_t bytes_written;
     Buf buffer, packed;
     Transfers transfers;
@@ -315,6 +317,27 @@ static bool has_lost_blocks(const StoreScan *scan, const ManifestFile *before,
                : !store_scan_may_be_recycled(scan, previous);
 }
 
+static bool has_gap(Upload *upload) {
+    uint64_t reached = upload->previous_block;
+    manifest_sort(&upload->made);
+    for (size_t i = 0; i < upload->made.files.len; i++) {
+        const ManifestFile *file = &upload->made.files.at[i];
+        if (file->first_block > reached + 1)
+            return true;
+        reached = file->last_block > reached ? file->last_block : reached;
+    }
+    return upload->parent == 0;
+}
+
+/* The number makes the chunk differ from that of the previous backup. */
+static Status mark_gap(Upload *upload) {
+    char text[24];
+    if (upload->since == 1 || !upload->request.may_pack || !has_gap(upload))
+        return OK;
+    return send_small_file(
+        upload, &(SnapshotText){MANIFEST_GAP_FILE, text, u64_to_decimal(upload->since - 1, text)});
+}
+
 static void sum_up(Upload *upload, const StoreSnapshot *snapshot) {
     Manifest *made = &upload->made;
     const ManifestFile *before = NULL;
@@ -372,6 +395,8 @@ static Status run_pass(Upload *upload) {
         status = send_small_file(upload, &snapshot.texts.at[i]);
     if (status == OK)
         status = await_puts(upload, 0);
+    if (status == OK && !upload->has_missed)
+        status = mark_gap(upload);
     sum_up(upload, &snapshot);
     store_snapshot_close(&snapshot);
     manifest_done(&upload->known);
@@ -408,7 +433,8 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
     Upload upload = {*request, request->repository->target, request->scan, .has_missed = true,
                      .transfers = {request->repository}};
     Status status = read_previous(&upload);
-    const uint64_t parent = continues(upload.scan, &upload.known) ? upload.known.name.number : 0;
+    upload.previous_block = upload.known.last_block;
+    upload.parent = continues(upload.scan, &upload.known) ? upload.known.name.number : 0;
     if (status == OK)
         status = remove_outdated(&upload);
     for (int i = 0; i < PASSES_MAX && status == OK && upload.has_missed; i++)
@@ -417,7 +443,7 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
         status = target_fail(upload.target, ERR_BUSY,
                              "the store replaces its data faster than %s takes it",
                              target_name(upload.target));
-    upload.known.parent = parent;
+    upload.known.parent = upload.parent;
     if (status == OK)
         *out_manifest = upload.known;
     else

@@ -16,6 +16,7 @@ typedef struct Listing {
     Histories histories;
     bool is_json, is_verify;
     Verified verified;
+    Buf gaps; /* lines, or a JSON array without its end */
     Buf *out;
 } Listing;
 
@@ -61,8 +62,55 @@ static void write_backup(const Listing *listing, const Repository *repository, s
     buf_done(&series);
 }
 
-/* The size of that history's chunks. */
-static Status measure(Repository *repository, uint64_t history, uint64_t *out_bytes) {
+static void write_gap(Listing *listing, const Repository *repository, const BackupName *from,
+                      const BackupName *to) {
+    Buf *out = &listing->gaps;
+    if (listing->is_json) {
+        begin_element(out);
+        json_add_text(out, "server", open_target_server(&listing->source, repository));
+        json_add_time(out, "from", from->time_ns);
+        json_add_time(out, "to", to->time_ns);
+        buf_append_char(out, '}');
+        return;
+    }
+    buf_printf(out, "gap: %s lacks log between its backups from ", repository->folder);
+    time_write(out, from->time_ns);
+    buf_append_lit(out, " to ");
+    time_write(out, to->time_ns);
+    buf_append_char(out, '\n');
+}
+
+/* Gaps that follow each other are shown as one. */
+static void note_gaps(Listing *listing, const Repository *repository, Series series,
+                      const ChunkSet *chunks) {
+    const BackupName *from = NULL, *previous = NULL;
+    Map64 before_gap = {0}; /* by the backup's number */
+    char path[MANIFEST_PATH_BYTES];
+    Chunk chunk;
+    Slice name;
+    void *size;
+    for (size_t at = 0; map_next(chunks, &at, &name, &size);)
+        if (chunk_name_parse(name, path, &chunk) && strcmp(path, MANIFEST_GAP_FILE) == 0)
+            map64_put(&before_gap, chunk.since - 1, size);
+    for (size_t i = 0; i < repository->backups.len; i++) {
+        if (!series_equal(repository->backups.at[i].series, series))
+            continue;
+        previous = &repository->backups.at[i];
+        if (map64_get(&before_gap, previous->number)) {
+            from = from ? from : previous;
+        } else if (from) {
+            write_gap(listing, repository, from, previous);
+            from = NULL;
+        }
+    }
+    if (from && from != previous) /* the backup after the last one is not finished */
+        write_gap(listing, repository, from, previous);
+    map64_done(&before_gap);
+}
+
+/* The size of that history's chunks. Notes its gaps too. */
+static Status measure(Listing *listing, Repository *repository, uint64_t history,
+                      uint64_t *out_bytes) {
     SeriesList series = {0};
     Status status = OK;
     for (size_t i = 0; i < repository->backups.len; i++)
@@ -73,6 +121,7 @@ static Status measure(Repository *repository, uint64_t history, uint64_t *out_by
         ChunkSet chunks = {0};
         status = repository_list_chunks(repository, series.at[i], &chunks);
         *out_bytes += chunk_set_bytes(&chunks);
+        note_gaps(listing, repository, series.at[i], &chunks);
         map_done_with_values(&chunks);
     }
     vec_done(&series);
@@ -112,7 +161,7 @@ static Status list_server(Listing *listing, Repository *repository) {
         write_backup(listing, repository, i);
     for (size_t i = 0; i < listing->histories.len && status == OK; i++) {
         uint64_t bytes;
-        status = measure(repository, listing->histories.at[i].key, &bytes);
+        status = measure(listing, repository, listing->histories.at[i].key, &bytes);
         if (!lists_each)
             write_summary(listing, repository, listing->histories.at[i].key, bytes);
     }
@@ -168,9 +217,11 @@ static int list(Listing *listing) {
     else
         buf_printf(out, "%-12s %-16s %7s %7s %14s  %-20s  %s\n", "SERVER", "HISTORY", "BACKUPS",
                    "OK", "TARGET BYTES", "FIRST", "LAST");
+    buf_append(&listing->gaps, is_json ? LIT("],\"gaps\":[") : LIT(""));
     for (size_t i = 0; i < source->chosen_count; i++)
         if (list_server(listing, &source->chosen[i]) != OK)
             return fail(source, out);
+    buf_append(out, buf_slice(&listing->gaps));
     (is_json ? write_histories_json : write_histories_text)(out, &listing->histories);
     report_lines(out, is_json, "missing_servers", "error: no complete backup of server",
                  &source->missing);
@@ -201,6 +252,7 @@ int repository_command_list(const RepositoryCommand *command, bool is_verify, Bu
                          : STORE_NOT_DONE;
     buf_done(&listing.verified.damages);
     vec_done(&listing.histories);
+    buf_done(&listing.gaps);
     open_target_done(&listing.source);
     return code;
 }

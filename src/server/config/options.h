@@ -206,6 +206,7 @@ typedef struct BackupBlock {
     Slice endpoint, region, ca_file, access_key, secret_key, credentials_file;
     int64_t every_ns; /* 0: only on request */
     int64_t keep_ns;  /* 0: for ever */
+    int64_t unsent_log_bytes_max;
 } BackupBlock;
 
 /* Where tokens of accounts come from. */

@@ -20,6 +20,8 @@ enum {
 #define READ(name, handler, member)                                                                \
     { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(BackupBlock, member), 0, 0, handler }
 
+enum { UNSENT_LOG_DEFAULT_BYTES = 1024 * 1024 * 1024 };
+
 static DirectiveHandler read_to, read_endpoint, read_region, read_every, read_keep;
 
 static const Directive rows[] = {
@@ -32,6 +34,7 @@ static const Directive rows[] = {
     {"credentials_file", DIRECTIVE_USER, offsetof(BackupBlock, credentials_file)},
     READ("every", read_every, every_ns),
     READ("keep", read_keep, keep_ns),
+    {"max_unsent_log", DIRECTIVE_SIZE, offsetof(BackupBlock, unsent_log_bytes_max)},
 };
 
 /* ---- the target ---- */
@@ -188,7 +191,8 @@ void read_backup(OptionsReader *reader, const ConfValue *value, void *target) {
     if (value->was_used && !has_to)
         return;
     *block = (BackupBlock){.every_ns = (int64_t)EVERY_DEFAULT_S * NS_PER_S,
-                           .keep_ns = (int64_t)KEEP_DEFAULT_S * NS_PER_S};
+                           .keep_ns = (int64_t)KEEP_DEFAULT_S * NS_PER_S,
+                           .unsent_log_bytes_max = UNSENT_LOG_DEFAULT_BYTES};
     directives_read(reader, DIRECTIVE_TABLE(rows), value, block);
     if (reader->errors->len > errors_before)
         return;

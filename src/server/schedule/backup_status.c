@@ -35,6 +35,7 @@ typedef struct Stored {
     Slice target, endpoint, last_error;
     int64_t since_ns, last_success_ns, last_attempt_ns;
     Slice last_name;
+    uint64_t last_segment;
 } Stored;
 
 static const JsonField stored_rows[] = {
@@ -45,6 +46,7 @@ static const JsonField stored_rows[] = {
     JSON_ROW(Stored, last_attempt_ns, "last_attempt", JSON_INT),
     JSON_ROW(Stored, last_error, "last_error", JSON_STRING),
     JSON_ROW(Stored, last_name, "last_name", JSON_STRING),
+    JSON_ROW(Stored, last_segment, "last_segment", JSON_UINT),
 };
 static const JsonSchema stored_schema = JSON_SCHEMA("LastBackup", stored_rows);
 static const char file_name[] = "LAST_BACKUP";
@@ -65,6 +67,7 @@ void backup_status_load(BackupStatus *status, const char *store_dir) {
         status->since_ns = stored.since_ns;
         status->last_success_ns = stored.last_success_ns;
         status->last_attempt_ns = stored.last_attempt_ns;
+        status->last_segment = stored.last_segment;
         buf_clear(&status->last_error);
         buf_append(&status->last_error, stored.last_error);
         (void)backup_name_parse(stored.last_name, &status->last_name);
@@ -83,6 +86,7 @@ Status backup_status_save(const BackupStatus *status, const char *store_dir) {
     if (status->last_name.number)
         backup_name_write(&name, &status->last_name);
     stored.last_name = buf_slice(&name);
+    stored.last_segment = status->last_segment;
     json_write(&text, &stored_schema, &stored);
     const Status result = disk_write_file(path, buf_slice(&text), 0600);
     buf_done(&text);

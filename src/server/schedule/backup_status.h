@@ -15,6 +15,7 @@ typedef struct BackupStatus {
     int64_t last_attempt_ns; /* when the last one that has ended began */
     Buf last_error;          /* of that one; empty: none */
     BackupName last_name;    /* of the last complete one in a repository; number 0: none */
+    uint64_t last_segment;   /* where that one's log ends; 0: not known */
 } BackupStatus;
 
 void backup_status_copy(BackupStatus *to, const BackupStatus *from);

@@ -82,6 +82,7 @@ static void back_up_to_block(BackupThread *thread) {
         outcome->is_on_same_file_system = result.is_on_same_file_system;
         outcome->status.last_success_ns = result.time_ns;
         outcome->status.last_name = result.name;
+        outcome->status.last_segment = result.last_segment;
         buf_append(&outcome->status.last_error, buf_slice(&result.error));
         backup_result_write_json(&outcome->report, &result);
     }

@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
+#include "store/log/log_hold.h"
 #include "store/log/log_private.h"
 
 typedef struct WakeMail {
@@ -20,6 +21,7 @@ static Status open_files(Log *log);
 Status log_open_dir(const LogOptions *options, Log **out_log) {
     Log *log = mem_zalloc(sizeof *log);
     log->options = *options;
+    log_hold_from(log, options->hold_from, options->hold_bytes_max);
     if (log->options.segment_bytes == 0)
         log->options.segment_bytes = LOG_SEGMENT_BYTES;
     ASSERT(log->options.segment_bytes % BLOCK_ALIGN == 0);
@@ -108,6 +110,7 @@ void log_close(Log *log) {
     try_lock_free(log->try_lock);
     vec_done(&log->segments);
     vec_done(&log->spares);
+    vec_done(&log->hold.segments);
     vec_done(&log->wipe.queue);
     vec_done(&log->wipe.strays);
     log_traces_free(log->traces);

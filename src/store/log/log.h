@@ -26,8 +26,9 @@ typedef struct LogOptions {
     CipherOptions cipher;      /* its keys are needed until log_open_dir returned */
     struct Offload *offload;   /* for log_reader_fetch; NULL: it reads at once */
     struct AtomicCount *recovered,
-        *to_recover;    /* segments, while log_recover runs; NULL: not told */
-    bool is_read_ahead; /* log_recover has a thread that reads what comes next */
+        *to_recover;                    /* segments, while log_recover runs; NULL: not told */
+    bool is_read_ahead;                 /* log_recover has a thread that reads what comes next */
+    uint64_t hold_from, hold_bytes_max; /* until log_hold_from is called (log_hold.h) */
 } LogOptions;
 
 typedef struct LogReport { /* what recovery found */

@@ -54,6 +54,17 @@ typedef struct Segment {
     bool is_dirty; /* of a spare: log_wipe.h */
 } Segment;
 
+/* It has left Log.segments. */
+typedef struct DeadSegment {
+    uint64_t number, bytes;
+    SegmentRemains remains;
+} DeadSegment;
+
+typedef struct LogHold {
+    VEC(DeadSegment) segments;
+    AtomicCount from, bytes_max, bytes, last_recycled; /* any thread */
+} LogHold;
+
 typedef struct LogWipe {
     VEC(Segment) queue;  /* spares that wait for the helper, and are not in Log.spares */
     VEC(Segment) strays; /* dirty spares that failed, and may still exist: for the next wipe */
@@ -104,6 +115,7 @@ struct Log {
     LogCipher cipher;
     LogZeros zeros;
     LogWipe wipe;
+    LogHold hold;
 
     Mail *pending_first, *pending_last; /* batches waiting for a block */
     char *block;
@@ -188,6 +200,19 @@ void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
 size_t log_spares_max(const Log *log);
 /* max: how many stay at most. */
 void log_remove_spares(Log *log, size_t max);
+
+/* The two steps from a segment's file to a spare. */
+bool log_rename_to_spare(Log *log, uint64_t segment);
+void log_add_spare(Log *log, DeadSegment dead);
+
+/* log_hold.c */
+bool log_hold_wants(const Log *log, uint64_t segment);
+void log_hold_add(Log *log, DeadSegment dead);
+/* Releases what is no longer wanted, or exceeds a limit. */
+void log_hold_review(Log *log);
+/* For a wipe; and how many files it could not get. */
+void log_hold_release_dirty(Log *log);
+size_t log_hold_count_due(const Log *log);
 
 /* log_helper.c */
 void log_helper_run(void *cookie);

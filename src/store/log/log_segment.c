@@ -300,8 +300,8 @@ static bool exists(const char *path) {
     return true;
 }
 
-/* Its file is gone, or has another name. Returns what the file held. */
-static SegmentRemains forget_segment(Log *log, size_t i) {
+/* Its file is gone, is held, or has another name. */
+static DeadSegment forget_segment(Log *log, size_t i) {
     Segment segment = log->segments.at[i];
     vec_remove_ordered(&log->segments, i);
     SegmentRemains remains = log_traces_give_up(log, segment.number);
@@ -309,24 +309,33 @@ static SegmentRemains forget_segment(Log *log, size_t i) {
     atomic_count_set(atomic_count_table_find(log->dead, segment.number - log->base), 0);
     count_in_range(log, segment.number, -1);
     log->closed_bytes -= segment.bytes;
-    return remains;
+    /* An earlier life may have given it up already, and held it or lost the rename in a power cut.
+     */
+    if (remains == REMAINS_NONE && segment.number < log_position_segment(log->life_from))
+        remains = REMAINS_DIRTY;
+    return (DeadSegment){segment.number, segment.bytes, remains};
 }
 
-static bool recycle_one(Log *log, size_t i) {
-    Segment segment = log->segments.at[i];
-    Segment spare = {++log->spare_number_last, segment.bytes};
-    CLEANUP(path_free) char *from = path_numbered(log->log_dir, "", segment.number, ".log");
-    CLEANUP(path_free) char *to = path_numbered(log->log_dir, "spare.", spare.number, "");
-    if (disk_rename(from, to) != OK && !exists(to)) /* a rename that fails may have happened */
-        return false;
-    SegmentRemains remains = forget_segment(log, i);
-    /* An earlier life may have given it up already, and a power cut has undone only the rename. */
-    bool may_lack_traces = segment.number < log_position_segment(log->life_from);
-    spare.is_dirty = remains != REMAINS_NONE || may_lack_traces;
-    if (remains == REMAINS_DUE)
+bool log_rename_to_spare(Log *log, uint64_t segment) {
+    CLEANUP(path_free) char *from = path_numbered(log->log_dir, "", segment, ".log");
+    CLEANUP(path_free)
+    char *to = path_numbered(log->log_dir, "spare.", ++log->spare_number_last, "");
+    return disk_rename(from, to) == OK || exists(to); /* a rename that fails may have happened */
+}
+
+void log_add_spare(Log *log, DeadSegment dead) {
+    const Segment spare = {log->spare_number_last, dead.bytes, dead.remains != REMAINS_NONE};
+    (void)atomic_count_raise(&log->hold.last_recycled, dead.number);
+    if (dead.remains == REMAINS_DUE)
         vec_push(&log->wipe.queue, spare);
     else
         vec_push(&log->spares, spare);
+}
+
+static bool recycle_one(Log *log, size_t i) {
+    if (!log_rename_to_spare(log, log->segments.at[i].number))
+        return false;
+    log_add_spare(log, forget_segment(log, i));
     return true;
 }
 
@@ -349,9 +358,13 @@ static bool give_up_dead_segments(Log *log, bool (*give_up)(Log *log, size_t i))
         is_any = is_recyclable(log, i, floor);
     if (!is_any || !save_floor(log, floor))
         return false;
-    for (size_t i = 0; i < log->segments.len;)
-        if (!is_recyclable(log, i, floor) || !give_up(log, i))
+    for (size_t i = 0; i < log->segments.len;) {
+        const bool is_dead = is_recyclable(log, i, floor);
+        if (is_dead && log_hold_wants(log, log->segments.at[i].number))
+            log_hold_add(log, forget_segment(log, i));
+        else if (!is_dead || !give_up(log, i))
             i++;
+    }
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
     return true;
 }
@@ -359,6 +372,7 @@ static bool give_up_dead_segments(Log *log, bool (*give_up)(Log *log, size_t i))
 void log_recycle(Log *log) {
     if (give_up_dead_segments(log, recycle_one))
         log_remove_spares(log, log_spares_max(log));
+    log_hold_review(log);
 }
 
 void log_remove_old_segments(Log *log) {
@@ -458,6 +472,8 @@ void log_check_space(Log *log) {
     const bool was_full = log_is_full(log);
     if (was_full)
         log_recycle(log);
+    else
+        log_hold_review(log);
     log_measure_space(log);
     const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
     if (free_bytes < atomic_count_get(&log->free_for_spares) && log->spares.len > 1)

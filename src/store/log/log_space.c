@@ -166,7 +166,8 @@ void log_measure_space(Log *log) {
     uint64_t free_bytes, total;
     if (log->is_spare_coming || log->wipe.jobs_out || log->segments.len == 0)
         return;
-    uint64_t files = log->closed_bytes + log_head_segment(log)->bytes;
+    uint64_t files =
+        log->closed_bytes + log_head_segment(log)->bytes + atomic_count_get(&log->hold.bytes);
     for (size_t i = 0; i < log->spares.len; i++)
         files += log->spares.at[i].bytes;
     for (size_t i = 0; i < log->wipe.queue.len; i++)

@@ -80,6 +80,7 @@ void log_on_spare_not_removed(Log *log, Segment spare, Status status) {
 }
 
 static void queue_dirty_spares(Log *log) {
+    log_hold_release_dirty(log);
     while (log->wipe.strays.len)
         vec_push(&log->wipe.queue, vec_pop(&log->wipe.strays));
     for (size_t i = log->spares.len; i-- > 0;)
@@ -172,7 +173,7 @@ void log_wipe_some(Log *log) {
     if (log_is_wiping_head(log))
         wipe_piece_of_head(log);
     if (asked != atomic_count_get(&wipe->done) && is_wipe_over(log)) {
-        atomic_count_set(&wipe->stray_count, wipe->strays.len);
+        atomic_count_set(&wipe->stray_count, wipe->strays.len + log_hold_count_due(log));
         atomic_count_publish(&wipe->done, asked);
     }
 }

@@ -8,6 +8,7 @@ store_sources += files(
   'log_continue.c',
   'log_heal.c',
   'log_helper.c',
+  'log_hold.c',
   'log_lookup.c',
   'log_prefetch.c',
   'log_reader.c',

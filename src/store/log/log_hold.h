@@ -1,0 +1,18 @@
+/* Hold: dead segments that no backup has yet keep their files, so that the next backup sends them.
+ *
+ * For everything else they are recycled: the cleaner does not see them, and they count as room,
+ * like spares. After a restart they are dead segments again. When a limit is reached, or an erasure
+ * needs one, the hold breaks: the backups then have a gap anyway, so all are released. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+typedef struct Log Log;
+
+/* Any thread. Holds the segments from that number on, and releases earlier ones. Each call makes
+ * the log check the limits. With 0 for either, nothing is held. */
+void log_hold_from(Log *log, uint64_t segment, uint64_t bytes_max);
+/* One of those segments was recycled, and none is held until a later one is named. */
+bool log_hold_is_broken(const Log *log);
+uint64_t log_held_bytes(const Log *log);

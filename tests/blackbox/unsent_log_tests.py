@@ -1,0 +1,131 @@
+"""Log that no backup has yet stays until the next one, within limits."""
+
+import contextlib
+import datetime
+import json
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+
+from backup_schedule_tests import NEVER, back_up, reload, serve
+from run import test
+from server import until
+from volume import MIB, Bucket, volume
+from wire import Wire
+
+KEYS = 48
+
+
+@contextlib.contextmanager
+def backed_up(context, more="", volume_bytes=0):
+    with contextlib.ExitStack() as stack:
+        target = stack.enter_context(tempfile.TemporaryDirectory())
+        server = serve(context, f'to: "{target}", {NEVER}, {more}')
+        stack.callback(server.close)
+        if volume_bytes:
+            stack.enter_context(volume(f"{server.dir}/store", volume_bytes))
+        stack.callback(server.stop)
+        server.start()
+        create(server, "b")
+        back_up(server)
+        yield server, target
+
+
+def create(server, name):
+    bucket = Bucket(name, MIB // 2)
+    with Wire(server.port) as wire:
+        assert "error" not in wire.api(f"STREAM.CREATE.KV_{name}", bucket.config())
+    return bucket
+
+
+def fill_and_delete(server, keys=KEYS):
+    """Returns the bucket, and the time before its deletion."""
+    bucket = create(server, "b")
+    with Wire(server.port) as wire:
+        assert not bucket.put(wire, range(keys))
+        before = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        assert wire.api("STREAM.DELETE.KV_b")["success"]
+    return bucket, before
+
+
+def held(server):
+    with Wire(server.port, {"user": "sys", "pass": "sys"}) as wire:
+        answer = json.loads(wire.request("$SYS.REQ.SERVER.PING.BACKUPZ").data)
+    return answer["data"]["unsent_log_bytes"]
+
+
+def tool(server, *words, code=0):
+    words = [server.binary, *words, "-c", f"{server.dir}/server.conf", "--json"]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done
+    return json.loads(done.stdout)
+
+
+def restore(server, at, *words, code=0):
+    words += ("--stream", "KV_b", "--at", at, "--to", server.url, "--work-dir", server.dir)
+    return tool(server, "restore", *words, code=code)
+
+
+@test()
+def a_deleted_bucket_keeps_its_log_over_a_crash_until_the_next_backup(context):
+    with backed_up(context) as (server, _):
+        bucket, before = fill_and_delete(server)
+        until(lambda: held(server) >= 20 * MIB, server.log_text)
+        server.kill()
+        server.start()
+        until(lambda: held(server) >= 20 * MIB, server.log_text)
+        back_up(server)
+        until(lambda: not list(Path(server.dir).glob("store/**/log/1.log")), server.log_text)
+        assert tool(server, "backup", "--verify")["gaps"] == []
+        assert restore(server, before)["messages"] == KEYS
+        with Wire(server.port) as wire:
+            bucket.check(wire)
+        assert not server.damage_lines()
+
+
+@test()
+def too_much_unsent_log_leaves_one_gap_that_the_list_shows(context):
+    with backed_up(context, "max_unsent_log: 6MB") as (server, target):
+        _, before = fill_and_delete(server)
+        until(lambda: "max_unsent_log" in server.log_text() and not held(server), server.log_text)
+        reload(server, f'to: "{target}", {NEVER}')
+        back_up(server)
+        (gap,) = tool(server, "backup", "--list")["gaps"]
+        assert gap["from"] < before < gap["to"]
+        assert restore(server, before, "--as", "old", code=1)["time"] == gap["from"]
+
+        _, before = fill_and_delete(server, 3 * KEYS)  # more than the head segment takes
+        until(lambda: held(server), server.log_text)
+        back_up(server)
+        assert tool(server, "backup", "--verify")["gaps"] == [gap]
+        assert restore(server, before)["messages"] == 3 * KEYS
+
+
+@test()
+def an_erased_message_does_not_wait_for_a_backup(context):
+    secret = os.urandom(40)
+
+    def is_on_disk():
+        with contextlib.suppress(FileNotFoundError):
+            return any(secret in file.read_bytes() for file in Path(server.dir).glob("store/**/log/*"))
+        return True
+
+    with backed_up(context) as (server, _), Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", {"name": "S"})
+        wire.request("S", secret)
+        fill_and_delete(server)
+        until(lambda: held(server) >= 20 * MIB, "the cleaner has moved the message")
+        assert is_on_disk() and wire.api("STREAM.MSG.DELETE.S", {"seq": 1})["success"]
+        until(lambda: not is_on_disk(), server.log_text)
+
+
+@test()
+def unsent_log_gives_way_to_writers_on_a_small_volume(context):
+    with backed_up(context, volume_bytes=128 * MIB) as (server, _), Wire(server.port) as wire:
+        fill_and_delete(server)
+        until(lambda: held(server) >= 16 * MIB, server.log_text)
+        bucket = create(server, "large")
+        assert not bucket.put(wire, range(175), 4), server.log_text()
+        assert not bucket.put(wire, bucket.random_keys(175), 4), server.log_text()
+        assert held(server) == 0 and "the volume needs the space" in server.log_text()
