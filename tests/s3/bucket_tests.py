@@ -124,6 +124,8 @@ async def only_an_empty_bucket_is_deleted(context):
         s3.delete_bucket(Bucket="files")
         for at in range(len(servers)):
             assert servers.request("HEAD", "/files", at=at).status == 404
+        lines = "".join(member.log_text() for member in servers.members).splitlines()
+        assert any("stream deleted" in line and " user=" in line for line in lines)
 
         with ThreadPoolExecutor(2) as pool:
             for round_ in range(10):
