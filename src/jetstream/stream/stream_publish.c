@@ -264,7 +264,10 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
     if (ask && update_race_is_lost(stream, &draft, ask, &context))
         return;
     bool is_certain = ask && update_race_is_certain(stream, &draft, ask);
+    stream->parts->outcomes.proposed_headers = draft.headers.ptr;
+    stream->parts->outcomes.proposed_ask = ask;
     stream_propose(stream, &draft, ask, &context);
+    stream->parts->outcomes.proposed_ask = NULL;
     if (is_certain)
         update_race_follow(stream, &draft, ask);
 }

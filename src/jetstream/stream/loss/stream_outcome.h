@@ -19,6 +19,9 @@ typedef struct StreamOutcomes {
     uint64_t presumed;      /* REPLAY_UNALIGNED: lost messages that have no sequences yet */
     uint64_t lost_seq;      /* the state lacks nothing of the messages above it */
     uint64_t removal_index; /* of the last replayed entry that may have removed lost ones */
+    /* While a publish is proposed: its headers, so that the prediction need not parse them. */
+    const char *proposed_headers;
+    const PubHeaders *proposed_ask;
 } StreamOutcomes;
 
 /* The last sequence that a message or a jump has taken. Notes count by it. */

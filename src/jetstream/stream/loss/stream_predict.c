@@ -44,7 +44,11 @@ static void set_verdict(EntryOutcome *outcome, bool is_accepted, uint64_t sequen
 static void predict_publish(Stream *stream, const Record *draft, EntryOutcome *outcome) {
     PubHeaders headers;
     PubVerdict verdict;
-    const PubHeaders *ask = parse(draft, &headers);
+    const StreamOutcomes *outcomes = &stream->parts->outcomes;
+    const PubHeaders *ask =
+        outcomes->proposed_ask && outcomes->proposed_headers == draft->headers.ptr
+            ? outcomes->proposed_ask
+            : parse(draft, &headers);
 
     if (outcome->kind == OUTCOME_QUEUED &&
         condition_of_publish(stream->config, ask) == DEPENDS_ON_NOTHING)
