@@ -15,14 +15,19 @@ def scale_down(servers):
     until(lambda: not servers.stream_info("files")["cluster"].get("replicas"), "one replica")
 
 
+def create_single(servers):
+    """Returns the server of the only replica."""
+    servers.client().create_bucket(Bucket="files")
+    if len(servers) == 1:
+        return servers[0]
+    scale_down(servers)
+    return servers.cluster[until(lambda: servers.stream_info("files")["cluster"].get("leader"), "a leader")]
+
+
 @test()
 def objects_behind_a_hole_in_the_log_are_intact(context):
     with context.start() as servers:
-        s3, owner = servers.client(), servers[0]
-        s3.create_bucket(Bucket="files")
-        if len(servers) > 1:
-            scale_down(servers)
-            owner = servers.cluster[until(lambda: servers.stream_info("files")["cluster"].get("leader"), "a leader")]
+        s3, owner = servers.client(), create_single(servers)
         values = [os.urandom(300_000) for _ in range(12)]
         for number, value in enumerate(values):
             s3.put_object(Bucket="files", Key=str(number % 10), Body=value)
@@ -37,3 +42,24 @@ def objects_behind_a_hole_in_the_log_are_intact(context):
         for number in range(4, len(values)):
             assert s3.get_object(Bucket="files", Key=str(number % 10))["Body"].read() == values[number], number
         s3.put_object(Bucket="files", Key="2", Body=b"again")
+
+
+@test()
+def an_offline_bucket_says_so_and_cannot_be_deleted_as_empty(context):
+    with context.start(jetstream="checkpoint_bytes: 64KB, segment_bytes: 256KB") as servers:
+        owner = create_single(servers)
+        with servers.wire() as wire:
+            for size in [30_000] * 30 + [1] * 300:
+                wire.request("$O.files.C.rest", bytes(size), {"Nats-Rollup": "sub"} if size > 1 else None)
+        until(lambda: not list(Path(owner.dir).glob("**/log/2.log")), "recycling")
+        for _ in range(2):  # so that both checkpoints need an index file
+            servers.client().put_object(Bucket="files", Key="key", Body=b"v")
+            owner.stop()
+            owner.start()
+            servers.until_ready()
+        owner.stop()
+        for path in *Path(owner.dir).glob("**/idx/*.run"), *Path(owner.dir).glob("**/positions.*"):
+            path.unlink()
+        owner.start()
+        until(lambda: b"bucket is offline" in servers.request("GET", "/files/key").body, "the reason")
+        assert servers.request("DELETE", "/files").status == 503

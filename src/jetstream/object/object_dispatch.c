@@ -72,6 +72,10 @@ void object_dispatch_expire(ApiCall *call, const Stream *stream) {
 static void on_error(ApiCall *call, ApiError error) {
     if (error.code == JSStreamNotFoundErr)
         end_attempt(call, ATTEMPT_ANSWERED, (ObjectResult){.status = OBJECT_NO_BUCKET});
+    else if (error.code == JSStreamOfflineReasonErrF)
+        end_attempt(call, ATTEMPT_UNLED,
+                    (ObjectResult){OBJECT_NOT_DONE,
+                                   LIT("the bucket is offline, as its only replica is damaged")});
     else
         end_attempt(call, ATTEMPT_UNLED, (ObjectResult){0});
 }

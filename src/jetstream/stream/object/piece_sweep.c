@@ -390,7 +390,7 @@ static void on_retry(Timer *timer) {
 /* One that takes from others has what they have; where nothing may be removed, nothing is. */
 static bool is_swept(const Stream *stream) {
     const StreamConfig *config = stream->config;
-    return !config->sealed && !config->deny_purge && !stream->sources;
+    return !config->sealed && !config->deny_purge && !stream->sources && !stream->group.offline;
 }
 
 static void begin(Stream *stream) {
@@ -425,7 +425,8 @@ static void on_timer(Timer *timer) {
     Stream *stream = parts->stream;
     const bool is_needed = state->is_requested || state->released.len || has_news(stream);
     state->is_requested = false;
-    stream->js->sweep_uploads(stream);
+    if (!stream->group.offline)
+        stream->js->sweep_uploads(stream);
     if (is_needed && is_swept(stream))
         begin(stream);
     else
