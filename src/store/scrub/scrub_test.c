@@ -425,7 +425,6 @@ static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     IndexStack *run, *merged = NULL;
     IndexLayout layout = {.files = {{3}, 1}};
     write_a_run();
-    CLEANUP(path_free) char *path = path_join(dir, "idx/7.3.run");
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
     assert_int_equal(index_stack_open((IndexFolder){runs, 7, NULL}, &layout, log_cipher(log_), NULL,
                                       &(uint64_t){0}, &run),
