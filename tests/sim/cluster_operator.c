@@ -160,6 +160,18 @@ static void write_off_single_replicas(unsigned n) {
         }
 }
 
+/* A restart can bring a new leader, which catches a lagging replica up by a snapshot. Only
+ * js-settled waits for that on other servers than n. */
+static unsigned count_unseen_snapshots(unsigned n, const Book *book) {
+    unsigned count = 0;
+
+    for (unsigned other = 0; uses_plain_probe && other < world.count; other++) {
+        const Stream *stream = other == n ? NULL : server_stream(other, book->name);
+        count += stream && stream->group.fill_index;
+    }
+    return count;
+}
+
 /* change_store may be NULL. */
 static void restart(unsigned n, void (*change_store)(unsigned n)) {
     unsigned copies[BOOKS_MAX] = {0};
@@ -174,8 +186,10 @@ static void restart(unsigned n, void (*change_store)(unsigned n)) {
         change_store(n);
     server_start(n);
     await_start(n, pick(world.count));
-    for (unsigned i = 0; i < ledger.book_count; i++)
-        copies_require(&ledger.books[i], copies[i]);
+    for (unsigned i = 0; i < ledger.book_count; i++) {
+        const unsigned unseen = count_unseen_snapshots(n, &ledger.books[i]);
+        copies_require(&ledger.books[i], copies[i] > unseen ? copies[i] - unseen : 0);
+    }
 }
 
 /* Clients update a BOOK_MIXED, and could undo this. */
