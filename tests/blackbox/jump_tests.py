@@ -251,3 +251,16 @@ def a_corrupt_jump_file_costs_one_more_jump(context):
             Path(f"{server.dir}/store/JUMP").write_text("{")
         with Wire(server.port) as wire:
             assert put(wire, "$KV.b.a") > seq + 1
+
+
+@test()
+def two_jumps_without_a_write_name_the_last_message(context):
+    with bucket_with_a_loss(context) as server:
+        restore(server)
+        with Wire(server.port) as wire:
+            first = wire.api("STREAM.INFO.KV_b")["hw_jump"]
+        server.stop(), shutil.rmtree(f"{server.dir}/backup"), back_up(server), restore(server)
+        with Wire(server.port) as wire:
+            second = wire.api("STREAM.INFO.KV_b")["hw_jump"]
+            assert second["last_seq"] == 3, second
+            assert put(wire, "$KV.b.a", "x", {"Nats-Expected-Last-Sequence": 3}) == second["next_seq"] > first["next_seq"]

@@ -98,6 +98,13 @@ void stream_jump_apply(Stream *stream, const Record *record) {
         (jump.from == AT_END ? apply_new : apply_archived)(stream, jump);
 }
 
+/* Without a write between them, a jump begins where the one before it ended. */
+static uint64_t last_seq_before(const Jumps *jumps, size_t at) {
+    while (at > 0 && jumps->all.at[at - 1].to == jumps->all.at[at].from)
+        at--;
+    return jumps->all.at[at].from;
+}
+
 void stream_jump_info_write(Buf *out, const Stream *stream) {
     for (size_t i = stream->jumps.all.len; i-- > 0;) {
         const Jump *jump = &stream->jumps.all.at[i];
@@ -105,7 +112,7 @@ void stream_jump_info_write(Buf *out, const Stream *stream) {
             continue;
         buf_append_lit(out, ",\"hw_jump\":{");
         json_add_time(out, "time", jump->time_ns);
-        json_add_u64(out, "last_seq", jump->from);
+        json_add_u64(out, "last_seq", last_seq_before(&stream->jumps, i));
         json_add_u64(out, "next_seq", jump->to + 1);
         buf_append_char(out, '}');
         return;
