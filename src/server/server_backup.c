@@ -238,10 +238,11 @@ static void on_tick(Timer *timer) {
 
 /* ---- start, reload and shutdown ---- */
 
-static uint64_t hash_of_settings(Slice target, const BackupBlock *block) {
+static uint64_t hash_of_settings(Slice target, const BackupBlock *block, Slice key_mark) {
     const Slice texts[] = {
         target,         block->to,         block->endpoint,   block->region,
-        block->ca_file, block->access_key, block->secret_key, block->credentials_file};
+        block->ca_file, block->access_key, block->secret_key, block->credentials_file,
+        key_mark};
     uint64_t hash = (uint64_t)block->keep_ns;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         hash = hash * 31 + hash_checksum(texts[i].ptr, texts[i].len);
@@ -275,7 +276,8 @@ void server_configure_backup(Server *server) {
         return;
     take_outcome(backup);
     backup_thread_write_target(&target, server->options);
-    const uint64_t settings = hash_of_settings(buf_slice(&target), block);
+    const uint64_t settings =
+        hash_of_settings(buf_slice(&target), block, server->options->jetstream.key_mark);
     if (settings != backup->settings && backup->running) {
         backup_thread_stop(backup->running);
         vec_push(&backup->stopped, ((Stopped){backup->running, hash_of_target(backup)}));
@@ -293,8 +295,10 @@ void server_configure_backup(Server *server) {
     const bool has_missed =
         status->last_error.len || !status->last_success_ns ||
         next_multiple(backup, status->last_success_ns) != next_multiple(backup, clock_wall_ns());
+    /* Only a backup lets a new key open the earlier ones. */
+    const bool may_have_new_key = server->options->jetstream.key_before.len > 0;
     backup->retry_s = 0;
-    plan(backup, has_missed ? CATCH_UP_S : 0);
+    plan(backup, has_missed || may_have_new_key ? CATCH_UP_S : 0);
     if (status->every_ns && due_before_ns < backup->due_ns) /* no reload puts a backup off */
         backup->due_ns = due_before_ns;
     tick_in(backup, 0);

@@ -227,3 +227,15 @@ def a_backup_leaves_room_on_the_disk_of_the_store_and_explains_a_read_only_folde
         reload(server, f'to: "{server.dir}/store/b", every: off')
         assert "is left for the store" in back_up(server, code=2)
         write(server, 10, 100_000)
+
+
+@test()
+def a_backup_follows_a_key_change(context):
+    with tempfile.TemporaryDirectory() as folder, serve(context, block := f'to: "{folder}", {NEVER}', jetstream="key: old\n") as server:
+        write(server), back_up(server)
+        count, conf = server.log_text().count("backup finished"), Path(server.dir, "server.conf")
+        for before, after in ("key: old", "key: new, prev_key: old"), (", prev_key: old", ""):
+            conf.write_text(conf.read_text().replace(before, after))
+            reload(server, block)
+        until(lambda: server.log_text().count("backup finished") > count, server.log_text)
+        subprocess.run([server.binary, "backup", "--verify", "-c", conf], check=True, capture_output=True)
