@@ -59,6 +59,7 @@ def a_restore_outlasts_errors_and_continues_after_a_failure(context):
             said = site.run("restore", TO, site.store, code=2)
         assert all(text in said for text in ("waiting for the target", "n1: fetched", "again to continue")), said
         assert "corrupt" not in said and "did not finish" in site.run("check-store", site.store, code=2)
+        assert "did not finish" in site.run("-js", "-sd", site.store, "-a", "127.0.0.1", "-p", "-1", code=1)
         (site.store / "download/log/999.log").write_text("of another backup")
         with site.s3.intercepted(lambda request: is_log_chunk(request) and fetched.append(request.path)):
             site.run("restore", TO, site.store)
@@ -201,3 +202,15 @@ def large_chunks_travel_together_and_the_failure_of_one_counts(context):
         with site.s3.intercepted(meet):
             site.back_up()
             assert site.restored() == site.values and not meeting.broken
+
+
+@test()
+def a_copy_of_a_store_expires_no_backup_of_its_running_original(context):
+    with new_site(context) as site:
+        site.put("a"), site.server.stop(), site.back_up()
+        copy = shutil.copytree(site.store, site.store.with_name("copy"))
+        site.run("backup", copy, TO)
+        originals = {site.back_up()["time"] for _ in range(2)}
+        site.run("backup", copy, TO, "--keep", "1ns")
+        assert originals <= {backup["time"] for backup in site.backups()}
+        site.run("backup", "--verify", TO)

@@ -32,14 +32,18 @@ static Status tolerate(Download *download, Status status) {
 static const char folder_name[] = "download";
 
 static void count_other(void *count, const char *name, bool is_dir) {
-    *(size_t *)count += is_dir ? strcmp(name, folder_name) != 0 && strcmp(name, "lost+found") != 0
+    *(size_t *)count += is_dir ? strcmp(name, folder_name) != 0 &&
+                                     strcmp(name, "lost+found") != 0 && strcmp(name, "idx") != 0
                                : strcmp(name, "RESTORING") != 0;
 }
 
+/* A server that was started meanwhile, as by a reboot, has left an empty idx. */
 bool download_can_resume(const char *dir) {
+    CLEANUP(path_free) char *idx = path_join(dir, "idx");
     size_t others = 0;
-    return restore_mark_find(dir) == OK && disk_list(dir, count_other, &others) == OK &&
-           others == 0;
+    const Status listed = disk_list(idx, count_other, &others);
+    return (listed == OK || listed == ERR_NOT_FOUND) && restore_mark_find(dir) == OK &&
+           disk_list(dir, count_other, &others) == OK && others == 0;
 }
 
 static Status rewrap(Download *download, WrappedKey *wrapped) {

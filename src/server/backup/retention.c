@@ -161,14 +161,27 @@ static Status write_indexes(Retention *retention) {
     return status;
 }
 
+/* Those with a backup after this store's oldest. They are not of a disk that it has replaced, but
+ * of a copy of its folder, or of its original. */
+static SeriesList find_concurrent(const BackupNames *all, Series own) {
+    SeriesList concurrent = {0};
+    for (size_t i = 0; i < all->len; i++)
+        if (concurrent.len || series_equal(all->at[i].series, own))
+            series_list_add(&concurrent, all->at[i].series);
+    return concurrent;
+}
+
 static void find_owned(Retention *retention) {
     const BackupNames *all = &retention->repository->backups;
+    SeriesList concurrent = find_concurrent(all, retention->own);
     for (size_t i = 0; i < all->len; i++)
-        if (all->at[i].owner == retention->history ||
+        if ((all->at[i].owner == retention->history &&
+             !series_list_has(&concurrent, all->at[i].series)) ||
             series_equal(all->at[i].series, retention->own)) {
             vec_push(&retention->owned, all->at[i]);
             series_list_add(&retention->series, all->at[i].series);
         }
+    vec_done(&concurrent);
 }
 
 /* Removes what is owned and not kept, and frees the lists. */

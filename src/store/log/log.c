@@ -427,8 +427,7 @@ static Status open_files(Log *log) {
         return status;
     status = restore_mark_find(log->dir);
     if (status == OK) {
-        LOG_ERR("store not opened: a restore did not finish; empty the directory and restore again",
-                "dir=%s", log->dir);
+        LOG_ERR("store not opened: a restore did not finish; run it again", "dir=%s", log->dir);
         return ERR_CORRUPT;
     }
     if (status == ERR_NOT_FOUND)
