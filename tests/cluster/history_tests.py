@@ -48,6 +48,8 @@ def a_rehearsal_changes_no_backup_and_a_restore_asks_which_history_is_meant(cont
             for member in [*copy] * 3:
                 tool(member, "backup", "--keep", "1ns")
             assert before.items() <= files_in(target).items()
+            for member in live:  # as if they were lost before their next backup
+                assert tool(member, "restore", f"{member.dir}/other", code=2)["error"].count("--history") == 2
             with n1.wire() as wire:
                 store(wire, "ALL", "live")
             as_admin(n1, "backup", "--cluster"), as_admin(copy["n1"], "backup", "--cluster")

@@ -1,11 +1,14 @@
 #include "server/backup/backup_job.h"
 
 #include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
 
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "io/disk.h"
 #include "io/folder_claim.h"
+#include "io/process.h"
 #include "jetstream/catalog/store_summary.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -130,9 +133,26 @@ static uint64_t next_number(const Run *run) {
     return 1;
 }
 
+/* DIR, DIR/jetstream and DIR/jetstream.holdwater name the same store. */
+static uint64_t location_of(const char *dir) {
+    char host[HOST_NAME_MAX + 1], path[PATH_MAX];
+    Buf text = {0};
+    process_hostname(host, sizeof host);
+    buf_printf(&text, "%s:%s", host, realpath(dir, path) ? path : dir);
+    Slice name = buf_slice(&text);
+    if (slice_ends_with(name, LIT("/jetstream.holdwater")))
+        name.len -= strlen(".holdwater");
+    while (slice_ends_with(name, LIT("/jetstream")))
+        name.len -= strlen("/jetstream");
+    const uint64_t location = hash_checksum(name.ptr, name.len);
+    buf_done(&text);
+    return location;
+}
+
 static void complete_name(const Run *run, BackupName *name) {
     name->number = next_number(run);
     name->origin = run->origin;
+    name->location = run->identity.may_downgrade ? 0 : location_of(run->scan.dir);
     if (run->is_restoring)
         name->state = BACKUP_RESTORING;
     else if (run->has_lost_files)

@@ -6,6 +6,9 @@
 #include "io/clock.h"
 #include "proto/timefmt.h"
 
+/* A history on other hosts may be a rehearsal until it has made backups for so long. */
+static const int64_t REHEARSAL_NS_MAX = 7ll * 24 * 3600 * NS_PER_S;
+
 static int compare_beginnings(const void *a, const void *b) {
     return compare_u64(&((const KnownHistory *)a)->began_ns, &((const KnownHistory *)b)->began_ns);
 }
@@ -80,7 +83,7 @@ void known_history_write(Buf *out, const KnownHistory *history) {
                    backup_parent_key(newest));
         time_write(out, history->began_ns / NS_PER_S * NS_PER_S);
     } else {
-        buf_append_lit(out, "began with empty stores");
+        buf_append_lit(out, "never restored");
     }
     buf_append_lit(out, ", last backup at ");
     time_write(out, newest->time_ns / NS_PER_S * NS_PER_S);
@@ -94,19 +97,49 @@ static bool had_data(const KnownHistory *history, int64_t time_ns) {
     return history->first_ns && (history->first_ns <= time_ns || history->began_ns <= time_ns);
 }
 
+/* A store has lived through the change, or lies where the earlier one's did. Backups without a
+ * location are of releases that always followed the later history. */
+static bool has_replaced_a_store(const Repositories *all, uint64_t later, uint64_t earlier) {
+    for (size_t i = 0; i < all->len; i++) {
+        const BackupNames *backups = &all->at[i].backups;
+        const BackupName *before = repository_newest_owned(&all->at[i], earlier);
+        const BackupName *after = repository_newest_owned(&all->at[i], later);
+        if (before && after &&
+            (!before->location || !after->location || before->location == after->location))
+            return true;
+        for (size_t k = 0; k < backups->len; k++)
+            if (backups->at[k].owner == later && backup_history_key(&backups->at[k]) == earlier)
+                return true;
+    }
+    return false;
+}
+
+/* Of two restores of one parent, that on the parent's hosts is the real one. */
+static bool may_be_rehearsal(const Repositories *all, const KnownHistory *later,
+                             const KnownHistory *earlier) {
+    const uint64_t parent = backup_parent_key(later->newest);
+    if (parent == backup_parent_key(earlier->newest) &&
+        has_replaced_a_store(all, later->key, parent))
+        return false;
+    return !has_replaced_a_store(all, later->key, earlier->key) &&
+           later->newest->time_ns - later->began_ns < REHEARSAL_NS_MAX;
+}
+
 /* Servers that start empty may do so by accident, so only an explicit time prefers their data. */
-static bool ends(const KnownHistory *later, const KnownHistory *earlier, int64_t time_ns) {
+static bool ends(const Repositories *all, const KnownHistory *later, const KnownHistory *earlier,
+                 int64_t time_ns) {
     const HistoryCause cause = later->newest->history.cause;
     if (cause == HISTORY_FAILOVER && backup_parent_key(later->newest) == earlier->key)
         return true;
     return earlier->newest->time_ns < later->began_ns &&
-           (cause != HISTORY_FIRST || time_ns != INT64_MAX);
+           (cause == HISTORY_FIRST ? time_ns != INT64_MAX : !may_be_rehearsal(all, later, earlier));
 }
 
-static bool is_candidate(const Histories *histories, size_t at, int64_t time_ns) {
+static bool is_candidate(const Repositories *all, const Histories *histories, size_t at,
+                         int64_t time_ns) {
     for (size_t i = at + 1; i < histories->len; i++)
         if (had_data(&histories->at[i], time_ns) &&
-            ends(&histories->at[i], &histories->at[at], time_ns))
+            ends(all, &histories->at[i], &histories->at[at], time_ns))
             return false;
     return had_data(&histories->at[at], time_ns);
 }
@@ -123,12 +156,13 @@ static const KnownHistory *find_nearest(const Histories *histories) {
     return last;
 }
 
-const KnownHistory *histories_choose(const Histories *histories, int64_t time_ns, Buf *out_error) {
+const KnownHistory *histories_choose(const Repositories *all, const Histories *histories,
+                                     int64_t time_ns, Buf *out_error) {
     const KnownHistory *chosen = find_nearest(histories);
     Buf options = {0};
     size_t count = 0;
     for (size_t i = 0; i < histories->len; i++) {
-        if (!is_candidate(histories, i, time_ns))
+        if (!is_candidate(all, histories, i, time_ns))
             continue;
         chosen = &histories->at[i];
         count++;
@@ -137,8 +171,8 @@ const KnownHistory *histories_choose(const Histories *histories, int64_t time_ns
     }
     if (count > 1)
         buf_printf(out_error,
-                   "the backups are of %zu histories, as after a rehearsal or a start with empty "
-                   "stores. Choose one, the same on all servers:%s",
+                   "the backups are of %zu histories, as after a rehearsal, a move to other "
+                   "hosts or a start with empty stores. Choose one, the same on all servers:%s",
                    count, buf_text(&options));
     buf_done(&options);
     return count > 1 ? NULL : chosen;

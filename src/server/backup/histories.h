@@ -1,6 +1,6 @@
 /* Histories: which histories (history_file.h) have backups in a target, and which of them a restore
- * follows. A history has ended if it has made no backup since a later one began, or if a forced
- * failover has given it up. No I/O. */
+ * follows. A history has ended if it has made no backup since a later one took its place, or if a
+ * forced failover has given it up. No I/O. */
 #pragma once
 
 #include "server/backup/repository.h"
@@ -19,7 +19,8 @@ Histories histories_find(const Repositories *all, const Repository *own);
 /* NULL: there is none. */
 const KnownHistory *histories_get(const Histories *histories, uint64_t key);
 /* The one that had not ended by time_ns. NULL: there are several, and out_error asks which. */
-const KnownHistory *histories_choose(const Histories *histories, int64_t time_ns, Buf *out_error);
+const KnownHistory *histories_choose(const Repositories *all, const Histories *histories,
+                                     int64_t time_ns, Buf *out_error);
 /* Its key, how it began and its last backup, without a line end. */
 void known_history_write(Buf *out, const KnownHistory *history);
 

@@ -194,6 +194,8 @@ uint64_t manifest_last_segment(const Manifest *manifest) {
 }
 
 static unsigned lowest_version(const Manifest *manifest) {
+    if (manifest->name.location)
+        return 2;
     for (size_t i = 0; i < manifest->files.len; i++)
         if (kept_file_parse_positions(manifest->files.at[i].path, &(KeptFile){0}))
             return 2;
@@ -203,8 +205,11 @@ static unsigned lowest_version(const Manifest *manifest) {
 void manifest_write(Buf *out, const Manifest *manifest) {
     buf_printf(out, MAGIC "%u\n", lowest_version(manifest));
     backup_name_write(out, &manifest->name);
-    buf_printf(out, " %" PRIu64 " %" PRId64 " %" PRIu64 "\n", manifest->parent, manifest->end_ns,
+    buf_printf(out, " %" PRIu64 " %" PRId64 " %" PRIu64, manifest->parent, manifest->end_ns,
                manifest->last_block);
+    if (manifest->name.location)
+        buf_printf(out, " %016" PRIx64, manifest->name.location);
+    buf_append_char(out, '\n');
     if (manifest->members.len)
         buf_printf(out, MEMBERS "%.*s\n", (int)manifest->members.len - 1, manifest->members.ptr);
     for (size_t i = 0; i < manifest->files.len; i++) {
@@ -227,7 +232,9 @@ static bool parse_head(Slice line, Manifest *manifest) {
     Slice name;
     return slice_cut(&line, ' ', &name) && backup_name_parse(name, &manifest->name) &&
            cut_number(&line, ' ', &manifest->parent) && cut_time(&line, ' ', &manifest->end_ns) &&
-           cut_number(&line, ' ', &manifest->last_block) && !line.ptr;
+           cut_number(&line, ' ', &manifest->last_block) &&
+           (!line.ptr || (cut_hex(&line, ' ', &manifest->name.location) &&
+                          manifest->name.location && !line.ptr));
 }
 
 static bool parse_chunk(Slice line, ManifestFile *file) {

@@ -41,6 +41,10 @@ typedef struct BackupName {
     History history; /* of the store at that time */
     uint64_t root; /* the origin; for a single server that has joined a cluster since, that one's */
     uint64_t owner; /* the history key of the last backup of its series, as they share chunks */
+
+    /* In the manifest: a hash of the host's name and the store's path. 0: not recorded, or not read
+     * (see repositories_list). */
+    uint64_t location;
 } BackupName;
 
 /* An empty file beside the manifests: from that backup on, the series is in that history. */

@@ -102,6 +102,13 @@ const BackupName *repository_newest(const Repository *repository, Series series)
     return NULL;
 }
 
+const BackupName *repository_newest_owned(const Repository *repository, uint64_t owner) {
+    for (size_t i = repository->backups.len; i-- > 0;)
+        if (repository->backups.at[i].owner == owner)
+            return &repository->backups.at[i];
+    return NULL;
+}
+
 History repository_history_at(const Repository *repository, Series series, uint64_t number) {
     History history = {0};
     for (size_t i = 0; i < repository->marks.len; i++) {
@@ -207,6 +214,32 @@ static int compare_folders(const void *a, const void *b) {
     return strcmp(((const Repository *)a)->folder, ((const Repository *)b)->folder);
 }
 
+static bool has_several_histories(const BackupNames *backups) {
+    for (size_t i = 1; i < backups->len; i++)
+        if (backups->at[i].owner != backups->at[0].owner)
+            return true;
+    return false;
+}
+
+static Status read_locations(Repository *repository) {
+    for (size_t i = 0; i < repository->backups.len; i++) {
+        BackupName *backup = &repository->backups.at[i];
+        Manifest manifest;
+        if (backup != repository_newest_owned(repository, backup->owner))
+            continue;
+        const Status status = repository_read_manifest(repository, backup, &manifest);
+        if (status == OK) {
+            backup->location = manifest.name.location;
+            manifest_done(&manifest);
+        } else if (repository_is_damage(status) || status == ERR_VERSION) {
+            backup->location = backup->owner; /* equals that of no other history */
+        } else {
+            return status;
+        }
+    }
+    return OK;
+}
+
 Status repositories_list(Target *target, Repositories *out) {
     Status status = target_list(target, "", on_server, out);
     sort_vec(out, compare_folders);
@@ -216,6 +249,8 @@ Status repositories_list(Target *target, Repositories *out) {
         status = repository_is_at(target, repository_path(&out->at[i], ""), &is_repository);
         if (status == OK && is_repository) {
             status = repository_list(&out->at[i]);
+            if (status == OK && has_several_histories(&out->at[i].backups))
+                status = read_locations(&out->at[i]);
         } else {
             repository_done(&out->at[i]);
             vec_remove_ordered(out, i);

@@ -47,12 +47,15 @@ void repository_done(Repository *repository);
 MUST_CHECK Status repository_list(Repository *repository);
 /* NULL: the series has no backup. */
 const BackupName *repository_newest(const Repository *repository, Series series);
+/* NULL: that history owns none. */
+const BackupName *repository_newest_owned(const Repository *repository, uint64_t owner);
 /* The last part of repository_list: sets history, root and owner of the backups by the marks. */
 void repository_assign_histories(Repository *repository);
 /* By the marks. */
 History repository_history_at(const Repository *repository, Series series, uint64_t number);
 
-/* Adds those of all servers, listed and by name. Also after a failure repositories_done is due. */
+/* Adds those of all servers, listed and by name. Where a server has several histories, it reads the
+ * location of the newest backup of each. Also after a failure repositories_done is due. */
 MUST_CHECK Status repositories_list(Target *target, Repositories *out);
 void repositories_done(Repositories *all);
 /* Whether that folder of the target, as in target_list, is one server's repository. */

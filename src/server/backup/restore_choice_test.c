@@ -57,6 +57,7 @@ typedef struct Run {
     uint64_t server, copy;
     History history; /* in seconds */
     int64_t times_s[BACKUPS_MAX];
+    uint64_t location;
 } Run;
 
 static void add_run(Repository *repository, const Run *run) {
@@ -65,18 +66,21 @@ static void add_run(Repository *repository, const Run *run) {
                              run->history.cause};
     vec_push(&repository->marks, ((HistoryMark){series, (uint64_t)run->times_s[0], history}));
     for (const int64_t *at_s = run->times_s; *at_s; at_s++)
-        vec_push(&repository->backups, ((BackupName){series, (uint64_t)*at_s, *at_s * NS_PER_S,
-                                                     CLUSTER, .state = BACKUP_OK}));
+        vec_push(&repository->backups,
+                 ((BackupName){series, (uint64_t)*at_s, *at_s * NS_PER_S, CLUSTER,
+                               .state = BACKUP_OK, .location = run->location}));
     backup_names_sort(&repository->backups);
     repository_assign_histories(repository);
 }
 
 static void a_restore_follows_the_history_that_has_not_ended(void **state) {
-    enum { ASKS = -1 };
+    enum { ASKS = -1, HOME = 1, SPARE = 2, LATER_S = 8 * 24 * 3600 };
     const History restored = {250, 0, HISTORY_RESTORE}, again = {550, 0, HISTORY_RESTORE};
     const History rescued = {250, 0, HISTORY_RESCUE}, failed_over = {250, 0, HISTORY_FAILOVER};
     const Run ended = {0, 0, {0}, {100, 200}}, live = {0, 0, {0}, {100, 200, 400}};
     const Run copy = {0, 1, restored, {300, 500}}, left_out = {1, 0, {0}, {100, 200, 400}};
+    const Run home = {0, 0, {0}, {100, 200}, HOME}, spare = {0, 1, restored, {300, 500}, SPARE};
+    const Run replacement = {0, 1, restored, {300, 500}, HOME};
     const struct {
         Run runs[5];
         int64_t at_s, backup_s; /* that server 0 is restored from */
@@ -90,6 +94,16 @@ static void a_restore_follows_the_history_that_has_not_ended(void **state) {
         {{live, copy}, 0, 400, CLUSTER},
         {{live, copy}, 350, 500, 250ull * NS_PER_S},
         {{live, copy, {0, 2, again, {600}}}, 0, 600},
+        /* A restore on other hosts may be a rehearsal. */
+        {{home, replacement}, 0, 500},
+        {{home, spare}, 0, ASKS},
+        {{home, spare}, 150, 200},
+        {{home, spare, {0, 2, again, {600}, HOME}}, 0, 600},
+        {{home, spare, {0, 2, again, {600}, SPARE}}, 0, ASKS},
+        {{home, replacement, {0, 2, again, {600}, SPARE}}, 0, ASKS},
+        {{home, {0, 1, restored, {300, LATER_S}, SPARE}}, 0, LATER_S},
+        /* One server has a new host, and another has kept its store. */
+        {{home, spare, {1, 0, {0}, {100}, HOME}, {1, 0, restored, {500}, HOME}}, 0, 500},
         /* The first history's backups of that time have expired. */
         {{{0, 0, {0}, {800, 900}}, copy}, 300, ASKS},
         /* Only another server shows that the first history went on. */
