@@ -1,7 +1,7 @@
-"""Makes the fixtures packed-repository-target and packed-key-repository-target: BINARY NAME.
+"""Makes the fixtures that end in packed-[key-]repository-target: BINARY NAME.
 
-Their manifests have version 2: locations, compressed chunks, and in the first one positions files.
-The later backups are of a second history.
+Their manifests have version 2: compressed chunks, and in the first one positions files.
+The later backups are of a second history. Those named "located" also record the location.
 `upgrade.py --make` of 0.3.0 made v030-key-repository-target."""
 
 import datetime
