@@ -1,8 +1,8 @@
 """Order, causality, queues, slow consumers, memory."""
 import json, os, socket, threading
 from run import test
-from server import HANG_S, Server
-from wire import Msg, Wire
+from server import HANG_S, Server, until
+from wire import Closed, Msg, Wire
 
 
 def rss_bytes(pid):
@@ -176,7 +176,7 @@ def garbage_of_all_kinds_closes_only_its_own_connection(context):
 @test()
 def out_of_descriptors_refuses_the_new_and_keeps_the_old(context):
     soft = 120
-    server = Server(context.binary, jetstream=False)
+    server = Server(context.binary, conf="workers: 2\n", jetstream=False)
     # The limit is inherited; the server raises the soft one to the hard one, so both are set in the child.
     wrapper = os.path.join(server.dir, "limited")
     with open(wrapper, "w") as file:
@@ -184,16 +184,22 @@ def out_of_descriptors_refuses_the_new_and_keeps_the_old(context):
     os.chmod(wrapper, 0o755)
     server.binary = wrapper
     with server:
-        wires = [Wire(server.port)]
-        while len(os.listdir(f"/proc/{server.process.pid}/fd")) < soft:
-            wires.append(Wire(server.port))
-        assert len(wires) > 50, len(wires)
-        with socket.create_connection(("127.0.0.1", server.port), HANG_S) as waits:
-            wires[0].flush()
-            wires[-1].flush()
-            for wire in wires[10:]:
-                wire.close()
-            assert waits.recv(4) == b"INFO"
+        wires = []
+
+        def is_accepted():
+            try:
+                wires.append(Wire(server.port))
+            except Closed:
+                return False
+            return True
+
+        assert not all(is_accepted() for _ in range(soft))
+        assert len(os.listdir(f"/proc/{server.process.pid}/fd")) >= soft // 2 and len(wires) > 20
+        wires[0].flush()
+        wires[-1].flush()
+        for wire in wires[10:]:
+            wire.close()
+        until(is_accepted)
 
 
 @test(workers=(2, 4))
