@@ -7,9 +7,10 @@ import signal
 
 from life.hosts import Host
 from life.model import Hole
+from life.releases import CURRENT
 from life.volume import BLOCK, SECTOR
 from server import until
-from workloads import numbers
+from workloads import error_of, numbers
 
 FILES = {
     "log": "log/*.log",
@@ -20,7 +21,7 @@ FILES = {
     "small": "[A-Zs]*",  # SUPER, KEY, WITNESS and the like
     "any": "**/*[!g]",  # but the log; also spare segments, and files of a kind that is not listed here
 }
-ATTEMPTS = 20
+ATTEMPTS, OFFLINE = 20, 10194
 Spot = collections.namedtuple("Spot", "path offset data before")  # it had that data before the write of that number
 
 
@@ -98,6 +99,24 @@ def scrub(life, node):
     until(lambda: node.get("/scrubz")["passes"] > before["passes"], lambda: f"a pass of the scrubber: {node.get('/scrubz')}")
 
 
+def accept_losses(life, node, is_old_log):
+    """Answers a single server whose start takes streams offline: "Damaged stream" in recovery.md.
+    Behind a hole in an earlier release's log, writes are decided again, and the model cannot know how."""
+    with life.paused():
+        node.start()
+        until(lambda: not node.trouble("?js-server-only=true"), f"{node.name} starts")
+        for application in life.applications:
+            info = life.nodes.ask(f"STREAM.INFO.{application.stream}", wanted=lambda info: error_of(info) in (None, OFFLINE))
+            if not error_of(info):
+                continue
+            life.tell(f"  {application.stream} is offline")
+            life.until_status(lambda report: report["status"] != "ok" and application.stream in str(report), f"{application.stream} is offline")
+            life.nats("request", f"$JS.API.STREAM.ACCEPT_LOSS.{application.stream}", "")
+            if is_old_log:
+                application.mend(application.model.adopt(application.read(node)))
+                life.watchers.restart([node])
+
+
 def bad_sector(life, file, server, sectors, fill):
     group = life.nodes.group(life.flags.stream)
     node = life.chance.choice((group[0], life.chance.choice(group)))
@@ -108,6 +127,8 @@ def bad_sector(life, file, server, sectors, fill):
         life.pages.put(life.pages.keys * 3)  # towards the next checkpoint
     else:
         raise AssertionError(f"{node.name} keeps no {file} file")
+    if life.holes and node.is_down:
+        accept_losses(life, node, is_old_log=file == "log" and life.settings.release != CURRENT)
     life.settle()
     life.work()
     life.check_content()  # before the operator knows

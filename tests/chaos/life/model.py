@@ -104,6 +104,11 @@ class Model:
         assert not faults, f"{where}: {len(faults)} keys are wrong:\n" + "\n".join(sorted(faults)[:8])
         return wrong
 
+    def adopt(self, found):
+        """Believes what is found. Returns the keys that are gone or unreadable."""
+        self.sure = {key: Write(content, seq=seq) for key in self.keys() | found.keys() for content, seq in [found.get(key, (ABSENT, 0))]}
+        return [key for key, write in self.sure.items() if write.content in (ABSENT, UNREADABLE)]
+
     def accepts(self, key, content, seq):
         last = self.last(key)
         if (content, seq) == (last.content, last.seq):
