@@ -48,7 +48,7 @@ def live(options, plan, obstacle):
     else:
         failure = None
         shutil.rmtree(folder)
-    for node in life.nodes:
+    for node in list(life.site.hosts):
         with contextlib.suppress(processes.ProcessFault):  # the runner reports it
             node.close()
     assert not failure, "\n".join((f"the logs are in {folder}", *life.story, failure))

@@ -1,5 +1,6 @@
 """The workloads of a life that use the NATS protocol. workloads.Clients calls their step()."""
 
+import copy
 import json
 import random
 import re
@@ -33,6 +34,12 @@ class Application:
         self.compression = "s2" if life.settings.compression else "none"
         self.model, self.lock = Model(life.holes), threading.RLock()
         self.last_error = None
+
+    def elsewhere(self, nodes, model):
+        """For reading a copy of its stream on other servers."""
+        other = copy.copy(self)
+        other.nodes, other.model, other.lock = nodes, model, threading.RLock()
+        return other
 
     def step(self, wire, client):
         if self.lock.acquire(blocking=False):
@@ -221,6 +228,7 @@ class Watch:
         self.bucket, self.view, self.seq = bucket, {}, 0
         self.wire = self.sid = None
         self.count = self.heard = 0
+        self.may_rewind = False  # once, after a restore
 
     def resume(self, wire):
         if wire is self.wire:
@@ -252,7 +260,9 @@ class Watch:
         seq, count = map(int, message.reply.split(b".")[-4:-2])
         if count != self.count + 1:
             return False
-        assert seq > self.seq, f"a watcher got sequence {seq} after {self.seq}"
+        if seq <= self.seq:
+            assert self.may_rewind and count == 1, f"a watcher got sequence {seq} after {self.seq}"
+            self.may_rewind = False
         key = message.subject.decode()
         self.seq, self.count, self.view[key] = seq, count, (self.bucket.content(key, message), seq)
         return True
@@ -267,6 +277,10 @@ class Watchers:
 
     def restart(self, nodes):
         self.watches.update((node.name, Watch(self.bucket)) for node in nodes)
+
+    def allow_rewind(self):
+        for watch in self.watches.values():
+            watch.may_rewind = True
 
     def step(self, wire, client):
         watch, old = self.watches[client], self.running.get(client)

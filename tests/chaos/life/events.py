@@ -4,7 +4,7 @@ and answers it as the manual says. The clients go on meanwhile, and Life.check f
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from life import damage, maintenance, space
+from life import backups, damage, maintenance, space
 from life.releases import CURRENT, RELEASES
 
 UPGRADE, ANY = "upgrade", RELEASES[0]
@@ -31,8 +31,11 @@ EVENTS = {
     "kill": Event(maintenance.kill, 2, ANY, {"whom": ("leader", "minority", "all")}),
     "replace disk": Event(maintenance.replace_disk, 1.5, "0.2.0", {"whom": ("leader", "minority")}, servers=3),
     "change key": Event(maintenance.change_key, 1, ANY, {"by": ("reload", "restart")}),
-    "restore": Event(maintenance.restore, 1.5, "0.3.0", {"whom": ("all", "all", "minority")}),
-    "restore stream": Event(maintenance.restore_stream, 0.5, "0.3.0"),
+    "restore": Event(backups.restore, 1.5, "0.3.0", {"whom": ("all", "all", "minority")}),
+    "restore stream": Event(backups.restore_stream, 0.5, "0.3.0"),
+    "restore to a time": Event(backups.restore_to_a_time, 0.5, CURRENT),
+    "drill": Event(backups.drill, 0.3, CURRENT),
+    "rehearse": Event(backups.rehearse, 0.5, CURRENT),
     "overwrite": Event(space.overwrite, 0.7, CURRENT, {"percent": (50, 60, 68)}),
     "fill": Event(space.fill, 1.5, CURRENT, {"by": ("clients", "another program"), "remedy": tuple(space.REMEDIES)}),
     "bad sector": Event(damage.bad_sector, 3, CURRENT, SECTOR),

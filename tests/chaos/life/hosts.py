@@ -14,6 +14,8 @@ from nodes import Node
 from rig import ACCOUNTS
 from server import HANG_S, until
 
+MACHINES = range(1, 100)
+
 
 class Site:
     """What all hosts share. binaries: the path of each release's server."""
@@ -21,9 +23,10 @@ class Site:
     def __init__(self, settings, binaries, folder):
         self.settings, self.binaries, self.folder = settings, binaries, folder
         self.cipher, self.key, self.previous_key = settings.cipher, "the first key of this store, of 32 bytes", None
+        self.hosts, self.numbers = [], iter(MACHINES)
         self.certs = self.tls = None
         if settings.tls:
-            names = ",".join(f"IP:10.0.{at + 1}.2" for at in range(settings.servers))
+            names = ",".join(f"IP:10.0.{number}.2" for number in MACHINES)
             self.certs = Certs(f"{folder}/certs").make("server", names=names)
             self.tls = ssl.create_default_context(cafile=self.certs["ca.pem"])
             # A ticket of TLS 1.3 makes the socket readable without data, and Wire would block on it.
@@ -33,10 +36,11 @@ class Site:
 class Host(Node):
     """Its disk fails for real, so it runs without the layer of faults."""
 
-    def __init__(self, site, number):
-        super().__init__(site.binaries[site.settings.release], layer="", number=number, seed=0)
+    def __init__(self, site, name, release):
+        super().__init__(site.binaries[release], layer="", number=next(site.numbers), seed=0)
         del self.env["FAULTS_CONTROL"]
-        self.site, self.release, self.port = site, site.settings.release, 4222
+        self.site, self.name, self.release, self.port = site, name, release, 4222
+        site.hosts.append(self)
         self.conf_path = Path(self.dir, "server.conf")
         self.volume = Volume(self.dir, site.settings.volume_mib * MIB)
         if site.settings.memory_mib:
@@ -58,6 +62,7 @@ class Host(Node):
         tls = f"tls {{ {site.certs.block(more='timeout: 60')} }}" if site.tls else ""
         lines = [f"server_name: {self.name}", f'listen: "{self.address}:{self.port}"', f'http: "{self.address}:8222"', tls]
         lines += [f"workers: {settings.workers}", f"jetstream {{ {', '.join(self.store_options())} }}", ACCOUNTS]
+        lines += ["authorization { timeout: 60 }"]  # for a busy machine
         if len(nodes) > 1:
             routes = json.dumps([f"nats://{node.address}:6222" for node in nodes])
             lines += [f'cluster {{ name: C1, listen: "{self.address}:6222", routes: {routes}', tls]
@@ -95,6 +100,7 @@ class Host(Node):
         return http.client.HTTPConnection(self.address, 9000, timeout=HANG_S)
 
     def close(self):
+        self.site.hosts.remove(self)
         self.stop()
         self.volume.close()
         super().close()

@@ -28,7 +28,7 @@ class Life:
     def __init__(self, plan, binaries, cli, folder, is_verbose):
         self.settings, self.cli = plan.settings, cli
         self.site = Site(plan.settings, binaries, folder)
-        hosts = (Host(self.site, at + 1) for at in range(plan.settings.servers))
+        hosts = (Host(self.site, f"n{at + 1}", plan.settings.release) for at in range(plan.settings.servers))
         self.nodes = Nodes(hosts, plan.settings.replicas, plan.seed)
         self.chance = self.nodes.chance
         self.holes = []  # of a single server
@@ -180,8 +180,8 @@ class Life:
         """Each leads in turn and is read whole. Returns the keys that a hole has cost."""
         with application.lock:
             first = None
-            for node in self.nodes.group(application.stream):
-                self.nodes.lead(node, application.stream)
+            for node in application.nodes.group(application.stream):
+                application.nodes.lead(node, application.stream)
                 found = application.read(node)
                 lost = application.model.check(found, f"{application.stream} on {node.name}")
                 first = found if first is None else first
@@ -220,10 +220,10 @@ class Life:
         for node in self.running():
             with contextlib.suppress(OSError):
                 self.tell(self.usage(node))
-        for node in self.nodes:
+        for node in self.site.hosts:
             node.kill()
-        for node in self.nodes:
+        for node in self.site.hosts:
             left_out = shutil.ignore_patterns("control", "undo", "foreign", *([] if with_stores else ["store"]))
-            shutil.copytree(node.dir, f"{self.site.folder}/{node.name}", ignore=left_out)
+            shutil.copytree(node.dir, f"{self.site.folder}/{node.name}-{node.address}", ignore=left_out)
         if not with_stores:
             shutil.rmtree(f"{self.site.folder}/backups", ignore_errors=True)

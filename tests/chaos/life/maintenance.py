@@ -1,4 +1,4 @@
-"""Events in which servers go away and return: docs/operations/cluster.md, recovery.md and backup.md."""
+"""Events in which servers go away and return: docs/operations/cluster.md and recovery.md."""
 
 import runpy
 from pathlib import Path
@@ -73,53 +73,6 @@ def change_key(life, by):
         life.restart_each(lambda node: node.configure(life.nodes))
     site.previous_key = None
     reload()
-
-
-def back_up(life):
-    """Under load. Returns the model of what the backup holds, for each application."""
-    with life.paused():
-        saved = {each: each.model.copy() for each in life.applications}
-        for each in saved:
-            each.model.backup = saved[each]
-    life.holdwater("backup", "--cluster", codes=life.store_codes(life.nodes))
-    with life.paused():
-        for each in saved:
-            each.model.backup = None
-    life.work()
-    return saved
-
-
-def restore(life, whom):
-    """A minority catches up with the others. All together go back to the backup."""
-    saved = back_up(life)
-    take_down(life, nodes := victims(life, whom))
-    for node in nodes:
-        node.volume.replace()
-        life.holdwater("restore", "-c", node.conf_path, codes=life.store_codes([node]))
-    if not life.running():
-        with life.paused():
-            for each in saved:
-                each.model = saved[each]
-            life.watchers.restart(life.nodes)
-            life.settle()
-            life.check_content()
-
-
-def restore_stream(life):
-    """It was deleted by mistake."""
-    application = life.chance.choice(life.applications)
-    life.tell(f"  {application.stream}")
-    saved = back_up(life)
-    with application.lock:
-        life.nats("stream", "rm", application.stream, "--force", or_else="not")
-        if application is life.flags:
-            life.watchers.restart(life.nodes)
-        node = life.chance.choice(life.nodes)
-        words = ("--stream", application.stream, "--to", node.url.replace("//", "//a:a@"), "--work-dir", life.site.folder)
-        life.holdwater("restore", "-c", node.conf_path, *words, codes=life.store_codes(life.nodes))
-        application.model = saved[application]
-        life.settle()
-        life.check_content()
 
 
 def examples(life):

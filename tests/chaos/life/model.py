@@ -106,8 +106,10 @@ class Model:
 
     def adopt(self, found):
         """Believes what is found. Returns the keys that are gone or unreadable."""
-        self.sure = {key: Write(content, seq=seq) for key in self.keys() | found.keys() for content, seq in [found.get(key, (ABSENT, 0))]}
-        return [key for key, write in self.sure.items() if write.content in (ABSENT, UNREADABLE)]
+        gone = [key for key, write in self.sure.items() if write.content != ABSENT and key not in found]
+        self.sure.update((key, Write(ABSENT)) for key in gone)
+        self.sure.update((key, Write(content, seq=seq)) for key, (content, seq) in found.items())
+        return gone + [key for key, (content, _) in found.items() if content == UNREADABLE]
 
     def accepts(self, key, content, seq):
         last = self.last(key)

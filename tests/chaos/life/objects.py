@@ -20,11 +20,11 @@ class Objects(Application):
     def __init__(self, life):
         super().__init__(life, f"OBJ_{BUCKET}")
         self.is_versioned = False
-        self.connections = {node.name: node.s3() for node in self.nodes}
+        self.connections = {}
 
     def request(self, node, method, path, body=None):
         """(status, version id, body); the status is None without a whole response."""
-        connection = self.connections[node.name]
+        connection = self.connections[node] = self.connections.get(node) or node.s3()
         try:
             connection.request(method, f"/{BUCKET}{path}", body)
             response = connection.getresponse()

@@ -11,6 +11,7 @@ FIRST_WITH = {
     "versions": "0.3.0",
     "status": "0.3.0",
     "backups": "0.3.0",
+    "jumps": CURRENT,
 }
 
 
