@@ -57,6 +57,8 @@ struct GroupMove {
     GroupMoveKind kind;
     const uint64_t *segments; /* MOVE_OUT: ascending */
     size_t segment_count;
+    uint64_t from_offset;         /* MOVE_OUT: records before it stay */
+    struct SegmentCount *counted; /* MOVE_OUT: if set, records are added to it instead of moved */
     uint64_t from_segment, to_segment;
     uint64_t floor_segment;             /* MOVE_LOOK */
     uint64_t plain_bytes;               /* MOVE_LOOK, out: of records, */

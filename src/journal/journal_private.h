@@ -230,10 +230,12 @@ typedef struct CleanOrder {
     GroupMoveKind kind;
     uint64_t segments[CLEAN_SEGMENTS_MAX]; /* MOVE_OUT: ascending */
     size_t count;
+    uint64_t from_offset; /* this and the next: as in GroupMove */
+    struct SegmentCount *counted;
     uint64_t from_segment, to_segment, floor_segment; /* else */
     uint64_t bytes_max;                               /* of log that it may take */
-    bool makes_room;                                  /* it may use the reserve */
-    bool is_busy;                                     /* clients have just written */
+    bool uses_reserve;
+    bool is_busy; /* clients have just written */
 } CleanOrder;
 /* done: move says what was done; borrowed. */
 CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,

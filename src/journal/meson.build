@@ -18,6 +18,7 @@ journal_sources = files(
   'maintenance/clean_erase.c',
   'maintenance/clean_pack.c',
   'maintenance/clean_round.c',
+  'maintenance/clean_shorten.c',
   'maintenance/cleaner.c',
   'maintenance/index_watch.c',
   'maintenance/scrubber.c',

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 
 from run import test
+from scrub_tests import SYSTEM, scrub
 from server import Server, until
 from volume import MIB, OUT_OF_SPACE, Bucket, volume
 from wire import Wire
@@ -132,6 +133,14 @@ def a_level_with_one_index_file_does_without_a_merge_that_does_not_fit(context):
     check_merge_without_room(context, "max_cluster_level: 9\n", 410, 500)
 
 
+def stop_and_leave_free(server, free):
+    server.stop()
+    store = f"{server.dir}/store"
+    for spare in glob.glob(f"{store}/**/spare.*", recursive=True):
+        os.remove(spare)
+    subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(store).used + free}", store], check=True)
+
+
 @test()
 def a_volume_that_is_full_of_large_and_half_dead_segments_recovers(context):
     """As 0.3.0 leaves it: segments that are large for the volume, and a few percent free."""
@@ -140,14 +149,80 @@ def a_volume_that_is_full_of_large_and_half_dead_segments_recovers(context):
             bucket = create(wire, "b", 200_000)
             assert not bucket.put(wire, range(400))
             assert not bucket.put(wire, bucket.random_keys(300))
-        server.stop()
-        store = f"{server.dir}/store"
-        for spare in glob.glob(f"{store}/**/spare.*", recursive=True):
-            os.remove(spare)
-        subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(store).used + 8 * MIB}", store], check=True)
+        stop_and_leave_free(server, 8 * MIB)
         server.jetstream = True
         server.start()
         with Wire(server.port) as wire:
             refill(server, wire, bucket, 1)
             assert not bucket.put(wire, bucket.random_keys(400)), server.log_text()
             bucket.check(wire)
+
+
+KEY = "0123456789abcdef0123456789abcdef"
+
+
+def command(context, *words):
+    done = subprocess.run([context.binary, *words], env={**os.environ, "HOLDWATER_KEY": KEY},
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done
+
+
+def segment_sizes(server):
+    sizes = {}
+    for path in glob.glob(f"{server.dir}/store/**/log/*.log", recursive=True):
+        with contextlib.suppress(FileNotFoundError):
+            sizes[path] = os.path.getsize(path)
+    return sizes
+
+
+def fill_large_segments(wire, size):
+    """Segments of 4, 16, 32 and 32 MiB. The first two stay live, and two thirds of the others."""
+    bucket = create(wire, "b", size)
+    keys = [key if key % 3 or key * size < 20 * MIB else 0 for key in range(80 * MIB // size)]
+    assert not bucket.put(wire, keys, MIB // 2 // size)
+    return bucket
+
+
+def kill_when_shortened(server):
+    large = [path for path, size in segment_sizes(server).items() if size == 32 * MIB]
+    server.start()
+    until(lambda: any(segment_sizes(server).get(path, 0) < 25 * MIB for path in large), lambda: segment_sizes(server))
+    server.kill()
+
+
+def check_segments_that_do_not_fit(context, size, options):
+    with on_a_volume(context, f"{options}clean: false\nsegment_bytes: 32MB\n", 100 * SIZE) as server:
+        store, plain, repository = (f"{server.dir}/{name}" for name in ("store", "plain", "repository"))
+
+        def back_up():
+            command(context, "backup", store, plain)
+            command(context, "backup", store, repository, "--keep", "1d")
+
+        with Wire(server.port) as wire:
+            bucket = fill_large_segments(wire, size)
+        stop_and_leave_free(server, 7 * MIB)
+        back_up()
+        server.jetstream, server.conf = options + NO_LIMIT, SYSTEM
+        kill_when_shortened(server)
+        command(context, "check-store", store)
+        back_up()
+        for target in plain, repository:
+            with contextlib.closing(Server(context.binary, jetstream=server.jetstream)) as copy:
+                command(context, "restore", target, f"{copy.dir}/store")
+                with Wire(copy.start().port) as wire:
+                    bucket.check(wire)
+        with Wire(server.start().port) as wire:
+            assert scrub(server)["damages"] == 0
+            refill(server, wire, bucket, 1)
+            bucket.check(wire)
+        assert not server.damage_lines()
+
+
+@test()
+def segments_of_blobs_that_do_not_fit_the_room_are_cleaned_in_parts(context):
+    check_segments_that_do_not_fit(context, 200_000, "")
+
+
+@test()
+def encrypted_segments_that_do_not_fit_the_room_are_cleaned_in_parts(context):
+    check_segments_that_do_not_fit(context, 20_000, f'key: "{KEY}"\n')

@@ -85,14 +85,17 @@ static bool refers_for(const Stream *stream, const MsgSlot *slot, const MovedMem
            member->bytes == blob_msg_bytes(subject_len, record->headers.len, slot->size);
 }
 
+static bool is_in_log(const Log *log, LogPosition place) {
+    return log_position_offset(place) < log_size_of(log, log_position_segment(place));
+}
+
 /* A start has not come across the blob that a note names. It may be gone: an earlier start has
  * passed over the note, and nothing else needed the blob; or a power cut with sync_interval has
  * taken it, and left the later note. The message's old record is then the better one. */
 static bool is_old_record_safer(const Stream *stream, LogPosition old, LogPosition blob) {
     Journal *journal = stream->js->journal;
     const Log *log = journal_log(journal);
-    return log_size_of(log, log_position_segment(old)) &&
-           (!log_size_of(log, log_position_segment(blob)) || journal_has_lost_records(journal));
+    return is_in_log(log, old) && (!is_in_log(log, blob) || journal_has_lost_records(journal));
 }
 
 /* A reference; NULL: the message does without. */

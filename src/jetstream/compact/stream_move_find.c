@@ -2,6 +2,7 @@
 #include "io/clock.h"
 #include "jetstream/compact/stream_move_private.h"
 #include "jetstream/index/msg_base.h"
+#include "journal/maintenance/segment_count.h"
 
 enum {
     SLICE_NS = 100 * 1000, /* of a turn */
@@ -28,7 +29,8 @@ static bool is_leaving(const GroupMove *move, LogPosition place) {
         else
             high = middle;
     }
-    return low < move->segment_count && move->segments[low] == segment;
+    return low < move->segment_count && move->segments[low] == segment &&
+           log_position_offset(place) >= move->from_offset;
 }
 
 /* Whether one between the two places may be leaving. */
@@ -84,6 +86,10 @@ static void look_at_blob(StreamMove *self, uint64_t seq) {
                          : !is_packed && !state.is_dense && is_plain(move, state.place);
     if (!state.place || state.is_damaged || !is_wanted || is_found(self, state.place))
         return;
+    if (move->counted) {
+        segment_count_add_blob(move->counted, state.place, state.bytes);
+        return;
+    }
     if (move->kind == MOVE_LOOK) {
         count_plain(move, state.place, state.bytes);
         return;
@@ -107,7 +113,10 @@ static void look_at(StreamMove *self, uint64_t seq, const MsgSlot *slot) {
                           : stream_record_bytes(subject_len, slot->size);
     if (move->kind != MOVE_OUT && !frame_takes(bytes))
         return;
-    if (move->kind == MOVE_LOOK)
+    if (move->counted)
+        segment_count_add(move->counted, slot->place,
+                          stream_live_bytes(subject_len, slot->place, slot->size));
+    else if (move->kind == MOVE_LOOK)
         count_plain(move, slot->place, bytes);
     else
         add(self, (Candidate){seq, slot->place & ~MSG_REF, false}, bytes);

@@ -111,8 +111,10 @@ CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
                     .floor_segment = order->floor_segment,
                     .segments = round->order.segments,
                     .segment_count = order->count,
+                    .from_offset = order->from_offset,
+                    .counted = order->counted,
                     .bytes_left = order->bytes_max,
-                    .room_min = order->makes_room ? 0 : store_space_budget(store->space).move,
+                    .room_min = order->uses_reserve ? 0 : store_space_budget(store->space).move,
                     .entry_bytes = entry_bytes_max(store),
                     .done = on_moved};
     timer_init(&round->timer, on_timer);

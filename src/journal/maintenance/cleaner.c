@@ -17,6 +17,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/clean_shorten.h"
 #include "journal/maintenance/share.h"
 #include "store/format/block.h"
 #include "store/log/log_space.h"
@@ -96,6 +97,8 @@ struct Cleaner {
     Reclaim reclaim;
     Packer packer;
     Eraser eraser;
+    Shortener shortener;
+    bool is_shortening; /* the last step of making room was the shortener's */
     AtomicCount share_requests;
     uint64_t share_requests_seen; /* when the last round of sharing began */
     bool has_shared; /* that round came to its end, and the cleaner has not looked since */
@@ -138,6 +141,7 @@ void cleaner_free(Cleaner *cleaner) {
     clean_round_free(cleaner->round);
     shared_unref(cleaner->filler.bytes);
     eraser_done(&cleaner->eraser);
+    shortener_done(&cleaner->shortener);
     vec_done(&cleaner->tried);
     mem_free(cleaner);
 }
@@ -339,7 +343,7 @@ static void on_round_done(void *cookie, const GroupMove *move) {
     LogSegment segment;
     cleaner->round = NULL;
     forget_gone(cleaner);
-    if (cleaner->order.makes_room)
+    if (cleaner->order.uses_reserve && !cleaner->is_shortening)
         note_reclaimed(cleaner, move);
     if (move->kind == MOVE_SHARE) {
         cleaner->has_shared = !move->is_cut_short;
@@ -349,7 +353,8 @@ static void on_round_done(void *cookie, const GroupMove *move) {
         look(cleaner, &seen);
         packer_note(&cleaner->packer, &cleaner->order, move, worthwhile(cleaner, &seen));
     }
-    for (size_t i = 0; i < cleaner->order.count && !move->is_cut_short; i++)
+    const bool is_whole = !move->is_cut_short && !move->from_offset && !move->counted;
+    for (size_t i = 0; i < cleaner->order.count && is_whole; i++)
         if (log_segment_at(log, cleaner->order.segments[i], &segment) &&
             segment.number == cleaner->order.segments[i] && segment.live)
             note_left(cleaner, &segment);
@@ -522,9 +527,27 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
         }
     reclaim->head = log_head(store->log);
     store_space_begin_round(store->space, reclaim->live);
-    cleaner->order.makes_room = true;
+    cleaner->order.uses_reserve = true;
     cleaner->order.bytes_max = usable;
-    (void)begin(cleaner);
+    if (begin(cleaner))
+        cleaner->is_shortening = false;
+}
+
+/* The last resort. False: it has nothing to do either. */
+static bool shorten(Cleaner *cleaner) {
+    Checkpointer *checkpointer = cleaner->store->checkpointer;
+    if (!checkpointer_is_idle(checkpointer))
+        return cleaner->is_shortening;
+    const ShortenStep step = shortener_step(&cleaner->shortener, cleaner->store,
+                                            live_percent_max(cleaner, true), &cleaner->order);
+    cleaner->is_shortening = step != SHORTEN_NOTHING;
+    if (step == SHORTEN_ROUND)
+        return begin(cleaner);
+    if (step == SHORTEN_FILLER)
+        append_filler(cleaner);
+    if (cleaner->is_shortening)
+        checkpointer_request(checkpointer, 1);
+    return cleaner->is_shortening;
 }
 
 bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
@@ -551,7 +574,9 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
     if (cleaner->round || (is_wanted && reclaim->checkpoints))
         return true;
     /* The log recycles a moment after the checkpoint. */
-    return seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns;
+    if (seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns)
+        return true;
+    return is_low && shorten(cleaner);
 }
 
 /* --- deciding --- */

@@ -127,14 +127,20 @@ static Status fetch_file(Fetch *fetch, Transfers *transfers, Series series,
     return status;
 }
 
+/* The store may have shortened a segment between two backups. */
+static bool covers(const Manifest *manifest, const ManifestFile *file) {
+    const ManifestFile *own = manifest_find(manifest, file->path);
+    return own && (!manifest_file_segment(file) || own->bytes >= file->bytes);
+}
+
 Status fetch_files(Fetch *fetch, const Manifest *manifest, const Manifest *but) {
     Transfers transfers = {fetch->repository};
     Status status = OK;
     for (size_t i = 0; i < manifest->files.len; i++)
-        if (!manifest_find(but, manifest->files.at[i].path))
+        if (!covers(but, &manifest->files.at[i]))
             fetch->bytes += manifest->files.at[i].bytes;
     for (size_t i = 0; i < manifest->files.len && status == OK; i++)
-        if (!manifest_find(but, manifest->files.at[i].path))
+        if (!covers(but, &manifest->files.at[i]))
             status = fetch_file(fetch, &transfers, manifest->name.series, &manifest->files.at[i]);
     const int cause = errno;
     transfers_done(&transfers);

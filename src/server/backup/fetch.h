@@ -15,7 +15,8 @@ typedef struct Fetch {
 
 /* Makes the folder, and removes all from it that the manifest lacks. */
 MUST_CHECK Status fetch_begin(Fetch *fetch, const Manifest *manifest);
-/* Leaves out the files of `but`. Tells its progress by target_tell. */
+/* Leaves out the files of `but`, except segments that are shorter there. Tells its progress by
+ * target_tell. */
 MUST_CHECK Status fetch_files(Fetch *fetch, const Manifest *manifest, const Manifest *but);
 /* With all that is in it. */
 MUST_CHECK Status fetch_remove_folder(char *folder);

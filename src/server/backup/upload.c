@@ -209,7 +209,8 @@ static bool reuse_segment(Upload *upload, uint64_t number) {
            find_change(upload->scan, known) == SEGMENT_SAME && reuse(upload, known);
 }
 
-static Status send_segment(Upload *upload, uint64_t number, bool is_last) {
+static Status send_segment(Upload *upload, const StoreSnapshot *snapshot, uint64_t number,
+                           bool is_last) {
     StoreScan *scan = upload->scan;
     ManifestFile file = file_named(&(KeptFile){KEPT_SEGMENT, .number = number});
     LogWalk walk = {0};
@@ -218,6 +219,7 @@ static Status send_segment(Upload *upload, uint64_t number, bool is_last) {
     upload->has_missed |= status == ERR_NOT_FOUND;
     if (status != OK)
         return status == ERR_NOT_FOUND ? OK : not_read(upload, status, file.path);
+    upload->has_missed |= store_snapshot_is_shortened(snapshot, scan);
     const uint64_t end = log_walk_segment(&walk, scan, is_last);
     if (is_last) {
         upload->made.end_ns = clock_wall_ns();
@@ -236,16 +238,17 @@ static Status send_segment(Upload *upload, uint64_t number, bool is_last) {
 
 /* The last segment is read at once, as it sets the backup's end. Of the others the oldest are
  * recycled first. */
-static Status send_log(Upload *upload, const ScanNumbers *segments) {
+static Status send_log(Upload *upload, const StoreSnapshot *snapshot) {
+    const ScanNumbers *segments = &snapshot->segments;
     ScanNumbers changed = {0};
     if (segments->len == 0)
         return OK;
     for (size_t i = 0; i + 1 < segments->len; i++)
         if (!reuse_segment(upload, segments->at[i]))
             vec_push(&changed, segments->at[i]);
-    Status status = send_segment(upload, segments->at[segments->len - 1], true);
+    Status status = send_segment(upload, snapshot, segments->at[segments->len - 1], true);
     for (size_t i = 0; i < changed.len && status == OK; i++)
-        status = send_segment(upload, changed.at[i], false);
+        status = send_segment(upload, snapshot, changed.at[i], false);
     vec_done(&changed);
     return status;
 }
@@ -388,7 +391,7 @@ static Status run_pass(Upload *upload) {
     upload->has_missed = status == ERR_AGAIN;
     if (status != OK)
         return status == ERR_AGAIN ? OK : not_read(upload, status, "");
-    status = send_log(upload, &snapshot.segments);
+    status = send_log(upload, &snapshot);
     for (size_t i = 0; i < snapshot.files.len && status == OK; i++)
         status = send_open_file(upload, &snapshot.files.at[i]);
     for (size_t i = 0; i < snapshot.texts.len && status == OK && !upload->has_missed; i++)
@@ -412,8 +415,10 @@ static bool continues(const StoreScan *scan, const Manifest *previous) {
     if (!last || !manifest_file_segment(last))
         return false;
     const SegmentChange change = find_change(scan, last);
-    return change == SEGMENT_GONE ? store_scan_may_be_recycled(scan, manifest_file_segment(last))
-                                  : change != SEGMENT_OTHER;
+    return change == SEGMENT_GONE
+               ? store_scan_may_be_recycled(scan, manifest_file_segment(last))
+               : change != SEGMENT_OTHER ||
+                     store_scan_is_shortened(scan, manifest_file_segment(last), last->bytes);
 }
 
 /* After a corrupt manifest everything is sent again. */

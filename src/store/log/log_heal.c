@@ -17,12 +17,12 @@ typedef struct HealMail {
 } HealMail;
 
 /* While the log tries to go on its segments are lent to the helper. */
-static bool is_there(const Log *log, uint64_t segment) {
+static bool is_there(const Log *log, LogPosition at) {
     if (log->is_resuming || log_is_failed(log))
         return false;
     for (size_t i = 0; i + 1 < log->segments.len; i++)
-        if (log->segments.at[i].number == segment)
-            return true;
+        if (log->segments.at[i].number == log_position_segment(at))
+            return log_position_offset(at) < log->segments.at[i].bytes;
     return false;
 }
 
@@ -33,7 +33,7 @@ static void on_heal(Worker *here, Mail *mail) {
     CLEANUP(path_free) char *path = path_numbered(heal->log->log_dir, "", segment, ".log");
     struct iovec part = {heal->bytes, heal->len};
     DiskFile *file;
-    if (is_there(heal->log, segment) && disk_open(path, DISK_WRITE, &file) == OK) {
+    if (is_there(heal->log, heal->at) && disk_open(path, DISK_WRITE, &file) == OK) {
         Status status = disk_write(file, &part, 1, log_position_offset(heal->at));
         if (status == OK)
             status = disk_sync(file);

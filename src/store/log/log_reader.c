@@ -216,6 +216,10 @@ static Status read_from_disk(LogReader *reader, LogPosition place, size_t bytes,
     range.at = at;
     Status status = is_cached_only ? disk_read_cached(file->file, at, len, offset)
                                    : disk_read(file->file, at, len, offset);
+    if (status != OK && !is_cached_only && reader_range_shorten(reader, place, bytes, &range.end)) {
+        len = range.end - range.start;
+        status = disk_read(file->file, at, len, offset);
+    }
     if (status != OK) {
         shared_unref(range.bytes);
         return is_cached_only ? ERR_AGAIN : status == ERR_RANGE ? ERR_CORRUPT : status;

@@ -39,6 +39,15 @@ static Status read_range(const FetchJob *fetch, DiskFile *file) {
     return status;
 }
 
+/* The segment may have been shortened since the range was chosen. */
+static Status read_remaining_range(FetchJob *fetch, DiskFile *file) {
+    const Status status = read_range(fetch, file);
+    if (status == OK ||
+        !reader_range_shorten(fetch->reader, fetch->place, fetch->bytes, &fetch->end))
+        return status;
+    return read_range(fetch, file);
+}
+
 static void fetch_run(OffloadJob *job) {
     FetchJob *fetch = (FetchJob *)job;
     DiskFile *file = fetch->path ? NULL : *reader_file_slot(fetch->file, fetch->is_direct);
@@ -65,7 +74,7 @@ static void fetch_run(OffloadJob *job) {
         fetch->status = ERR_RANGE;
         return;
     }
-    fetch->status = fetch->range ? read_range(fetch, file) : ERR_MEMORY;
+    fetch->status = fetch->range ? read_remaining_range(fetch, file) : ERR_MEMORY;
     if (fetch->prefetch_bytes && fetch->status == OK)
         disk_prefetch(file, fetch->prefetch_bytes, log_position_offset(fetch->start));
     if (fetch->status == OK && fetch->is_encrypted)

@@ -123,6 +123,8 @@ bool reader_is_worth_direct(const LogReader *reader, size_t ahead);
 void reader_range_bounds(const LogReader *reader, LogPosition place, size_t bytes,
                          uint64_t file_bytes, size_t ahead, LogPosition *out_start,
                          LogPosition *out_end);
+bool reader_range_shorten(const LogReader *reader, LogPosition place, size_t bytes,
+                          LogPosition *end);
 Shared *reader_range_memory(LogReader *reader, size_t len, char **out_at);
 Range *reader_range_find_unsized(LogReader *reader, LogPosition place);
 void reader_note_single(LogReader *reader, Single single);

@@ -150,6 +150,17 @@ void reader_range_bounds(const LogReader *reader, LogPosition place, size_t byte
     *out_end = end;
 }
 
+/* True: the segment now ends between the record and *end, which is set to that. */
+bool reader_range_shorten(const LogReader *reader, LogPosition place, size_t bytes,
+                          LogPosition *end) {
+    const LogPosition now =
+        place - log_position_offset(place) + log_size_of(reader->log, log_position_segment(place));
+    if (now <= place + bytes || now >= *end)
+        return false;
+    *end = now;
+    return true;
+}
+
 /* Memory for a range; *out_at is aligned. NULL when there is none. */
 Shared *reader_range_memory(LogReader *reader, size_t len, char **out_at) {
     Shared *piece = len == IO_POOL_PIECE_BYTES ? io_pool_take(reader->pool, out_at) : NULL;

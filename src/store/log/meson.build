@@ -21,6 +21,7 @@ store_sources += files(
   'log_resume.c',
   'log_scan.c',
   'log_segment.c',
+  'log_shorten.c',
   'log_space.c',
   'log_stats.c',
   'log_traces.c',

@@ -160,6 +160,9 @@ const char *scrub_read(Scrub *scrub, char *into, uint64_t offset, size_t len, bo
 
 bool scrub_is_there(const Scrub *scrub) {
     DiskFile *file;
+    if (scrub->current.kind == SCRUB_SEGMENT && log_size_of(scrub->log, scrub->current.number) <
+                                                    (scrub->size & ~(uint64_t)(BLOCK_ALIGN - 1)))
+        return false; /* shortened meanwhile */
     if (disk_open(scrub->path, DISK_READ, &file) != OK)
         return false;
     disk_close(file);

@@ -238,7 +238,9 @@ static Status write_segment(Backup *backup, const char *path, uint64_t end) {
     return status;
 }
 
-static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
+/* snapshot may be NULL. */
+static Status copy_segment(Backup *backup, const StoreSnapshot *snapshot, uint64_t number,
+                           bool is_last) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
     Status status = store_scan_read(&backup->scan, number);
@@ -247,6 +249,7 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
         return OK;
     if (status != OK)
         return fail(backup, status, "log not read");
+    backup->has_missed |= snapshot && store_snapshot_is_shortened(snapshot, &backup->scan);
     backup_recall_pages(&backup->scan, path);
     const LogProgress before = {number, backup->report->segments, backup->walk.damaged_blocks,
                                 backup->walk.previous};
@@ -262,7 +265,7 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
 }
 
 /* A further attempt reads only what is new, so that it ends before that is recycled. */
-static Status copy_log(Backup *backup) {
+static Status copy_log(Backup *backup, const StoreSnapshot *snapshot) {
     BackupReport *report = backup->report;
     const LogProgress from = backup->resume;
     report->segments = from.segments;
@@ -275,7 +278,7 @@ static Status copy_log(Backup *backup) {
         if (backup->options.is_stopped && atomic_count_get(backup->options.is_stopped))
             return fail(backup, ERR_CLOSED, "the server stops");
         bool is_last = i + 1 == backup->scan.segments.len;
-        Status status = copy_segment(backup, backup->scan.segments.at[i], is_last);
+        Status status = copy_segment(backup, snapshot, backup->scan.segments.at[i], is_last);
         if (status != OK)
             return status;
     }
@@ -322,7 +325,7 @@ static void check_folder(void *cookie, const char *name, bool is_dir) {
  * Whatever else a checkpoint needs stays as long as it does, which copy_checkpoints looks at. */
 static Status copy_log_since_listing(Backup *backup) {
     Status status = store_scan_list(&backup->scan);
-    return status == OK ? copy_log(backup) : fail(backup, status, "store not listed");
+    return status == OK ? copy_log(backup, NULL) : fail(backup, status, "store not listed");
 }
 
 static Status copy_once(Backup *backup) {
@@ -331,7 +334,7 @@ static Status copy_once(Backup *backup) {
     backup->checkpoint = checkpoints->len ? checkpoints->at[checkpoints->len - 1] : 0;
     Status status = copy_index_files(backup);
     if (status == OK)
-        status = copy_log(backup);
+        status = copy_log(backup, NULL);
     if (status == OK && backup->has_missed)
         status = copy_log_since_listing(backup);
     if (status == OK)
@@ -390,7 +393,7 @@ static Status copy_snapshot(Backup *backup) {
     backup->has_missed = false;
     backup->is_snapshot = true;
     backup->scan.super.durable = snapshot.durable; /* later blocks may be in unlisted segments */
-    status = copy_log(backup);
+    status = copy_log(backup, &snapshot);
     if (status == OK)
         status = backup->has_missed ? ERR_AGAIN : disk_sync_dir(log);
     if (status == OK)
@@ -522,7 +525,8 @@ static Status check_history(Backup *backup, const Super *copied) {
         status = store_scan_read(scan, known.segment);
         if (status != OK)
             return status == ERR_NOT_FOUND ? OK : fail(backup, status, "log not read");
-        if (!contradicts(scan, &known))
+        if (!contradicts(scan, &known) ||
+            store_scan_is_shortened(scan, known.segment, known.offset + 1))
             return OK;
     }
     return refuse_other_history(backup);

@@ -14,10 +14,12 @@
 #include "rig/wrap.h"
 #include "store/format/checkpoint.h"
 #include "store/log/log.h"
+#include "store/log/log_shorten.h"
 #include "store/log/log_traces.h"
 #include "store/log/log_wipe.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_check.h"
+#include "store/tool/store_snapshot.h"
 
 enum { SEGMENT_BYTES = 64 * 1024, PAGE_BYTES = 4096, OVERTAKING = 5 };
 
@@ -73,6 +75,24 @@ static void count_down_to_erasing(void) {
     log_commit_now(served);
 }
 
+static unsigned shortening_in;        /* opens until the store shortens; 0: never */
+static uint64_t shortened_generation; /* older checkpoints need the end that has gone */
+
+/* Keeps two blocks. */
+static void shorten(uint64_t segment) {
+    log_shorten(served, log_position_of(segment, PAGE_BYTES + 200));
+    log_commit_now(served);
+}
+
+static void count_down_to_shortening(void) {
+    if (shortening_in == 0 || --shortening_in)
+        return;
+    shortened_generation = generation + 1;
+    write_checkpoint();
+    write_checkpoint();
+    shorten(1);
+}
+
 WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
     count_down_to_erasing();
     size_t first = overtaken_at;
@@ -91,6 +111,7 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
 
 WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {
     count_down_to_erasing();
+    count_down_to_shortening();
     bool is_first_segment = strstr(path, "store/") && strstr(path, "/1.log");
     for (int i = 0; i < 2 && is_slow && strstr(path, "store/") && strstr(path, ".log"); i++)
         write_checkpoint();
@@ -376,6 +397,64 @@ static void a_run_that_misses_a_segment_copies_the_log_that_came_since(void **st
     }
 }
 
+/* Leaves the segments 1, 3 and 4. */
+static void recycle_second_segment(void) {
+    while (log_position_segment(log_head(served)) < 4)
+        write_block();
+    log_add_live(served, log_position_of(1, 0), 1);
+    log_add_live(served, log_position_of(3, 0), 1);
+    write_checkpoint();
+    log_set_floor(served, log_head(served));
+    log_commit_now(served);
+}
+
+/* The first run ends in the part that goes. */
+static void a_shortened_segment_is_no_damage_and_no_other_history(void **state) {
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    write_store("./store", 10);
+    assert_int_equal(back_up_over(0), 0);
+    served = open_log("./store", &(unsigned){0});
+    recycle_second_segment();
+    shorten(1);
+    shorten(3);
+    assert_int_equal(log_size_of(served, 1), 2 * PAGE_BYTES);
+    assert_int_equal(log_size_of(served, 3), SEGMENT_BYTES); /* it has a successor */
+    log_close(served);
+    assert_int_equal(back_up_over(0), 0);
+    expect_whole("./store");
+    expect_whole("./backup");
+    assert_int_equal(count_records("./store"), 2 + 16 + 1);
+    assert_int_equal(count_records("./backup"), 10 + 16 + 1);
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+static void a_snapshot_notices_a_segment_that_is_shortened_before_it_is_read(void **state) {
+    for (unsigned nth = 1, left = 0; left == 0; nth++) {
+        char dir[] = "/tmp/backup_race_XXXXXX";
+        StoreScan scan;
+        StoreSnapshot snapshot;
+        assert_int_equal(chdir(mkdtemp(dir)), 0);
+        served = open_log("./store", &(unsigned){0});
+        recycle_second_segment();
+        assert_int_equal(store_scan_open("./store", &scan), OK);
+        shortening_in = nth;
+        assert_int_equal(store_snapshot_open(&scan, (const char *const[]){NULL}, &snapshot), OK);
+        assert_int_equal(store_scan_read(&scan, 1), OK);
+        left = shortening_in;
+        shortening_in = 0;
+        if (left)
+            assert_false(store_snapshot_is_shortened(&snapshot, &scan));
+        else if (scan.bytes_len < SEGMENT_BYTES &&
+                 snapshot.files.at[0].name.number < shortened_generation)
+            assert_true(store_snapshot_is_shortened(&snapshot, &scan));
+        store_snapshot_close(&snapshot);
+        store_scan_done(&scan);
+        log_close(served);
+        assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
@@ -389,6 +468,8 @@ int main(void) {
         cmocka_unit_test(a_run_that_is_killed_leaves_the_run_before_it),
         cmocka_unit_test(a_run_that_misses_a_segment_copies_the_log_that_came_since),
         cmocka_unit_test(a_segment_that_is_erased_during_a_check_is_no_damage),
+        cmocka_unit_test(a_shortened_segment_is_no_damage_and_no_other_history),
+        cmocka_unit_test(a_snapshot_notices_a_segment_that_is_shortened_before_it_is_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -255,6 +255,18 @@ bool store_scan_may_be_recycled(const StoreScan *scan, uint64_t segment) {
     return segment < log_position_segment(scan->super.floor) || segment < scan->super.hole_end;
 }
 
+bool store_scan_is_shortened(const StoreScan *scan, uint64_t segment, uint64_t bytes) {
+    CLEANUP(path_free) char *path = store_scan_path(scan, segment);
+    CLEANUP(path_free) char *next = store_scan_path(scan, segment + 1);
+    uint64_t size;
+    Super super;
+
+    if (path_file_bytes(path, &size) == OK && size >= bytes)
+        return false;
+    return path_file_bytes(next, &size) != OK && (super_read(scan->dir, &super, &(bool){0}) != OK ||
+                                                  segment + 1 < log_position_segment(super.floor));
+}
+
 bool store_scan_end_segment(StoreScan *scan, uint64_t end) {
     MarkedSegment *marked = backup_mark_find(&scan->mark, scan->segment);
     if (marked)

@@ -66,6 +66,9 @@ static inline uint64_t scan_block_end(const ScanBlock *block) {
 uint64_t scan_blocks_missing(const BlockHead *previous, const BlockHead *head);
 /* The store may have recycled the segment: it lies before the floor, or SUPER was lost since. */
 bool store_scan_may_be_recycled(const StoreScan *scan, uint64_t segment);
+/* The segment's file has less than `bytes` now, and the store may have shortened it
+ * (store/log/log_shorten.h). */
+bool store_scan_is_shortened(const StoreScan *scan, uint64_t segment, uint64_t bytes);
 /* The blocks of the segment read last end at `end`: sets is_found in the mark. True: a backup may
  * never have copied the rest, as the store recycled the segment first. */
 bool store_scan_end_segment(StoreScan *scan, uint64_t end);

@@ -48,6 +48,18 @@ static Status open_positions(const StoreScan *scan, const KeptFiles *files,
     return opening.status;
 }
 
+/* Segments never grow, so a size from before the snapshot is an upper bound. */
+static Map64 measure_segments(const StoreScan *scan) {
+    Map64 sizes = {0};
+    for (size_t i = 0; i < scan->segments.len; i++) {
+        CLEANUP(path_free) char *path = store_scan_path(scan, scan->segments.at[i]);
+        uint64_t bytes;
+        if (path_file_bytes(path, &bytes) == OK && bytes)
+            map64_put(&sizes, scan->segments.at[i], (void *)(uintptr_t)bytes);
+    }
+    return sizes;
+}
+
 static bool are_equal(const ScanNumbers *a, const ScanNumbers *b) {
     return slice_equal(slice_from(a->at, a->len * sizeof *a->at),
                        slice_from(b->at, b->len * sizeof *b->at));
@@ -89,11 +101,15 @@ Status store_snapshot_open(StoreScan *scan, const char *const *small_files,
     StoreSnapshot snapshot = {0};
     KeptFiles positions = {0};
     const Status listed = needed_positions_list(scan->dir, &positions); /* too slow for each try */
-    Status status = listed == OK ? ERR_AGAIN : listed;
+    Status status = listed == OK ? store_scan_list(scan) : listed;
+    const Map64 sizes = measure_segments(scan);
+    if (status == OK)
+        status = ERR_AGAIN;
     for (int i = 0; i < ATTEMPTS_MAX && status == ERR_AGAIN; i++) {
         store_snapshot_close(&snapshot);
         status = try_once(scan, &positions, &snapshot);
     }
+    snapshot.sizes = sizes;
     vec_done(&positions);
     for (size_t i = 0; small_files[i] && status == OK; i++)
         status = read_text(scan->dir, small_files[i], &snapshot);
@@ -106,12 +122,19 @@ Status store_snapshot_open(StoreScan *scan, const char *const *small_files,
     return status;
 }
 
+bool store_snapshot_is_shortened(const StoreSnapshot *snapshot, const StoreScan *scan) {
+    const uint64_t known = (uintptr_t)map64_get(&snapshot->sizes, scan->segment);
+    const uint64_t bytes = known ? known : UINT64_MAX;
+    return scan->bytes_len < bytes && store_scan_is_shortened(scan, scan->segment, bytes);
+}
+
 void store_snapshot_close(StoreSnapshot *snapshot) {
     for (size_t i = 0; i < snapshot->files.len; i++)
         disk_close(snapshot->files.at[i].file);
     for (size_t i = 0; i < snapshot->texts.len; i++)
         mem_free(snapshot->texts.at[i].text);
     vec_done(&snapshot->segments);
+    map64_done(&snapshot->sizes);
     vec_done(&snapshot->files);
     vec_done(&snapshot->texts);
 }
