@@ -98,7 +98,7 @@ def a_backup_has_every_message_though_the_leaders_disk_has_lost_some(context):
 @test(only_ours=True)
 def what_the_scrubber_finds_is_repaired_unasked(context):
     system = 'accounts { "$SYS": { users: [{ user: admin, password: admin }] } }\n'
-    with three(context, "segment_bytes: 256KB", system) as cluster:
+    with three(context, "segment_bytes: 256KB, clean: false", system) as cluster:  # or the damage may hit moved records
         create(cluster, "S")
         with cluster["n1"].wire() as wire:
             publish_many(wire, numbered(0, 3000))
