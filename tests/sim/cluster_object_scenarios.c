@@ -280,8 +280,7 @@ static void rule_meets_a_newer_object(void) {
     objects_expect(objects_get(a, 1), OBJECT_NOT_FOUND);
 }
 
-/* Isolates C while that change of the request is on its way to the meta leader. */
-static const ObjectRequest *stall(const ObjectRequest *request, StreamVerb verb) {
+static void await_change(const ObjectRequest *request, StreamVerb verb) {
     const BucketOp *op = objects_bucket_op(request);
 
     for (uint64_t until_ms = world.now_ms + SETTLE_MS;
@@ -289,6 +288,11 @@ static const ObjectRequest *stall(const ObjectRequest *request, StreamVerb verb)
          world_step(1))
         if (world.now_ms > until_ms)
             seed_fail("the change is not sent");
+}
+
+/* Isolates C while that change of the request is on its way to the meta leader. */
+static const ObjectRequest *stall(const ObjectRequest *request, StreamVerb verb) {
+    await_change(request, verb);
     fault_isolate(c);
     return request;
 }
@@ -409,6 +413,20 @@ static void tags_meet_an_update(void) {
         seed_fail("the tags have undone an update");
 }
 
+/* The update goes from C by way of A to B, and the subscription to its reply goes straight to B. */
+static void update_overtakes_its_inbox(void) {
+    const unsigned lane = account_lane(LIT("$G"));
+
+    begin_roles();
+    const ObjectRequest *tagging = objects_tag_bucket(c, "new");
+    await_change(tagging, STREAM_UPDATE);
+    link_sim_slow_lane(c, b, lane, true);
+    world_run(LOOK_MS);
+    link_sim_slow_lane(c, b, lane, false);
+    objects_expect(tagging, OBJECT_OK);
+    expect_tags("new");
+}
+
 const ClusterScenario cluster_object_scenarios[] = {
     {"objects_meet_faults", cluster_run_objects},
     {"objects_meet_anything", cluster_run_with_objects},
@@ -430,5 +448,6 @@ const ClusterScenario cluster_object_scenarios[] = {
     SCENARIO(late_creation_meets_a_deletion),
     SCENARIO(late_tags_meet_newer_ones),
     SCENARIO(tags_meet_an_update),
+    SCENARIO(update_overtakes_its_inbox),
     {0},
 };

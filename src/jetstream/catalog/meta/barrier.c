@@ -15,7 +15,8 @@ typedef struct Barrier {
     Round round; /* or round the workers */
     RemoteAsk ask;
     size_t account;
-    ApiCall *call; /* NULL: then is called on home */
+    ApiCall *call;                 /* NULL: then is called on home */
+    void (*resume)(ApiCall *call); /* NULL: call is finished with answer */
     Buf answer;
     Worker *home;
     uint32_t group;
@@ -62,7 +63,11 @@ static void on_end(RemoteAsk *ask) {
         worker_post(js->home, barrier->home, &barrier->mail);
         return;
     }
-    if (barrier->call)
+    if (barrier->resume && js->api)
+        barrier->resume(barrier->call);
+    else if (barrier->resume)
+        api_drop(barrier->call);
+    else if (barrier->call)
         api_finish(barrier->call, &barrier->answer);
     mem_free(barrier);
 }
@@ -71,6 +76,7 @@ static void begin(Worker *here, Mail *mail) {
     Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
     Catalog *catalog = here->jetstream->catalog;
     RequestMail *requests = mem_zalloc(sizeof *requests);
+    const bool has_answer = barrier->call && !barrier->resume;
     const Member *member;
 
     if (barrier->call)
@@ -82,8 +88,8 @@ static void begin(Worker *here, Mail *mail) {
     Worker *home = account_home(bus_account(here->bus, barrier->account));
     requests->mail.arrive = send_requests;
     requests->account = barrier->account;
-    requests->catalog_index = barrier->call ? catalog->group.index_applied : 0;
-    requests->asker = barrier->call ? 0 : members_own_number(catalog->members);
+    requests->catalog_index = has_answer ? catalog->group.index_applied : 0;
+    requests->asker = has_answer ? 0 : members_own_number(catalog->members);
     barrier->ask.end = on_end;
     requests->ask =
         remote_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
@@ -124,6 +130,11 @@ void barrier_finish(ApiCall *call, Buf *answer) {
     }
     api_detach(call);
     start(call->home, call->account, (Barrier){.call = call, .answer = *answer});
+}
+
+void barrier_hold(ApiCall *call, void (*resume)(ApiCall *call)) {
+    api_detach(call);
+    start(call->home, call->account, (Barrier){.call = call, .resume = resume});
 }
 
 static void confirm(JetStream *js, Slice server, Slice ask) {

@@ -19,6 +19,9 @@ void barrier_pass(JetStream *js, Account *account, uint32_t group,
 /* The same for the other workers of this server. What they mailed before they heard has arrived. */
 void barrier_pass_workers(JetStream *js, uint32_t group,
                           void (*then)(JetStream *js, uint32_t group));
+/* Takes call, and resumes it on the catalog's worker when what the other servers have sent for its
+ * account so far has arrived. */
+void barrier_hold(ApiCall *call, void (*resume)(ApiCall *call));
 /* Another server's request, or its answer, which has no reply subject. On the account's home. */
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request);
 /* The same on a server that lacks the account, and so has nothing to wait for. */

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/leader_advisory.h"
+#include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
@@ -97,6 +98,17 @@ static void answer_decided(Catalog *catalog, ApiCall *call) {
         catalog_tell_shown(catalog, asset, call);
 }
 
+static void resume_decided(ApiCall *call) {
+    answer_decided(call->js->catalog, call);
+}
+
+/* By way of the meta leader, an update can arrive before the subscription to its reply, which
+ * comes straight from the client's server. Creations and deletions always pass a barrier. */
+static bool is_ahead_of_its_inbox(const ApiCall *call) {
+    return call->hops > 1 && call_is_update(call) && call->reply.len &&
+           !bus_has_interest(call->account, call->reply);
+}
+
 /* The meta leader. A server that was removed does not learn who that is, and takes a member that
  * knows. NULL: there is none. */
 static const RemoteServer *way_to_leader(const Catalog *catalog) {
@@ -129,7 +141,10 @@ bool catalog_route(Catalog *catalog, ApiCall *call) {
         return true;
     }
     if (call->stage == API_DECIDED) {
-        answer_decided(catalog, call);
+        if (is_ahead_of_its_inbox(call))
+            barrier_hold(call, resume_decided);
+        else
+            answer_decided(catalog, call);
         return true;
     }
     if (call->stage == API_IN_QUESTION || catalog_is_leading(catalog))
