@@ -3,9 +3,11 @@
 import contextlib
 import itertools
 
+from clocks import give_clock
+from handoff_tests import delay_syncs
 from replicated import call, create, lead
 from rig import ACCOUNTS, Cluster
-from run import test
+from run import Skip, test
 from server import until
 from volume import MIB, OUT_OF_SPACE, Bucket, volume
 
@@ -15,12 +17,14 @@ ANSWER_S = 20  # a leader that steps down answers no more
 
 
 @contextlib.contextmanager
-def on_volumes(context, room="", sizes=(SIZE, SIZE, SIZE)):
+def on_volumes(context, room="", sizes=(SIZE, SIZE, SIZE), layer=None):
     cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, room=room)
     with contextlib.closing(cluster), contextlib.ExitStack() as stack:
         for member, size in zip(cluster, sizes, strict=True):
             stack.enter_context(volume(f"{member.dir}/store", size))
             stack.callback(member.kill)
+            if layer:
+                give_clock(member, layer)
             member.start()
         cluster.until_healthy()
         yield cluster
@@ -112,3 +116,21 @@ def a_purge_passes_when_both_followers_are_full_and_the_leader_is_not(context):
 
     with on_volumes(context, NO_LIMIT, (10 * SIZE, SIZE, SIZE)) as cluster:
         check_room_returns(cluster, remove, 250)  # more at once than the followers have in reserve
+
+
+@test(only_ours=True)
+def a_full_follower_keeps_its_reserve_while_the_other_one_lags(context):
+    if not context.layer:
+        raise Skip("needs --layer")
+    with on_volumes(context, NO_LIMIT, (10 * SIZE, 10 * SIZE, SIZE // 3), context.layer) as cluster:
+        bucket, keys = create_bucket(cluster, "b"), itertools.count()
+        delay_syncs(cluster["n2"], 600_000)
+        with cluster["n1"].wire() as wire:
+            def has_stopped():
+                failure = bucket.put(wire, itertools.islice(keys, 50), 1, timeout=3)
+                return failure and "no space for more log" in cluster["n3"].log_text()
+
+            until(has_stopped, "a full follower")
+        with cluster["n1"].wire() as wire:
+            assert call(wire, "STREAM.PURGE.KV_b")["success"]
+            until(lambda: put(wire, bucket, [0]), "room")

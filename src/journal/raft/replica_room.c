@@ -123,25 +123,45 @@ static uint64_t window_of(const Replica *replica, uint64_t member) {
     return heard ? heard->window : WINDOW_UNLIMITED;
 }
 
-static bool takes_more(const Replica *replica, uint64_t member, uint64_t bytes) {
-    const uint64_t window = window_of(replica, member);
+static bool is_within(uint64_t window, uint64_t bytes) {
     return window == WINDOW_UNLIMITED || (window != WINDOW_FULL && bytes < window);
 }
 
-/* The first loop spares the usual publish a call of the engine. */
-static bool majority_takes_more(const Replica *replica, uint64_t bytes) {
-    for (size_t i = 0; replica->is_leading && i < replica->contact.heard.len; i++) {
-        const ReplicaHeard *heard = &replica->contact.heard.at[i];
-        if (heard->window != WINDOW_UNLIMITED && !takes_more(replica, heard->replica, bytes))
-            return has_majority(replica, takes_more, bytes);
-    }
+/* Spares the usual publish a call of the engine. */
+static bool is_within_all_windows(const Replica *replica, uint64_t bytes) {
+    for (size_t i = 0; replica->is_leading && i < replica->contact.heard.len; i++)
+        if (!is_within(replica->contact.heard.at[i].window, bytes))
+            return false;
     return true;
 }
 
+static ConsensusProgress progress_of(const Replica *replica, uint64_t member) {
+    ConsensusProgress all[REPLICA_MEMBERS_MAX];
+    const size_t count = journal_progress(replica->group, all, REPLICA_MEMBERS_MAX);
+    for (size_t i = 0; i < count && i < REPLICA_MEMBERS_MAX; i++)
+        if (all[i].replica == member)
+            return all[i];
+    return (ConsensusProgress){0};
+}
+
+/* A snapshot takes too long for publishers to wait. */
+static bool takes_more_soon(const Replica *replica, uint64_t member, uint64_t bytes) {
+    return is_within(window_of(replica, member), bytes) &&
+           !progress_of(replica, member).needs_a_state;
+}
+
+/* The room of a follower that lags is of no use: a full one would pay for the commits from its
+ * reserve, and have none left to reach a purge. */
+static bool takes_more_now(const Replica *replica, uint64_t member, uint64_t bytes) {
+    return is_within(window_of(replica, member), bytes) &&
+           (member == replica->id || progress_of(replica, member).durable >= replica->committed);
+}
+
 bool replica_majority_is_full(const Replica *replica) {
-    return !majority_takes_more(replica, 0);
+    return !is_within_all_windows(replica, 0) && !has_majority(replica, takes_more_soon, 0);
 }
 
 bool replica_exceeds_window(const Replica *replica, uint64_t bytes) {
-    return !majority_takes_more(replica, bytes) && !replica_majority_is_full(replica);
+    return !is_within_all_windows(replica, bytes) &&
+           !has_majority(replica, takes_more_now, bytes) && !replica_majority_is_full(replica);
 }
