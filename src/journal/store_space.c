@@ -210,6 +210,11 @@ static bool limit_wait(StoreSpace *space, bool waits, uint64_t now_ns) {
     return now_ns - space->waiting_ns < (uint64_t)WAIT_MS_MAX * NS_PER_MS;
 }
 
+/* The room at which a full store accepts publishes again. */
+static uint64_t resume_level(const SpaceBudget *budget) {
+    return budget->publish + budget->step / 4;
+}
+
 /* Room is read before the cleaner looks. So a store is full only if the cleaner has seen it low. */
 static bool look(StoreSpace *space, uint64_t now_ns) {
     const JournalStore *store = space->store;
@@ -220,8 +225,8 @@ static bool look(StoreSpace *space, uint64_t now_ns) {
         room < (was_full ? budget.follow : budget.publish + atomic_count_get(&space->headroom));
     const bool is_cleaning = cleaner_make_room(store->cleaner, was_full || waits);
     const bool is_reclaiming = limit_wait(space, waits && is_cleaning, now_ns) && is_cleaning;
-    const bool lacks_room = was_full ? room < budget.publish + budget.step / 4
-                                     : room < budget.publish && !is_reclaiming;
+    const bool lacks_room =
+        was_full ? room < resume_level(&budget) : room < budget.publish && !is_reclaiming;
 
     atomic_count_set(&space->is_reclaiming, is_reclaiming);
     if (was_full || (waits && !is_reclaiming))
@@ -245,11 +250,21 @@ static void on_timer(Timer *timer) {
         atomic_count_set(&space->is_watched, false);
 }
 
+/* Publishes are not refused until the next poll if there is room for them now. */
+static bool has_regained_room(const StoreSpace *space) {
+    if (!store_space_is_full(space))
+        return false;
+    const SpaceBudget budget = store_space_budget(space);
+    return room_for_publishes(space->store->log) >= resume_level(&budget);
+}
+
 void store_space_consider(StoreSpace *space) {
     const Log *log = space->store->log;
     if (log_capacity(log) != space->planned_capacity ||
         atomic_count_get(&space->claimed) != space->planned_claim)
         store_space_plan(space);
+    if (has_regained_room(space))
+        (void)look(space, clock_mono_ns());
     const bool has_news = (store_space_is_unwatched(space) &&
                            (log_head(log) != space->head || store_space_delays(space))) ||
                           (!timer_is_set(&space->timer) && store_space_is_full(space));

@@ -30,9 +30,18 @@ static void streams_are_what_was_acknowledged(void **state) {
     assert_true(framed > 0 || seeds_count() < SEEDS_WITH_FRAMES);
 }
 
+/* In this seed, one disk fault fails both the next segment and a commit. */
+static void a_recovered_log_accepts_publishes_at_once(void **state) {
+    (void)state;
+    char problem[512] = "";
+    if (!whole_seed(4503, false, problem, sizeof problem))
+        fail_msg("%s", problem);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(streams_are_what_was_acknowledged),
+        cmocka_unit_test(a_recovered_log_accepts_publishes_at_once),
     };
     seeds_read(argc, argv, SEEDS);
     whole.is_careful = argc > 3;
