@@ -126,6 +126,8 @@ def the_scrubber_finds_a_bad_parity_file(context):
 
 @test()
 def damage_beyond_parity_ends_the_server_once_and_gives_no_wrong_answer(context):
+    # This exit is like a kill, and joins no thread.
+    os.environ["TSAN_OPTIONS"] = os.environ.get("TSAN_OPTIONS", "") + " report_thread_leaks=0"
     with Server(context.binary, jetstream=LAZY, monitor=True) as server:
         path = fill(server)
         server.expect_exit(1)
