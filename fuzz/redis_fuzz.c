@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <jansson.h>
 
-#include "move/redis/redis_key.h"
-#include "move/redis/redis_slots.h"
-#include "move/redis/redis_url.h"
-#include "move/redis/redis_value.h"
+#include "admin/redis/redis_key.h"
+#include "admin/redis/redis_slots.h"
+#include "admin/redis/redis_url.h"
+#include "admin/redis/redis_value.h"
 #include "proto/subject.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

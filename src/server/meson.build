@@ -1,8 +1,7 @@
 # resolver/: Finds, stores and serves the JWTs of accounts.
-# schedule/: The backups that a running server makes, and their status.
 # system/: The system account: its events and services, /varz and /accountz.
 # ocsp/: OCSP: staples, and the certificates of peers.
-# backup/: Backups into a repository in S3 or a folder, their retention, and restores from there.
+# backup/: Backups into a repository in S3 or a folder, their schedule and retention, and restores from there.
 # command/: The commands other than serving.
 # init/: `holdwater init`, which writes the files of a new cluster.
 subdir('config')
@@ -82,6 +81,8 @@ server_sources = files(
   'store_dir.c',
   'store_needs.c',
   'wiring.c',
+  'backup/backup_status.c',
+  'backup/backup_thread.c',
   'command/check_command.c',
   'command/client_command.c',
   'command/healthcheck_command.c',
@@ -118,8 +119,6 @@ server_sources = files(
   'resolver/account_search.c',
   'resolver/account_sync.c',
   'resolver/claims_service.c',
-  'schedule/backup_status.c',
-  'schedule/backup_thread.c',
   'system/accountz.c',
   'system/accountz_exports.c',
   'system/events.c',
@@ -136,7 +135,7 @@ server_sources = files(
 # The server looks for this program in its own directory, so building the server builds it too.
 helpers = []
 if libnats.found() and hiredis.found()
-  helpers += executable('holdwater-client', move_sources, dependencies: move_deps, install: true)
+  helpers += executable('holdwater-client', admin_sources, dependencies: admin_deps, install: true)
 endif
 holdwater = executable(
   'holdwater',

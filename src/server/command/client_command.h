@@ -1,4 +1,4 @@
-/* The commands that are NATS clients of running servers are run by holdwater-client (src/move),
+/* The commands that are NATS clients of running servers are run by holdwater-client (src/admin),
  * which is installed in the same directory as the server. */
 #pragma once
 

@@ -10,10 +10,10 @@
 #include "front/s3/s3_port.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
+#include "server/backup/backup_status.h"
 #include "server/config/options.h"
 #include "server/ocsp/ocsp_peers.h"
 #include "server/resolver/account_directory.h"
-#include "server/schedule/backup_status.h"
 
 typedef struct VarzFacts { /* owned by the server; immutable but for what a reload replaces on the
                               main worker */

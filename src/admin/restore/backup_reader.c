@@ -1,0 +1,93 @@
+#include "admin/restore/backup_reader.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { MAGIC_BYTES = 8, VARINT_BITS = 7, VARINT_MORE = 0x80 };
+
+/* Returns 0 or an errno. */
+static int start_child(BackupReader *reader, const char *const *words) {
+    posix_spawn_file_actions_t actions;
+    char own[PATH_MAX];
+    Buf path = {0};
+    int ends[2];
+
+    if (!realpath((const char *)getauxval(AT_EXECFN), own) || pipe2(ends, O_CLOEXEC) != 0)
+        return errno;
+    buf_printf(&path, "%.*s/holdwater", (int)(strrchr(own, '/') - own), own);
+    (void)posix_spawn_file_actions_init(&actions);
+    (void)posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    const int error = posix_spawn(&reader->child, buf_text(&path), &actions, NULL,
+                                  (char *const *)(uintptr_t)words, environ);
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)close(ends[1]);
+    buf_done(&path);
+    reader->input = fdopen(ends[0], "r");
+    return reader->input ? error : errno;
+}
+
+static bool read_bytes(BackupReader *reader, size_t len) {
+    buf_clear(&reader->bytes);
+    reader->bytes.len = fread(buf_reserve(&reader->bytes, len + 1), 1, len, reader->input);
+    return reader->bytes.len == len;
+}
+
+bool backup_reader_open(BackupReader *reader, const char *const *words) {
+    const int error = start_child(reader, words);
+    char *line = NULL;
+    size_t size = 0;
+
+    if (error) {
+        (void)fprintf(stderr, "holdwater: cannot run holdwater beside holdwater-client: %s\n",
+                      strerror(error));
+        return false;
+    }
+    if (getline(&line, &size, reader->input) > 0)
+        reader->head = json_loads(line, JSON_ALLOW_NUL, NULL);
+    free(line);
+    return reader->head && read_bytes(reader, MAGIC_BYTES);
+}
+
+static bool read_varint(FILE *input, uint64_t *out) {
+    *out = 0;
+    for (int shift = 0, byte; shift < 64 && (byte = getc(input)) != EOF; shift += VARINT_BITS) {
+        *out |= (uint64_t)(byte & (VARINT_MORE - 1)) << shift;
+        if (byte < VARINT_MORE)
+            return true;
+    }
+    return false;
+}
+
+bool backup_reader_next(BackupReader *reader, BackupEntry *out_entry) {
+    uint64_t name, time, seq, headers, payload;
+    FILE *input = reader->input;
+
+    if (!read_varint(input, &name) || !read_varint(input, &time) || !read_varint(input, &seq) ||
+        !read_varint(input, &headers) || !read_varint(input, &payload) ||
+        name > ARCHIVE_NAME_BYTES_MAX || headers > ARCHIVE_ENTRY_BYTES_MAX ||
+        payload > ARCHIVE_ENTRY_BYTES_MAX || !read_bytes(reader, name + headers + payload))
+        return false;
+    const char *bytes = reader->bytes.ptr;
+    *out_entry = (BackupEntry){.name = slice_from(bytes, name),
+                               .headers = slice_from(bytes + name, headers),
+                               .payload = slice_from(bytes + name + headers, payload),
+                               .time_ns = (int64_t)((time >> 1) ^ -(time & 1)),
+                               .seq = seq};
+    return true;
+}
+
+void backup_reader_close(BackupReader *reader) {
+    if (reader->input)
+        (void)fclose(reader->input);
+    if (reader->child > 0)
+        (void)waitpid(reader->child, NULL, 0);
+    json_decref(reader->head);
+    buf_done(&reader->bytes);
+}

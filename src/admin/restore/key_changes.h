@@ -1,0 +1,55 @@
+/* KeyChanges: how the keys of a live bucket differ from those in a backup. It takes memory for each
+ * key that matches the filter, and for the old values that differ. */
+#pragma once
+
+#include <openssl/sha.h>
+
+#include "admin/restore/backup_reader.h"
+#include "admin/side.h"
+#include "base/map.h"
+#include "base/vec.h"
+
+enum { VALUE_SHOWN_BYTES = 48 };
+
+typedef enum KeyAction { KEY_SAME, KEY_PUT, KEY_DELETE, KEY_SKIP } KeyAction;
+
+typedef enum KeyResult {
+    KEY_NOT_SENT,
+    KEY_UNKNOWN, /* sent, and not answered */
+    KEY_DONE,
+    KEY_CHANGED, /* by someone else, since it was read */
+    KEY_REFUSED,
+} KeyResult;
+
+typedef struct KeyValue {
+    bool exists, is_lease;
+    size_t bytes;
+    char start[VALUE_SHOWN_BYTES];
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+} KeyValue;
+
+typedef struct KeyChange {
+    KeyValue live, old;
+    uint64_t revision;    /* of the live value or marker; 0: there is none */
+    Buf headers, payload; /* of the old value, for KEY_PUT */
+    int64_t expires_ns;   /* by the old value's own TTL; 0: it has none; INT64_MAX: "never" */
+    KeyAction action;
+    KeyResult result;
+    Buf reason; /* for KEY_SKIP and KEY_REFUSED */
+    char subject[];
+} KeyChange;
+
+typedef struct KeyChanges {
+    Side *to;
+    const char *stream, *filter; /* the filter is a whole subject */
+    VEC(KeyChange *) differing;  /* sorted by key */
+    size_t same;                 /* keys with a value */
+    Map all;                     /* private; owns the changes */
+} KeyChanges;
+
+/* Reads the bucket, then the rest of the backup. False: the side's error is set. */
+bool key_changes_find(KeyChanges *changes, BackupReader *reader);
+void key_changes_done(KeyChanges *changes);
+
+/* Reads the key again. False: that has failed. */
+bool key_changes_is_restored(const KeyChanges *changes, const KeyChange *change, bool *out_is);

@@ -1,0 +1,24 @@
+/* "holdwater restore --stream --keys": shows how keys of a live bucket differ from a backup, asks,
+ * and writes their old values as new revisions. */
+#pragma once
+
+#include "admin/restore/key_changes.h"
+
+typedef struct KeyRestore {
+    Side *to;
+    BackupReader *reader;
+    const char *stream, *keys;
+    bool is_forced, is_json;
+
+    /* Private */
+    Buf filter;
+    json_t *info; /* of the bucket, before the preview */
+    KeyChanges changes;
+    bool is_confirmed;
+} KeyRestore;
+
+/* Before the reader is open, and after. False: the side's error is set. */
+bool key_restore_prepare(KeyRestore *restore);
+bool key_restore_run(KeyRestore *restore);
+/* Prints the result, frees all, and returns the exit code. error: NULL after a success. */
+int key_restore_finish(KeyRestore *restore, const char *error);

@@ -1,0 +1,11 @@
+/* The report of "holdwater status": what the servers say of themselves, as one JSON object. It is
+ * also the output of --json, which docs/operations/monitoring.md describes. */
+#pragma once
+
+#include "admin/side.h"
+
+enum { TOLERANT_SERVERS_MIN = 3 }; /* fewer have no majority without one of them */
+
+/* side: open, as a user of the system account. The caller owns the report. NULL: the state is
+ * unknown, and side->error says why. */
+json_t *status_report_take(Side *side);

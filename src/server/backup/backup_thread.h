@@ -1,0 +1,32 @@
+/* BackupThread: one backup by a running server. The thread has copies of all that it needs, and
+ * neither logs nor sends mail. So the server can leave it behind if it hangs on a dead mount. */
+#pragma once
+
+#include "server/backup/backup_job.h"
+#include "server/backup/backup_status.h"
+#include "server/config/options.h"
+
+typedef struct BackupThread BackupThread;
+
+typedef struct BackupOutcome {
+    int code;            /* as of "holdwater backup" */
+    Buf report;          /* its JSON */
+    BackupStatus status; /* with this backup */
+    Status saved;        /* of backup_status_save */
+    Buf previous_target; /* where backup_dir's backup of an earlier store is now; empty: none */
+    bool is_on_same_file_system;
+} BackupOutcome;
+
+/* Appends "<to>/<server>" of the backup block, or else of backup_dir; nothing without both. */
+void backup_thread_write_target(Buf *out, const Options *options);
+
+/* If the system has no thread to give, the backup is over at once and has failed. */
+BackupThread *backup_thread_start(const Options *options, const char *store_dir,
+                                  const Cipher *cipher, BackupIdentity identity,
+                                  const BackupStatus *status);
+/* NULL while it runs. Borrowed. */
+const BackupOutcome *backup_thread_outcome(const BackupThread *thread);
+/* Asks it to end soon, without saving its status. NULL-safe. */
+void backup_thread_stop(BackupThread *thread);
+/* Waits up to three seconds for its end. False: it runs on, and keeps its memory. NULL-safe. */
+bool backup_thread_free(BackupThread *thread);
