@@ -17,6 +17,7 @@ journal_sources = files(
   'store_space.c',
   'maintenance/clean_erase.c',
   'maintenance/clean_pack.c',
+  'maintenance/clean_room.c',
   'maintenance/clean_round.c',
   'maintenance/clean_shorten.c',
   'maintenance/cleaner.c',

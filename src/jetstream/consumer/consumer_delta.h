@@ -55,7 +55,3 @@ typedef struct DeltaReader {
 } DeltaReader;
 DeltaReader delta_read(Slice payload);
 bool delta_next(DeltaReader *reader, DeltaOp *out_op);
-
-/* Varints, also for the checkpoint. */
-void varint_write(Buf *out, uint64_t value);
-MUST_CHECK Status varint_read(Slice *rest, uint64_t *out_value);

@@ -9,6 +9,7 @@
 
 #include "io/clock.h"
 
+#include "base/varint.h"
 #include "rig/consumer_script.h"
 
 static const uint64_t MS = NS_PER_MS;

@@ -13,6 +13,7 @@
  * log: applying them again does no harm. */
 #include "base/limits.h"
 #include "base/log.h"
+#include "base/varint.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/hosting_private.h"

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/varint.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"

@@ -7,7 +7,7 @@
  * the emptiest segments are cleaned until the log is little larger than what is live in it; at last
  * the log goes on in a smaller segment. When much of the store is removed, checkpoints follow at
  * once, and spare segments go without the usual wait. On a tight volume, rounds and checkpoints run
- * side by side without pauses (store_space.h). Otherwise erasures go first (clean_erase.c).
+ * side by side without pauses (clean_room.c). Otherwise erasures go first (clean_erase.c).
  * Replicas deduplicate their payloads in rounds of the same kind (share.h). */
 
 #include "base/arith.h"
@@ -16,10 +16,8 @@
 #include "base/sort.h"
 #include "base/vec.h"
 #include "io/clock.h"
-#include "journal/journal_private.h"
-#include "journal/maintenance/clean_shorten.h"
+#include "journal/maintenance/cleaner_private.h"
 #include "journal/maintenance/share.h"
-#include "store/format/block.h"
 #include "store/log/log_space.h"
 
 enum {
@@ -34,16 +32,9 @@ enum {
     CLEAN_SHRINK_LOOKS = 30,
     /* The smaller segment may take that many looks to be made. */
     CLEAN_SHRINK_TRIES = 10,
-    /* Percent that is live in a segment that is cleaned: always; in an idle log or one beyond its
-       size goal; when space is low. The padding of small commits alone can take a fifth. */
-    CLEAN_LIVE_PERCENT = 50,
-    CLEAN_LIVE_PERCENT_THOROUGH = 75,
-    CLEAN_LIVE_PERCENT_MAX = 95,
     /* Percent of the live bytes that may be wasted: when more is, down to what. */
     CLEAN_WASTE_PERCENT = 10,
     CLEAN_WASTE_PERCENT_DONE = 5,
-    /* After so many, everything that died before has been given up. */
-    CLEAN_CHECKPOINTS = 5,
     /* A removal is large when it takes a segment's worth, and this percent of what was live. */
     CLEAN_REMOVAL_PERCENT = 25,
     /* After so many, the segments that it emptied are spare. */
@@ -61,69 +52,8 @@ enum {
     CLEAN_SEGMENT_BYTES_MIN = 4 * 1024 * 1024,
 };
 
-typedef struct Tried { /* segments that were cleaned and still hold something */
-    uint64_t number, live;
-} Tried;
-
-/* Making room in a tight log. */
-typedef struct Reclaim {
-    unsigned checkpoints;   /* that may still give something up */
-    uint64_t waste;         /* the least since they were granted */
-    uint64_t active_ns;     /* when the last of them was asked for */
-    uint64_t retry_ns;      /* no round before: the last one did not come to its end */
-    uint64_t bytes, live;   /* of the segments of the round */
-    LogPosition head;       /* when it began */
-    unsigned dense_percent; /* segments that are so live were no smaller once moved; 0 = none */
-    bool was_low, was_full;
-} Reclaim;
-
-struct Cleaner {
-    JournalStore *store;
-    Timer timer;
-    uint64_t interval_ns, looked_ns;
-    uint64_t busy_ns;                    /* when clients were seen to write last */
-    uint64_t generation;                 /* of the checkpoint when segments were chosen last */
-    uint64_t busy_generation;            /* when clients wrote last */
-    uint64_t asked_generation, asked_ns; /* when one was asked for last */
-    LogPosition head;
-    uint64_t looked_generation; /* of the checkpoint at the last look */
-    unsigned idle_looks;
-    bool has_news;     /* clients have written something between the last two looks */
-    bool is_caught_up; /* nothing was written at the last look, and nothing was to be done */
-    unsigned quiet_doublings;
-    CleanRound *round;
-    CleanOrder order;
-    bool is_stepping; /* the round gains one reclaim step, and the next one follows it at once */
-    Reclaim reclaim;
-    Packer packer;
-    Eraser eraser;
-    Shortener shortener;
-    bool is_shortening; /* the last step of making room was the shortener's */
-    AtomicCount share_requests;
-    uint64_t share_requests_seen; /* when the last round of sharing began */
-    bool has_shared; /* that round came to its end, and the cleaner has not looked since */
-    uint64_t shrunk; /* number of the segment that the log shall leave for a smaller one */
-    unsigned shrink_tries;
-    uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
-    uint64_t live_most;                /* at any measure since the last large removal */
-    LogPosition measured;              /* the head at the last measure between the looks */
-    uint64_t removed_ns;               /* when that was seen; 0 = never */
-    WriteBatch filler;                 /* its bytes are NULL unless the log has it */
-    VEC(Tried) tried;
-};
-
-typedef struct Look {
-    uint64_t used, live;   /* of all segments; of the head only what is written */
-    uint64_t gain;         /* what checkpoints alone give up, or make cleanable */
-    uint64_t emptied;      /* segments without live records that checkpoints give up */
-    uint64_t recent;       /* what is not live in the mostly dead ones after the floor */
-    uint64_t recent_share; /* of the emptiest one after the floor */
-    LogSegment head;
-} Look;
-
 static void on_timer(Timer *timer);
 static void take_next_step(Cleaner *cleaner);
-static void note_reclaimed(Cleaner *cleaner, const GroupMove *move);
 
 Cleaner *cleaner_new(JournalStore *store, uint64_t interval_ns) {
     Cleaner *cleaner = mem_zalloc(sizeof *cleaner);
@@ -159,10 +89,6 @@ void journal_request_share(Journal *journal) {
 
 /* --- looking --- */
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 /* The live part, in thousandths. */
 static uint64_t share(const LogSegment *segment) {
     return segment->live * 1000 / segment->bytes;
@@ -178,8 +104,7 @@ static void count_recent(const LogSegment *segment, Look *seen) {
         seen->recent += gain;
 }
 
-/* Also tells the log and the budget what is live. */
-static void look(const Cleaner *cleaner, Look *out) {
+void cleaner_look(const Cleaner *cleaner, Look *out) {
     const JournalStore *store = cleaner->store;
     Log *log = store->log;
     LogPosition head = log_head(log);
@@ -243,7 +168,7 @@ static void notice_growth(Cleaner *cleaner) {
         cleaner->live_most > segment_bytes * CLEAN_MEASURED_SEGMENTS)
         return;
     cleaner->measured = head;
-    look(cleaner, &seen);
+    cleaner_look(cleaner, &seen);
     if (seen.live > cleaner->live_most)
         cleaner->live_most = seen.live;
 }
@@ -252,7 +177,7 @@ static void notice_growth(Cleaner *cleaner) {
  * dead may have seen one just before the server stopped. */
 static void notice_start(Cleaner *cleaner) {
     Look seen;
-    look(cleaner, &seen);
+    cleaner_look(cleaner, &seen);
     cleaner->live_most = seen.live;
     if (is_large_removal(cleaner, seen.used, seen.live))
         cleaner->removed_ns = clock_mono_ns();
@@ -278,9 +203,7 @@ static int by_share(const void *a, const void *b) {
     return (x > y) - (x < y);
 }
 
-/* The emptiest ones that more than nothing is live in, at most percent, until so many bytes are
- * gained, with what is live in them taking no more than bytes_max. */
-static void choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t bytes_max) {
+void cleaner_choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t bytes_max) {
     const Log *log = cleaner->store->log;
     uint64_t end = least(log_position_segment(log_floor(log)), log_position_segment(log_head(log)));
     VEC(LogSegment) all = {0};
@@ -318,8 +241,7 @@ static void forget_gone(Cleaner *cleaner) {
             vec_remove_unordered(&cleaner->tried, i);
 }
 
-/* It is not chosen until its live bytes change. False: it has been tried before. */
-static bool note_tried(Cleaner *cleaner, const LogSegment *segment) {
+bool cleaner_note_tried(Cleaner *cleaner, const LogSegment *segment) {
     Tried *tried = find_tried(cleaner, segment->number);
     if (tried)
         tried->live = segment->live;
@@ -330,7 +252,7 @@ static bool note_tried(Cleaner *cleaner, const LogSegment *segment) {
 
 /* What is left in a segment cannot be moved: damaged records, and what a snapshot holds. */
 static void note_left(Cleaner *cleaner, const LogSegment *segment) {
-    if (!note_tried(cleaner, segment))
+    if (!cleaner_note_tried(cleaner, segment))
         return;
     LOG_INFO("log segment stays for now: it has records that a snapshot holds, or damaged ones",
              "segment=%llu bytes=%llu", (unsigned long long)segment->number,
@@ -344,13 +266,13 @@ static void on_round_done(void *cookie, const GroupMove *move) {
     cleaner->round = NULL;
     forget_gone(cleaner);
     if (cleaner->order.uses_reserve && !cleaner->is_shortening)
-        note_reclaimed(cleaner, move);
+        cleaner_note_reclaimed(cleaner, move);
     if (move->kind == MOVE_SHARE) {
         cleaner->has_shared = !move->is_cut_short;
         (void)atomic_count_add(&cleaner->share_requests, move->is_cut_short);
     } else if (move->kind != MOVE_OUT) {
         Look seen;
-        look(cleaner, &seen);
+        cleaner_look(cleaner, &seen);
         packer_note(&cleaner->packer, &cleaner->order, move, worthwhile(cleaner, &seen));
     }
     const bool is_whole = !move->is_cut_short && !move->from_offset && !move->counted;
@@ -366,7 +288,7 @@ static void on_round_done(void *cookie, const GroupMove *move) {
         take_next_step(cleaner);
 }
 
-static bool begin(Cleaner *cleaner) {
+bool cleaner_begin_round(Cleaner *cleaner) {
     if (cleaner->order.kind == MOVE_OUT && cleaner->order.count == 0)
         return false;
     cleaner->order.is_busy = cleaner->has_news;
@@ -382,8 +304,7 @@ static void filler_done(Worker *home, WriteBatch *batch) {
     *batch = (WriteBatch){0};
 }
 
-/* A record that nobody reads makes the log go on. */
-static void append_filler(Cleaner *cleaner) {
+void cleaner_append_filler(Cleaner *cleaner) {
     const Record filler = {
         .type = RECORD_MOVED, .group = RECORD_FILLER_GROUP, .index = 1, .time_ns = clock_wall_ns()};
     WriteBatch *batch = &cleaner->filler;
@@ -409,7 +330,7 @@ static uint64_t fitting_bytes(const Cleaner *cleaner, uint64_t live) {
 
 static void roll(Cleaner *cleaner, uint64_t bytes) {
     log_shrink(cleaner->store->log, bytes);
-    append_filler(cleaner);
+    cleaner_append_filler(cleaner);
 }
 
 /* Spare segments that only writing clients have use for. */
@@ -432,7 +353,7 @@ static bool shrink(Cleaner *cleaner, const Look *seen) {
     if (cleaner->shrunk == seen->head.number) {
         if (cleaner->shrink_tries++ >= CLEAN_SHRINK_TRIES)
             return false;
-        append_filler(cleaner);
+        cleaner_append_filler(cleaner);
         return true;
     }
     if (seen->head.bytes <= smallest || !is_due ||
@@ -443,140 +364,6 @@ static bool shrink(Cleaner *cleaner, const Look *seen) {
     cleaner->shrink_tries = 0;
     roll(cleaner, smallest);
     return true;
-}
-
-/* --- making room --- */
-
-static unsigned live_percent_max(const Cleaner *cleaner, bool is_low) {
-    const uint64_t percent =
-        least_nonzero(is_low ? CLEAN_LIVE_PERCENT_MAX : CLEAN_LIVE_PERCENT_THOROUGH,
-                      cleaner->reclaim.dense_percent);
-    return percent > CLEAN_LIVE_PERCENT ? (unsigned)percent : CLEAN_LIVE_PERCENT;
-}
-
-static bool awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool is_low) {
-    return seen->emptied || seen->recent_share < 10 * (uint64_t)live_percent_max(cleaner, is_low);
-}
-
-/* Moving adds a head to each record, and pads each stream's last block. So a round may gain
- * nothing. Then neither its output nor segments that are as dense as its input are cleaned. */
-static void note_reclaimed(Cleaner *cleaner, const GroupMove *move) {
-    const Log *log = cleaner->store->log;
-    Reclaim *reclaim = &cleaner->reclaim;
-    const uint64_t too_much = reclaim->bytes / 100 * (CLEAN_LIVE_PERCENT_MAX + 1);
-    const uint64_t taken =
-        least(move->bytes + move->entries * BLOCK_ALIGN, log_bytes_after(log, reclaim->head));
-    LogSegment segment;
-
-    reclaim->checkpoints = CLEAN_CHECKPOINTS;
-    if (move->is_cut_short)
-        reclaim->retry_ns = clock_mono_ns() + cleaner->interval_ns;
-    store_space_end_round(cleaner->store->space,
-                          move->is_cut_short ? 0 : minus_or_zero(reclaim->bytes, taken));
-    if (move->bytes > too_much)
-        reclaim->dense_percent = (unsigned)(reclaim->live * CLEAN_LIVE_PERCENT_MAX / move->bytes);
-    for (uint64_t n = log_position_segment(reclaim->head);
-         taken > too_much && log_segment_at(log, n, &segment); n = segment.number + 1)
-        (void)note_tried(cleaner, &segment);
-}
-
-/* Checkpoints are tried for each new reason, since not all that they give up is known before. */
-static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
-    const JournalStore *store = cleaner->store;
-    Reclaim *reclaim = &cleaner->reclaim;
-    const uint64_t waste = minus_or_zero(seen->used, seen->live);
-    const bool is_full = store_space_is_full(store->space);
-
-    if ((is_low && !reclaim->was_low) || (is_full && !reclaim->was_full) ||
-        waste > reclaim->waste + store_space_budget(store->space).step / 4) {
-        reclaim->checkpoints = CLEAN_CHECKPOINTS;
-        reclaim->waste = waste;
-    }
-    if (checkpointer_failures(store->checkpointer) > 1) /* decide() goes on, more slowly */
-        reclaim->checkpoints = 0;
-    reclaim->waste = least(reclaim->waste, waste);
-    reclaim->was_low = is_low;
-    reclaim->was_full = is_full;
-}
-
-/* The reserve is for one segment at a time, and only when nothing else brings room: a round that
- * cannot end would leave less room than it found. */
-static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
-    const JournalStore *store = cleaner->store;
-    const SpaceBudget budget = store_space_budget(store->space);
-    Reclaim *reclaim = &cleaner->reclaim;
-    const bool is_saving = reclaim->checkpoints || !checkpointer_is_idle(store->checkpointer);
-    const uint64_t room = log_room(store->log), usable = minus_or_zero(room, budget.last);
-    const uint64_t coming = is_saving ? seen->emptied + seen->recent : 0;
-    const uint64_t unreserved = store_space_for_moves(store->space);
-    const unsigned percent = live_percent_max(cleaner, is_low);
-    LogSegment segment;
-
-    if (room + coming >= budget.tight || clock_mono_ns() < reclaim->retry_ns)
-        return;
-    choose(cleaner, percent, 1, usable);
-    if (cleaner->order.bytes_max <= unreserved)
-        choose(cleaner, percent, (budget.tight - budget.wanted) / 2, unreserved);
-    else if (!is_low || coming)
-        return;
-    reclaim->bytes = reclaim->live = 0;
-    for (size_t i = 0; i < cleaner->order.count; i++)
-        if (log_segment_at(store->log, cleaner->order.segments[i], &segment)) {
-            reclaim->bytes += segment.bytes;
-            reclaim->live += segment.live;
-        }
-    reclaim->head = log_head(store->log);
-    store_space_begin_round(store->space, reclaim->live);
-    cleaner->order.uses_reserve = true;
-    cleaner->order.bytes_max = usable;
-    if (begin(cleaner))
-        cleaner->is_shortening = false;
-}
-
-/* The last resort. False: it has nothing to do either. */
-static bool shorten(Cleaner *cleaner) {
-    Checkpointer *checkpointer = cleaner->store->checkpointer;
-    if (!checkpointer_is_idle(checkpointer))
-        return cleaner->is_shortening;
-    const ShortenStep step = shortener_step(&cleaner->shortener, cleaner->store,
-                                            live_percent_max(cleaner, true), &cleaner->order);
-    cleaner->is_shortening = step != SHORTEN_NOTHING;
-    if (step == SHORTEN_ROUND)
-        return begin(cleaner);
-    if (step == SHORTEN_FILLER)
-        append_filler(cleaner);
-    if (cleaner->is_shortening)
-        checkpointer_request(checkpointer, 1);
-    return cleaner->is_shortening;
-}
-
-bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
-    if (!cleaner || journal_store_needs_repair(cleaner->store) ||
-        log_is_failed(cleaner->store->log) ||
-        checkpointer_is_disabled(cleaner->store->checkpointer))
-        return false;
-    Checkpointer *checkpointer = cleaner->store->checkpointer;
-    Reclaim *reclaim = &cleaner->reclaim;
-    const uint64_t now_ns = clock_mono_ns();
-    Look seen;
-
-    look(cleaner, &seen);
-    grant_checkpoints(cleaner, &seen, is_low);
-    if (!cleaner->round)
-        begin_reclaiming(cleaner, &seen, is_low);
-    const bool is_wanted =
-        cleaner->round ? seen.emptied != 0 : is_low || awaits_checkpoints(cleaner, &seen, false);
-    if (is_wanted && reclaim->checkpoints && checkpointer_is_idle(checkpointer)) {
-        reclaim->checkpoints--;
-        reclaim->active_ns = now_ns;
-        checkpointer_request(checkpointer, 1);
-    }
-    if (cleaner->round || (is_wanted && reclaim->checkpoints))
-        return true;
-    /* The log recycles a moment after the checkpoint. */
-    if (seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns)
-        return true;
-    return is_low && shorten(cleaner);
 }
 
 /* --- deciding --- */
@@ -612,7 +399,7 @@ static bool pack(Cleaner *cleaner, const Look *seen) {
     switch (packer_choose(&cleaner->packer, cleaner->store, worthwhile(cleaner, seen),
                           &cleaner->order)) {
     case PACK_ROUND:
-        return begin(cleaner);
+        return cleaner_begin_round(cleaner);
     case PACK_CHECKPOINT:
         return ask_for_checkpoint(cleaner);
     case PACK_ROLL:
@@ -629,8 +416,8 @@ static bool erase(Cleaner *cleaner) {
     EraseStep step =
         eraser_step(&cleaner->eraser, cleaner->store, cleaner->interval_ns, &cleaner->order);
     if (step == ERASE_FILLER)
-        append_filler(cleaner);
-    return step == ERASE_ROUND ? begin(cleaner) : step != ERASE_NOTHING;
+        cleaner_append_filler(cleaner);
+    return step == ERASE_ROUND ? cleaner_begin_round(cleaner) : step != ERASE_NOTHING;
 }
 
 static bool has_share_requests(const Cleaner *cleaner) {
@@ -650,7 +437,7 @@ static bool share_payloads(Cleaner *cleaner) {
     cleaner->order =
         (CleanOrder){.kind = MOVE_SHARE,
                      .bytes_max = cleaner->has_news ? CLEAN_SHARE_BUSY_BYTES : CLEAN_ROUND_BYTES};
-    return begin(cleaner);
+    return cleaner_begin_round(cleaner);
 }
 
 /* What the rounds of an idle store waste themselves (parts of pages, ends of segments) is not given
@@ -672,9 +459,9 @@ static bool tidy(Cleaner *cleaner, const Look *seen) {
         !was_in_vain(cleaner, seen, min / 4)) {
         cleaner->tidied_used = seen->used;
         cleaner->tidied_live = seen->live;
-        choose(cleaner, CLEAN_LIVE_PERCENT_THOROUGH,
-               waste - seen->live / 100 * CLEAN_WASTE_PERCENT_DONE, CLEAN_ROUND_BYTES);
-        if (begin(cleaner))
+        cleaner_choose(cleaner, CLEAN_LIVE_PERCENT_THOROUGH,
+                       waste - seen->live / 100 * CLEAN_WASTE_PERCENT_DONE, CLEAN_ROUND_BYTES);
+        if (cleaner_begin_round(cleaner))
             return true;
     }
     return pack(cleaner, seen) || trim(cleaner) || shrink(cleaner, seen);
@@ -684,11 +471,11 @@ static bool tidy(Cleaner *cleaner, const Look *seen) {
 static bool clean_emptiest(Cleaner *cleaner, const Look *seen) {
     const Log *log = cleaner->store->log;
     bool needs_space = log_needs_space(log);
-    choose(cleaner,
-           seen->used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_THOROUGH : CLEAN_LIVE_PERCENT,
-           needs_space ? log_reclaim_step(log) : UINT64_MAX, CLEAN_ROUND_BYTES);
+    cleaner_choose(
+        cleaner, seen->used > log_size_goal(log) ? CLEAN_LIVE_PERCENT_THOROUGH : CLEAN_LIVE_PERCENT,
+        needs_space ? log_reclaim_step(log) : UINT64_MAX, CLEAN_ROUND_BYTES);
     cleaner->is_stepping = needs_space && cleaner->order.count;
-    return begin(cleaner);
+    return cleaner_begin_round(cleaner);
 }
 
 /* The next look decides if other work waits. */
@@ -698,7 +485,7 @@ static void take_next_step(Cleaner *cleaner) {
     if (log_is_tight(store->log) || log_is_failed(store->log) ||
         eraser_has_work(&cleaner->eraser, store) || has_share_requests(cleaner))
         return;
-    look(cleaner, &seen);
+    cleaner_look(cleaner, &seen);
     notice_removal(cleaner, &seen);
     (void)clean_emptiest(cleaner, &seen);
 }
@@ -711,7 +498,7 @@ static bool decide(Cleaner *cleaner) {
     Look seen;
     if (cleaner->round)
         return true;
-    look(cleaner, &seen);
+    cleaner_look(cleaner, &seen);
     notice_removal(cleaner, &seen);
     if (!checkpointer_is_idle(checkpointer)) {
         if (log_needs_space(log) && cleaner->idle_looks == 0) /* it may seldom be idle then */
@@ -719,7 +506,7 @@ static bool decide(Cleaner *cleaner) {
         return true;
     }
     if (store_space_is_low(cleaner->store->space)) /* the last checkpoints may have failed */
-        return (awaits_checkpoints(cleaner, &seen, true) && ask_for_checkpoint(cleaner)) ||
+        return (cleaner_awaits_checkpoints(cleaner, &seen, true) && ask_for_checkpoint(cleaner)) ||
                (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && trim(cleaner));
     if (!log_is_tight(log))
         cleaner->reclaim.dense_percent = 0;
@@ -734,7 +521,7 @@ static bool decide(Cleaner *cleaner) {
         cleaner->packer.is_due = true;
     }
     if (packer_choose_old(&cleaner->packer, cleaner->store, &cleaner->order))
-        return begin(cleaner);
+        return cleaner_begin_round(cleaner);
     return share_payloads(cleaner) ||
            (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && tidy(cleaner, &seen));
 }

@@ -41,3 +41,19 @@ bool block_find(const SegmentBytes *segment, uint64_t at, const BlockHead *previ
     }
     return false;
 }
+
+uint64_t block_find_end(DiskFile *file, uint64_t segment, const uint8_t *store_id, uint64_t from) {
+    char bytes[BLOCK_HEAD_BYTES];
+    BlockHead head;
+    uint64_t size;
+
+    if (disk_size(file, &size) != OK)
+        return 0;
+    for (uint64_t end = (from / BLOCK_ALIGN + 1) * BLOCK_ALIGN; end <= size; end += BLOCK_ALIGN)
+        if (disk_read(file, bytes, sizeof bytes, end - sizeof bytes) == OK &&
+            block_head_parse(bytes, &head) && head.segment == segment &&
+            head.offset + block_bytes(head.body_len) == end &&
+            (!store_id || memcmp(head.store_id, store_id, STORE_ID_BYTES) == 0))
+            return end;
+    return 0;
+}

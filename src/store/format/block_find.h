@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/slice.h"
+#include "io/disk.h"
 #include "store/format/block.h"
 
 typedef struct SegmentBytes {
@@ -15,3 +16,6 @@ typedef struct SegmentBytes {
  * of its heads. Does not check the body. False: there is none. */
 bool block_find(const SegmentBytes *segment, uint64_t at, const BlockHead *previous,
                 BlockHead *out_head, bool *out_are_heads_good);
+/* The first end of a block after `from` in a segment's file, by the head that each block ends with.
+ * store_id may be NULL. 0: none can be read. Blocking. */
+uint64_t block_find_end(DiskFile *file, uint64_t segment, const uint8_t *store_id, uint64_t from);

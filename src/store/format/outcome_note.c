@@ -1,5 +1,7 @@
 #include "store/format/outcome_note.h"
 
+#include "base/varint.h"
+
 enum { GROUP, INDEX, ENTRIES, BASE, RESULT, FIELDS };
 enum { VERDICT_SHIFT = 2, SEQUENCES_SHIFT = 4, TWO_BITS = 3 };
 
@@ -10,25 +12,17 @@ void outcome_run_write(const OutcomeRun *run, Buf *out) {
     if (first->sequences <= UINT64_MAX >> SEQUENCES_SHIFT) /* a purge may skip even more */
         fields[RESULT] |= first->sequences << SEQUENCES_SHIFT | (uint64_t)first->verdict
                                                                     << VERDICT_SHIFT;
-    for (size_t i = 0; i < FIELDS; i++) {
-        for (; fields[i] >= 0x80; fields[i] >>= 7)
-            buf_append_char(out, (char)(fields[i] | 0x80));
-        buf_append_char(out, (char)fields[i]);
-    }
+    for (size_t i = 0; i < FIELDS; i++)
+        varint_write(out, fields[i]);
 }
 
 bool outcome_run_read(Slice *from, OutcomeRun *out_run) {
     uint64_t fields[FIELDS] = {0}, end;
-    size_t at = 0;
+    Slice rest = *from;
 
-    for (unsigned i = 0, shift = 0; i < FIELDS; at++) {
-        if (at == from->len || shift > 63)
+    for (size_t i = 0; i < FIELDS; i++)
+        if (varint_read(&rest, &fields[i]) != OK)
             return false;
-        const uint8_t byte = (uint8_t)from->ptr[at];
-        fields[i] |= (uint64_t)(byte & 0x7f) << shift;
-        shift = byte & 0x80 ? shift + 7 : 0;
-        i += shift == 0;
-    }
     const uint8_t verdict = fields[RESULT] >> VERDICT_SHIFT & TWO_BITS;
     if (fields[GROUP] > UINT32_MAX || fields[ENTRIES] == 0 || verdict > VERDICT_REFUSED ||
         __builtin_add_overflow(fields[INDEX], fields[ENTRIES], &end))
@@ -40,6 +34,6 @@ bool outcome_run_read(Slice *from, OutcomeRun *out_run) {
                              .kind = fields[RESULT] & TWO_BITS,
                              .verdict = verdict},
                             fields[ENTRIES]};
-    *from = slice_from_at(*from, at);
+    *from = rest;
     return true;
 }

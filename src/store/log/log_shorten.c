@@ -1,9 +1,8 @@
 #include "store/log/log_shorten.h"
 
-#include <string.h>
-
 #include "base/log.h"
 #include "base/mem.h"
+#include "store/format/block_find.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
 
@@ -31,22 +30,6 @@ static Segment *find_shortenable(Log *log, uint64_t number) {
     return NULL;
 }
 
-/* Each block ends with a copy of its head. 0: no block ends after `last`. */
-static uint64_t find_block_end(const Log *log, DiskFile *file, LogPosition last) {
-    const uint64_t number = log_position_segment(last), size = log_size_of(log, number);
-    char bytes[BLOCK_HEAD_BYTES];
-    BlockHead head;
-
-    for (uint64_t end = (log_position_offset(last) / BLOCK_ALIGN + 1) * BLOCK_ALIGN; end <= size;
-         end += BLOCK_ALIGN)
-        if (disk_read(file, bytes, sizeof bytes, end - sizeof bytes) == OK &&
-            block_head_parse(bytes, &head) && head.segment == number &&
-            head.offset + block_bytes(head.body_len) == end &&
-            memcmp(head.store_id, log->super.store_id, STORE_ID_BYTES) == 0)
-            return end;
-    return 0;
-}
-
 /* The successor must not come back after a power cut. The truncation itself may be undone. Other
  * threads learn the size first, so that they do not take the short file for damage. */
 static Status truncate_at(Log *log, Segment *segment, DiskFile *file, uint64_t end) {
@@ -65,7 +48,8 @@ static Status shorten(Log *log, Segment *segment, LogPosition last) {
     Status status = disk_open(path, DISK_READ | DISK_WRITE, &file);
     if (status != OK)
         return status;
-    const uint64_t end = find_block_end(log, file, last);
+    const uint64_t end =
+        block_find_end(file, segment->number, log->super.store_id, log_position_offset(last));
     status = end ? truncate_at(log, segment, file, end) : ERR_CORRUPT;
     disk_close(file);
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);

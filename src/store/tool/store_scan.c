@@ -318,26 +318,13 @@ bool store_scan_is_unfinished(const StoreScan *scan, const BlockHead *previous,
            (block->head.number != previous->number + 1 || !block->is_body_good);
 }
 
-/* Each block ends with a copy of its head, at the end of a page. */
-static bool has_block_end(DiskFile *file, uint64_t segment, uint64_t from) {
-    char bytes[BLOCK_HEAD_BYTES];
-    BlockHead head;
-    uint64_t size;
-    if (disk_size(file, &size) != OK)
-        return false;
-    for (uint64_t end = (from / BLOCK_ALIGN + 1) * BLOCK_ALIGN; end <= size; end += BLOCK_ALIGN)
-        if (disk_read(file, bytes, sizeof bytes, end - sizeof bytes) == OK &&
-            block_head_parse(bytes, &head) && head.segment == segment)
-            return true;
-    return false;
-}
-
 bool store_scan_has_position(const StoreScan *scan, LogPosition place) {
     CLEANUP(path_free) char *path = store_scan_path(scan, log_position_segment(place));
     DiskFile *file;
     if (disk_open(path, DISK_READ, &file) != OK)
         return false;
-    bool has = has_block_end(file, log_position_segment(place), log_position_offset(place));
+    bool has =
+        block_find_end(file, log_position_segment(place), NULL, log_position_offset(place)) != 0;
     disk_close(file);
     return has;
 }

@@ -1,0 +1,141 @@
+/* Makes room on a tight volume: rounds of cleaning and checkpoints run side by side without pauses.
+ * StoreSpace drives it (store_space.h). */
+
+#include "base/arith.h"
+#include "io/clock.h"
+#include "journal/maintenance/cleaner_private.h"
+#include "store/format/block.h"
+#include "store/log/log_space.h"
+
+static unsigned live_percent_max(const Cleaner *cleaner, bool is_low) {
+    const uint64_t percent =
+        least_nonzero(is_low ? CLEAN_LIVE_PERCENT_MAX : CLEAN_LIVE_PERCENT_THOROUGH,
+                      cleaner->reclaim.dense_percent);
+    return percent > CLEAN_LIVE_PERCENT ? (unsigned)percent : CLEAN_LIVE_PERCENT;
+}
+
+bool cleaner_awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool is_low) {
+    return seen->emptied || seen->recent_share < 10 * (uint64_t)live_percent_max(cleaner, is_low);
+}
+
+/* Moving adds a head to each record, and pads each stream's last block. So a round may gain
+ * nothing. Then neither its output nor segments that are as dense as its input are cleaned. */
+void cleaner_note_reclaimed(Cleaner *cleaner, const GroupMove *move) {
+    const Log *log = cleaner->store->log;
+    Reclaim *reclaim = &cleaner->reclaim;
+    const uint64_t too_much = reclaim->bytes / 100 * (CLEAN_LIVE_PERCENT_MAX + 1);
+    const uint64_t taken =
+        least(move->bytes + move->entries * BLOCK_ALIGN, log_bytes_after(log, reclaim->head));
+    LogSegment segment;
+
+    reclaim->checkpoints = CLEAN_CHECKPOINTS;
+    if (move->is_cut_short)
+        reclaim->retry_ns = clock_mono_ns() + cleaner->interval_ns;
+    store_space_end_round(cleaner->store->space,
+                          move->is_cut_short ? 0 : minus_or_zero(reclaim->bytes, taken));
+    if (move->bytes > too_much)
+        reclaim->dense_percent = (unsigned)(reclaim->live * CLEAN_LIVE_PERCENT_MAX / move->bytes);
+    for (uint64_t n = log_position_segment(reclaim->head);
+         taken > too_much && log_segment_at(log, n, &segment); n = segment.number + 1)
+        (void)cleaner_note_tried(cleaner, &segment);
+}
+
+/* Checkpoints are tried for each new reason, since not all that they give up is known before. */
+static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
+    const JournalStore *store = cleaner->store;
+    Reclaim *reclaim = &cleaner->reclaim;
+    const uint64_t waste = minus_or_zero(seen->used, seen->live);
+    const bool is_full = store_space_is_full(store->space);
+
+    if ((is_low && !reclaim->was_low) || (is_full && !reclaim->was_full) ||
+        waste > reclaim->waste + store_space_budget(store->space).step / 4) {
+        reclaim->checkpoints = CLEAN_CHECKPOINTS;
+        reclaim->waste = waste;
+    }
+    if (checkpointer_failures(store->checkpointer) > 1) /* decide() goes on, more slowly */
+        reclaim->checkpoints = 0;
+    reclaim->waste = least(reclaim->waste, waste);
+    reclaim->was_low = is_low;
+    reclaim->was_full = is_full;
+}
+
+/* The reserve is for one segment at a time, and only when nothing else brings room: a round that
+ * cannot end would leave less room than it found. */
+static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
+    const JournalStore *store = cleaner->store;
+    const SpaceBudget budget = store_space_budget(store->space);
+    Reclaim *reclaim = &cleaner->reclaim;
+    const bool is_saving = reclaim->checkpoints || !checkpointer_is_idle(store->checkpointer);
+    const uint64_t room = log_room(store->log), usable = minus_or_zero(room, budget.last);
+    const uint64_t coming = is_saving ? seen->emptied + seen->recent : 0;
+    const uint64_t unreserved = store_space_for_moves(store->space);
+    const unsigned percent = live_percent_max(cleaner, is_low);
+    LogSegment segment;
+
+    if (room + coming >= budget.tight || clock_mono_ns() < reclaim->retry_ns)
+        return;
+    cleaner_choose(cleaner, percent, 1, usable);
+    if (cleaner->order.bytes_max <= unreserved)
+        cleaner_choose(cleaner, percent, (budget.tight - budget.wanted) / 2, unreserved);
+    else if (!is_low || coming)
+        return;
+    reclaim->bytes = reclaim->live = 0;
+    for (size_t i = 0; i < cleaner->order.count; i++)
+        if (log_segment_at(store->log, cleaner->order.segments[i], &segment)) {
+            reclaim->bytes += segment.bytes;
+            reclaim->live += segment.live;
+        }
+    reclaim->head = log_head(store->log);
+    store_space_begin_round(store->space, reclaim->live);
+    cleaner->order.uses_reserve = true;
+    cleaner->order.bytes_max = usable;
+    if (cleaner_begin_round(cleaner))
+        cleaner->is_shortening = false;
+}
+
+/* The last resort. False: it has nothing to do either. */
+static bool shorten(Cleaner *cleaner) {
+    Checkpointer *checkpointer = cleaner->store->checkpointer;
+    if (!checkpointer_is_idle(checkpointer))
+        return cleaner->is_shortening;
+    const ShortenStep step = shortener_step(&cleaner->shortener, cleaner->store,
+                                            live_percent_max(cleaner, true), &cleaner->order);
+    cleaner->is_shortening = step != SHORTEN_NOTHING;
+    if (step == SHORTEN_ROUND)
+        return cleaner_begin_round(cleaner);
+    if (step == SHORTEN_FILLER)
+        cleaner_append_filler(cleaner);
+    if (cleaner->is_shortening)
+        checkpointer_request(checkpointer, 1);
+    return cleaner->is_shortening;
+}
+
+bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
+    if (!cleaner || journal_store_needs_repair(cleaner->store) ||
+        log_is_failed(cleaner->store->log) ||
+        checkpointer_is_disabled(cleaner->store->checkpointer))
+        return false;
+    Checkpointer *checkpointer = cleaner->store->checkpointer;
+    Reclaim *reclaim = &cleaner->reclaim;
+    const uint64_t now_ns = clock_mono_ns();
+    Look seen;
+
+    cleaner_look(cleaner, &seen);
+    grant_checkpoints(cleaner, &seen, is_low);
+    if (!cleaner->round)
+        begin_reclaiming(cleaner, &seen, is_low);
+    const bool is_wanted = cleaner->round
+                               ? seen.emptied != 0
+                               : is_low || cleaner_awaits_checkpoints(cleaner, &seen, false);
+    if (is_wanted && reclaim->checkpoints && checkpointer_is_idle(checkpointer)) {
+        reclaim->checkpoints--;
+        reclaim->active_ns = now_ns;
+        checkpointer_request(checkpointer, 1);
+    }
+    if (cleaner->round || (is_wanted && reclaim->checkpoints))
+        return true;
+    /* The log recycles a moment after the checkpoint. */
+    if (seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns)
+        return true;
+    return is_low && shorten(cleaner);
+}

@@ -1,0 +1,100 @@
+/* What cleaner.c and clean_room.c share. All of it runs on all[0]. */
+#pragma once
+
+#include "journal/journal_private.h"
+#include "journal/maintenance/clean_shorten.h"
+
+enum {
+    /* Percent that is live in a segment that is cleaned: always; in an idle log or one beyond its
+       size goal; when space is low. The padding of small commits alone can take a fifth. */
+    CLEAN_LIVE_PERCENT = 50,
+    CLEAN_LIVE_PERCENT_THOROUGH = 75,
+    CLEAN_LIVE_PERCENT_MAX = 95,
+    /* After so many, everything that died before has been given up. */
+    CLEAN_CHECKPOINTS = 5,
+};
+
+typedef struct Tried { /* segments that were cleaned and still hold something */
+    uint64_t number, live;
+} Tried;
+
+/* Making room in a tight log. */
+typedef struct Reclaim {
+    unsigned checkpoints;   /* that may still give something up */
+    uint64_t waste;         /* the least since they were granted */
+    uint64_t active_ns;     /* when the last of them was asked for */
+    uint64_t retry_ns;      /* no round before: the last one did not come to its end */
+    uint64_t bytes, live;   /* of the segments of the round */
+    LogPosition head;       /* when it began */
+    unsigned dense_percent; /* segments that are so live were no smaller once moved; 0 = none */
+    bool was_low, was_full;
+} Reclaim;
+
+struct Cleaner {
+    JournalStore *store;
+    Timer timer;
+    uint64_t interval_ns, looked_ns;
+    uint64_t busy_ns;                    /* when clients were seen to write last */
+    uint64_t generation;                 /* of the checkpoint when segments were chosen last */
+    uint64_t busy_generation;            /* when clients wrote last */
+    uint64_t asked_generation, asked_ns; /* when one was asked for last */
+    LogPosition head;
+    uint64_t looked_generation; /* of the checkpoint at the last look */
+    unsigned idle_looks;
+    bool has_news;     /* clients have written something between the last two looks */
+    bool is_caught_up; /* nothing was written at the last look, and nothing was to be done */
+    unsigned quiet_doublings;
+    CleanRound *round;
+    CleanOrder order;
+    bool is_stepping; /* the round gains one reclaim step, and the next one follows it at once */
+    Reclaim reclaim;
+    Packer packer;
+    Eraser eraser;
+    Shortener shortener;
+    bool is_shortening; /* the last step of making room was the shortener's */
+    AtomicCount share_requests;
+    uint64_t share_requests_seen; /* when the last round of sharing began */
+    bool has_shared; /* that round came to its end, and the cleaner has not looked since */
+    uint64_t shrunk; /* number of the segment that the log shall leave for a smaller one */
+    unsigned shrink_tries;
+    uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
+    uint64_t live_most;                /* at any measure since the last large removal */
+    LogPosition measured;              /* the head at the last measure between the looks */
+    uint64_t removed_ns;               /* when that was seen; 0 = never */
+    WriteBatch filler;                 /* its bytes are NULL unless the log has it */
+    VEC(Tried) tried;
+};
+
+typedef struct Look {
+    uint64_t used, live;   /* of all segments; of the head only what is written */
+    uint64_t gain;         /* what checkpoints alone give up, or make cleanable */
+    uint64_t emptied;      /* segments without live records that checkpoints give up */
+    uint64_t recent;       /* what is not live in the mostly dead ones after the floor */
+    uint64_t recent_share; /* of the emptiest one after the floor */
+    LogSegment head;
+} Look;
+
+static inline uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* --- cleaner.c --- */
+
+/* Also tells the log and the budget what is live. */
+void cleaner_look(const Cleaner *cleaner, Look *out);
+/* Fills the order with the emptiest segments that are less than percent live, until they would free
+ * gain bytes. Their live records take at most bytes_max. */
+void cleaner_choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t bytes_max);
+/* False: the order is empty. */
+bool cleaner_begin_round(Cleaner *cleaner);
+/* It is not chosen until its live bytes change. False: it has been tried before. */
+bool cleaner_note_tried(Cleaner *cleaner, const LogSegment *segment);
+/* A record that nobody reads makes the log go on. */
+void cleaner_append_filler(Cleaner *cleaner);
+
+/* --- clean_room.c --- */
+
+/* Checkpoints would free a segment, or let one be cleaned. */
+bool cleaner_awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool is_low);
+/* A round that was to make room has ended. */
+void cleaner_note_reclaimed(Cleaner *cleaner, const GroupMove *move);
