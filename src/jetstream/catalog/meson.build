@@ -114,6 +114,7 @@ jetstream_tests += files(
 world_tests += files(
   'catalog_test.c',
   'listings_test.c',
+  'route/remote_ask_test.c',
 )
 test(
   'stream_route_test',

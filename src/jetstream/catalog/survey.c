@@ -124,13 +124,13 @@ static void tell_asker(Survey *survey, Catalog *catalog) {
     survey_free(survey);
 }
 
-static void take_streams(Survey *survey, Slice answer) {
+static bool take_streams(Survey *survey, Slice answer) {
     uint32_t head[2];
     while (answer.len >= sizeof head) {
         memcpy(head, answer.ptr, sizeof head);
         answer = slice_from_at(answer, sizeof head);
         if (head[1] > answer.len)
-            return;
+            return false;
         for (size_t i = 0; head[1] > 0 && i < survey->item_count; i++) {
             if (survey->items[i].group != head[0])
                 continue;
@@ -139,16 +139,17 @@ static void take_streams(Survey *survey, Slice answer) {
         }
         answer = slice_from_at(answer, head[1]);
     }
+    return answer.len == 0;
 }
 
-static void on_answer(RemoteAsk *ask, Slice answer) {
+static bool on_answer(RemoteAsk *ask, const RemoteServer *from, Slice answer) {
     Survey *survey = CONTAINER_OF(ask, Survey, ask);
     uint64_t value;
 
-    if (survey->kind == SURVEY_STREAMS) {
-        take_streams(survey, answer);
-        return;
-    }
+    if (survey->kind == SURVEY_STREAMS)
+        return take_streams(survey, answer);
+    if (answer.len % sizeof value != 0)
+        return false;
     for (size_t i = 0; i < USAGE_FIELDS && answer.len >= sizeof value; i++) {
         memcpy(&value, answer.ptr, sizeof value);
         *usage_field(&survey->sum, i) += value;
@@ -165,6 +166,7 @@ static void on_answer(RemoteAsk *ask, Slice answer) {
         memcpy(&value, answer.ptr + sizeof survey->tiers, sizeof value);
         survey->sum.api_errors += value;
     }
+    return true;
 }
 
 static void on_end(RemoteAsk *ask) {
@@ -181,13 +183,12 @@ static void write_question_head(Buf *out, uint8_t kind, Slice account) {
     buf_append(out, account);
 }
 
-void survey_ping(RemoteAsk *ask, Catalog *catalog, const RemoteServer *server) {
+void survey_ping(const Catalog *catalog, const RemoteServer *server, uint64_t ask) {
     const Account *global = bus_account(catalog->js->home->bus, 0); /* every server has it */
     Buf head = {0};
 
     write_question_head(&head, SURVEY_STREAMS, account_name(global));
-    const Slice question = buf_slice(&head);
-    remote_ask_start(ask, catalog, &server, &question, 1);
+    remote_ask_send(catalog, server, ask, buf_slice(&head));
     buf_done(&head);
 }
 
@@ -219,6 +220,7 @@ static void ask_others(Survey *survey, Catalog *catalog) {
             continue;
         write_question(survey, all[i], &question, &groups);
         if (groups > 0 || survey->kind == SURVEY_ACCOUNT) {
+            remote_ask_add(&survey->ask, all[i]);
             asked[count] = all[i];
             questions[count++] = arena_copy(arena, buf_slice(&question));
         }
@@ -226,7 +228,9 @@ static void ask_others(Survey *survey, Catalog *catalog) {
     }
     survey->ask.answer = on_answer;
     survey->ask.end = on_end;
-    remote_ask_start(&survey->ask, catalog, asked, questions, count);
+    const uint64_t id = remote_ask_await(&survey->ask, catalog, REMOTE_ASK_WAIT_NS);
+    for (size_t i = 0; i < count; i++)
+        remote_ask_send(catalog, asked[i], id, questions[i]);
 }
 
 static void arrived(Worker *here, Mail *mail) {

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/failover/replica_survey.h"
 
 #include "base/bytes.h"
+#include "io/round.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "journal/raft/replica_renew.h"
@@ -20,12 +21,10 @@ static void findings_done(SurveyFindings *found) {
 
 /* ---- the server that is asked ---- */
 
-/* It goes to each worker in turn, and back to the catalog's. */
 typedef struct Visit {
-    Mail mail;
+    Round round;
     Question question;
-    Buf asker; /* empty: this server */
-    unsigned next_worker;
+    Buf asker;              /* empty: this server */
     uint32_t server, group; /* this one; the one that is being described */
     SurveyFindings found;
 } Visit;
@@ -84,23 +83,24 @@ static void answer(Catalog *catalog, const Visit *visit) {
     if (visit->asker.len)
         remote->tell(remote->cookie, buf_slice(&visit->asker), CATALOG_ANSWER, buf_slice(&body));
     else
-        remote_ask_on_answer(catalog, visit->question.number, buf_slice(&body));
+        remote_ask_on_answer(catalog, LIT(""), visit->question.number, buf_slice(&body));
     buf_done(&body);
 }
 
-static void visit_arrived(Worker *here, Mail *mail) {
-    Visit *visit = CONTAINER_OF(mail, Visit, mail);
+static void visit_worker(Round *round, Worker *here) {
     const JetStream *js = here->jetstream;
     uint64_t group;
     void *stream;
 
-    if (js && visit->next_worker < here->count) {
-        for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
-            if (!js->is_left_out || stream_is_read_replica(stream)) /* a voter may be outdated */
-                describe(visit, stream);
-        worker_post(here, here->all[++visit->next_worker % here->count], mail);
-        return;
-    }
+    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &stream);)
+        if (!js->is_left_out || stream_is_read_replica(stream)) /* a voter may be outdated */
+            describe(CONTAINER_OF(round, Visit, round), stream);
+}
+
+static void on_visited(Round *round) {
+    Visit *visit = CONTAINER_OF(round, Visit, round);
+    const JetStream *js = round->home->jetstream;
+
     if (js && js->catalog)
         answer(js->catalog, visit);
     findings_done(&visit->found);
@@ -112,22 +112,23 @@ void replica_survey_on_question(Catalog *catalog, Slice server, Slice body) {
     if (body.len < sizeof(Question))
         return;
     Visit *visit = mem_alloc(sizeof *visit);
-    *visit = (Visit){.mail.arrive = visit_arrived, .server = members_own_number(catalog->members)};
+    *visit = (Visit){.server = members_own_number(catalog->members)};
     memcpy(&visit->question, body.ptr, sizeof visit->question);
     buf_append(&visit->asker, server);
-    worker_post(catalog->js->home, catalog->js->home, &visit->mail);
+    round_begin_visits(&visit->round, catalog->js->home, visit_worker, on_visited);
 }
 
 /* ---- the server that asks ---- */
 
-static void on_answer(RemoteAsk *ask, Slice body) {
+static bool on_answer(RemoteAsk *ask, const RemoteServer *from, Slice body) {
     SurveyFindings *found = &CONTAINER_OF(ask, ReplicaSurvey, ask)->found;
     SurveyedReplica replica;
     SharedCommit commit;
     uint32_t count;
 
-    if (!bytes_cut_u32(&body, &count) || count > body.len / sizeof replica)
-        return;
+    if (!bytes_cut_u32(&body, &count) || count > body.len / sizeof replica ||
+        (body.len - count * sizeof replica) % sizeof commit != 0)
+        return false;
     for (; count > 0; count--, body = slice_from_at(body, sizeof replica)) {
         memcpy(&replica, body.ptr, sizeof replica);
         vec_push(&found->replicas, replica);
@@ -136,6 +137,7 @@ static void on_answer(RemoteAsk *ask, Slice body) {
         memcpy(&commit, body.ptr, sizeof commit);
         vec_push(&found->commits, commit);
     }
+    return true;
 }
 
 static bool is_asked(const Catalog *catalog, const Member *member) {
@@ -144,36 +146,39 @@ static bool is_asked(const Catalog *catalog, const Member *member) {
            catalog_is_online(catalog, server);
 }
 
-static size_t count_servers(const Catalog *catalog) {
+/* Servers may have come or gone since the question. */
+static bool is_complete(const RemoteAsk *ask) {
     const Member *member;
-    size_t count = 1;
 
-    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
-        count += is_asked(catalog, member);
-    return count;
+    for (size_t i = 0; (member = members_at(ask->catalog->members, i)) != NULL; i++)
+        if (is_asked(ask->catalog, member) != remote_ask_has_answered(ask, member->server))
+            return false;
+    return ask->waiting == 0;
 }
 
 static void on_end(RemoteAsk *ask) {
     ReplicaSurvey *survey = CONTAINER_OF(ask, ReplicaSurvey, ask);
     SurveyFindings found = survey->found; /* end may free the survey */
 
-    survey->end(survey, ask->waiting == 0 && count_servers(ask->catalog) == survey->asked);
+    survey->end(survey, is_complete(ask));
     findings_done(&found);
 }
 
 void replica_survey_start(ReplicaSurvey *survey, Catalog *catalog) {
     const RemoteOps *remote = catalog->js->remote_ops;
-    const size_t count = count_servers(catalog);
     const Member *member;
 
-    survey->asked = count;
     survey->ask = (RemoteAsk){.answer = on_answer, .end = on_end};
-    const Question question = {remote_ask_await(&survey->ask, catalog, count, REMOTE_ASK_WAIT_NS),
-                               survey->range};
-    const Slice body = slice_from(&question, sizeof question);
+    remote_ask_add(&survey->ask, NULL);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (is_asked(catalog, member))
-            remote->tell(remote->cookie, member_name(member), CATALOG_ASK_REPLICAS, body);
+            remote_ask_add(&survey->ask, member->server);
+    const Question question = {remote_ask_await(&survey->ask, catalog, REMOTE_ASK_WAIT_NS),
+                               survey->range};
+    const Slice body = slice_from(&question, sizeof question);
+    for (size_t i = 1; i < survey->ask.servers.len; i++)
+        remote->tell(remote->cookie, remote_server_name(survey->ask.servers.at[i]),
+                     CATALOG_ASK_REPLICAS, body);
     replica_survey_on_question(catalog, LIT(""), body);
 }
 

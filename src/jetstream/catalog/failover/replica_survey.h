@@ -39,7 +39,6 @@ struct ReplicaSurvey {
     void (*end)(ReplicaSurvey *survey, bool is_complete);
     SurveyFindings found; /* valid during end */
     RemoteAsk ask;        /* private */
-    size_t asked;         /* private */
 };
 
 static inline bool group_range_has(GroupRange range, uint32_t group) {

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "io/round.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/route/remote_ask.h"
@@ -17,7 +18,7 @@
 typedef struct Examination {
     RemoteAsk deadline; /* of read */
     JournalRead read;
-    Mail mail; /* round the workers */
+    Round round;
     Health health;
     uint64_t number;
     Buf asker, filter; /* without an asker, this server has asked */
@@ -45,9 +46,9 @@ static void write_reason(Buf *out, const JetStream *js, const Health *health) {
         buf_append_lit(out, "its disk is full or has failed");
 }
 
-static void send_answer(Worker *here, Mail *mail) {
-    Examination *exam = CONTAINER_OF(mail, Examination, mail);
-    const JetStream *js = here->jetstream;
+static void send_answer(Round *round) {
+    Examination *exam = CONTAINER_OF(round, Examination, round);
+    const JetStream *js = round->home->jetstream;
     Buf answer = {0};
 
     buf_append_bytes(&answer, &exam->number, sizeof exam->number);
@@ -56,23 +57,19 @@ static void send_answer(Worker *here, Mail *mail) {
         js->remote_ops->tell(js->remote_ops->cookie, buf_slice(&exam->asker), CATALOG_ANSWER,
                              buf_slice(&answer));
     else
-        remote_ask_on_answer(js->catalog, exam->number,
+        remote_ask_on_answer(js->catalog, LIT(""), exam->number,
                              slice_from_at(buf_slice(&answer), sizeof exam->number));
     buf_done(&answer);
     examination_free(exam);
 }
 
-static void visit(Worker *here, Mail *mail) {
-    const unsigned next = (here->index + 1) % here->count;
-
-    health_visit(&CONTAINER_OF(mail, Examination, mail)->health, here->jetstream);
-    mail->arrive = next ? visit : send_answer;
-    worker_post(here, here->all[next], mail);
+static void visit(Round *round, Worker *here) {
+    health_visit(&CONTAINER_OF(round, Examination, round)->health, here->jetstream);
 }
 
 static void on_confirmed(JournalRead *read) {
     const RemoteAsk *deadline = &CONTAINER_OF(read, Examination, read)->deadline;
-    remote_ask_on_answer(deadline->catalog, deadline->id, (Slice){0});
+    remote_ask_on_answer(deadline->catalog, LIT(""), deadline->id, (Slice){0});
 }
 
 static void on_wait_ended(RemoteAsk *deadline) {
@@ -83,7 +80,7 @@ static void on_wait_ended(RemoteAsk *deadline) {
     if (deadline->waiting) /* the asker has given up too */
         examination_free(exam);
     else
-        worker_post(home, home, &exam->mail);
+        round_begin_visits(&exam->round, home, visit, send_answer);
 }
 
 void settled_check_on_question(Catalog *catalog, Slice server, Slice question) {
@@ -92,7 +89,6 @@ void settled_check_on_question(Catalog *catalog, Slice server, Slice question) {
     Examination *exam = mem_alloc(sizeof *exam);
     *exam = (Examination){.deadline.end = on_wait_ended,
                           .read.ready = on_confirmed,
-                          .mail.arrive = visit,
                           .health.scope = HEALTH_SETTLED,
                           .number = bytes_get_u64(question.ptr)};
     buf_append(&exam->asker, server);
@@ -104,25 +100,17 @@ void settled_check_on_question(Catalog *catalog, Slice server, Slice question) {
         return;
     }
     link_init(&exam->read.link);
-    (void)remote_ask_await(&exam->deadline, catalog, 1, REMOTE_ASK_WAIT_NS);
+    remote_ask_add(&exam->deadline, NULL);
+    (void)remote_ask_await(&exam->deadline, catalog, REMOTE_ASK_WAIT_NS);
     journal_confirm(catalog->js->journal, &catalog->group, &exam->read);
 }
 
 /* ---- the server that asks ---- */
 
-typedef struct Poll Poll;
-
-typedef struct Question {
+typedef struct Poll {
     RemoteAsk ask;
-    Poll *poll;
-    const RemoteServer *server;
-} Question;
-
-struct Poll {
     SettledCheck *check;
-    size_t open;
-    Question questions[];
-};
+} Poll;
 
 static void on_result(Worker *here, Mail *mail) {
     SettledCheck *check = CONTAINER_OF(mail, SettledCheck, mail);
@@ -134,61 +122,60 @@ static void post_result(Worker *here, SettledCheck *check) {
     worker_post(here, check->home, &check->mail);
 }
 
-static void on_answer(RemoteAsk *ask, Slice answer) {
-    Buf *reason = &CONTAINER_OF(ask, Question, ask)->poll->check->reason;
+static void note_reason(RemoteAsk *ask, Slice text) {
+    Buf *reason = &CONTAINER_OF(ask, Poll, ask)->check->reason;
 
     if (reason->len == 0)
-        buf_append(reason, answer);
+        buf_append(reason, text);
 }
 
-static void on_question_ended(RemoteAsk *ask) {
-    const Question *question = CONTAINER_OF(ask, Question, ask);
-    Poll *poll = question->poll;
+static bool on_answer(RemoteAsk *ask, const RemoteServer *from, Slice answer) {
+    note_reason(ask, answer);
+    return true;
+}
 
-    if (ask->waiting && poll->check->reason.len == 0)
+static void on_poll_ended(RemoteAsk *ask) {
+    Poll *poll = CONTAINER_OF(ask, Poll, ask);
+    const JetStream *js = ask->catalog->js;
+
+    if (ask->waiting && poll->check->reason.len == 0) {
+        const RemoteServer *silent = ask->servers.at[0];
+        const Slice name = silent ? remote_server_name(silent) : js->options->server_name;
         buf_printf(&poll->check->reason,
                    "%.*s does not answer, or the meta leader does not confirm its catalog",
-                   SLICE_ARG(remote_server_name(question->server)));
-    if (--poll->open > 0)
-        return;
-    post_result(ask->catalog->js->home, poll->check);
+                   SLICE_ARG(name));
+    }
+    post_result(js->home, poll->check);
     mem_free(poll);
 }
 
-static void ask_member(Catalog *catalog, Poll *poll, const Member *member) {
-    const JetStream *js = catalog->js;
-    const bool is_self = member->server->number == members_own_number(catalog->members);
-    Question *question = &poll->questions[poll->open++];
+static void ask_members(Catalog *catalog, SettledCheck *check) {
+    const RemoteOps *remote = catalog->js->remote_ops;
+    const uint32_t own = members_own_number(catalog->members);
+    Poll *poll = mem_alloc(sizeof *poll);
+    const Member *member;
     Buf body = {0};
 
-    *question = (Question){{.answer = on_answer, .end = on_question_ended}, poll, member->server};
-    if (!is_self && !jetstream_has_level(js, RECOVERY_LEVEL)) {
-        survey_ping(&question->ask, catalog, member->server);
-        return;
-    }
-    const uint64_t number = remote_ask_await(&question->ask, catalog, 1, REMOTE_ASK_WAIT_NS);
-    buf_append_bytes(&body, &number, sizeof number);
-    packed_write_slice(&body, poll->check->account);
-    packed_write_slice(&body, poll->check->stream);
-    if (is_self)
-        settled_check_on_question(catalog, (Slice){0}, buf_slice(&body));
-    else
-        js->remote_ops->tell(js->remote_ops->cookie, member_name(member), CATALOG_ASK_SETTLED,
-                             buf_slice(&body));
-    buf_done(&body);
-}
-
-static void ask_members(Catalog *catalog, SettledCheck *check) {
-    const uint32_t own = members_own_number(catalog->members);
-    Poll *poll =
-        mem_zalloc(sizeof *poll + members_last_number(catalog->members) * sizeof(Question));
-    const Member *member;
-
-    poll->check = check;
+    *poll = (Poll){{.answer = on_answer, .end = on_poll_ended}, check};
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (!member_is_gone(member) || member->server->number == own)
-            ask_member(catalog, poll, member);
-    ASSERT(poll->open > 0);
+            remote_ask_add(&poll->ask, members_remote(catalog->members, member->server->number));
+    ASSERT(poll->ask.servers.len > 0);
+    const uint64_t number = remote_ask_await(&poll->ask, catalog, REMOTE_ASK_WAIT_NS);
+    bytes_append_u64(&body, number);
+    packed_write_slice(&body, check->account);
+    packed_write_slice(&body, check->stream);
+    for (size_t i = 0; i < poll->ask.servers.len; i++) {
+        const RemoteServer *server = poll->ask.servers.at[i];
+        if (!server)
+            settled_check_on_question(catalog, (Slice){0}, buf_slice(&body));
+        else if (jetstream_has_level(catalog->js, RECOVERY_LEVEL))
+            remote->tell(remote->cookie, remote_server_name(server), CATALOG_ASK_SETTLED,
+                         buf_slice(&body));
+        else
+            survey_ping(catalog, server, number);
+    }
+    buf_done(&body);
 }
 
 static void write_known_fault(Buf *out, const Catalog *catalog, const Diagnosis *diagnosis) {
@@ -229,9 +216,11 @@ void settled_check_start(SettledCheck *check, Worker *home) {
 
 void settled_checks_end(Catalog *catalog) {
     for (Link *link = catalog->asks.next; link != &catalog->asks;) {
-        const RemoteAsk *ask = CONTAINER_OF(link, RemoteAsk, link);
+        RemoteAsk *ask = CONTAINER_OF(link, RemoteAsk, link);
         link = link->next;
-        if (ask->end == on_question_ended)
-            remote_ask_on_answer(catalog, ask->id, LIT("this server is shutting down"));
+        if (ask->end == on_poll_ended) {
+            note_reason(ask, LIT("this server is shutting down"));
+            remote_ask_end(ask);
+        }
     }
 }

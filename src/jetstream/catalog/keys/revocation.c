@@ -14,7 +14,6 @@ typedef struct Revocation {
     Round round;
     RemoteAsk ask;
     ApiCall *call;
-    VEC(const RemoteServer *) unconfirmed;
 } Revocation;
 
 typedef struct Question {
@@ -24,33 +23,23 @@ typedef struct Question {
     Buf server, answer;
 } Question;
 
-static void on_answer(RemoteAsk *ask, Slice answer) {
-    Revocation *revocation = CONTAINER_OF(ask, Revocation, ask);
-    uint32_t number = 0;
-
-    (void)bytes_cut_u32(&answer, &number);
-    for (size_t i = 0; i < revocation->unconfirmed.len; i++) {
-        if (revocation->unconfirmed.at[i]->number == number) {
-            revocation->unconfirmed.at[i] =
-                revocation->unconfirmed.at[--revocation->unconfirmed.len];
-            return;
-        }
-    }
-    ask->waiting++; /* a repeated answer must not end the wait */
+/* A store that has replaced another under its name cannot answer for that one. */
+static bool on_answer(RemoteAsk *ask, const RemoteServer *from, Slice answer) {
+    uint32_t number;
+    return bytes_cut_u32(&answer, &number) && number == from->number;
 }
 
 static void on_end(RemoteAsk *ask) {
     Revocation *revocation = CONTAINER_OF(ask, Revocation, ask);
-    const size_t count = revocation->unconfirmed.len;
+    const size_t count = ask->waiting;
     Slice *names = arena_alloc(api_arena(revocation->call), (count + 1) * sizeof *names);
     Buf out;
 
     for (size_t i = 0; i < count; i++)
-        names[i] = remote_server_name(revocation->unconfirmed.at[i]);
+        names[i] = remote_server_name(ask->servers.at[i]);
     api_begin_success(revocation->call, &out);
     json_add_list(&out, "unconfirmed", names, count);
     api_finish(revocation->call, &out);
-    vec_done(&revocation->unconfirmed);
     mem_free(revocation);
 }
 
@@ -69,9 +58,9 @@ static void ask_members(Round *round) {
     for (size_t i = 0; members && (member = members_at(members, i)) != NULL; i++)
         if (member->server->number != members_own_number(members) &&
             may_have_lease(member, js->home->now_ns))
-            vec_push(&revocation->unconfirmed, member->server);
-    const size_t count = revocation->unconfirmed.len;
-    const uint64_t id = remote_ask_await(&revocation->ask, js->catalog, count, LEASE_WAIT_NS);
+            remote_ask_add(&revocation->ask, member->server);
+    const size_t count = revocation->ask.servers.len;
+    const uint64_t id = remote_ask_await(&revocation->ask, js->catalog, LEASE_WAIT_NS);
     if (count > 0)
         js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_ASK_KEYS,
                              slice_from(&id, sizeof id));

@@ -91,8 +91,9 @@ static void begin(Worker *here, Mail *mail) {
     requests->catalog_index = has_answer ? catalog->group.index_applied : 0;
     requests->asker = has_answer ? 0 : members_own_number(catalog->members);
     barrier->ask.end = on_end;
-    requests->ask =
-        remote_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
+    for (size_t i = 0; i < requests->servers.len; i++)
+        remote_ask_add(&barrier->ask, requests->servers.at[i]);
+    requests->ask = remote_ask_await(&barrier->ask, catalog, BARRIER_WAIT_NS);
     worker_post(here, home, &requests->mail);
 }
 
@@ -189,21 +190,25 @@ static bool confirm_in_line(JetStream *js, Account *account, const RemoteRequest
 typedef struct AnswerMail {
     Mail mail; /* to the catalog's worker */
     uint64_t ask;
+    Buf server;
 } AnswerMail;
 
 static void count_answer(Worker *here, Mail *mail) {
     AnswerMail *answer = CONTAINER_OF(mail, AnswerMail, mail);
 
     if (here->jetstream)
-        remote_ask_on_answer(here->jetstream->catalog, answer->ask, (Slice){0});
+        remote_ask_on_answer(here->jetstream->catalog, buf_slice(&answer->server), answer->ask,
+                             (Slice){0});
+    buf_done(&answer->server);
     mem_free(answer);
 }
 
-static void on_answer_in_line(Worker *here, Slice ask) {
+static void on_answer_in_line(Worker *here, Slice server, Slice ask) {
     if (ask.len != sizeof(uint64_t))
         return;
     AnswerMail *answer = mem_alloc(sizeof *answer);
-    *answer = (AnswerMail){{.arrive = count_answer}, bytes_get_u64(ask.ptr)};
+    *answer = (AnswerMail){.mail.arrive = count_answer, .ask = bytes_get_u64(ask.ptr)};
+    buf_append(&answer->server, server);
     worker_fence(here); /* the messages before it reach their streams first */
     worker_post(here, here->all[0], &answer->mail);
 }
@@ -213,7 +218,7 @@ void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *re
         .scope = API_CATALOG, .run = confirm_applied, .on_error = drop_refused};
 
     if (request->reply.len == 0) {
-        on_answer_in_line(js->home, request->payload);
+        on_answer_in_line(js->home, request->sender, request->payload);
         return;
     }
     if (confirm_in_line(js, account, request))

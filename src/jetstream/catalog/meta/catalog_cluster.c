@@ -155,7 +155,7 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
         memcpy(&number, body.ptr, sizeof number);
-        remote_ask_on_answer(catalog, number, slice_from_at(body, sizeof number));
+        remote_ask_on_answer(catalog, server, number, slice_from_at(body, sizeof number));
     }
 }
 

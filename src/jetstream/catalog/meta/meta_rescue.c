@@ -159,7 +159,7 @@ static void rescue(Catalog *catalog, bool is_requested) {
 
 static void release_answer(Catalog *catalog) {
     if (catalog->seat.rescue_answer)
-        remote_ask_on_answer(catalog, catalog->seat.rescue_answer, (Slice){0});
+        remote_ask_on_answer(catalog, LIT(""), catalog->seat.rescue_answer, (Slice){0});
 }
 
 bool meta_rescue_tick(Catalog *catalog) {
@@ -254,8 +254,9 @@ static void hold_answer(ApiCall *call, Slice refusal, Slice fields) {
     release_answer(catalog);
     *held = (HeldAnswer){.ask.end = send_answer, .call = call, .refusal = refusal};
     buf_append(&held->fields, fields);
+    remote_ask_add(&held->ask, NULL);
     catalog->seat.rescue_answer =
-        remote_ask_await(&held->ask, catalog, 1, refusal.len ? REFUSAL_NS : ANSWER_NS);
+        remote_ask_await(&held->ask, catalog, refusal.len ? REFUSAL_NS : ANSWER_NS);
 }
 
 typedef struct RescueRequest {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "base/vec.h"
 #include "io/timer.h"
 #include "jetstream/catalog/catalog_private.h"
 
@@ -14,18 +15,26 @@ struct RemoteAsk {
     uint64_t id;
     Timer timer;
     Catalog *catalog;
-    size_t waiting;                               /* servers that have not answered */
-    void (*answer)(RemoteAsk *ask, Slice answer); /* may be NULL; borrowed for the call */
-    void (*end)(RemoteAsk *ask);                  /* once; it is in no list any more */
+    VEC(const RemoteServer *) servers; /* that were asked; NULL is this one */
+    size_t waiting;                    /* the first so many of them have not answered */
+    /* May be NULL. Borrows answer, and must not end the ask. False: the answer does not parse, and
+     * the server is still awaited. Members that share a name are tried in turn. */
+    bool (*answer)(RemoteAsk *ask, const RemoteServer *from, Slice answer);
+    void (*end)(RemoteAsk *ask); /* once; it may read servers, and free the ask */
 };
 
-/* The same question to each of them, or one of its own: questions[i] goes to servers[i]. With none
- * of them end is called at once. */
-void remote_ask_start(RemoteAsk *ask, Catalog *catalog, const RemoteServer *const *servers,
-                      const Slice *questions, size_t count);
-/* The same when the caller sends the questions, under the number that this returns. */
-uint64_t remote_ask_await(RemoteAsk *ask, Catalog *catalog, size_t count, uint64_t wait_ns);
-/* Another server has answered. */
-void remote_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer);
+/* Zero the ask, set its callbacks, and add each server whose answer it awaits. NULL: this one. */
+void remote_ask_add(RemoteAsk *ask, const RemoteServer *server);
+/* Returns the number under which the caller sends the questions. Without servers, end is called at
+ * once. */
+uint64_t remote_ask_await(RemoteAsk *ask, Catalog *catalog, uint64_t wait_ns);
+/* Sends a CATALOG_ASK under that number. */
+void remote_ask_send(const Catalog *catalog, const RemoteServer *server, uint64_t id,
+                     Slice question);
+bool remote_ask_has_answered(const RemoteAsk *ask, const RemoteServer *server);
+/* An empty name is this server. Ignores a server that was not asked, or has answered before. */
+void remote_ask_on_answer(Catalog *catalog, Slice server, uint64_t id, Slice answer);
+/* Ends the wait now. */
+void remote_ask_end(RemoteAsk *ask);
 /* The server stops: ends all questions. */
 void remote_asks_drop(Catalog *catalog);
