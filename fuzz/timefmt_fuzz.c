@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "proto/timefmt.h"
+#include "proto/timefmt_period.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -25,6 +26,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         Status status = duration_parse(buf_slice(&out), &again);
         assert(status == OK);
     }
+    if (period_parse(text, &ns) == OK)
+        assert(ns >= 0);
     buf_done(&out);
     return 0;
 }

@@ -13,10 +13,12 @@ configure_file(
   configuration: packaging_config,
   install_dir: unit_dir == '' ? get_option('prefix') / 'lib' / 'systemd' / 'system' : unit_dir,
 )
-configure_file(
-  input: 'holdwater.1.in',
+man_page = custom_target(
+  input: configure_file(input: 'holdwater.1.in', output: 'holdwater.1.frame', configuration: packaging_config),
   output: 'holdwater.1',
-  configuration: packaging_config,
+  command: [man_page_writer, '@INPUT@'],
+  capture: true,
+  install: true,
   install_dir: get_option('mandir') / 'man1',
 )
 meson.add_install_script('install-config', files('holdwater.conf'), get_option('prefix') / get_option('sysconfdir') / 'holdwater')

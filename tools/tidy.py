@@ -22,8 +22,9 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "front/mqtt": ["base", "proto", "io", "bus", "auth", "jetstream", "front/client"],
     "front/s3": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "jetstream", "monitor", "front/client", "front/http"],
     "front/websocket": ["base", "proto", "io", "tls"],
-    "admin": ["base", "proto", "io"],
-    "server": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
+    "cli": ["base"],
+    "admin": ["base", "cli", "proto", "io"],
+    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a room above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same room, and tests, include these

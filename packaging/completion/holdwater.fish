@@ -1,4 +1,6 @@
-# fish completion for holdwater: flags and commands as --help tells them.
-complete -c holdwater -n 'string match -q -- "-*" (commandline -ct)' -f -a '(holdwater --help 2>/dev/null | string match -ar -- "(?<=^|[ ,])--?[A-Za-z_-]+")'
-complete -c holdwater -n __fish_use_subcommand -f -a '(holdwater --help 2>/dev/null | sed -n "/^Commands:/,/^\$/s/^    \([a-z-]*\) .*/\1/p")'
-complete -c holdwater -o sl -l signal -x -a 'ldm stop quit term reopen reload'
+# fish completion for holdwater, which names the candidates itself.
+function __holdwater_candidates
+    set -l word (commandline -ct)
+    holdwater complete -- (commandline -opc) "$word" 2>/dev/null | string match -e ''
+end
+complete -c holdwater -n '__holdwater_candidates >/dev/null' -f -a '(__holdwater_candidates)'

@@ -104,6 +104,14 @@ static bool read_folder(Admin *admin, AdminRole role) {
            side_fail(side, "%s: \"%s\" must have a user and a password", path, member);
 }
 
+Admin admin_from_flags(const Arguments *arguments, const char *program) {
+    Admin admin = {.operator_dir = flag_text(arguments, "operator-dir"),
+                   .side = {.program = program, .urls = flag_text(arguments, "server")}};
+
+    side_read_login_flags(&admin.side, arguments, "");
+    return admin;
+}
+
 bool admin_connect(Admin *admin, AdminRole role) {
     Side *side = &admin->side;
 

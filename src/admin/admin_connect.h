@@ -5,18 +5,16 @@
  * nats://127.0.0.1:4222), NATS_USER, NATS_PASSWORD, NATS_TOKEN, NATS_CREDS, NATS_NKEY, NATS_CA,
  * NATS_CERT and NATS_KEY. A flag overrides either, and so does a login in the URL.
  *
- *     Admin admin = {.side.program = "holdwater status"};
- *     const Flag flags[] = {ADMIN_FLAGS(&admin), {"json", &json, true}};
- *     ... flags_read ...
+ *     Admin admin = admin_from_flags(arguments, "holdwater status");
  *     if (!admin_connect(&admin, ADMIN_SYSTEM))
  *         fprintf(stderr, "%s\n", buf_text(&admin.error));
  *     admin_close(&admin);
  */
 #pragma once
 
-#include "admin/flags.h"
 #include "admin/side.h"
 #include "base/arena.h"
+#include "cli/arguments.h"
 
 /* Which login of cluster.json is used. The environment has only one. */
 typedef enum AdminRole { ADMIN_SYSTEM, ADMIN_APP } AdminRole;
@@ -29,24 +27,8 @@ typedef struct Admin {
     Arena *arena;
 } Admin;
 
-/* clang-format off */
-#define ADMIN_FLAGS(admin)                           \
-    {"operator-dir", &(admin)->operator_dir, false}, \
-    {"server", &(admin)->side.urls, false},          \
-    {"creds", &(admin)->side.creds, false},          \
-    {"nkey", &(admin)->side.nkey, false},            \
-    {"tlsca", &(admin)->side.tls_ca, false},         \
-    {"tlscert", &(admin)->side.tls_cert, false},     \
-    {"tlskey", &(admin)->side.tls_key, false}
-/* clang-format on */
-
-#define ADMIN_USAGE                                                                                \
-    "  --operator-dir DIR  the folder \"operator\" of holdwater init (HOLDWATER_OPERATOR_DIR)\n"   \
-    "  --server URLS       servers, separated by commas (NATS_URL)\n"                              \
-    "  --creds, --nkey, --tlsca, --tlscert, --tlskey FILE\n"                                       \
-    "                      (NATS_CREDS, NATS_NKEY, NATS_CA, NATS_CERT, NATS_KEY)\n"                \
-    "Without a folder, the login may also be in NATS_USER and NATS_PASSWORD, or NATS_TOKEN.\n"
-
+/* From --server and the login options. program names the connection. */
+Admin admin_from_flags(const Arguments *arguments, const char *program);
 /* Connects to any server that accepts the login, and later fails over to the others. It does not
  * check the user's account. admin must not move afterwards. */
 bool admin_connect(Admin *admin, AdminRole role);

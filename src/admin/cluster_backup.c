@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
+#include "cli/printable.h"
 #include "io/path_check.h"
 
 enum {
@@ -189,19 +190,20 @@ static void print_result(const char *name, const json_t *server) {
     const json_int_t code = number_of(server, "exit_code");
     const char *error = text_of(report, "error");
     if (code == NOT_DONE)
-        (void)printf("%s: NOT backed up: %s\n", name, error);
+        print_safely(stdout, "%s: NOT backed up: %s\n", name, error);
     else
-        (void)printf("%s: backed up to %s as of %s, %lld bytes written%s\n", name,
+        print_safely(stdout, "%s: backed up to %s as of %s, %lld bytes written%s\n", name,
                      text_of(server, "target"), text_of(report, "time"),
                      (long long)number_of(report, "bytes_written"),
                      code && !error[0] ? "; DAMAGED: check-store says where" : "");
     if (code != NOT_DONE && error[0])
-        (void)printf("%s: error: %s\n", name, error);
+        print_safely(stdout, "%s: error: %s\n", name, error);
     if (text_of(server, "previous_target")[0])
-        (void)printf("%s: the backup of its earlier store is now in %s\n", name,
+        print_safely(stdout, "%s: the backup of its earlier store is now in %s\n", name,
                      text_of(server, "previous_target"));
     if (json_is_true(json_object_get(report, "same_file_system")))
-        (void)printf("%s: warning: the backup is on the same file system as the store, so one "
+        print_safely(stdout,
+                     "%s: warning: the backup is on the same file system as the store, so one "
                      "failed disk loses both\n",
                      name);
 }
@@ -226,30 +228,15 @@ static int back_up(Side *side, json_t *servers, bool is_json) {
 
 /* ---- the command ---- */
 
-static int usage(void) {
-    (void)fputs(
-        "usage: holdwater backup --cluster [URL] [--region NAME] [--json]\n"
-        "Each server backs up now, to the target of its backup block or to its backup_dir.\n"
-        "  --region NAME       only the servers of that cluster\n" ADMIN_USAGE,
-        stderr);
-    return NOT_DONE;
-}
+int cluster_backup_run(const Arguments *arguments) {
+    Admin admin = admin_from_flags(arguments, "holdwater backup");
+    const char *region = flag_text(arguments, "region");
+    const bool is_json = flag_is_given(arguments, "json");
 
-int cluster_backup_run(int argc, char **argv) {
-    Admin admin = {.side.program = "holdwater backup"};
-    const char *cluster = NULL, *region = NULL, *json = NULL;
-    const Flag flags[] = {ADMIN_FLAGS(&admin),
-                          {"cluster", &cluster, true},
-                          {"region", &region, false},
-                          {"json", &json, true}};
-    const int read = flags_read(flags, sizeof flags / sizeof flags[0], argc - 1, argv + 1);
-    const int words = argc - 1 - read;
-    const bool is_json = json != NULL;
-
-    if (read < 0 || words > (admin.side.urls ? 0 : 1))
-        return usage();
-    if (words)
-        admin.side.urls = argv[argc - 1];
+    if (arguments->words.len && admin.side.urls)
+        return arguments_refuse(arguments, "give either URL or --server");
+    if (arguments->words.len)
+        admin.side.urls = arguments->words.at[0];
     json_auto_t *servers = json_object();
     const bool has_servers =
         admin_connect(&admin, ADMIN_SYSTEM) && find_servers(&admin.side, region, servers);
@@ -260,7 +247,7 @@ int cluster_backup_run(int argc, char **argv) {
         (void)json_dumpf(result, stdout, JSON_COMPACT);
         (void)putchar('\n');
     } else if (!has_servers) {
-        (void)fprintf(stderr, "holdwater: backup: %s\n", buf_text(&admin.error));
+        print_safely(stderr, "holdwater: backup: %s\n", buf_text(&admin.error));
     }
     admin_close(&admin);
     (void)nats_CloseAndWait(SIDE_ANSWER_MS);

@@ -2,5 +2,7 @@
  * all at the same time, and waits for them. */
 #pragma once
 
+#include "cli/arguments.h"
+
 /* Returns the worst exit code of the backups; a server that does not answer counts as 2. */
-int cluster_backup_run(int argc, char **argv);
+int cluster_backup_run(const Arguments *arguments);

@@ -6,6 +6,7 @@
 
 #include "admin/admin_connect.h"
 #include "base/sort.h"
+#include "cli/printable.h"
 
 enum {
     POLL_MS = 250,
@@ -14,17 +15,6 @@ enum {
     PAGES_MAX = 10000,
 };
 enum { EXIT_DONE, EXIT_INCOMPLETE, EXIT_NOT_DONE };
-
-static const char USAGE[] =
-    "usage: holdwater failover --from CLUSTER --to CLUSTER [OPTIONS]\n"
-    "Moves all streams and buckets of one cluster of a super-cluster to another. While the first\n"
-    "can be reached, nothing is lost. Otherwise the command shows their read replicas, asks, and\n"
-    "continues the streams from those. It may be interrupted and repeated, and needs a user of "
-    "the\n"
-    "system account.\n"
-    "  --dry-run           only show what it would do\n"
-    "  --force             do not ask\n" ADMIN_USAGE
-    "Exit code: 0 done; 1 done, but streams stay offline or transactions are split; 2 not done.\n";
 
 typedef struct Run {
     Admin admin;
@@ -105,11 +95,9 @@ static bool needs_force(const json_t *view) {
 
 /* ---- output ---- */
 
-/* Names are users' text, which must not steer the terminal. Empties line. */
+/* Empties line. */
 static void print_line(Buf *line) {
-    for (size_t i = 0; i < line->len; i++)
-        (void)putchar((unsigned char)line->ptr[i] < ' ' ? '?' : line->ptr[i]);
-    (void)putchar('\n');
+    print_safely(stdout, "%s\n", buf_text(line));
     buf_done(line);
 }
 
@@ -286,7 +274,7 @@ static bool drive(Run *run, bool is_forced) {
         if (!is_waiting && counts.done + counts.offline == counts.all)
             return true;
         if (is_waiting && !was_waiting)
-            (void)printf("Waiting: %s.\n", text_of(run->view, "waiting"));
+            print_safely(stdout, "Waiting: %s.\n", text_of(run->view, "waiting"));
         was_waiting = is_waiting;
         if (counts.writable > shown.writable || counts.done > shown.done) {
             (void)printf("Streams: %zu; writable: %zu; with all replicas in %s: %zu\n", counts.all,
@@ -334,22 +322,17 @@ static int fail_over(Run *run) {
     return counts.offline || splits ? EXIT_INCOMPLETE : EXIT_DONE;
 }
 
-int failover_command_run(int argc, char **argv) {
-    Run run = {.admin.side.program = "holdwater failover"};
-    const char *help = NULL;
-    const Flag flags[] = {
-        ADMIN_FLAGS(&run.admin),         {"from", &run.from},         {"to", &run.to},
-        {"dry-run", &run.dry_run, true}, {"force", &run.force, true}, {"help", &help, true}};
-    const int first = flags_read(flags, sizeof flags / sizeof flags[0], --argc, ++argv);
+int failover_command_run(const Arguments *arguments) {
+    Run run = {.admin = admin_from_flags(arguments, "holdwater failover"),
+               .from = flag_text(arguments, "from"),
+               .to = flag_text(arguments, "to"),
+               .dry_run = flag_text(arguments, "dry-run"),
+               .force = flag_text(arguments, "force")};
 
-    if (help || first != argc || !run.from || !run.to) {
-        (void)fputs(USAGE, help ? stdout : stderr);
-        return help ? EXIT_DONE : EXIT_NOT_DONE;
-    }
     const int code = fail_over(&run);
     (void)fflush(stdout);
     if (code == EXIT_NOT_DONE)
-        (void)fprintf(stderr, "holdwater failover: %s\n", buf_text(&run.admin.error));
+        print_safely(stderr, "holdwater failover: %s\n", buf_text(&run.admin.error));
     json_decref(run.view);
     admin_close(&run.admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);

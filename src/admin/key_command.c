@@ -5,38 +5,25 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
-#include "io/clock.h"
 #include "io/process.h"
 #include "proto/base64.h"
 #include "proto/bucket_grants.h"
 #include "proto/sealed_box.h"
-#include "proto/timefmt.h"
+#include "proto/timefmt_period.h"
 
 enum { EXIT_NOT_DONE = 2 };
 enum { CODE_NO_JETSTREAM = 10039, CODE_NEEDS_SYSTEM = 19300 };
 
-static const char USAGE[] =
-    "usage: holdwater key create NAME --bucket BUCKET:ACCESS... [--account A] [--expires TIME]\n"
-    "       holdwater key list\n"
-    "       holdwater key revoke NAME|ACCESS_KEY\n"
-    "Manages the S3 keys that the servers store. It needs a user of the system account.\n"
-    "  --bucket B:ACCESS   r, w, rw, or rwo to configure and delete the bucket too; repeatable.\n"
-    "                      a or ra writes to a versioned bucket, but cannot delete versions\n"
-    "  --account A         the account of the buckets, if several have JetStream\n"
-    "  --expires TIME      how long the key works, such as 12h or 30d (default: until revoked)\n"
-    "  --json              print the result as JSON\n" ADMIN_USAGE;
-
 typedef struct KeyCommand {
     Admin admin;
-    const char *name, *account, *expires, *json, *help;
-    FlagValues buckets;
+    const char *name, *account, *expires, *json;
+    const Arguments *arguments;
     Buf grants;
     int64_t ttl_ns;
 } KeyCommand;
 
 typedef struct Verb {
     const char *word;
-    bool has_name;
     json_t *(*run)(KeyCommand *command); /* NULL: it failed, and admin.error says why */
     void (*print)(json_t *result);
 } Verb;
@@ -211,56 +198,30 @@ static void print_revoked(json_t *result) {
 /* ---- the command line ---- */
 
 static const Verb VERBS[] = {
-    {"create", true, create_key, print_created},
-    {"list", false, list_keys, print_list},
-    {"revoke", true, revoke_key, print_revoked},
+    {"create", create_key, print_created},
+    {"list", list_keys, print_list},
+    {"revoke", revoke_key, print_revoked},
 };
-
-static bool parse_lifetime(Slice text, int64_t *out_ns) {
-    const int64_t day_ns = (int64_t)24 * 3600 * NS_PER_S;
-    uint64_t days;
-
-    if (slice_ends_with(text, LIT("d")) &&
-        slice_parse_u64(slice_first(text, text.len - 1), &days) == OK)
-        return days > 0 && !__builtin_mul_overflow(days, day_ns, out_ns);
-    return duration_parse(text, out_ns) == OK && *out_ns > 0;
-}
 
 /* False: admin.error says what is wrong. */
 static bool read_create_flags(KeyCommand *command) {
     Buf *why = &command->admin.error;
+    const char *bucket;
 
-    if (command->buckets.len == 0)
+    if (!flag_is_given(command->arguments, "bucket"))
         buf_append_lit(why, "a key needs a bucket, such as --bucket photos:rw");
-    else if (command->expires && !parse_lifetime(slice_of_text(command->expires), &command->ttl_ns))
+    else if (command->expires &&
+             (period_parse(slice_of_text(command->expires), &command->ttl_ns) != OK ||
+              command->ttl_ns == 0))
         buf_append_lit(why, "--expires needs a time such as 90m, 12h or 30d");
-    for (size_t i = 0; i < command->buckets.len && why->len == 0; i++) {
-        const Slice grant = slice_of_text(command->buckets.at[i]);
+    for (size_t i = 0; why->len == 0 && (bucket = flag_text_at(command->arguments, "bucket", i));
+         i++) {
+        const Slice grant = slice_of_text(bucket);
         const size_t colon = slice_find(grant, ':');
         (void)bucket_grants_add(&command->grants, slice_first(grant, colon),
                                 slice_from_at(grant, colon + 1), why);
     }
     return why->len == 0;
-}
-
-/* NULL: the usage is wrong. */
-static const Verb *read_words(KeyCommand *command, int argc, char **argv) {
-    const Flag flags[] = {
-        ADMIN_FLAGS(&command->admin),          {"bucket", .values = &command->buckets},
-        {"account", &command->account, false}, {"expires", &command->expires, false},
-        {"json", &command->json, true},        {"help", &command->help, true}};
-    const int first = flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
-    const bool has_create_flags = command->buckets.len || command->account || command->expires;
-
-    for (size_t i = 0; first >= 0 && i < sizeof VERBS / sizeof VERBS[0]; i++) {
-        const Verb *verb = &VERBS[i];
-        if (argc - first == 1 + verb->has_name && strcmp(argv[first], verb->word) == 0 &&
-            (verb->run == create_key || !has_create_flags)) {
-            command->name = argv[first + 1];
-            return verb;
-        }
-    }
-    return NULL;
 }
 
 static void print_json(const json_t *result) {
@@ -298,18 +259,20 @@ static int run_verb(KeyCommand *command, const Verb *verb) {
     return EXIT_SUCCESS;
 }
 
-int key_command_run(int argc, char **argv) {
-    KeyCommand command = {.admin.side.program = "holdwater key"};
-    const Verb *verb = read_words(&command, argc - 1, argv + 1);
-    int exit_code = command.help ? EXIT_SUCCESS : EXIT_NOT_DONE;
+int key_command_run(const Arguments *arguments) {
+    KeyCommand command = {.admin = admin_from_flags(arguments, "holdwater key"),
+                          .name = arguments->words.len ? arguments->words.at[0] : NULL,
+                          .account = flag_text(arguments, "account"),
+                          .expires = flag_text(arguments, "expires"),
+                          .json = flag_text(arguments, "json"),
+                          .arguments = arguments};
+    int exit_code = EXIT_NOT_DONE;
 
-    if (verb && !command.help)
-        exit_code = run_verb(&command, verb);
-    else
-        (void)fputs(USAGE, command.help ? stdout : stderr);
+    for (size_t i = 0; i < sizeof VERBS / sizeof VERBS[0]; i++)
+        if (strcmp(VERBS[i].word, arguments->command->if_word) == 0)
+            exit_code = run_verb(&command, &VERBS[i]);
     admin_close(&command.admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
-    vec_done(&command.buckets);
     buf_done(&command.grants);
     return exit_code;
 }

@@ -2,7 +2,6 @@
  * for them, so that the server does not link libnats. */
 #include <openssl/crypto.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "admin/cluster_backup.h"
 #include "admin/failover_command.h"
@@ -15,26 +14,25 @@
 #include "admin/status/status_command.h"
 #include "admin/transfer_command.h"
 
-/* server/command/client_command.c lists the command lines that are sent here. */
-static const struct {
-    const char *name;
-    int (*run)(int argc, char **argv);
-} COMMANDS[] = {
-    {"backup", cluster_backup_run},     {"copy-redis", copy_command_run},
-    {"failover", failover_command_run}, {"key", key_command_run},
-    {"move", move_command_run},         {"replicate", replicate_command_run},
-    {"restore", restore_command_run},   {"status", status_command_run},
-    {"transfer", transfer_command_run},
+/* By the rows of COMMANDS. */
+static CommandRun *const RUNS[] = {
+#define IN_CLIENT(run, ...) run,
+#define IN_SERVER(run, ...) NULL,
+#include "cli/commands.def"
 };
 
 int main(int argc, char **argv) {
+    Arguments arguments = {0};
+    int code = EXIT_USAGE;
+
     /* Threads of libnats may still be ending at the exit, and OpenSSL's clean-up would race them.
      */
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     sides_prepare_tls();
-    for (size_t i = 0; argc > 1 && i < sizeof COMMANDS / sizeof COMMANDS[0]; i++)
-        if (strcmp(argv[1], COMMANDS[i].name) == 0)
-            return COMMANDS[i].run(argc, argv);
-    (void)fputs("This program is a part of holdwater: see \"holdwater --help\".\n", stderr);
-    return 2;
+    if (arguments_parse(argc, argv, &arguments) && arguments.command->is_in_client)
+        code = arguments_run(&arguments, RUNS[arguments.command - COMMANDS]);
+    else
+        (void)fputs("This program is a part of holdwater: see \"holdwater --help\".\n", stderr);
+    arguments_done(&arguments);
+    return code;
 }

@@ -6,7 +6,6 @@ admin_sources = files(
   'admin_connect.c',
   'cluster_backup.c',
   'failover_command.c',
-  'flags.c',
   'key_command.c',
   'main.c',
   'move/copy_mirror.c',
@@ -43,6 +42,6 @@ admin_sources = files(
   'status/status_screen.c',
   'transfer_command.c',
 )
-admin_deps = [base_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]
+admin_deps = [cli_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]
 
 test('redis_codec_test', executable('redis_codec_test', 'redis/redis_codec_test.c', dependencies: [redis_codec_dep, cmocka]), suite: 'unit')

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
+#include "cli/printable.h"
 
 enum {
     STREAMS_PER_ROUND = 256,
@@ -12,15 +13,6 @@ enum {
     OTHER_ANSWERS_MS = 1500, /* after the first server has answered */
     SETBACKS_MAX = 20,       /* polls in a row that find the cluster unable to go on */
 };
-
-static const char USAGE[] =
-    "usage: holdwater replicate [OPTIONS]\n"
-    "Gives three replicas to each stream and bucket that has one, and waits until all have caught\n"
-    "up. Clients keep working. It may be interrupted and repeated, and needs a user of the system\n"
-    "account.\n"
-    "  --replicas N        2 to 5 instead of 3\n"
-    "  --account NAME, --stream NAME\n"
-    "                      only those\n" ADMIN_USAGE;
 
 typedef struct Run {
     Admin admin;
@@ -88,10 +80,10 @@ static bool scale(Run *run, const json_t *single) {
     if (is_new &&
         succeeded(side_call(&run->admin.side, json_pack("{sI}", "replicas", run->replicas),
                             "ACCOUNT.STREAM.SCALE.%s.%s", account, stream))) {
-        (void)printf("%s gets %lld replicas\n", buf_text(&name), run->replicas);
+        print_safely(stdout, "%s gets %lld replicas\n", buf_text(&name), run->replicas);
     } else if (is_new && run->admin.side.code != CODE_NO_STREAM) {
-        (void)fprintf(stderr, "%s still has one replica: %s\n", buf_text(&name),
-                      buf_text(&run->admin.error));
+        print_safely(stderr, "%s still has one replica: %s\n", buf_text(&name),
+                     buf_text(&run->admin.error));
         run->failed++;
     }
     buf_done(&name);
@@ -174,30 +166,24 @@ static bool replicate(Run *run) {
     if (json_object_size(run->tried))
         (void)puts("All replicas have caught up.");
     else
-        (void)printf("Found no %sstream with one replica.\n",
+        print_safely(stdout, "Found no %sstream with one replica.\n",
                      run->account[0] || run->stream[0] ? "such " : "");
     return true;
 }
 
-int replicate_command_run(int argc, char **argv) {
-    Run run = {
-        .admin.side.program = "holdwater replicate", .account = "", .stream = "", .replicas = 3};
-    const char *help = NULL, *replicas = NULL;
-    const Flag flags[] = {ADMIN_FLAGS(&run.admin),
-                          {"replicas", &replicas},
-                          {"account", &run.account},
-                          {"stream", &run.stream},
-                          {"help", &help, true}};
-    const int first = flags_read(flags, sizeof flags / sizeof flags[0], --argc, ++argv);
+int replicate_command_run(const Arguments *arguments) {
+    const char *account = flag_text(arguments, "account"), *stream = flag_text(arguments, "stream");
+    Run run = {.admin = admin_from_flags(arguments, "holdwater replicate"),
+               .account = account ? account : "",
+               .stream = stream ? stream : "",
+               .replicas = 3};
 
-    if (help || first != argc || !flag_number(replicas, 2, REPLICAS_MAX, &run.replicas)) {
-        (void)fputs(USAGE, help ? stdout : stderr);
-        return help ? 0 : 2;
-    }
+    if (!flag_number(arguments, "replicas", 2, REPLICAS_MAX, &run.replicas))
+        return EXIT_USAGE;
     run.tried = json_object();
     const bool is_done = admin_connect(&run.admin, ADMIN_SYSTEM) && replicate(&run);
     if (!is_done)
-        (void)fprintf(stderr, "holdwater replicate: %s\n", buf_text(&run.admin.error));
+        print_safely(stderr, "holdwater replicate: %s\n", buf_text(&run.admin.error));
     json_decref(run.tried);
     admin_close(&run.admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);

@@ -1,4 +1,6 @@
 /* holdwater replicate: scales up the streams that have one replica, and waits for the new ones. */
 #pragma once
 
-int replicate_command_run(int argc, char **argv);
+#include "cli/arguments.h"
+
+int replicate_command_run(const Arguments *arguments);

@@ -4,6 +4,23 @@
 
 enum { RETRY_PAUSE_MS = 500 };
 
+static const char *prefixed_flag(const Arguments *arguments, const char *prefix, const char *name) {
+    Buf whole = {0};
+
+    buf_printf(&whole, "%s%s", prefix, name);
+    const char *value = flag_text(arguments, buf_text(&whole));
+    buf_done(&whole);
+    return value;
+}
+
+void side_read_login_flags(Side *side, const Arguments *arguments, const char *prefix) {
+    side->creds = prefixed_flag(arguments, prefix, "creds");
+    side->nkey = prefixed_flag(arguments, prefix, "nkey");
+    side->tls_ca = prefixed_flag(arguments, prefix, "tlsca");
+    side->tls_cert = prefixed_flag(arguments, prefix, "tlscert");
+    side->tls_key = prefixed_flag(arguments, prefix, "tlskey");
+}
+
 bool side_fail(Side *side, const char *format, ...) {
     va_list args;
 

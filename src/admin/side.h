@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
+#include "cli/arguments.h"
 #include "proto/nkey.h"
 
 enum {
@@ -14,6 +15,8 @@ enum {
     SIDE_POLL_MS = 50,      /* between two looks at something that is under way */
     SIDE_CLOSE_MS = 2000,   /* for the threads of libnats to end */
 };
+
+enum { REPLICAS_MAX = 5 };
 
 /* Error codes of the API. */
 enum {
@@ -38,6 +41,8 @@ typedef struct Side {
     bool is_repeated; /* an earlier attempt of that call may have taken effect */
 } Side;
 
+/* Sets the files from --<prefix>creds, --<prefix>tlsca and so on. */
+void side_read_login_flags(Side *side, const Arguments *arguments, const char *prefix);
 /* Call it once, before a side is opened. It applies to all TLS clients of the process. */
 void sides_prepare_tls(void);
 /* The error names each server and why it failed, without the logins of the URLs. */

@@ -3,15 +3,9 @@
 #include <stdio.h>
 
 #include "admin/admin_connect.h"
+#include "cli/printable.h"
 
 enum { CODE_LACKS_LEVEL = 10036, ROUNDS_MAX = 5, ROUND_PAUSE_MS = 1000 };
-
-static const char USAGE[] =
-    "usage: holdwater transfer [OPTIONS] FROM TO\n"
-    "Gives all streams and buckets of the account FROM, which has no JetStream any more, to the\n"
-    "account TO. Data from before the configuration had accounts is in '$G', with these quotes.\n"
-    "Nothing is copied, and nothing changes if TO uses one of their names or subjects.\n"
-    "It needs a user of the system account.\n" ADMIN_USAGE;
 
 /* A cluster that has just started may have yet to elect a leader, and to commit its level. */
 static json_t *request(Side *side, const char *from, const char *to) {
@@ -29,8 +23,8 @@ static bool transfer(Side *side, const char *from, const char *to) {
     const json_int_t count = number_of(answer, "streams");
 
     if (answer)
-        (void)printf("Transferred %lld stream%s from %s to %s.\n", count, count == 1 ? "" : "s",
-                     from, to);
+        print_safely(stdout, "Transferred %lld stream%s from %s to %s.\n", count,
+                     count == 1 ? "" : "s", from, to);
     else if (side->code == CODE_NO_STREAM && side->is_repeated)
         buf_append_lit(side->error,
                        ". An earlier attempt got no answer, and may have transferred them");
@@ -41,20 +35,16 @@ static bool transfer(Side *side, const char *from, const char *to) {
     return answer != NULL;
 }
 
-int transfer_command_run(int argc, char **argv) {
-    Admin admin = {.side.program = "holdwater transfer"};
-    const char *help = NULL;
-    const Flag flags[] = {ADMIN_FLAGS(&admin), {"help", &help, true}};
-    const int first = flags_read(flags, sizeof flags / sizeof flags[0], --argc, ++argv);
+int transfer_command_run(const Arguments *arguments) {
+    Admin admin = admin_from_flags(arguments, "holdwater transfer");
+    const char *from = arguments->words.at[0], *to = arguments->words.at[1];
 
-    if (help || first < 0 || argc - first != 2 || !argv[first][0]) {
-        (void)fputs(USAGE, help ? stdout : stderr);
-        return help ? 0 : 2;
-    }
+    if (!from[0])
+        return arguments_refuse(arguments, "FROM is empty. Write '$G' with these quotes");
     const bool is_done = admin_connect(&admin, ADMIN_SYSTEM) && admin_check_system_user(&admin) &&
-                         transfer(&admin.side, argv[first], argv[first + 1]);
+                         transfer(&admin.side, from, to);
     if (!is_done)
-        (void)fprintf(stderr, "holdwater transfer: %s\n", buf_text(&admin.error));
+        print_safely(stderr, "holdwater transfer: %s\n", buf_text(&admin.error));
     admin_close(&admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
     return !is_done;

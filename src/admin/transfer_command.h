@@ -1,4 +1,6 @@
 /* holdwater transfer: gives the streams of one account to another. */
 #pragma once
 
-int transfer_command_run(int argc, char **argv);
+#include "cli/arguments.h"
+
+int transfer_command_run(const Arguments *arguments);

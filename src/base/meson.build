@@ -1,5 +1,5 @@
 base_sources = files(
-  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'nuid.c', 'rand.c', 'shared.c', 'slice.c', 'status.c', 'utf8.c', 'varint.c', 'wait.c',
+  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'near_name.c', 'nuid.c', 'rand.c', 'shared.c', 'slice.c', 'status.c', 'utf8.c', 'varint.c', 'wait.c',
 )
 hash_wide = static_library(
   # not part of link-time optimisation, which would take its processor for everyone's

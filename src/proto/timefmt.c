@@ -1,7 +1,12 @@
 #include "proto/timefmt.h"
 
+#include <ctype.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "base/mem.h"
+#include "proto/timefmt_period.h"
 
 enum { SECONDS_PER_DAY = 86400 };
 static const int64_t NS_IN_SECOND = 1000000000;
@@ -436,5 +441,65 @@ Status duration_parse(Slice text, int64_t *out_ns) {
             return ERR_RANGE;
     }
     *out_ns = is_negative ? (int64_t)-sum : (int64_t)sum;
+    return OK;
+}
+
+/* ---- periods ---- */
+
+enum {
+    MINUTE_S = 60,
+    HOUR_S = 60 * MINUTE_S,
+    DAY_S = SECONDS_PER_DAY,
+    MILLISECOND_NS = 1000 * 1000
+};
+
+/* 0: unknown. "M" is refused, since it may mean months. */
+static int seconds_of_unit(Slice unit) {
+    static const struct {
+        const char *names;
+        int seconds;
+    } units[] = {{"s|sec|secs|second|seconds", 1}, {"m|min|mins|minute|minutes", MINUTE_S},
+                 {"h|hr|hrs|hour|hours", HOUR_S},  {"d|day|days", DAY_S},
+                 {"w|week|weeks", 7 * DAY_S},      {"mo|month|months", 31 * DAY_S},
+                 {"y|year|years", 366 * DAY_S}};
+    for (size_t i = 0; i < sizeof units / sizeof units[0] && !slice_equal(unit, LIT("M")); i++)
+        for (Slice names = slice_of_text(units[i].names), name; slice_cut(&names, '|', &name);)
+            if (slice_equal_ignoring_case(name, unit))
+                return units[i].seconds;
+    return 0;
+}
+
+static Slice take_while(Slice *text, int (*is_wanted)(int)) {
+    size_t len = 0;
+    while (len < text->len && is_wanted((unsigned char)text->ptr[len]))
+        len++;
+    const Slice taken = slice_first(*text, len);
+    *text = slice_trim(slice_from_at(*text, len));
+    return taken;
+}
+
+static int is_of_number(int c) {
+    return isdigit(c) || c == '.';
+}
+
+Status period_parse(Slice text, int64_t *out_ns) {
+    const int64_t ms_max = INT64_MAX / MILLISECOND_NS;
+    double ms = 0;
+
+    text = slice_trim(text);
+    if (!slice_starts_with(text, LIT("-")) && duration_parse(text, out_ns) == OK)
+        return OK;
+    do {
+        char *number = slice_to_text(take_while(&text, is_of_number)), *end;
+        const int unit = seconds_of_unit(take_while(&text, isalpha));
+        ms += strtod(number, &end) * unit * 1000;
+        const bool is_good = unit && end != number && !*end;
+        mem_free(number);
+        if (!is_good)
+            return ERR_SYNTAX;
+    } while (text.len);
+    if (ms >= (double)ms_max)
+        return ERR_RANGE;
+    *out_ns = (int64_t)(ms + 0.5) * MILLISECOND_NS;
     return OK;
 }

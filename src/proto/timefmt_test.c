@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "proto/timefmt_period.h"
+
 static void assert_text(Buf *buf, const char *want) {
     assert_string_equal(buf_text(buf), want);
     buf_done(buf);
@@ -135,12 +137,38 @@ static void a_duration_is_read_as_go_does(void **state) {
     }
 }
 
+static void a_period_may_have_longer_units(void **state) {
+    const int64_t hour = INT64_C(3600000000000);
+    const struct {
+        const char *text;
+        int64_t want;
+    } cases[] = {{"0", 0},
+                 {"0d", 0},
+                 {"1ns", 1},
+                 {"1d12h", 36 * hour},
+                 {"2w", 336 * hour},
+                 {"0.5 days", 12 * hour},
+                 {"106751d", hour * 24 * 106751},
+                 {"106752d", -1},
+                 {"", -1},
+                 {"5", -1},
+                 {"-1h", -1},
+                 {"1M", -1},
+                 {"1..2d", -1}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        int64_t ns = -1;
+        assert_int_equal(period_parse(slice_of_text(cases[i].text), &ns) == OK, cases[i].want >= 0);
+        assert_int_equal(ns, cases[i].want);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_time_is_written_with_trailing_zeros_cut),
         cmocka_unit_test(a_time_is_read_in_any_zone_and_refused_with_the_words_of_go),
         cmocka_unit_test(a_duration_is_written_as_go_does),
         cmocka_unit_test(a_duration_is_read_as_go_does),
+        cmocka_unit_test(a_period_may_have_longer_units),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

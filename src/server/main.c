@@ -4,6 +4,7 @@
 #include "base/slice.h"
 #include "io/process.h"
 #include "server/command/client_command.h"
+#include "server/command/complete_command.h"
 #include "server/command/export_command.h"
 #include "server/command/healthcheck_command.h"
 #include "server/command/import_command.h"
@@ -15,6 +16,13 @@
 #include "server/init/init_command.h"
 #include "server/server.h"
 #include "server/server_check.h"
+
+/* By the rows of COMMANDS. */
+static CommandRun *const RUNS[] = {
+#define IN_SERVER(run, ...) run,
+#define IN_CLIENT(run, ...) NULL,
+#include "cli/commands.def"
+};
 
 static void print(FILE *to, const Buf *text) {
     if (text->len > 0)
@@ -111,21 +119,17 @@ static int load_and_run(const CommandLine *line) {
 
 int main(int argc, char **argv) {
     Buf text = {0};
+    Arguments arguments;
     CommandLine line;
     int code = 0;
 
-    if (client_command_is(argc, argv))
-        return client_command_run(argv);
-    if (argc > 1 && healthcheck_command_is(argv[1]))
-        return healthcheck_command_run(argc, argv);
-    if (argc > 1 && strcmp(argv[1], "export-stream") == 0)
-        return export_command_run(argc, argv);
-    if (argc > 1 && store_command_is(argv[1]))
-        return store_command_run(argc, argv);
-    if (argc > 1 && import_command_is(argv[1]))
-        return import_command_run(argc, argv);
-    if (argc > 1 && strcmp(argv[1], "init") == 0)
-        return init_command_run(argc - 1, argv + 1);
+    if (arguments_parse(argc, argv, &arguments)) {
+        code = arguments.command->is_in_client
+                   ? client_command_run(argv)
+                   : arguments_run(&arguments, RUNS[arguments.command - COMMANDS]);
+        arguments_done(&arguments);
+        return code;
+    }
     Status status = command_line_parse(argc, argv, &text, &line);
 
     if (status != OK) {

@@ -83,8 +83,10 @@ server_sources = files(
   'wiring.c',
   'backup/backup_status.c',
   'backup/backup_thread.c',
+  'backup/plain_backup.c',
   'command/check_command.c',
   'command/client_command.c',
+  'command/complete_command.c',
   'command/healthcheck_command.c',
   'command/export_command.c',
   'command/import_command.c',
@@ -96,6 +98,7 @@ server_sources = files(
   'command/restore_plan.c',
   'command/signal_command.c',
   'command/store_command.c',
+  'command/store_report.c',
   'command/stream_search.c',
   'command/trial_start.c',
   'command/work_dir.c',
@@ -133,7 +136,7 @@ server_sources = files(
   'system/varz_settings.c',
 )
 # The server looks for this program in its own directory, so building the server builds it too.
-helpers = []
+helpers = [man_page] # so that "meson install --no-rebuild" works after a build of the server
 if libnats.found() and hiredis.found()
   helpers += executable('holdwater-client', admin_sources, dependencies: admin_deps, install: true)
 endif

@@ -60,7 +60,7 @@ def init_refuses_bad_input_and_writes_nothing(context):
         "localhost,127.0.0.1,::1": "twice", "a,b,127.0.0.1": "loopback", "0.0.0.0": "own address", "operator": "full name", "a\nb": "control",
     }
     flags = {
-        "b": "unknown argument", "--hosts b": "twice", "--renew": "one of", "--port": "needs a value", "--port x": "a number",
+        "b": "too many arguments", "--hosts b": "twice", "--renew": "does not go with", "--port": "needs a value", "--port x": "a number",
         "--port 9000": "two listeners", "--port=65536": "1024 to", "--days 0": "1 to", "--name a.b": "letters",
         "--store-dir data": "absolute", "--store-dir /a/../b": "absolute", "--backup-to /var/lib/holdwater/b": "outside",
         "--backup-to me@host:/b": "--backup-to", "--backup-to s3://": "bucket", "--backup-endpoint http://127.0.0.1": "needs --backup-to",

@@ -32,6 +32,7 @@ def an_installed_server_has_all_it_needs(context):
             with open(files[name], encoding="utf-8") as file:
                 text = file.read()
             assert "/usr/local/" in text and "@bindir" not in text and "@sysconfdir" not in text
+        assert r"\-\-s3\-region" in said("cat", files["holdwater.1"])
         completion = os.path.join(root, "usr/local/share/bash-completion/completions/holdwater")
         script = 'source "$0"; COMP_WORDS=("$1" "$2"); COMP_CWORD=1; _holdwater; echo "${COMPREPLY[@]}"'
         assert said("bash", "-c", script, completion, binary, "--jet").split() == ["--jetstream"]

@@ -9,7 +9,7 @@ from pathlib import Path
 from backup_tests import back_up, filled_cluster, now, tool
 from patient import nats
 from regions import SuperCluster
-from replicas import create_filled, messages_of, until_on
+from replicas import as_operator, create_filled, messages_of, until_on
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -71,6 +71,17 @@ def a_deleted_stream_comes_back_from_the_member_with_the_best_copy(context):
         assert "backup of n3: 10 messages" in tool(context, *words)
         assert ask(wire, "STREAM.INFO.TWO")["config"]["max_msg_size"] == 5
         assert "memory" in restore(context, n2, folder, "--stream", "RAM", "--as", "R", code=1)
+
+
+@test(only_ours=True)
+def a_name_cannot_control_the_terminal_of_restore_or_replicate(context):
+    with filled_cluster(context) as (cluster, folder, _), cluster["n1"].wire() as wire:
+        n1 = cluster["n1"]
+        ask(wire, "STREAM.CREATE.X\x1b[2J", {"name": "X\x1b[2J", "subjects": ["x"]})
+        replicated = as_operator(n1, "replicate", "--stream", "X\x1b[2J")
+        back_up(context, n1)
+        for said in replicated, restore(context, n1, folder, "--stream", "TYPO", code=2):
+            assert r"A > X\x1b[2J" in said and "\x1b" not in said
 
 
 async def fill_buckets(member):

@@ -3,66 +3,32 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/flags.h"
 #include "admin/move/move.h"
+#include "cli/printable.h"
 
 enum { MIRROR_BYTES_DEFAULT = 32 * 1024 * 1024 };
 
-static const char usage[] =
-    "usage: holdwater move --from URLS --to URLS [OPTION ...] (--all | STREAM ...)\n"
-    "\n"
-    "Moves streams, buckets and their consumers between running servers. The old streams keep\n"
-    "their messages and lose their subjects. After an interruption, run the same command again.\n"
-    "\n"
-    "    --from URLS, --to URLS   nats://user:password@host:4222, separated by commas\n"
-    "    --all                    Every stream of the account\n"
-    "    --dry-run                Only say what would be moved, and how\n"
-    "    --replicas N             Of the new streams (default: as before)\n"
-    "    --clusters OLD=NEW,...   Where the streams of each old cluster go (default: that of "
-    "--to)\n"
-    "    --mirror-above BYTES     Larger streams are mirrored first (default: 33554432)\n"
-    "    --from-creds FILE, --from-nkey FILE\n"
-    "    --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
-    "                             And the same with --to-\n";
-
-typedef struct Command {
+typedef struct MoveCommand {
     Side from, to;
     MoveOptions options;
-    const char *replicas, *clusters, *mirror_above, *all, *dry_run, *help; /* NULL: not given */
+    const char *clusters, *all; /* NULL: not given */
     char **streams;
     int stream_count;
     Buf error;
-} Command;
+} MoveCommand;
 
-static bool read_flags(Command *command, int argc, char **argv) {
-    Side *from = &command->from, *to = &command->to;
-    const Flag flags[] = {
-        {"from", &from->urls},
-        {"to", &to->urls},
-        {"from-creds", &from->creds},
-        {"to-creds", &to->creds},
-        {"from-nkey", &from->nkey},
-        {"to-nkey", &to->nkey},
-        {"from-tlsca", &from->tls_ca},
-        {"to-tlsca", &to->tls_ca},
-        {"from-tlscert", &from->tls_cert},
-        {"to-tlscert", &to->tls_cert},
-        {"from-tlskey", &from->tls_key},
-        {"to-tlskey", &to->tls_key},
-        {"replicas", &command->replicas},
-        {"clusters", &command->clusters},
-        {"mirror-above", &command->mirror_above},
-        {"all", &command->all, true},
-        {"dry-run", &command->dry_run, true},
-        {"help", &command->help, true},
-    };
-    const int end = flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
-
-    if (end < 0)
-        return false;
-    command->streams = argv + end;
-    command->stream_count = argc - end;
-    return true;
+static bool read_flags(MoveCommand *command, const Arguments *arguments) {
+    command->from.urls = flag_text(arguments, "from");
+    command->to.urls = flag_text(arguments, "to");
+    side_read_login_flags(&command->from, arguments, "from-");
+    side_read_login_flags(&command->to, arguments, "to-");
+    command->clusters = flag_text(arguments, "clusters");
+    command->all = flag_text(arguments, "all");
+    command->streams = arguments->words.at;
+    command->stream_count = (int)arguments->words.len;
+    command->options.is_dry = flag_is_given(arguments, "dry-run");
+    return flag_number(arguments, "replicas", 1, REPLICAS_MAX, &command->options.replicas) &&
+           flag_number(arguments, "mirror-above", 0, INT64_MAX, &command->options.mirror_bytes);
 }
 
 /* "a=b,c=d" as an object. NULL: it is malformed, or names an old cluster twice. */
@@ -82,17 +48,11 @@ static json_t *parse_clusters(const char *text) {
 }
 
 /* NULL: nothing is wrong. */
-static const char *check_flags(Command *command) {
-    if (!command->from.urls || !command->to.urls)
-        return "--from and --to are needed";
+static const char *check_flags(MoveCommand *command) {
     if ((command->all != NULL) == (command->stream_count > 0))
         return "either --all or names of streams are needed";
     if ((command->from.nkey && command->from.creds) || (command->to.nkey && command->to.creds))
         return "a side takes either creds or an nkey";
-    if (!flag_number(command->replicas, 1, REPLICAS_MAX, &command->options.replicas))
-        return "--replicas takes a number from 1 to 5";
-    if (!flag_number(command->mirror_above, 0, INT64_MAX, &command->options.mirror_bytes))
-        return "--mirror-above takes a number of bytes, without a unit";
     for (int i = 0; i < command->stream_count; i++) {
         const char *name = command->streams[i];
         if (!name[0] || strpbrk(name, " \t\r\n.*>") || !succeeded(json_string(name)))
@@ -105,7 +65,7 @@ static const char *check_flags(Command *command) {
     return NULL;
 }
 
-static json_t *stream_names(Command *command) {
+static json_t *stream_names(MoveCommand *command) {
     if (command->all)
         return side_list(&command->from, "streams", "STREAM.NAMES", "");
     json_t *names = json_array();
@@ -147,7 +107,7 @@ static void find_abilities(MoveOptions *options, const json_t *from, const json_
                    "writes while all of it is copied.");
 }
 
-static int move_all(Command *command) {
+static int move_all(MoveCommand *command) {
     bool is_open = side_open(&command->from) && side_open(&command->to);
     json_auto_t *from = is_open ? side_call(&command->from, NULL, "INFO") : NULL;
     json_auto_t *to = from ? side_call(&command->to, NULL, "INFO") : NULL;
@@ -155,7 +115,7 @@ static int move_all(Command *command) {
     int code = 0;
 
     if (!names) {
-        (void)fprintf(stderr, "move: %s\n", buf_text(&command->error));
+        print_safely(stderr, "move: %s\n", buf_text(&command->error));
         return 2;
     }
     find_abilities(&command->options, from, to);
@@ -166,30 +126,24 @@ static int move_all(Command *command) {
         const char *name = json_string_value(json_array_get(ordered, i));
         if (move_stream(&command->options, name))
             continue;
-        (void)fprintf(stderr, "%s: failed: %s\n", name, buf_text(&command->error));
+        print_safely(stderr, "%s: failed: %s\n", name, buf_text(&command->error));
         code = 1;
     }
     return code;
 }
 
-int move_command_run(int argc, char **argv) {
-    Command command = {
+int move_command_run(const Arguments *arguments) {
+    MoveCommand command = {
         .from = {.name = "old", .program = "holdwater move", .error = &command.error},
         .to = {.name = "new", .program = "holdwater move", .error = &command.error},
         .options = {&command.from, &command.to, .mirror_bytes = MIRROR_BYTES_DEFAULT},
     };
-    bool is_read = read_flags(&command, argc - 1, argv + 1);
 
-    if (!is_read || command.help) {
-        (void)fputs(usage, is_read ? stdout : stderr);
-        return is_read ? 0 : 2;
-    }
+    if (!read_flags(&command, arguments))
+        return EXIT_USAGE;
     const char *mistake = check_flags(&command);
-    if (mistake) {
-        (void)fprintf(stderr, "move: %s\n%s", mistake, usage);
-        return 2;
-    }
-    command.options.is_dry = command.dry_run != NULL;
+    if (mistake)
+        return arguments_refuse(arguments, "%s", mistake);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     int code = move_all(&command);
     side_close(&command.from);

@@ -3,4 +3,6 @@
  */
 #pragma once
 
-int move_command_run(int argc, char **argv);
+#include "cli/arguments.h"
+
+int move_command_run(const Arguments *arguments);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/move/move.h"
+#include "cli/printable.h"
 #include "io/clock.h"
 
 /* Keys of metadata. A fenced old stream has its original config under the first; an unfinished new
@@ -113,7 +114,8 @@ static void rename_read_replicas(const Move *move) {
         if (name)
             buf_printf(&names, "%s%s", names.len ? "," : "", name);
         else if (old.len)
-            (void)printf(
+            print_safely(
+                stdout,
                 "%s: it loses its read replica in cluster %.*s, which --clusters does not name\n",
                 move->name, SLICE_ARG(old));
     }
@@ -214,7 +216,8 @@ static bool copy_fenced(const Move *move, bool is_mirrored) {
     if (is_mirrored && mirror_finish(move))
         return consumers_copy(move);
     if (is_mirrored)
-        (void)printf("%s: %s; it goes as a snapshot\n", move->name, buf_text(move->to->error));
+        print_safely(stdout, "%s: %s; it goes as a snapshot\n", move->name,
+                     buf_text(move->to->error));
     return discard(move) && copy_snapshot(move) && consumers_check(move) &&
            move_await_replicas(move) && consumers_complete(move);
 }
@@ -257,10 +260,11 @@ static bool bring_over(const Move *move, bool is_mirrored, bool has_mirror) {
         return false;
     const double paused_s = (double)(clock_mono_ns() - fenced_ns) / NS_PER_S;
     json_auto_t *info = move_info(move, move->to);
-    (void)printf("%s: moved%s%s; it took no writes for %.1f s\n", move->name,
+    print_safely(stdout, "%s: moved%s%s; it took no writes for %.1f s\n", move->name,
                  cluster_of(info)[0] ? " to cluster " : "", cluster_of(info), paused_s);
     if (mark_of(info, "_holdwater.s3.policy")[0])
-        (void)printf("%s: the old bucket keeps its policy, so what was public there stays so until "
+        print_safely(stdout,
+                     "%s: the old bucket keeps its policy, so what was public there stays so until "
                      "you delete it\n",
                      move->name);
     return consumers_resume(move, move->to);
@@ -286,7 +290,7 @@ static bool go_on(const Move *move, const json_t *from, const json_t *to) {
         if (!mark_of(from, MOVED_KEY)[0] || mark_of(to, MOVED_KEY)[0] ||
             (takes_publishes(move) && state_of(to, "last_seq") < state_of(from, "last_seq")))
             return side_fail(move->to, "another stream has that name");
-        (void)printf("%s: was moved before\n", move->name);
+        print_safely(stdout, "%s: was moved before\n", move->name);
         return options->is_dry || consumers_resume(move, move->to);
     }
     if (config_is_versioned(move->original) && !can_keep_versions(move))
@@ -297,13 +301,13 @@ static bool go_on(const Move *move, const json_t *from, const json_t *to) {
         ((state_of(from, "bytes") >= options->mirror_bytes && consumers_can_copy(move)) ||
          strcmp(text_of(move->original, "storage"), "memory") == 0) &&
         !mirror_would_lose(move);
-    (void)printf("%s: %lld messages, %lld bytes, %lld consumers, by %s\n", move->name,
+    print_safely(stdout, "%s: %lld messages, %lld bytes, %lld consumers, by %s\n", move->name,
                  state_of(from, "messages"), state_of(from, "bytes"),
                  state_of(from, "consumer_count"), is_mirrored ? "mirror" : "snapshot");
     const char *pinned = text_of(json_object_get(move->original, "placement"), "cluster");
     if (pinned[0] && !options->clusters)
-        (void)printf("%s: without --clusters it loses its placement in cluster %s\n", move->name,
-                     pinned);
+        print_safely(stdout, "%s: without --clusters it loses its placement in cluster %s\n",
+                     move->name, pinned);
     return options->is_dry || bring_over(move, is_mirrored, json_object_get(to, "mirror") != NULL);
 }
 

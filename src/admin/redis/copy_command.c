@@ -7,49 +7,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "admin/flags.h"
 #include "admin/redis/copy_run.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "proto/timefmt.h"
+#include "proto/timefmt_period.h"
 
 enum { BUCKET_NAME_MAX = 252, SOURCE_NAME_MAX = 300, DAY_S = 24 * 3600, TTL_DAYS_MAX = 36500 };
 
-static const char usage[] =
-    "usage: holdwater copy-redis [--from URL] [--to URLS] --bucket NAME [OPTION ...]\n"
-    "\n"
-    "Copies a running Redis or Valkey into a key-value bucket, with expiries. It only reads "
-    "Redis.\n"
-    "A second run writes only what differs, so after an interruption run the same command again.\n"
-    "\n"
-    "    --from URL      redis://user:password@host:6379/0, or rediss:// for TLS\n"
-    "                    Default: $REDIS_URL. The password may also be in $REDISCLI_AUTH\n"
-    "                    The address may be that of a Sentinel, or of any node of a Redis Cluster\n"
-    "    --to URLS       nats://user:password@host:4222, separated by commas\n"
-    "                    Default: $NATS_URL, with $NATS_USER, $NATS_PASSWORD and $NATS_CA\n"
-    "    --operator-dir DIR   Or the folder \"operator\" of holdwater init, for its app user\n"
-    "                    Default: $HOLDWATER_OPERATOR_DIR\n"
-    "    --bucket NAME   It is created if it is missing\n"
-    "    --replicas N    Of a new bucket (default: 3 in a cluster)\n"
-    "    --ttl DURATION  The bucket's TTL, such as 30m or 14d, for what applications put later\n"
-    "                    Copied keys keep the expiry that they have in Redis, or none\n"
-    "    --match GLOB    Only these keys, as for SCAN\n"
-    "    --follow        Then copy changes until SIGTERM or Ctrl-C\n"
-    "    --verify        Only compare, and name each key that differs\n"
-    "    --sentinel-master NAME   If the Sentinel monitors several primaries\n"
-    "    --source-name NAME       Identifies this Redis in the bucket, whatever its address\n"
-    "    --allow-mass-delete      Delete from the bucket what a restarted Redis has lost\n"
-    "    --from-tlsca FILE, --from-tlscert FILE, --from-tlskey FILE\n"
-    "    --to-tlsca FILE, --to-tlscert FILE, --to-tlskey FILE, --to-creds FILE, --to-nkey FILE\n"
-    "\n"
-    "Exit codes: 0 all copied or equal, 1 some keys differ, were skipped or evicted, 2 not done.\n";
-
-typedef struct Command {
+typedef struct CopyCommand {
     Copy copy;
-    const char *from, *match, *replicas, *follow, *verify, *help; /* NULL: not given */
+    const char *from, *match, *follow, *verify; /* NULL: not given */
     const char *sentinel_master, *allow_mass_delete, *ttl;
     Arena *arena;
-} Command;
+} CopyCommand;
 
 static AtomicCount stops;
 
@@ -74,34 +44,25 @@ static void handle_signals(CopyMode mode) {
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
-/* As flags_read. */
-static int read_flags(Command *command, int argc, char **argv) {
-    Side *to = &command->copy.target.admin.side;
+static void read_flags(CopyCommand *command, const Arguments *arguments) {
+    Target *target = &command->copy.target;
     RedisOptions *redis = &command->copy.shards.given.source.options;
-    const Flag flags[] = {
-        {"from", &command->from},
-        {"to", &to->urls},
-        {"operator-dir", &command->copy.target.admin.operator_dir},
-        {"bucket", &command->copy.target.bucket},
-        {"replicas", &command->replicas},
-        {"ttl", &command->ttl},
-        {"match", &command->match},
-        {"follow", &command->follow, true},
-        {"verify", &command->verify, true},
-        {"sentinel-master", &command->sentinel_master},
-        {"source-name", &command->copy.source_name},
-        {"allow-mass-delete", &command->allow_mass_delete, true},
-        {"from-tlsca", &redis->tls_ca},
-        {"from-tlscert", &redis->tls_cert},
-        {"from-tlskey", &redis->tls_key},
-        {"to-tlsca", &to->tls_ca},
-        {"to-tlscert", &to->tls_cert},
-        {"to-tlskey", &to->tls_key},
-        {"to-creds", &to->creds},
-        {"to-nkey", &to->nkey},
-        {"help", &command->help, true},
-    };
-    return flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
+
+    command->from = flag_text(arguments, "from");
+    command->ttl = flag_text(arguments, "ttl");
+    command->match = flag_text(arguments, "match");
+    command->follow = flag_text(arguments, "follow");
+    command->verify = flag_text(arguments, "verify");
+    command->sentinel_master = flag_text(arguments, "sentinel-master");
+    command->allow_mass_delete = flag_text(arguments, "allow-mass-delete");
+    command->copy.source_name = flag_text(arguments, "source-name");
+    redis->tls_ca = flag_text(arguments, "from-tlsca");
+    redis->tls_cert = flag_text(arguments, "from-tlscert");
+    redis->tls_key = flag_text(arguments, "from-tlskey");
+    target->bucket = flag_text(arguments, "bucket");
+    target->admin.operator_dir = flag_text(arguments, "operator-dir");
+    target->admin.side.urls = flag_text(arguments, "to");
+    side_read_login_flags(&target->admin.side, arguments, "to-");
 }
 
 static bool is_bucket_name(const char *name) {
@@ -119,17 +80,14 @@ static bool is_source_name(const char *name) {
     return len > 0 && len <= SOURCE_NAME_MAX && name[len] == '\0';
 }
 
-/* A duration, days, or seconds without a unit as in Redis. */
+/* A period, or seconds without a unit as in Redis. */
 static bool parse_ttl(Slice text, json_int_t *out_ns) {
-    const bool is_days = slice_ends_with(text, LIT("d"));
-    const uint64_t unit_s = is_days ? DAY_S : 1;
-    uint64_t count;
+    uint64_t seconds;
     int64_t ns;
 
-    if (slice_parse_u64(slice_first(text, text.len - is_days), &count) == OK &&
-        count <= (uint64_t)TTL_DAYS_MAX * DAY_S / unit_s)
-        ns = (int64_t)(count * unit_s) * NS_PER_S;
-    else if (duration_parse(text, &ns) != OK)
+    if (slice_parse_u64(text, &seconds) == OK && seconds <= (uint64_t)TTL_DAYS_MAX * DAY_S)
+        ns = (int64_t)seconds * NS_PER_S;
+    else if (period_parse(text, &ns) != OK)
         return false;
     if (ns < NS_PER_S || ns % NS_PER_S)
         return false;
@@ -144,7 +102,7 @@ static bool names_servers(const Admin *admin) {
 }
 
 /* NULL: nothing is wrong. */
-static const char *check_flags(Command *command) {
+static const char *check_flags(CopyCommand *command) {
     Target *target = &command->copy.target;
     RedisOptions *redis = &command->copy.shards.given.source.options;
 
@@ -163,8 +121,6 @@ static const char *check_flags(Command *command) {
         return "--match needs a pattern";
     if (target->admin.side.nkey && target->admin.side.creds)
         return "--to-creds and --to-nkey exclude each other";
-    if (!flag_number(command->replicas, 1, REPLICAS_MAX, &target->replicas))
-        return "--replicas takes a number from 1 to 5";
     if (command->ttl && !parse_ttl(slice_of_text(command->ttl), &target->ttl_ns))
         return "--ttl takes a duration in whole seconds, such as 90s, 30m, 12h or 14d";
     const char *mistake =
@@ -177,7 +133,7 @@ static const char *check_flags(Command *command) {
     return NULL;
 }
 
-static int run(Command *command) {
+static int run(CopyCommand *command) {
     Source *source = &command->copy.shards.given.source;
     RedisUrl *url = &source->options.url;
     const char *password = getenv("REDISCLI_AUTH");
@@ -211,19 +167,17 @@ static int run(Command *command) {
     return code;
 }
 
-int copy_command_run(int argc, char **argv) {
-    Command *command = mem_zalloc(sizeof *command);
-    const int end = read_flags(command, argc - 1, argv + 1);
+int copy_command_run(const Arguments *arguments) {
+    CopyCommand *command = mem_zalloc(sizeof *command);
     int code = EXIT_NOT_DONE;
 
     command->arena = arena_new_small();
     command->copy.error = &command->copy.target.admin.error;
-    const char *mistake = end == argc - 1 ? check_flags(command) : "it takes only these options";
-    if (end >= 0 && command->help)
-        code = fputs(usage, stdout) < 0;
-    else if (mistake)
-        (void)fprintf(stderr, "copy-redis: %s\n%s", mistake, usage);
-    else
+    read_flags(command, arguments);
+    const char *mistake = check_flags(command);
+    if (mistake)
+        code = arguments_refuse(arguments, "%s", mistake);
+    else if (flag_number(arguments, "replicas", 1, REPLICAS_MAX, &command->copy.target.replicas))
         code = run(command);
     buf_done(command->copy.error);
     arena_free(command->arena);

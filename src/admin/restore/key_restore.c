@@ -5,7 +5,7 @@
 
 #include "admin/restore/key_writes.h"
 #include "admin/restore/restore_command.h"
-#include "admin/status/status_screen.h"
+#include "cli/printable.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
 
@@ -38,7 +38,7 @@ static size_t count(const KeyRestore *restore, KeyAction action, KeyResult resul
 /* Keys and values must not control the terminal. Takes line. */
 static void print_line(FILE *to, Buf *line) {
     Buf safe = {0};
-    status_write_printable(&safe, buf_slice(line));
+    printable_write(&safe, buf_slice(line));
     (void)fprintf(to, "%s\n", buf_text(&safe));
     buf_done(&safe);
     buf_done(line);
@@ -163,7 +163,7 @@ static json_t *string_of(const char *text) {
 
     if (string)
         return string;
-    status_write_printable(&safe, slice_of_text(text));
+    printable_write(&safe, slice_of_text(text));
     string = json_string(buf_text(&safe));
     buf_done(&safe);
     return string;

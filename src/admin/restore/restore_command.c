@@ -6,84 +6,52 @@
 #include "admin/admin_connect.h"
 #include "admin/restore/key_restore.h"
 #include "admin/restore/stream_restore.h"
+#include "cli/printable.h"
 
 enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 
 /* These go on to export-stream as they are. */
 static const char *const passed_flags[] = {
-    "--config",   "--at",     "--from",    "--key-file",         "--work-dir",
-    "--endpoint", "--region", "--ca-file", "--credentials-file", "--history"};
-enum {
-    PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0],
-    PASSED_CONFIG = 0,
-    PASSED_AT = 1
-};
+    "--config",   "--at",        "--from",    "--key-file",         "--work-dir",
+    "--endpoint", "--s3-region", "--ca-file", "--credentials-file", "--history"};
+enum { PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0] };
 
-typedef struct Command {
+typedef struct RestoreCommand {
     Admin admin;
-    const char *target, *stream, *account, *as, *json, *passed[PASSED_FLAGS];
+    const char *target, *stream, *account, *as, *json;
+    const Arguments *arguments;
     StreamRename rename;
     BackupReader reader;
     StreamRestore restore;
     KeyRestore keys; /* instead, with --keys */
     json_t *login;   /* what the server says of it; may be NULL */
-} Command;
+} RestoreCommand;
 
-static int usage(void) {
-    (void)fputs(
-        "usage: holdwater restore (TARGET | -c FILE) --stream NAME [options]\n"
-        "Restores one stream (KV_<bucket>, OBJ_<bucket>) into the account of the login.\n"
-        "  --as NAME           under another name, beside the original\n"
-        "  --at TIME           as it was then, such as 2026-12-01T09:00:00Z\n"
-        "  --keys PATTERN      puts these keys of the live bucket back, after a preview\n"
-        "  --force             with --keys: does not ask\n"
-        "  --account NAME      its account in the backup (default: that of the login)\n"
-        "  --from SERVER       reads only that server's backup\n"
-        "  --history ID        where the backups are of several histories\n"
-        "  --replicas N        with so many replicas, on any servers\n"
-        "  --work-dir DIR      has room for two stores (default: $TMPDIR or /var/tmp)\n"
-        "  --key-file FILE     the key of an encrypted store (HOLDWATER_KEY)\n"
-        "  --endpoint URL, --region NAME, --ca-file FILE, --credentials-file FILE   for S3\n"
-        "  --json\n"
-        "  --to URLS           the same as --server\n" ADMIN_USAGE,
-        stderr);
-    return NOT_RESTORED;
-}
-
-static bool parse(Command *command, int argc, char **argv) {
-    const char *replicas = NULL, *force = NULL;
-    Flag flags[] = {[PASSED_FLAGS] = ADMIN_FLAGS(&command->admin),
-                    {"to", &command->admin.side.urls, false},
-                    {"c", &command->passed[PASSED_CONFIG], false},
-                    {"stream", &command->stream, false},
-                    {"account", &command->account, false},
-                    {"as", &command->as, false},
-                    {"replicas", &replicas, false},
-                    {"keys", &command->keys.keys, false},
-                    {"force", &force, true},
-                    {"json", &command->json, true}};
-
-    for (size_t i = 0; i < PASSED_FLAGS; i++)
-        flags[i] = (Flag){passed_flags[i] + strlen("--"), &command->passed[i], false};
-    const int first = flags_read(flags, sizeof flags / sizeof flags[0], argc, argv);
-    if (first < 0 || argc - first != (command->passed[PASSED_CONFIG] ? 0 : 1))
-        return false;
-    if (command->keys.keys ? command->as || replicas : force != NULL)
-        return false;
-    command->target = argv[first];
-    command->keys.stream = command->stream;
-    command->keys.is_forced = force != NULL;
+/* Returns the mistake, or NULL. */
+static const char *read_flags(RestoreCommand *command, const Arguments *arguments) {
+    command->admin.side.urls = flag_text(arguments, "to");
+    command->target = arguments->words.len ? arguments->words.at[0] : NULL;
+    command->stream = command->keys.stream = flag_text(arguments, "stream");
+    command->account = flag_text(arguments, "account");
+    command->as = flag_text(arguments, "as");
+    command->json = flag_text(arguments, "json");
+    command->keys.keys = flag_text(arguments, "keys");
+    command->keys.is_forced = flag_is_given(arguments, "force");
     command->keys.is_json = command->json != NULL;
-    return command->stream && flag_number(replicas, 1, REPLICAS_MAX, &command->restore.replicas);
+    if (flag_is_given(arguments, "config") == (command->target != NULL))
+        return "give either TARGET or -c FILE";
+    if (command->keys.keys && (command->as || flag_is_given(arguments, "replicas")))
+        return "--keys writes to the live bucket, so it takes neither --as nor --replicas";
+    return command->keys.is_forced && !command->keys.keys ? "--force needs --keys" : NULL;
 }
 
 /* Empty: not known, as the user may not ask. */
-static const char *account_of_login(const Command *command) {
+static const char *account_of_login(const RestoreCommand *command) {
     return text_of(json_object_get(command->login, "data"), "account");
 }
 
 /* One account's data goes to another only if the command line names both. */
-static bool choose_account(Command *command) {
+static bool choose_account(RestoreCommand *command) {
     Side *to = &command->admin.side;
     natsMsg *reply = NULL;
 
@@ -105,7 +73,7 @@ static bool choose_account(Command *command) {
 }
 
 /* The server would refuse it too, but only after the backups are fetched. */
-static bool is_name_free(Command *command) {
+static bool is_name_free(RestoreCommand *command) {
     Side *to = &command->admin.side;
     if (succeeded(side_call(to, NULL, "STREAM.INFO.%s", command->rename.name.ptr)))
         return side_fail(to, "a stream of that name exists. Choose another name with --as, put a "
@@ -113,25 +81,27 @@ static bool is_name_free(Command *command) {
     return to->code == CODE_NO_STREAM;
 }
 
-static void print_warnings(const Command *command, const char *member) {
+static void print_warnings(const RestoreCommand *command, const char *member) {
     const json_t *lines = json_object_get(command->reader.head, member);
 
     for (size_t i = 0; i < json_array_size(lines) && !command->json; i++)
-        (void)fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(lines, i)));
+        print_safely(stderr, "warning: %s\n", json_string_value(json_array_get(lines, i)));
 }
 
-static bool open_backup(Command *command) {
+static bool open_backup(RestoreCommand *command) {
     enum { FIXED = 6 };
-    const char *words[FIXED + 2 * PASSED_FLAGS + 2] = {
+    const char *words[FIXED + 2 * PASSED_FLAGS + 3] = {
         "holdwater", "export-stream", "--stream", command->stream, "--account", command->account};
     size_t count = FIXED;
 
     for (size_t i = 0; i < PASSED_FLAGS; i++) {
-        if (!command->passed[i])
+        const char *value = flag_text(command->arguments, passed_flags[i] + strlen("--"));
+        if (!value)
             continue;
         words[count++] = passed_flags[i];
-        words[count++] = command->passed[i];
+        words[count++] = value;
     }
+    words[count++] = "--";
     words[count] = command->target;
     const bool is_open = backup_reader_open(&command->reader, words);
     print_warnings(command, "problems");
@@ -143,7 +113,7 @@ static bool open_backup(Command *command) {
 }
 
 /* A policy names its bucket, and users of its account. Elsewhere those names mean others. */
-static void drop_foreign_policy(const Command *command) {
+static void drop_foreign_policy(const RestoreCommand *command) {
     json_t *metadata = json_object_get(json_object_get(command->reader.head, "config"), "metadata");
     const char *account = account_of_login(command);
 
@@ -155,7 +125,7 @@ static void drop_foreign_policy(const Command *command) {
 }
 
 /* A copy is made to get objects back, perhaps those that a wrong rule has removed. */
-static void drop_rules_of_copy(const Command *command) {
+static void drop_rules_of_copy(const RestoreCommand *command) {
     json_t *metadata = json_object_get(json_object_get(command->reader.head, "config"), "metadata");
 
     if (command->rename.is_needed && json_object_del(metadata, "_holdwater.s3.lifecycle") == 0)
@@ -165,7 +135,7 @@ static void drop_rules_of_copy(const Command *command) {
 }
 
 /* They would remove the restored objects again within seconds. */
-static void disable_rules(const Command *command) {
+static void disable_rules(const RestoreCommand *command) {
     json_t *metadata = json_object_get(json_object_get(command->reader.head, "config"), "metadata");
     json_auto_t *lifecycle = json_loads(text_of(metadata, "_holdwater.s3.lifecycle"), 0, NULL);
     const json_t *rules = json_object_get(lifecycle, "rules");
@@ -182,7 +152,7 @@ static void disable_rules(const Command *command) {
         stderr);
 }
 
-static bool run(Command *command) {
+static bool run(RestoreCommand *command) {
     Side *to = &command->admin.side;
 
     to->error = &command->admin.error;
@@ -198,7 +168,7 @@ static bool run(Command *command) {
         return false;
     drop_foreign_policy(command);
     drop_rules_of_copy(command);
-    if (command->passed[PASSED_AT])
+    if (flag_is_given(command->arguments, "at"))
         disable_rules(command);
     if (stream_restore_run(&command->restore))
         return true;
@@ -208,7 +178,7 @@ static bool run(Command *command) {
 }
 
 /* error: NULL after a success. */
-static void print_json(const Command *command, const char *error) {
+static void print_json(const RestoreCommand *command, const char *error) {
     const StreamRestore *restore = &command->restore;
     json_auto_t *report = json_pack("{sbss*}", "done", restore->exists, "error", error);
 
@@ -226,17 +196,18 @@ static void print_json(const Command *command, const char *error) {
     (void)putchar('\n');
 }
 
-static void print_text(const Command *command, const char *error) {
+static void print_text(const RestoreCommand *command, const char *error) {
     const StreamRestore *restore = &command->restore;
     const json_t *head = command->reader.head;
     const char *name = command->rename.name.ptr, *account = account_of_login(command);
 
     if (error) {
-        (void)fprintf(stderr, "holdwater: restore: %s %s: %s\n", name,
-                      restore->exists ? "is created, but not verified" : "is not restored", error);
+        print_safely(stderr, "holdwater: restore: %s %s: %s\n", name,
+                     restore->exists ? "is created, but not verified" : "is not restored", error);
         return;
     }
-    (void)printf("%s%s%s: restored as of %s from the backup of %s: %lld messages, %lld consumers, "
+    print_safely(stdout,
+                 "%s%s%s: restored as of %s from the backup of %s: %lld messages, %lld consumers, "
                  "%lld replicas\n",
                  account, account[0] ? " > " : "", name, text_of(head, "time"),
                  text_of(head, "server"), restore->messages, restore->consumers, restore->replicas);
@@ -248,11 +219,12 @@ static void print_text(const Command *command, const char *error) {
                      "keys that are lost\n",
                      restore->next_seq);
     else if (restore->reuses_sequences)
-        (void)printf("%s reuses the sequences of lost writes. Reset the clients that keep one\n",
+        print_safely(stdout,
+                     "%s reuses the sequences of lost writes. Reset the clients that keep one\n",
                      name);
 }
 
-static int finish(const Command *command, const char *error) {
+static int finish(const RestoreCommand *command, const char *error) {
     const bool has_problems =
         json_array_size(json_object_get(command->reader.head, "problems")) > 0;
 
@@ -260,13 +232,17 @@ static int finish(const Command *command, const char *error) {
     return !command->restore.exists ? NOT_RESTORED : error || has_problems ? INCOMPLETE : RESTORED;
 }
 
-int restore_command_run(int argc, char **argv) {
-    Command command = {.admin.side.program = "holdwater restore",
-                       .restore = {&command.admin.side, &command.reader, &command.rename},
-                       .keys = {&command.admin.side, &command.reader}};
+int restore_command_run(const Arguments *arguments) {
+    RestoreCommand command = {.admin = admin_from_flags(arguments, "holdwater restore"),
+                              .arguments = arguments,
+                              .restore = {&command.admin.side, &command.reader, &command.rename},
+                              .keys = {&command.admin.side, &command.reader}};
+    const char *mistake = read_flags(&command, arguments);
 
-    if (!parse(&command, argc - 1, argv + 1))
-        return usage();
+    if (mistake)
+        return arguments_refuse(arguments, "%s", mistake);
+    if (!flag_number(arguments, "replicas", 1, REPLICAS_MAX, &command.restore.replicas))
+        return EXIT_USAGE;
     const char *error = run(&command) ? NULL : buf_text(&command.admin.error);
     const int code =
         command.keys.keys ? key_restore_finish(&command.keys, error) : finish(&command, error);

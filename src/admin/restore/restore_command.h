@@ -1,7 +1,9 @@
 /* "holdwater restore --stream": one stream from a backup into a running server or cluster. */
 #pragma once
 
+#include "cli/arguments.h"
+
 /* Exit codes. INCOMPLETE: the stream exists, but it or a backup lacks something. */
 enum { RESTORED, INCOMPLETE, NOT_RESTORED };
 
-int restore_command_run(int argc, char **argv);
+int restore_command_run(const Arguments *arguments);

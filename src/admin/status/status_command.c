@@ -6,14 +6,9 @@
 #include "admin/admin_connect.h"
 #include "admin/status/status_report.h"
 #include "admin/status/status_screen.h"
+#include "cli/printable.h"
 
 enum { EXIT_OK, EXIT_DEGRADED, EXIT_UNKNOWN, EXIT_OUTAGE };
-
-static const char USAGE[] =
-    "usage: holdwater status [--json]\n"
-    "Shows the servers, what is wrong and what to do, and the last backups.\n"
-    "It needs a user of the system account.\n" ADMIN_USAGE
-    "Exit code: 0 ok, 1 degraded or a warning, 2 unknown, 3 outage.\n";
 
 static int exit_code_of(const char *status) {
     if (strcmp(status, "ok") == 0)
@@ -29,25 +24,19 @@ static json_t *take_report(Admin *admin) {
 
     if (report)
         return report;
-    status_write_printable(&error, buf_slice(&admin->error));
+    printable_write(&error, buf_slice(&admin->error));
     report = json_pack("{sssbss}", "status", "unknown", "may_take_server_away", false, "error",
                        buf_text(&error));
     buf_done(&error);
     return report;
 }
 
-int status_command_run(int argc, char **argv) {
-    Admin admin = {.side.program = "holdwater status"};
-    const char *json = NULL, *help = NULL;
-    const Flag flags[] = {ADMIN_FLAGS(&admin), {"json", &json, true}, {"help", &help, true}};
+int status_command_run(const Arguments *arguments) {
+    Admin admin = admin_from_flags(arguments, "holdwater status");
     Buf screen = {0};
 
-    if (flags_read(flags, sizeof flags / sizeof flags[0], argc - 1, argv + 1) != argc - 1 || help) {
-        (void)fputs(USAGE, help ? stdout : stderr);
-        return help ? EXIT_OK : EXIT_UNKNOWN;
-    }
     json_auto_t *report = take_report(&admin);
-    if (json) {
+    if (flag_is_given(arguments, "json")) {
         (void)json_dumpf(report, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
         (void)putchar('\n');
     } else if (json_object_get(report, "error")) {

@@ -3,31 +3,11 @@
 #include <string.h>
 
 #include "admin/status/status_report.h"
-#include "base/utf8.h"
+#include "cli/printable.h"
 #include "proto/timefmt.h"
 
 /* What exceeds these is only counted. */
 enum { SERVERS_MAX = 12, CAUSES_MAX = 4, WARNINGS_MAX = 4, NAMES_MAX = 3 };
-
-/* The control characters, and those that break or reverse a line. */
-static bool is_control(uint32_t rune) {
-    return rune < ' ' || (rune >= 0x7f && rune <= 0x9f) || (rune >= 0x2028 && rune <= 0x202e) ||
-           (rune >= 0x2066 && rune <= 0x2069);
-}
-
-void status_write_printable(Buf *out, Slice text) {
-    while (text.len) {
-        uint32_t rune = 0;
-        size_t len = utf8_cut_rune(text, &rune);
-        if (len == 0 || is_control(rune)) {
-            buf_printf(out, "\\x%02x", (unsigned char)text.ptr[0]);
-            len = 1;
-        } else {
-            buf_append(out, slice_first(text, len));
-        }
-        text = slice_from_at(text, len);
-    }
-}
 
 /* All output goes through here. Long lines are not wrapped: they hold commands to copy. */
 __attribute__((format(printf, 2, 3))) static void line(Buf *out, const char *format, ...) {
@@ -37,7 +17,7 @@ __attribute__((format(printf, 2, 3))) static void line(Buf *out, const char *for
     va_start(args, format);
     buf_vprintf(&text, format, args);
     va_end(args);
-    status_write_printable(out, buf_slice(&text));
+    printable_write(out, buf_slice(&text));
     buf_append_char(out, '\n');
     buf_done(&text);
 }

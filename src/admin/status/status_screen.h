@@ -5,6 +5,3 @@
 
 /* operator_dir may be NULL. */
 void status_screen_write(Buf *out, const json_t *report, const char *operator_dir);
-
-/* Appends text as valid UTF-8, with "\x1b" for each byte that would control a terminal. */
-void status_write_printable(Buf *out, Slice text);

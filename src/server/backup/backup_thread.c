@@ -8,12 +8,11 @@
 #include "io/disk.h"
 #include "io/path_check.h"
 #include "io/thread.h"
-#include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/plain_backup.h"
 #include "server/backup/repository.h"
 #include "server/command/check_command.h"
-#include "server/command/store_command.h"
 #include "store/format/cipher_copy.h"
 
 enum { END_WAIT_MS = 3000, END_POLL_MS = 5 };
@@ -91,16 +90,6 @@ static void back_up_to_block(BackupThread *thread) {
 
 /* ---- to backup_dir ---- */
 
-static Slice error_in(Slice report, Arena *arena) {
-    typedef struct Report {
-        Slice error;
-    } Report;
-    static const JsonField rows[] = {JSON_ROW(Report, error, "error", JSON_STRING)};
-    static const JsonSchema schema = JSON_SCHEMA("Report", rows);
-    Report read = {0};
-    return json_read(report, &schema, JSON_LOOSE, arena, &read, NULL) == OK ? read.error : report;
-}
-
 /* No server's folder has a plus sign in its name. */
 static bool move_target_aside(BackupOutcome *outcome) {
     const char *target = buf_text(&outcome->status.target);
@@ -120,7 +109,7 @@ static bool move_target_aside(BackupOutcome *outcome) {
 static void back_up_to_dir(BackupThread *thread) {
     BackupOutcome *outcome = &thread->outcome;
     const char *dir = thread->job.dir, *target = buf_text(&outcome->status.target);
-    bool is_of_other_store = false;
+    PlainBackup job = {dir, target, .is_json = true, .is_stopped = &thread->is_stopped};
 
     if (path_check_local(slice_of_text(target), &outcome->report) != OK) {
         fail(thread, buf_slice(&outcome->report));
@@ -128,11 +117,10 @@ static void back_up_to_dir(BackupThread *thread) {
     }
     do {
         buf_clear(&outcome->report);
-        outcome->code = store_command_back_up(dir, target, &thread->is_stopped, &outcome->report,
-                                              &is_of_other_store);
-    } while (is_of_other_store && !outcome->previous_target.len && move_target_aside(outcome));
+        outcome->code = plain_backup_run(&job, &outcome->report);
+    } while (job.is_of_other_store && !outcome->previous_target.len && move_target_aside(outcome));
     if (outcome->code == STORE_NOT_DONE) {
-        fail(thread, error_in(buf_slice(&outcome->report), thread->arena));
+        fail(thread, buf_slice(&outcome->report));
         return;
     }
     outcome->is_on_same_file_system = path_is_on_same_file_system(dir, target);

@@ -25,32 +25,23 @@ typedef struct Export {
     Buf error;
 } Export;
 
-static void parse(Export *export, int argc, char **argv) {
+static void read_flags(Export *export, const Arguments *arguments) {
     StreamSearch *search = &export->search;
-    const struct {
-        const char *name;
-        Slice *value;
-    } flags[] = {
-        {"--stream", &search->name},
-        {"--account", &search->account},
-        {"--from", &search->server},
-        {"--config", &export->config_file},
-        {"--at", &export->at},
-        {"--history", &export->history},
-        {"--key-file", &export->key_file},
-        {"--work-dir", &export->work_dir},
-        {"--endpoint", &search->target.endpoint},
-        {"--region", &search->target.region},
-        {"--ca-file", &search->target.ca_file},
-        {"--credentials-file", &search->target.credentials_file},
-        {NULL, &search->target.to},
-    };
-    for (int i = 2; i < argc; i++) {
-        size_t k = 0;
-        while (flags[k].name && (i + 1 == argc || strcmp(argv[i], flags[k].name) != 0))
-            k++;
-        *flags[k].value = slice_of_text(argv[flags[k].name ? ++i : i]);
-    }
+
+    search->name = flag_slice(arguments, "stream");
+    search->account = flag_slice(arguments, "account");
+    search->server = flag_slice(arguments, "from");
+    export->config_file = flag_slice(arguments, "config");
+    export->at = flag_slice(arguments, "at");
+    export->history = flag_slice(arguments, "history");
+    export->key_file = flag_slice(arguments, "key-file");
+    export->work_dir = flag_slice(arguments, "work-dir");
+    search->target.endpoint = flag_slice(arguments, "endpoint");
+    search->target.region = flag_slice(arguments, "s3-region");
+    search->target.ca_file = flag_slice(arguments, "ca-file");
+    search->target.credentials_file = flag_slice(arguments, "credentials-file");
+    if (arguments->words.len)
+        search->target.to = slice_of_text(arguments->words.at[0]);
 }
 
 static bool fail(Export *export, const char *why) {
@@ -168,13 +159,13 @@ static bool run(Export *export) {
     return is_written;
 }
 
-int export_command_run(int argc, char **argv) {
+int export_command_run(const Arguments *arguments) {
     Export export = {.search.is_stopped = work_dir_catch_signals()};
     Buf head = {0};
 
     (void)process_raise_file_limit();
     log_set_level(LOG_FATAL); /* restored replicas call themselves damaged */
-    parse(&export, argc, argv);
+    read_flags(&export, arguments);
     const bool is_written = prepare(&export) && run(&export);
     if (export.error.len) {
         buf_append_char(&head, '{');

@@ -4,4 +4,6 @@
  * without S2. So the messages of an encrypted store reach no disk in the clear. */
 #pragma once
 
-int export_command_run(int argc, char **argv);
+#include "cli/arguments.h"
+
+int export_command_run(const Arguments *arguments);

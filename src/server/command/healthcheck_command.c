@@ -12,18 +12,6 @@
 
 enum { WAIT_S = 8, ANSWER_BYTES_MAX = 1024 * 1024, ARGUMENT_BYTES_MAX = 128 * 1024 };
 
-static const char USAGE[] =
-    "usage: holdwater healthcheck [URL | -c FILE | other options of the server]\n"
-    "Exits with 0 if the server can serve clients (/healthz?js-server-only=true), else with 1.\n"
-    "A URL names the monitoring port; one with /healthz is used as it is.\n"
-    "Without arguments it takes the options of process 1 if that is the server, as in a\n"
-    "container, and otherwise asks http://127.0.0.1:8222.\n"
-    "It sends no login and does not check the server's certificate.\n";
-
-bool healthcheck_command_is(const char *word) {
-    return strcmp(word, "healthcheck") == 0;
-}
-
 static Status write_monitor_url(const Options *options, Buf *out_url, Buf *out_error) {
     const int64_t port = options->https_port ? options->https_port : options->http_port;
     Slice host = options->http_host;
@@ -61,6 +49,18 @@ static Status find_by_options(int argc, char **argv, Buf *out_url, Buf *out_erro
     return status;
 }
 
+static Status find_by_arguments(const Arguments *arguments, Buf *out_url, Buf *out_error) {
+    char program[] = "holdwater";
+    VEC(char *) argv = {0};
+
+    vec_push(&argv, program);
+    for (size_t i = 0; i < arguments->words.len; i++)
+        vec_push(&argv, arguments->words.at[i]);
+    const Status status = find_by_options((int)argv.len, argv.at, out_url, out_error);
+    vec_done(&argv);
+    return status;
+}
+
 static bool is_server(const char *path) {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
     return strcmp(name, "holdwater") == 0 || strcmp(name, "nats-server") == 0;
@@ -81,7 +81,7 @@ static Status find_by_first_process(Buf *out_url, Buf *out_error) {
     for (size_t at = 0; at < text.len; at += strlen(text.ptr + at) + 1)
         if (words.len || is_server(text.ptr + at))
             vec_push(&words, text.ptr + at);
-    if (words.len == 0 || (words.len > 1 && healthcheck_command_is(words.at[1])))
+    if (words.len == 0 || (words.len > 1 && strcmp(words.at[1], "healthcheck") == 0))
         buf_append_lit(out_url, "http://127.0.0.1:8222");
     else
         status = find_by_options((int)words.len, words.at, out_url, out_error);
@@ -116,21 +116,17 @@ static Status ask(Buf *url, Buf *out_answer, Buf *out_error) {
     return ERR_SYNTAX;
 }
 
-int healthcheck_command_run(int argc, char **argv) {
+int healthcheck_command_run(const Arguments *arguments) {
     Buf url = {0}, answer = {0}, error = {0};
     Status status = OK;
 
-    if (argc == 3 && (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0)) {
-        (void)fputs(USAGE, stdout);
-        return 0;
-    }
     (void)signal(SIGPIPE, SIG_IGN);
-    if (argc == 2)
+    if (arguments->words.len == 0)
         status = find_by_first_process(&url, &error);
-    else if (argc == 3 && argv[2][0] != '-')
-        buf_append(&url, slice_of_text(argv[2]));
+    else if (arguments->words.len == 1 && arguments->words.at[0][0] != '-')
+        buf_append(&url, slice_of_text(arguments->words.at[0]));
     else
-        status = find_by_options(argc - 1, argv + 1, &url, &error);
+        status = find_by_arguments(arguments, &url, &error);
     if (status == OK)
         status = ask(&url, &answer, &error);
     if (status == OK)

@@ -5,11 +5,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "cli/printable.h"
 #include "io/file_owner.h"
 #include "jetstream/takeover/takeover_dir.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
 #include "server/command/store_command.h"
+#include "server/command/store_report.h"
 #include "server/config/version.h"
 #include "store/format/path.h"
 #include "store/tool/store_access.h"
@@ -17,53 +19,11 @@
 
 typedef struct Import {
     const char *from, *to, *key_file;
-    bool is_dry, is_partial, is_standalone, is_json, is_bad;
+    bool is_dry, is_partial, is_standalone, is_json;
     bool is_for_start; /* the store is a member's: the next start takes its copy over */
 } Import;
 
-bool import_command_is(const char *word) {
-    return strcmp(word, "import") == 0;
-}
-
-static int usage(void) {
-    (void)fprintf(stderr, "usage: holdwater import DIR [-sd TARGET] [--dry-run] [--partial]"
-                          " [--standalone] [--key-file FILE] [--json]\n");
-    return STORE_NOT_DONE;
-}
-
-static Import parse(int argc, char **argv) {
-    Import import = {0};
-    for (int i = 2; i < argc; i++) {
-        const char *word = argv[i][0] == '-' && argv[i][1] == '-' ? argv[i] + 1 : argv[i];
-        const char **value = strcmp(word, "-sd") == 0 || strcmp(word, "-store_dir") == 0
-                                 ? &import.to
-                             : strcmp(word, "-key-file") == 0 ? &import.key_file
-                                                              : NULL;
-        if (value && i + 1 < argc)
-            *value = argv[++i];
-        else if (strcmp(word, "-dry-run") == 0)
-            import.is_dry = true;
-        else if (strcmp(word, "-partial") == 0)
-            import.is_partial = true;
-        else if (strcmp(word, "-standalone") == 0)
-            import.is_standalone = true;
-        else if (strcmp(word, "-json") == 0)
-            import.is_json = true;
-        else if (value || word[0] == '-' || import.from)
-            import.is_bad = true;
-        else
-            import.from = argv[i];
-    }
-    return import;
-}
-
 /* ---- results ---- */
-
-static void print(FILE *to, Buf *text) {
-    (void)fwrite(text->ptr, 1, text->len, to);
-    (void)fflush(to);
-    buf_done(text);
-}
 
 static int not_done(const Import *import, const char *why) {
     Buf out = {0};
@@ -71,9 +31,9 @@ static int not_done(const Import *import, const char *why) {
         buf_append_lit(&out, "{\"done\":false,\"error\":");
         json_write_string(&out, slice_of_text(why));
         buf_append_lit(&out, "}\n");
-        print(stdout, &out);
+        store_report_print(stdout, import->is_json, &out);
     } else {
-        (void)fprintf(stderr, "holdwater: import: %s\n", why);
+        print_safely(stderr, "holdwater: import: %s\n", why);
     }
     return STORE_NOT_DONE;
 }
@@ -153,7 +113,7 @@ static int report(const Takeover *takeover, const Import *import) {
     Buf problems = {0}, out = {0};
     bool has_problems = takeover_write_problems(takeover, &problems) > 0;
     (import->is_json ? write_json : write_text)(takeover, import, buf_slice(&problems), &out);
-    print(stdout, &out);
+    store_report_print(stdout, import->is_json, &out);
     buf_done(&problems);
     return has_problems ? STORE_DAMAGED : STORE_WHOLE;
 }
@@ -309,11 +269,15 @@ static void on_log(LogLevel level, const char *event, const char *facts) {
     (void)fprintf(stderr, "%s%s%s\n", event, facts[0] ? " " : "", facts);
 }
 
-int import_command_run(int argc, char **argv) {
-    Import import = parse(argc, argv);
+int import_command_run(const Arguments *arguments) {
+    Import import = {.from = arguments->words.at[0],
+                     .to = flag_text(arguments, "store_dir"),
+                     .key_file = flag_text(arguments, "key-file"),
+                     .is_dry = flag_is_given(arguments, "dry-run"),
+                     .is_partial = flag_is_given(arguments, "partial"),
+                     .is_standalone = flag_is_given(arguments, "standalone"),
+                     .is_json = flag_is_given(arguments, "json")};
     char *key;
-    if (import.is_bad || !import.from)
-        return usage();
     file_owner_follow_folders();
     log_init(on_log, import.is_json ? LOG_ERROR : LOG_WARN);
     Status status = store_command_read_key(import.key_file, &key);

@@ -6,11 +6,9 @@
  * not all could be read; 2 not done. */
 #pragma once
 
-#include <stdbool.h>
-
+#include "cli/arguments.h"
 #include "jetstream/config/jetstream_options.h"
 
-bool import_command_is(const char *word);
-int import_command_run(int argc, char **argv);
+int import_command_run(const Arguments *arguments);
 /* Of the JetStream with which a command makes a store. Borrows key, which may be empty. */
 JetStreamOptions import_command_options(CipherKind cipher, Slice key);

@@ -68,10 +68,9 @@ static Status choose_server(OpenTarget *source, Slice server, Buf *out_error) {
     if (source->all.len) {
         buf_printf(out_error, " of server \"%.*s\", only of ", SLICE_ARG(server));
         write_servers(source, out_error);
-        buf_append_lit(out_error,
-                       ". If it has one of these names, add --server NAME. " KEEP_THE_NAME
-                       ". A member "
-                       "without a backup can start with an empty store");
+        buf_append_lit(out_error, ". If it has one of these names, add --from NAME. " KEEP_THE_NAME
+                                  ". A member "
+                                  "without a backup can start with an empty store");
     }
     return ERR_NOT_FOUND;
 }
@@ -216,9 +215,9 @@ static void write_command(Buf *out, const OpenTarget *source, Slice server,
                      slice_of_text(is_own ? source->command->config_file : "ITS_CONFIG_FILE"));
     } else {
         restore_plan_write_word(out, slice_of_text(target_name(source->target)));
-        write_option(out, "STORE_DIR --server", server);
+        write_option(out, "STORE_DIR --from", server);
         write_option(out, "--endpoint", settings->endpoint);
-        write_option(out, "--region", settings->region);
+        write_option(out, "--s3-region", settings->region);
         write_option(out, "--ca-file", settings->ca_file);
         write_option(out, "--credentials-file", settings->credentials_file);
     }
@@ -274,7 +273,7 @@ Status open_target_choose_cluster(OpenTarget *source, Buf *out_error) {
         } else if (!own) {
             buf_printf(out_error,
                        "servers \"%s\" and \"%s\" are not of the same cluster: choose one with -c "
-                       "and the configuration of a member that has a backup, or with --server",
+                       "and the configuration of a member that has a backup, or with --from",
                        first->folder, one.folder);
             return ERR_EXISTS;
         }
@@ -379,7 +378,7 @@ static void write_failure(Buf *out, Status status, const Download *download) {
 
 static int restore(const OpenTarget *source, RestoreWish wish, Download *download, Buf *out) {
     if (source->chosen_count > 1) {
-        buf_append_lit(out, "choose a server with --server: ");
+        buf_append_lit(out, "choose a server with --from: ");
         write_servers(source, out);
         return STORE_NOT_DONE;
     }

@@ -1,13 +1,12 @@
 #include "server/command/store_command.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "io/disk.h"
 #include "io/file_owner.h"
 #include "jetstream/catalog/store_summary.h"
@@ -15,12 +14,15 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "proto/timefmt_period.h"
 #include "server/backup/manifest.h"
+#include "server/backup/plain_backup.h"
 #include "server/command/check_command.h"
 #include "server/command/import_command.h"
 #include "server/command/repository_command.h"
 #include "server/command/restore_notes.h"
 #include "server/command/restore_plan.h"
+#include "server/command/store_report.h"
 #include "server/config/command_line.h"
 #include "server/store_dir.h"
 #include "store/format/archive_dir.h"
@@ -36,68 +38,24 @@ enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
-    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_drill, accepts_loss,
-        is_bad;
+    bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_drill, accepts_loss;
     bool if_empty;
     bool is_own_store; /* DIR is that of a configuration with a server_name */
     const char *at, *seq, *key_file, *history, *removed_history, *work_dir;
     const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
     const RepositoryCommand *repository; /* NULL: the target is a plain backup */
     Slice key, key_before;
-    Buf *out;                      /* gets the report; NULL: it is printed */
-    const AtomicCount *is_stopped; /* may be NULL */
-    bool *is_of_other_store;       /* as in BackupReport; may be NULL */
+    const Arguments *arguments;
 } Words;
 
-static void print(const Words *words, FILE *to, Buf *text) {
-    if (words->out) {
-        buf_append(words->out, buf_slice(text));
-    } else {
-        (void)fwrite(text->ptr, 1, text->len, to);
-        (void)fflush(to);
-    }
-    buf_done(text);
-}
-
-static int usage(void) {
-    (void)fprintf(
-        stderr,
-        "usage: holdwater backup DIR TARGET [--keep DURATION] [--repair] [--json]\n"
-        "       holdwater backup --list | --verify | --accept-loss TARGET [--json]\n"
-        "       holdwater backup --drill TARGET [--work-dir DIR] [--key-file FILE] [--json]\n"
-        "       holdwater backup --remove-history ID TARGET [--json]\n"
-        "       holdwater backup --cluster [URL] [--region NAME] [--json]\n"
-        "       holdwater restore TARGET --stream NAME [--as NAME] [--at TIME] ...\n"
-        "       holdwater restore --plan TARGET... [--key-file FILE] [--json]\n"
-        "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
-        " [--standalone] [--if-empty]"
-        " [--key-file FILE] [--json]\n"
-        "       holdwater decrypt-archive ARCHIVE TARGET [--key-file FILE]\n"
-        "       holdwater check-store DIR [--key-file FILE] [--json]\n"
-        "TARGET is a folder or s3://bucket/prefix, with [--server NAME] [--endpoint URL]\n"
-        "[--region NAME] [--ca-file FILE] [--credentials-file FILE].\n"
-        "restore takes --history ID where the backups are of several histories.\n"
-        "-c FILE takes TARGET, DIR, the key and these from a server's configuration.\n");
-    return STORE_NOT_DONE;
-}
-
-/* What the system said, where that tells an operator more than the status does; else NULL. */
-static const char *system_error(Status status) {
-    static const int telling[] = {EACCES, EPERM, EROFS, ENOTDIR, ENOSPC, EDQUOT, EFBIG, EMFILE};
-    for (size_t i = 0; i < sizeof telling / sizeof telling[0]; i++)
-        if ((status == ERR_IO || status == ERR_FULL) && errno == telling[i])
-            return strerror(errno);
-    return NULL;
+static int wrong_count(const Words *words) {
+    return arguments_refuse(words->arguments, "wrong number of arguments");
 }
 
 /* why: NULL, or what failed. */
 static int not_done(const Words *words, Status status, const char *why) {
-    const char *cause = system_error(status);
     Buf out = {0}, text = {0};
-    const bool is_disk = status == ERR_IO || status == ERR_FULL || status == ERR_MEMORY;
-    if (!cause && (!why || (is_disk && !words->is_json)))
-        cause = status_text(status);
-    buf_printf(&text, "%s%s%s", why ? why : "", why && cause ? ": " : "", cause ? cause : "");
+    store_report_write_failure(&text, words->is_json, status, why);
     if (words->is_json) {
         buf_append_lit(&out, "{\"done\":false,\"error\":");
         json_write_string(&out, buf_slice(&text));
@@ -105,7 +63,7 @@ static int not_done(const Words *words, Status status, const char *why) {
     } else {
         buf_printf(&out, "holdwater: %s: %s\n", words->words[0], buf_text(&text));
     }
-    print(words, words->is_json ? stdout : stderr, &out);
+    store_report_print(words->is_json ? stdout : stderr, words->is_json, &out);
     buf_done(&text);
     return STORE_NOT_DONE;
 }
@@ -115,7 +73,7 @@ static int conclude(const Words *words, int code, Buf *text) {
     if (code == STORE_NOT_DONE)
         (void)not_done(words, ERR_RANGE, buf_text(text));
     else
-        print(words, stdout, text);
+        store_report_print(stdout, words->is_json, text);
     buf_done(text);
     return code;
 }
@@ -145,16 +103,6 @@ static bool can_read_backup(const Words *words, const char *target) {
 }
 
 /* --- backup, restore --- */
-
-static void write_destination(const Words *words, const char *member, const char *verb, Buf *out) {
-    Buf path = {0};
-    path_write_absolute(&path, slice_of_text(words->words[2]));
-    if (words->is_json)
-        json_add_text(out, member, buf_slice(&path));
-    else
-        buf_printf(out, "%s to %s\n", verb, buf_text(&path));
-    buf_done(&path);
-}
 
 static void write_standalone(const Words *words, const Takeover *takeover, Buf *out) {
     const TakeoverCounts counts = takeover_count(takeover);
@@ -210,129 +158,33 @@ static void write_notes(const Words *words, const char *dir, Buf *out) {
 
 /* Ends the report in out with what the copy in dir lacks, and prints it. Returns the exit code. */
 static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out) {
-    bool is_restore = strcmp(words->words[0], "restore") == 0;
-    StoreLosses losses;
-    Status status = check_command_find_losses(dir, words->key, words->is_json, &losses);
-    buf_append(out, buf_slice(&losses.report));
-    buf_done(&losses.report);
-    if (status != OK && status != ERR_DENIED) { /* a backup does with any key */
-        buf_done(out);
-        return not_done(words, status, "the copy is written, and cannot be read");
-    }
+    bool is_locked;
+    Status status =
+        store_report_write_losses(out, words->is_json, dir, words->key, &is_damaged, &is_locked);
+    if (status != OK)
+        return conclude(words, STORE_NOT_DONE, out);
     if (words->is_standalone && (status = make_standalone(words, dir, &is_damaged, out)) != OK) {
         buf_done(out);
         return not_done(words, status, "the streams cannot be copied into a single server's store");
     }
-    if (is_restore)
-        write_notes(words, dir, out);
+    write_notes(words, dir, out);
     if (words->is_json)
-        buf_append(out, losses.is_locked || status != OK ? LIT(",\"locked\":true}\n") : LIT("}\n"));
-    else if (losses.is_locked && is_restore)
+        buf_append(out, is_locked ? LIT(",\"locked\":true}\n") : LIT("}\n"));
+    else if (is_locked)
         buf_append_lit(out, "encrypted: without the key it is not checked whether the store has "
                             "all that its checkpoint refers to\n");
-    print(words, stdout, out);
-    return is_damaged || losses.is_any ? STORE_DAMAGED : STORE_WHOLE;
-}
-
-static int not_backed_up(const Words *words, Status status, const BackupReport *report) {
-    Buf why = {0};
-    if (!report->unknown_folder[0])
-        return not_done(words, status, report->why);
-    buf_printf(&why, "%s (%s)", report->why, report->unknown_folder);
-    int code = not_done(words, status, buf_text(&why));
-    buf_done(&why);
-    return code;
-}
-
-static void write_repairs(const Words *words, const BackupReport *report, Buf *out) {
-    const unsigned long long count = report->repaired_files;
-    if (words->is_json)
-        buf_printf(out, ",\"repaired_files\":%llu,\"damaged_target\":%s", count,
-                   report->is_target_damaged ? "true" : "false");
-    else
-        buf_printf(out, "%llu files repaired, %s\n", count,
-                   report->is_target_damaged ? "the target is still damaged: check-store says where"
-                                             : "the target is whole");
-}
-
-typedef struct Description {
-    Slice key;
-    StoreSummary summary; /* its arena is NULL until it is read */
-} Description;
-
-/* BACKUP is not encrypted, so it does not name the streams of a store that is. */
-static void describe(void *cookie, const char *target, Buf *out) {
-    Description *description = cookie;
-    StoreSummary *summary = &description->summary;
-    if (store_summary_read(target, description->key, NULL, summary) == OK)
-        store_summary_write_json(out, summary, summary->cipher == CIPHER_NONE);
-}
-
-/* out_about gets whose backup it is, as lines or JSON members. */
-static Status run_backup(const Words *words, const char *dir, BackupReport *out_report,
-                         Buf *out_about) {
-    Description description = {.key = words->key};
-    StoreSummary *summary = &description.summary;
-    const BackupOptions options = {words->is_repair, words->is_stopped, describe, &description};
-    Status status = backup_run_with(dir, words->words[2], &options, out_report);
-    summary->is_backup = true;
-    summary->time_ns = out_report->time_ns;
-    if (status == OK && words->is_json) {
-        json_add_time(out_about, "time", summary->time_ns);
-        store_summary_write_json(out_about, summary, false);
-    } else if (status == OK) {
-        store_summary_write_text(out_about, summary);
-    }
-    if (summary->arena)
-        store_summary_done(summary);
-    return status;
+    store_report_print(stdout, words->is_json, out);
+    return is_damaged ? STORE_DAMAGED : STORE_WHOLE;
 }
 
 static int backup(const Words *words, const char *dir) {
-    BackupReport report;
-    Buf out = {0}, about = {0};
-    if (!can_use(words, dir, PATH_READ) || !can_use(words, words->words[2], PATH_WRITE))
-        return STORE_NOT_DONE;
-    Status status = run_backup(words, dir, &report, &about);
-    if (words->is_of_other_store)
-        *words->is_of_other_store = report.is_of_other_store;
-    if (status != OK)
-        return not_backed_up(words, status, &report);
-    buf_printf(&out,
-               words->is_json
-                   ? "{\"done\":true,\"segments\":%llu,\"segments_written\":%llu,"
-                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu,"
-                     "\"damaged_checkpoints\":%llu,\"damaged_index_files\":%llu"
-                   : "%llu segments, %llu of them changed, %llu bytes written, up to block %llu, "
-                     "%llu damaged blocks, %llu damaged checkpoints, %llu damaged index files\n",
-               (unsigned long long)report.segments, (unsigned long long)report.segments_written,
-               (unsigned long long)report.bytes_written, (unsigned long long)report.last_block,
-               (unsigned long long)report.damaged_blocks,
-               (unsigned long long)report.damaged_checkpoints,
-               (unsigned long long)report.damaged_index_files);
-    buf_append(&out, buf_slice(&about));
-    buf_done(&about);
-    write_destination(words, "target", "backed up", &out);
-    if (path_is_on_same_file_system(dir, words->words[2]))
-        buf_append(&out, words->is_json ? LIT(",\"same_file_system\":true")
-                                        : LIT("warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n"));
-    if (words->is_repair)
-        write_repairs(words, &report, &out);
-    return finish(words, words->words[2],
-                  report.damaged_blocks || report.damaged_checkpoints ||
-                      report.damaged_index_files || report.is_target_damaged,
-                  &out);
-}
-
-int store_command_back_up(const char *dir, const char *target, const AtomicCount *is_stopped,
-                          Buf *out, bool *out_is_of_other_store) {
-    *out_is_of_other_store = false;
-    const Words words = {.words = {"backup", dir, target},
-                         .is_json = true,
-                         .out = out,
-                         .is_stopped = is_stopped,
-                         .is_of_other_store = out_is_of_other_store};
-    return backup(&words, dir);
+    PlainBackup job = {.dir = dir,
+                       .target = words->words[2],
+                       .key = words->key,
+                       .is_repair = words->is_repair,
+                       .is_json = words->is_json};
+    Buf out = {0};
+    return conclude(words, plain_backup_run(&job, &out), &out);
 }
 
 static bool read_point(const Words *words, RestorePoint *out_point) {
@@ -380,8 +232,8 @@ static int check(const Words *words, const char *dir) {
 
 static int plan(const Words *words) {
     Buf out = {0};
-    if (words->count < 2 || words->at || words->seq || words->is_standalone)
-        return usage();
+    if (words->count < 2)
+        return wrong_count(words);
     if (words->repository)
         return words->count == 2
                    ? conclude(words, repository_command_plan(words->repository, &out), &out)
@@ -415,8 +267,8 @@ static int list_plain(const Words *words, const char *dir) {
 
 static int act_on_target(const Words *words) {
     Buf out = {0};
-    if (words->count != 2 || words->is_repair || words->keep)
-        return usage();
+    if (words->count != 2)
+        return wrong_count(words);
     if (words->is_drill)
         return conclude(words, repository_command_drill(words->repository, words->work_dir, &out),
                         &out);
@@ -475,8 +327,12 @@ static int restore(const Words *words) {
     RestorePoint point;
     RestoreReport report;
     Buf out = {0}, time = {0}, notes = {0};
-    if (words->count != 3 || !read_point(words, &point))
-        return usage();
+    if (words->count != 3)
+        return wrong_count(words);
+    if (!read_point(words, &point))
+        return arguments_refuse(words->arguments,
+                                "give either --at with a time such as 2026-12-01T09:00:00Z, or "
+                                "--seq with the number of a block");
     if (words->if_empty && has_store(words->words[2])) {
         buf_append(&out, words->is_json ? LIT("{\"done\":true,\"skipped\":true}\n")
                                         : LIT("nothing is restored: the directory has a store\n"));
@@ -504,7 +360,7 @@ static int restore(const Words *words) {
             (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
             (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
     buf_done(&time);
-    write_destination(words, "directory", "restored", &out);
+    store_report_write_path(&out, words->is_json, "directory", "restored", words->words[2]);
     buf_append(&out, buf_slice(&notes));
     buf_done(&notes);
     write_reach(words, &point, &report, &out);
@@ -517,57 +373,38 @@ static int restore(const Words *words) {
                   code == STORE_DAMAGED || report.damaged_blocks || report.is_mark_lost, &out);
 }
 
-static Words parse(int argc, char **argv) {
-    Words words = {0};
-    const struct {
-        const char *name;
-        const char **value;
-        bool *is_set;
-    } flags[] = {
-        {"--at", &words.at},
-        {"--seq", &words.seq},
-        {"--history", &words.history},
-        {"--remove-history", &words.removed_history},
-        {"--key-file", &words.key_file},
-        {"-c", &words.config_file},
-        {"--config", &words.config_file},
-        {"--server", &words.server},
-        {"--keep", &words.keep},
-        {"--endpoint", &words.endpoint},
-        {"--region", &words.region},
-        {"--ca-file", &words.ca_file},
-        {"--credentials-file", &words.credentials_file},
-        {"--work-dir", &words.work_dir},
-        {"--json", NULL, &words.is_json},
-        {"--repair", NULL, &words.is_repair},
-        {"--plan", NULL, &words.is_plan},
-        {"--standalone", NULL, &words.is_standalone},
-        {"--list", NULL, &words.is_list},
-        {"--verify", NULL, &words.is_verify},
-        {"--accept-loss", NULL, &words.accepts_loss},
-        {"--drill", NULL, &words.is_drill},
-        {"--if-empty", NULL, &words.if_empty},
-        {NULL},
+static Words read_words(const Arguments *arguments) {
+    Words words = {
+        .words = {arguments->command->name},
+        .count = 1,
+        .arguments = arguments,
+        .at = flag_text(arguments, "at"),
+        .seq = flag_text(arguments, "seq"),
+        .history = flag_text(arguments, "history"),
+        .removed_history = flag_text(arguments, "remove-history"),
+        .key_file = flag_text(arguments, "key-file"),
+        .config_file = flag_text(arguments, "config"),
+        .server = flag_text(arguments, "from"),
+        .keep = flag_text(arguments, "keep"),
+        .endpoint = flag_text(arguments, "endpoint"),
+        .region = flag_text(arguments, "s3-region"),
+        .ca_file = flag_text(arguments, "ca-file"),
+        .credentials_file = flag_text(arguments, "credentials-file"),
+        .work_dir = flag_text(arguments, "work-dir"),
+        .is_json = flag_is_given(arguments, "json"),
+        .is_repair = flag_is_given(arguments, "repair"),
+        .is_plan = flag_is_given(arguments, "plan"),
+        .is_standalone = flag_is_given(arguments, "standalone"),
+        .is_list = flag_is_given(arguments, "list"),
+        .is_verify = flag_is_given(arguments, "verify"),
+        .accepts_loss = flag_is_given(arguments, "accept-loss"),
+        .is_drill = flag_is_given(arguments, "drill"),
+        .if_empty = flag_is_given(arguments, "if-empty"),
     };
-    for (int i = 1; i < argc; i++) {
-        size_t k = 0;
-        while (flags[k].name && strcmp(argv[i], flags[k].name) != 0)
-            k++;
-        if (flags[k].value && i + 1 < argc)
-            *flags[k].value = argv[++i];
-        else if (flags[k].is_set)
-            *flags[k].is_set = true;
-        else if (argv[i][0] == '-' || argv[i][0] == '\0' || words.count == WORDS_MAX)
-            words.is_bad = true;
-        else
-            words.words[words.count++] = argv[i];
-    }
+    ASSERT(arguments->words.len < WORDS_MAX);
+    for (size_t i = 0; i < arguments->words.len; i++)
+        words.words[words.count++] = arguments->words.at[i];
     return words;
-}
-
-bool store_command_is(const char *word) {
-    return strcmp(word, "backup") == 0 || strcmp(word, "restore") == 0 ||
-           strcmp(word, "check-store") == 0 || strcmp(word, "decrypt-archive") == 0;
 }
 
 Status store_command_read_key(const char *file, char **out_key) {
@@ -587,8 +424,6 @@ Status store_command_read_key(const char *file, char **out_key) {
 
 /* The archive lies in bad/ of the store that has its key. */
 static int decrypt_archive(const Words *words) {
-    if (words->count != 3 || words->is_json)
-        return usage();
     CLEANUP(path_free) char *store = path_join(words->words[1], "../..");
     StoreScan scan;
     Status status = store_scan_open(store, &scan);
@@ -612,14 +447,13 @@ static int back_up_to_repository(const Words *words, const char *dir) {
     return conclude(words, repository_command_back_up(&command, &out), &out);
 }
 
-/* How many flags make `backup` work on a target alone. */
-static int count_target_actions(const Words *words) {
-    return (words->is_list || words->is_verify) + (words->removed_history != NULL) +
-           words->accepts_loss + words->is_drill;
+/* A form of `backup` that takes no DIR. */
+static bool acts_on_target(const Words *words) {
+    return strcmp(words->words[0], "backup") == 0 && words->arguments->is_selected;
 }
 
 static bool makes_backup(const Words *words) {
-    return strcmp(words->words[0], "backup") == 0 && !count_target_actions(words);
+    return strcmp(words->words[0], "backup") == 0 && !acts_on_target(words);
 }
 
 /* Which word is TARGET. */
@@ -636,11 +470,11 @@ static int run(const Words *words) {
         return decrypt_archive(words);
     if (strcmp(words->words[0], "restore") == 0)
         return words->is_plan ? plan(words) : restore(words);
-    if (count_target_actions(words))
+    if (acts_on_target(words))
         return act_on_target(words);
     bool is_backup = makes_backup(words);
     if (words->count != (is_backup ? 3 : 2))
-        return usage();
+        return wrong_count(words);
     char *dir = store_path_find(words->words[1]);
     int code = restore_mark_find(dir) == OK
                    ? not_done(words, ERR_CORRUPT, BACKUP_UNFINISHED_RESTORE)
@@ -655,17 +489,9 @@ static Slice flag_or(const char *flag, Slice configured) {
     return flag ? slice_of_text(flag) : configured;
 }
 
-static bool read_keep(Slice text, int64_t *out_ns) {
-    uint64_t days;
-    if (slice_ends_with(text, LIT("d")) &&
-        slice_parse_u64(slice_first(text, text.len - 1), &days) == OK)
-        return !__builtin_mul_overflow(days, INT64_C(86400) * NS_PER_S, out_ns);
-    return duration_parse(text, out_ns) == OK && *out_ns >= 0;
-}
-
 /* Flags go before the block. */
 static int run_on_repository(Words words, const BackupBlock *block, Slice server) {
-    const bool is_about_all = count_target_actions(&words) || words.is_plan;
+    const bool is_about_all = acts_on_target(&words) || words.is_plan;
     RepositoryCommand command = {.config_file = words.config_file,
                                  .own_server = server,
                                  .is_own_store = words.is_own_store,
@@ -689,7 +515,7 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
         job->target.access_key = block->access_key;
         job->target.secret_key = block->secret_key;
     }
-    if (words.keep && !read_keep(slice_of_text(words.keep), &job->keep_ns))
+    if (words.keep && period_parse(slice_of_text(words.keep), &job->keep_ns) != OK)
         return not_done(&words, ERR_SYNTAX, "--keep takes a duration such as 36h or 14d");
     const char *history = words.history ? words.history : words.removed_history;
     if (history && !history_key_parse(slice_of_text(history), &command.history))
@@ -700,13 +526,13 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
 
 /* The options give TARGET and the key, and DIR unless the command line has one. */
 static int run_with_options(Words words, const Options *options) {
-    const bool has_dir = !count_target_actions(&words) && !words.is_plan;
+    const bool has_dir = !acts_on_target(&words) && !words.is_plan;
     /* A server without a name in its file may have one from --name, so no report expects this. */
     const Slice name = options->server_name.len || !has_dir ? options->server_name : LIT("server");
     CLEANUP(path_free) char *target = slice_to_text(options->backup.to);
     Buf dir = {0};
     if (words.count > 1 + has_dir)
-        return usage();
+        return arguments_refuse(words.arguments, "give either TARGET or -c FILE");
     if (!target[0])
         return not_done(&words, ERR_NOT_FOUND, "the configuration has no backup block");
     store_dir_choose(options, false, &dir, &(bool){0});
@@ -756,14 +582,15 @@ static int choose_target_and_run(const Words *words) {
     const char *target = words->words[target_index(words)];
     const bool has_s3_flags =
         words->endpoint || words->region || words->ca_file || words->credentials_file;
-    if (!has_target(words) && (words->server || has_s3_flags))
-        return usage();
     if (words->config_file)
         return run_with_config_file(words);
     if (!has_target(words))
         return run(words);
-    if (!target || (has_s3_flags && !target_is_s3(slice_of_text(target))))
-        return usage();
+    if (!target)
+        return wrong_count(words);
+    if (has_s3_flags && !target_is_s3(slice_of_text(target)))
+        return arguments_refuse(words->arguments,
+                                "the options for S3 need a TARGET that begins with s3://");
     const bool needs_repository = words->keep || words->server || words->history ||
                                   words->removed_history || words->accepts_loss || words->is_drill;
     if (!needs_repository && !repository_command_is_for(target))
@@ -774,18 +601,11 @@ static int choose_target_and_run(const Words *words) {
     return run_on_repository(*words, &(BackupBlock){0}, (Slice){0});
 }
 
-int store_command_run(int argc, char **argv) {
-    Words words = parse(argc, argv);
-    if (words.is_bad || words.count == 0)
-        return usage();
-    bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if ((!is_restore &&
-         (words.at || words.seq || words.is_plan || words.is_standalone || words.if_empty)) ||
-        (words.history && !is_restore && !words.is_drill) || (words.work_dir && !words.is_drill) ||
-        count_target_actions(&words) > 1 ||
-        ((words.is_repair || count_target_actions(&words) || words.keep) &&
-         strcmp(words.words[0], "backup") != 0))
-        return usage();
+int store_command_run(const Arguments *arguments) {
+    Words words = read_words(arguments);
+    for (int i = 1; i < words.count; i++)
+        if (!words.words[i][0] || strcmp(words.words[i], "-") == 0)
+            return arguments_refuse(arguments, "\"%s\" is not a folder", words.words[i]);
     char *key;
     Status status = store_command_read_key(words.key_file, &key);
     if (status != OK) {

@@ -1,8 +1,9 @@
 #include "server/config/command_line.h"
 
 #include "base/mem.h"
+#include "base/near_name.h"
+#include "cli/help.h"
 #include "proto/conf_password.h"
-#include "server/config/near_name.h"
 #include "server/config/options.h"
 #include "server/config/version.h"
 
@@ -217,48 +218,18 @@ static Status parse_flag(CommandLine *line, int argc, char **argv, int *at, Buf 
     return status;
 }
 
-static const char COMMANDS[] =
-    "Commands:\n"
-    "    init --hosts A,B,C --out DIR     Write the files of a secure cluster (init --help)\n"
-    "    backup DIR TARGET [--repair]     Copy a store, also one in use, to a folder or S3\n"
-    "    backup --list | --verify TARGET  Show the backups, or read all their files\n"
-    "    backup --drill -c FILE           Restore into a temporary folder, and read all\n"
-    "    backup --accept-loss TARGET      Stop reporting backups that have vanished\n"
-    "    backup --remove-history ID ...   Delete the backups of a history that has ended\n"
-    "    backup --cluster URL             Have all servers of a cluster copy theirs\n"
-    "    restore TARGET --stream NAME     Bring one stream back into a running cluster\n"
-    "    restore --plan TARGET...         Say how to restore a cluster to one point\n"
-    "    restore -c FILE [--at TIME]      Restore this server from its configured target\n"
-    "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
-    "    decrypt-archive ARCHIVE TARGET   Copy a stream out of bad/ of an encrypted store\n"
-    "    check-store DIR                  Verify every checksum of a store\n"
-    "    status [--json]                  Show the servers, what is wrong, and the backups\n"
-    "    healthcheck [URL | -c FILE]      Exit with 0 if a server can serve clients\n"
-    "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
-    "    key create|list|revoke           Manage the stored S3 keys (key --help)\n"
-    "    replicate                        Give three replicas to the streams that have one\n"
-    "    failover --from A --to B         Move all streams of one region to another\n"
-    "    transfer FROM TO                 Give the streams of an account, such as '$G', to "
-    "another\n"
-    "    move --from URL --to URL --all   Move streams between running servers (move --help)\n"
-    "    copy-redis --from URL --to URL   Copy Redis into a key-value bucket (copy-redis "
-    "--help)\n\n";
-
 static Status fail_unknown_word(const CommandLine *line, Slice word, Buf *error) {
     NearName near = near_name_of(word);
     buf_printf(error, "unrecognized command: \"%.*s\"", SLICE_ARG(word));
     if (line->is_nats_server)
         return ERR_UNSUPPORTED;
-    for (Slice rest = slice_of_text(COMMANDS), row; slice_cut(&rest, '\n', &row);) {
-        Slice command = slice_first(slice_trim(row), slice_find(slice_trim(row), ' '));
-        if (!slice_starts_with(row, LIT(" ")))
-            continue;
-        if (slice_equal(command, word))
-            buf_append_lit(error, ": a command comes before all flags");
-        else
-            near_name_try(&near, command);
-    }
-    near_name_write(&near, "", error);
+    for (const Command *form = COMMANDS; form->name; form++)
+        if (form->summary)
+            near_name_try(&near, slice_of_text(form->name));
+    if (word.len && slice_equal(near.best, word))
+        buf_append_lit(error, ": a command comes before all flags");
+    else
+        near_name_write(&near, "", error);
     return ERR_SYNTAX;
 }
 
@@ -425,10 +396,17 @@ static const char USAGE[] =
 
 void command_line_write_usage(const CommandLine *line, Buf *out) {
     buf_printf(out, "\nUsage: %s [options]\n", line->program);
-    if (!line->is_nats_server)
-        buf_printf(out, "       %s COMMAND ...\n", line->program);
+    if (!line->is_nats_server) {
+        buf_printf(out, "       %s COMMAND [--help] ...\n\nCommands:\n", line->program);
+        help_write_commands(out);
+    }
     buf_append_char(out, '\n');
     buf_append_bytes(out, USAGE, sizeof USAGE - 1);
-    if (!line->is_nats_server)
-        buf_append_bytes(out, COMMANDS, sizeof COMMANDS - 1);
+}
+
+void command_line_write_flags(Buf *out) {
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
+        for (Slice names = slice_of_text(flags[i].names), one; slice_cut(&names, '|', &one);)
+            if (flags[i].kind != FLAG_HARMLESS)
+                buf_printf(out, "%s%.*s\n", one.len > 2 ? "--" : "-", SLICE_ARG(one));
 }

@@ -37,3 +37,5 @@ void command_line_apply(const CommandLine *line, Options *options);
 
 void command_line_write_usage(const CommandLine *line, Buf *out);
 void command_line_write_version(const CommandLine *line, Buf *out);
+/* A line for each spelling. */
+void command_line_write_flags(Buf *out);

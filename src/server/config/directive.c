@@ -1,10 +1,10 @@
 #include "server/config/directive.h"
 
+#include "base/near_name.h"
 #include "proto/conf_password.h"
 #include "proto/json.h"
 #include "proto/timefmt.h"
 #include "server/config/example.h"
-#include "server/config/near_name.h"
 
 static void write_wrong_value(Buf *out, const ConfValue *value, ConfType wanted);
 

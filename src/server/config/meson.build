@@ -10,7 +10,6 @@ options_sources = files(
   'feature_flags.c',
   'import_grants.c',
   'moved_doors.c',
-  'near_name.c',
   'odd_texts.c',
   'options.c',
   'options_accounts.c',
@@ -45,8 +44,8 @@ build_id = vcs_tag(
   output: 'build_id.c',
   fallback: '',
 )
-options_lib = static_library('options', options_sources, build_id, include_directories: inc, dependencies: [bus_dep, auth_dep, tls_dep, openssl])
-options_dep = declare_dependency(link_with: options_lib, include_directories: inc, dependencies: [bus_dep, auth_dep, tls_dep, openssl])
+options_lib = static_library('options', options_sources, build_id, include_directories: inc, dependencies: [bus_dep, cli_dep, auth_dep, tls_dep, openssl])
+options_dep = declare_dependency(link_with: options_lib, include_directories: inc, dependencies: [bus_dep, cli_dep, auth_dep, tls_dep, openssl])
 
 options_tests = [
   'command_line_test',

@@ -1,10 +1,8 @@
 /* The backup block. No message repeats a text of it: a URL may hold a secret. */
-#include <ctype.h>
-#include <stdlib.h>
 
-#include "base/mem.h"
 #include "io/clock.h"
 #include "io/path_check.h"
+#include "proto/timefmt_period.h"
 #include "server/config/directive.h"
 #include "server/config/s3_address.h"
 
@@ -88,53 +86,6 @@ static void read_region(OptionsReader *reader, const ConfValue *value, void *tar
 
 /* ---- periods ---- */
 
-/* 0: unknown. "M" is refused, since it may mean months. */
-static int seconds_of_unit(Slice unit) {
-    static const struct {
-        const char *names;
-        int seconds;
-    } units[] = {{"s|sec|secs|second|seconds", 1}, {"m|min|mins|minute|minutes", MINUTE_S},
-                 {"h|hr|hrs|hour|hours", HOUR_S},  {"d|day|days", DAY_S},
-                 {"w|week|weeks", 7 * DAY_S},      {"mo|month|months", 31 * DAY_S},
-                 {"y|year|years", 366 * DAY_S}};
-    for (size_t i = 0; i < sizeof units / sizeof units[0] && !slice_equal(unit, LIT("M")); i++)
-        for (Slice names = slice_of_text(units[i].names), name; slice_cut(&names, '|', &name);)
-            if (slice_equal_ignoring_case(name, unit))
-                return units[i].seconds;
-    return 0;
-}
-
-static Slice take_while(Slice *text, int (*is_wanted)(int)) {
-    size_t len = 0;
-    while (len < text->len && is_wanted((unsigned char)text->ptr[len]))
-        len++;
-    const Slice taken = slice_first(*text, len);
-    *text = slice_trim(slice_from_at(*text, len));
-    return taken;
-}
-
-static int is_of_number(int c) {
-    return isdigit(c) || c == '.';
-}
-
-/* "15m", "1d12h", "1.5 hours". */
-static bool parse_period(Slice text, int64_t *out_ns) {
-    double seconds = 0;
-    for (text = slice_trim(text); text.len;) {
-        char *number = slice_to_text(take_while(&text, is_of_number)), *end;
-        const int unit = seconds_of_unit(take_while(&text, isalpha));
-        seconds += strtod(number, &end) * unit;
-        const bool is_good = unit && end != number && !*end;
-        mem_free(number);
-        if (!is_good)
-            return false;
-    }
-    if (seconds < 1 || seconds / DAY_S > PERIOD_DAYS_MAX)
-        return false;
-    *out_ns = (int64_t)(seconds * 1000 + 0.5) * NS_PER_MS;
-    return true;
-}
-
 /* none: the word for 0. The language reads a bare 15m as a number and off as false, so the value
  * counts as it is written. */
 static void read_period(OptionsReader *reader, const ConfValue *value, const char *none,
@@ -144,7 +95,8 @@ static void read_period(OptionsReader *reader, const ConfValue *value, const cha
                                                                              : (Slice){0};
     if (slice_equal_ignoring_case(text, slice_of_text(none)))
         *out_ns = 0;
-    else if (!parse_period(text, out_ns))
+    else if (period_parse(text, out_ns) != OK || *out_ns < NS_PER_S ||
+             *out_ns / NS_PER_S > (int64_t)PERIOD_DAYS_MAX * DAY_S)
         reader_fail(reader, value,
                     "backup: \"%.*s\" must be a time with a unit, of one second or more, such as "
                     "\"15m\", \"6h\", \"14d\" or \"2w\"; or \"%s\"",

@@ -1,6 +1,7 @@
 /* The tables of options: top level and JetStream. */
 #include "base/limits.h"
 #include "proto/json.h"
+#include "proto/timefmt_period.h"
 #include "server/config/directive.h"
 
 #define ROW(name, kind, member, ...)                                                               \
@@ -23,7 +24,7 @@
 static DirectiveHandler read_listen, read_http, read_https, read_server_name, read_jetstream,
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
     read_store_dir, read_sync, read_upload_timeout, read_stale_timeout, read_js_limits,
-    read_js_batch, read_default_domain, read_scrub, read_days, read_cipher, read_key,
+    read_js_batch, read_default_domain, read_scrub, read_scrub_interval, read_cipher, read_key,
     read_extension_hint, read_takeover;
 
 static const Directive top_rows[] = {
@@ -182,7 +183,7 @@ static const Directive jetstream_rows[] = {
 
 static const Directive scrub_rows[] = {
     {"interval", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(JetStreamServerOptions, scrub_interval_ns),
-     0, 0, read_days, NULL},
+     0, 0, read_scrub_interval, NULL},
     {"rate", DIRECTIVE_SIZE, offsetof(JetStreamServerOptions, scrub_rate), 0, 0, NULL, NULL},
 };
 
@@ -389,16 +390,10 @@ static void read_stale_timeout(OptionsReader *reader, const ConfValue *value, vo
         reader_fail(reader, value, "stale_watcher_timeout must be at least a second");
 }
 
-/* A duration that may be given in days. */
-static void read_days(OptionsReader *reader, const ConfValue *value, void *target) {
+static void read_scrub_interval(OptionsReader *reader, const ConfValue *value, void *target) {
     int64_t *field = target, ns;
-    uint64_t days;
-    Slice text = value->type == CONF_STRING ? value->text : (Slice){0};
-    bool is_days = text.len > 1 && text.ptr[text.len - 1] == 'd' &&
-                   slice_parse_u64(slice_first(text, text.len - 1), &days) == OK;
-    if (is_days)
-        ns = days > 36500 ? -1 : (int64_t)days * 24 * INT64_C(3600000000000);
-    else if (!reader_duration(reader, value, true, &ns))
+    const bool is_period = value->type == CONF_STRING && period_parse(value->text, &ns) == OK;
+    if (!is_period && !reader_duration(reader, value, true, &ns))
         return;
     if (ns < INT64_C(1000000000))
         reader_fail(reader, value, "scrub interval must be at least a second");
@@ -452,7 +447,7 @@ static void read_scrub(OptionsReader *reader, const ConfValue *value, void *targ
              (value->type == CONF_STRING && slice_equal_ignoring_case(value->text, LIT("off"))))
         *(int64_t *)target = 0;
     else
-        read_days(reader, value, target);
+        read_scrub_interval(reader, value, target);
 }
 
 static void read_js_limits(OptionsReader *reader, const ConfValue *value, void *target) {

@@ -1,9 +1,10 @@
-/* The command line of `holdwater init`, and the AWS variables that complete it. */
+/* The settings that the flags of `holdwater init` and the AWS variables give. */
 #pragma once
 
+#include "cli/arguments.h"
 #include "server/init/settings.h"
 
-typedef enum InitAction { INIT_CREATE, INIT_ADD, INIT_RENEW, INIT_HELP } InitAction;
+typedef enum InitAction { INIT_CREATE, INIT_ADD, INIT_RENEW } InitAction;
 
 typedef struct InitArguments {
     InitAction action;
@@ -11,7 +12,5 @@ typedef struct InitArguments {
     InitSettings settings; /* those of a new cluster, without hosts and generated secrets */
 } InitArguments;
 
-extern const char INIT_USAGE[];
-
-/* argv[0] is "init". The result borrows from argv and the environment. */
-MUST_CHECK Status init_arguments_parse(int argc, char **argv, Buf *error, InitArguments *out);
+/* The result borrows from the command line and the environment. */
+MUST_CHECK Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *out);

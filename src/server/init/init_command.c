@@ -209,10 +209,6 @@ static Status renew(Init *init) {
 
 static Status run(Init *init) {
     const InitAction action = init->arguments.action;
-    if (action == INIT_HELP) {
-        buf_append(&init->report, slice_of_text(INIT_USAGE));
-        return OK;
-    }
     if (path_check_local(init->arguments.out, &init->error) != OK)
         return ERR_SYNTAX;
     init->folder =
@@ -224,9 +220,9 @@ static Status run(Init *init) {
     return status == OK ? init_folder_commit(&init->folder) : status;
 }
 
-int init_command_run(int argc, char **argv) {
+int init_command_run(const Arguments *arguments) {
     Init init = {.arena = arena_new()};
-    Status status = init_arguments_parse(argc, argv, &init.error, &init.arguments);
+    Status status = init_arguments_read(arguments, &init.error, &init.arguments);
     if (status == OK)
         status = run(&init);
     if (status == OK)

@@ -2,5 +2,7 @@
  * certificates. It contacts nobody. */
 #pragma once
 
-/* argv[0] is "init". Returns the exit code: 0, or 2 after a message on stderr. */
-int init_command_run(int argc, char **argv);
+#include "cli/arguments.h"
+
+/* Returns the exit code: 0, or 2 after a message on stderr. */
+int init_command_run(const Arguments *arguments);

@@ -1,4 +1,4 @@
-#include "server/config/near_name.h"
+#include "base/near_name.h"
 
 #include <string.h>
 
