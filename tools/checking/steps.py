@@ -23,6 +23,8 @@ GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
 LONG_FACTOR = 5  # of the seeds of a long run
 SEARCH_BATCH = 20
+# Each seed is a new process. Huge pages and larger malloc caches save a quarter of its CPU.
+SEARCH_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
 LIFE_SEEDS = (37, 86, 59, 159)  # together they have each event, and one, three and five servers
 SEARCH_SEEDS_OF_ALL = 2000  # about three minutes of CPU
 ROLLING_FROM = RELEASES[-2:]
@@ -223,7 +225,7 @@ def sim_search(context: Context) -> None:
     first = zlib.crc32(code) * 1_000_000
     starts = range(first, first + _scaled(context, SEARCH_SEEDS_OF_ALL), SEARCH_BATCH)
     batches = [(start, SEARCH_BATCH) for start in starts]
-    commands(context, "sim-search", _seeds(build, {"cluster": batches}))
+    commands(context, "sim-search", _seeds(build, {"cluster": batches}), SEARCH_ENV)
 
 
 def search(context: Context) -> None:
@@ -239,7 +241,7 @@ def search(context: Context) -> None:
     def work(_: int) -> None:
         for seed in batches:
             words = [str(build.folder / program), str(seed), str(SEARCH_BATCH)]
-            command(context, "search", f"{SEARCH_BATCH} seeds from {seed}", words)
+            command(context, "search", f"{SEARCH_BATCH} seeds from {seed}", words, SEARCH_ENV)
             done.append(seed)
             if context.tally.failures or time.monotonic() > end:
                 return
