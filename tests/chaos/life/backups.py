@@ -1,6 +1,7 @@
 """Events that restore a backup: docs/operations/backup.md."""
 
 import json
+from datetime import UTC, datetime
 
 from life.hosts import Host
 from life.maintenance import take_down, victims
@@ -31,18 +32,35 @@ def restore(life, whom):
 
 
 def restore_to_a_time(life):
-    """That of the last backup but one."""
+    """A moment between two backups. If --list shows a gap there, the time of the first."""
     saved = back_up(life)
     time = report(life, "restore", "--plan")["time"]
+    with life.paused():
+        between, moment = {each: each.model.copy() for each in life.applications}, datetime.now(UTC)
+    life.work()
     back_up(life)
+    if all(datetime.fromisoformat(gap["to"]) < moment for gap in report(life, "backup", "--list")["gaps"]):
+        saved, time = between, moment.isoformat()
+        life.tell("  between two backups")
     restore_servers(life, "all", saved, "--at", time)
 
 
-def restore_servers(life, whom, saved, *flags):
+def restore_on_other_hosts(life):
+    """They have other addresses and store paths. The operator then removes the history of the lost hosts."""
+    restore_servers(life, "all", back_up(life), replace=Host.move)
+    back_up(life)
+    backups = report(life, "backup", "--list")["backups"]
+    for history in {backup["history"] for backup in backups} - {max(backups, key=lambda backup: backup["time"])["history"]}:
+        report(life, "backup", "--remove-history", history)
+
+
+def restore_servers(life, whom, saved, *flags, replace=lambda node: node.volume.replace()):
     """A minority catches up with the others. All together go back to the backup."""
     take_down(life, nodes := victims(life, whom))
     for node in nodes:
-        node.volume.replace()
+        replace(node)
+    for node in nodes:
+        node.configure(life.nodes)
         life.holdwater("restore", "-c", node.conf_path, *flags, codes=life.store_codes([node]))
     if not life.running():
         with life.paused():

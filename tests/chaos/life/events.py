@@ -34,6 +34,7 @@ EVENTS = {
     "restore": Event(backups.restore, 1.5, "0.3.0", {"whom": ("all", "all", "minority")}),
     "restore stream": Event(backups.restore_stream, 0.5, "0.3.0"),
     "restore to a time": Event(backups.restore_to_a_time, 0.5, CURRENT),
+    "restore on other hosts": Event(backups.restore_on_other_hosts, 0.5, CURRENT),
     "drill": Event(backups.drill, 0.3, CURRENT),
     "rehearse": Event(backups.rehearse, 0.5, CURRENT),
     "overwrite": Event(space.overwrite, 0.7, CURRENT, {"percent": (50, 60, 68)}),

@@ -10,6 +10,7 @@ from certs import Certs
 from life import releases
 from life.pipeline import Pipeline
 from life.volume import MIB, Volume
+from network import Machine
 from nodes import Node
 from rig import ACCOUNTS
 from server import HANG_S, until
@@ -42,9 +43,22 @@ class Host(Node):
         self.site, self.name, self.release, self.port = site, name, release, 4222
         site.hosts.append(self)
         self.conf_path = Path(self.dir, "server.conf")
-        self.volume = Volume(self.dir, site.settings.volume_mib * MIB)
-        if site.settings.memory_mib:
-            self.machine.prefix += ["prlimit", f"--data={site.settings.memory_mib * MIB}"]
+        self.equip(self.dir)
+
+    def equip(self, folder):
+        settings = self.site.settings
+        self.volume = Volume(folder, settings.volume_mib * MIB)
+        if settings.memory_mib:
+            self.machine.prefix += ["prlimit", f"--data={settings.memory_mib * MIB}"]
+
+    def move(self):
+        """A stopped server gets a new machine, and an empty volume at another path."""
+        self.volume.close()
+        self.machine = Machine(next(self.site.numbers))
+        self.address = self.machine.address
+        self.monitor = f"http://{self.address}:8222"
+        (folder := Path(self.dir, self.address)).mkdir()
+        self.equip(folder)
 
     @property
     def url(self):

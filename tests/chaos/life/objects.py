@@ -24,7 +24,7 @@ class Objects(Application):
 
     def request(self, node, method, path, body=None):
         """(status, version id, body); the status is None without a whole response."""
-        connection = self.connections[node] = self.connections.get(node) or node.s3()
+        connection = self.connections[node.address] = self.connections.get(node.address) or node.s3()
         try:
             connection.request(method, f"/{BUCKET}{path}", body)
             response = connection.getresponse()
