@@ -266,6 +266,18 @@ static void change_target(ServerBackup *backup, Slice target, Slice endpoint) {
     backup->hold_from = status->last_segment;
 }
 
+/* Without a schedule, the backup that lets the new key open the earlier ones may never come. */
+static void ask_for_backup_with_new_key(ServerBackup *backup) {
+    BackupStatus *status = &backup->status;
+
+    if (status->every_ns || !status->last_success_ns || status->last_error.len)
+        return;
+    buf_append_lit(&status->last_error, "the backups may open only with the previous store key. "
+                                        "Keep that key until `holdwater backup --cluster` has run");
+    if (backup_status_save(status, backup->server->store_dir) != OK)
+        LOG_WARNING("a restart forgets that a backup with the new key is due", "%s", "");
+}
+
 void server_configure_backup(Server *server) {
     const BackupBlock *block = &server->options->backup;
     ServerBackup *backup = server->backup;
@@ -278,7 +290,8 @@ void server_configure_backup(Server *server) {
     backup_thread_write_target(&target, server->options);
     const uint64_t settings =
         hash_of_settings(buf_slice(&target), block, server->options->jetstream.key_mark);
-    if (settings != backup->settings && backup->running) {
+    const bool has_changed = settings != backup->settings;
+    if (has_changed && backup->running) {
         backup_thread_stop(backup->running);
         vec_push(&backup->stopped, ((Stopped){backup->running, hash_of_target(backup)}));
         backup->running = NULL;
@@ -297,6 +310,8 @@ void server_configure_backup(Server *server) {
         next_multiple(backup, status->last_success_ns) != next_multiple(backup, clock_wall_ns());
     /* Only a backup lets a new key open the earlier ones. */
     const bool may_have_new_key = server->options->jetstream.key_before.len > 0;
+    if (may_have_new_key && has_changed)
+        ask_for_backup_with_new_key(backup);
     backup->retry_s = 0;
     plan(backup, has_missed || may_have_new_key ? CATCH_UP_S : 0);
     if (status->every_ns && due_before_ns < backup->due_ns) /* no reload puts a backup off */

@@ -239,3 +239,16 @@ def a_backup_follows_a_key_change(context):
             reload(server, block)
         until(lambda: server.log_text().count("backup finished") > count, server.log_text)
         subprocess.run([server.binary, "backup", "--verify", "-c", conf], check=True, capture_output=True)
+
+
+@test()
+def a_key_change_without_a_schedule_warns_until_a_backup(context):
+    with tempfile.TemporaryDirectory() as folder, serve(context, f'to: "{folder}", every: off', jetstream="key: old\n") as server:
+        write(server), back_up(server)
+        for keys in "key: new, prev_key: old\n", "key: new\n":
+            server.stop()
+            server.jetstream = keys
+            server.start()
+            assert "previous store key" in until_status(server, "last_error")
+        back_up(server)
+        assert "last_error" not in status(server)
