@@ -75,6 +75,15 @@ def a_drill_fails_on_an_old_or_corrupt_backup(context):
 
 
 @test()
+def a_drill_fails_if_there_is_nothing_to_read(context):
+    with new_site(context) as site, Wire(site.server.port) as wire:
+        site.put("a")
+        assert wire.api("STREAM.DELETE.S")["success"]
+        site.back_up()
+        assert "have no stream" in drill(site, TO, code=1)
+
+
+@test()
 def a_drill_that_is_stopped_removes_its_folder(context):
     with new_site(context) as site:
         site.put("a"), site.back_up()

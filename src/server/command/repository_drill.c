@@ -197,6 +197,8 @@ static void judge(Drill *drill) {
         if (drill->streams.at[i]->copies == 0)
             buf_printf(&drill->errors, "%.*s: no backup has a complete replica\n",
                        SLICE_ARG(drill->streams.at[i]->label));
+    if (drill->streams.len == 0)
+        buf_append_lit(&drill->errors, "the backups have no stream\n");
     report_lines(&drill->errors, false, NULL, "no complete backup of server",
                  &drill->source.missing);
     if (every_s && age_s(drill) > 2 * every_s + AGE_GRACE_S)
