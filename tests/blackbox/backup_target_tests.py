@@ -125,6 +125,24 @@ def a_backup_beside_many_chunks_lists_them_once(context):
         with site.s3.intercepted(lambda request: paths.append(request.path)):
             site.back_up()
         assert sum(path.endswith(f"{folder.name}%2F") for path in paths) == 1, paths
+        assert sum(path.endswith("manifests%2F") for path in paths) == 1, paths
+
+
+@test()
+def a_backup_leaves_what_another_history_has_written_meanwhile(context):
+    with new_site(context) as site:
+        site.put("a"), site.back_up(), site.back_up()
+        site.run("restore", TO, copy := site.store.with_name("copy"))
+        site.put("b")
+        waiting = [copy]
+
+        def meanwhile(request):
+            if is_log_chunk(request, "PUT") and waiting:
+                site.run("backup", waiting.pop(), TO)
+
+        with site.s3.intercepted(meanwhile):
+            assert site.back_up(*KEEP_TWO)["backups_removed"] and not waiting
+        site.run("backup", "--verify", TO)
 
 
 @test()

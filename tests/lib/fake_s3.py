@@ -15,7 +15,9 @@ def error(status, code):
 
 def listing(bucket, query, archived):
     prefix, after = query.get("prefix", ""), query.get("continuation-token", "")
-    paths = sorted(path for path in (bucket / prefix).glob("*") if path.name > after)
+    start = prefix.rpartition("/")[2]
+    prefix = prefix.removesuffix(start)
+    paths = sorted(path for path in (bucket / prefix).glob(f"{start}*") if path.name > after)
     text = f"<IsTruncated>{str(len(paths) > PAGE).lower()}</IsTruncated>"
     for path in paths[:PAGE]:
         if path.is_dir():

@@ -185,7 +185,7 @@ static Status check_chunks(Run *run, const Manifest *manifest) {
 
 /* A clone of this machine has the same series, and no lock reaches it. */
 static Status check_alone(Run *run, const BackupName *name) {
-    Status status = repository_list(&run->repository);
+    Status status = repository_list_more(&run->repository, run->series, name->number);
     for (size_t i = 0; i < run->repository.backups.len && status == OK; i++) {
         const BackupName *other = &run->repository.backups.at[i];
         if (is_own(run, other) && other->number >= name->number && other->time_ns != name->time_ns)
@@ -204,10 +204,11 @@ static Status prepare_series(Run *run, uint64_t number) {
     Status status = repository_index_mark_folder(repository);
     if (status == OK && !repository_newest(repository, run->series))
         status = repository_index_write(repository, run->series, &run->lost);
-    if (status == OK &&
-        repository_history_at(repository, run->series, number).id != mark.history.id)
-        status = target_put(run->target, repository_mark_path(repository, &mark), LIT(""));
-    return status;
+    if (status != OK ||
+        repository_history_at(repository, run->series, number).id == mark.history.id)
+        return status;
+    vec_push(&repository->marks, mark);
+    return target_put(run->target, repository_mark_path(repository, &mark), LIT(""));
 }
 
 static Status commit(Run *run, const Manifest *manifest) {
@@ -373,6 +374,17 @@ static Status back_up(Run *run) {
     return status;
 }
 
+/* Another store may have made a backup during this one, and retention must see that it is alive. */
+static Status list_again_if_shared(Repository *repository) {
+    SeriesList all = {0};
+    Status status = repository_list_series(repository, &all);
+
+    if (status == OK && all.len > 1)
+        status = repository_list(repository);
+    vec_done(&all);
+    return status;
+}
+
 /* Retention also follows a failure, so that a lower `keep` makes room in a full target. */
 static void back_up_and_expire(Run *run) {
     BackupResult *result = run->result;
@@ -392,6 +404,8 @@ static void back_up_and_expire(Run *run) {
         &run->lost};
     if (status != OK) /* the listing may be partial or outdated */
         status = repository_list(&run->repository);
+    else
+        status = list_again_if_shared(&run->repository);
     if (status == OK)
         status = retention_run(&request, &result->backups_removed);
     if (result->code == STORE_NOT_DONE || status == ERR_CLOSED)

@@ -1,6 +1,7 @@
 #include "server/backup/repository.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 
 #include "base/hash.h"
 #include "base/sort.h"
@@ -91,6 +92,27 @@ Status repository_list(Repository *repository) {
     Status status = target_list(repository->target, repository_path(repository, "manifests/"),
                                 on_manifest, repository);
     backup_names_sort(&repository->backups);
+    repository_assign_histories(repository);
+    return status;
+}
+
+static void on_further_manifest(void *cookie, const TargetEntry *entry) {
+    BackupNames *backups = cookie;
+    BackupName name;
+
+    if (entry->is_folder || !backup_name_parse(entry->name, &name) ||
+        backup_names_have(backups, &name))
+        return;
+    vec_push(backups, name);
+    backup_names_sort(backups);
+}
+
+Status repository_list_more(Repository *repository, Series series, uint64_t number) {
+    (void)repository_path(repository, "manifests/");
+    series_write(&repository->path, series);
+    buf_printf(&repository->path, "_%" PRIu64 "_", number);
+    const Status status = target_list(repository->target, buf_text(&repository->path),
+                                      on_further_manifest, &repository->backups);
     repository_assign_histories(repository);
     return status;
 }

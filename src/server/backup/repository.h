@@ -45,6 +45,8 @@ void repository_init(Repository *repository, Target *target, Slice folder);
 void repository_done(Repository *repository);
 /* Fills backups anew. */
 MUST_CHECK Status repository_list(Repository *repository);
+/* Lists only the backups of that series with that number, and adds those that are new. */
+MUST_CHECK Status repository_list_more(Repository *repository, Series series, uint64_t number);
 /* NULL: the series has no backup. */
 const BackupName *repository_newest(const Repository *repository, Series series);
 /* NULL: that history owns none. */

@@ -42,6 +42,8 @@ static bool read_page(const XmlElement *root, Slice prefix, TargetEach *each, vo
 Status s3_listing_parse(Slice xml, Slice prefix, TargetEach *each, void *cookie, Buf *out_token) {
     Arena *arena = arena_new();
     const XmlElement *root;
+    while (prefix.len && !slice_ends_with(prefix, LIT("/")))
+        prefix.len--;
     const bool is_good =
         xml_parse(xml, arena, &root) == OK && read_page(root, prefix, each, cookie, out_token);
     arena_free(arena);

@@ -111,7 +111,7 @@ Status target_remove(Target *target, const char *path) {
     return status == ERR_NOT_FOUND ? OK : status;
 }
 
-Status target_list(Target *target, const char *folder, TargetEach *each, void *cookie) {
+Status target_list(Target *target, const char *prefix, TargetEach *each, void *cookie) {
     Status status = target_check_stop(target);
-    return status == OK ? target->ops->list(target, folder, each, cookie) : status;
+    return status == OK ? target->ops->list(target, prefix, each, cookie) : status;
 }

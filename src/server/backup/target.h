@@ -56,5 +56,6 @@ typedef struct TargetEntry {
     bool is_folder, is_archived;
 } TargetEntry;
 typedef void TargetEach(void *cookie, const TargetEntry *entry);
-/* One level, in no order. folder is "" or ends with a slash; one that is absent is empty. */
-MUST_CHECK Status target_list(Target *target, const char *folder, TargetEach *each, void *cookie);
+/* One level, in no order. Up to its last slash, prefix is the folder; one that is absent is empty.
+ * The names begin with the rest. */
+MUST_CHECK Status target_list(Target *target, const char *prefix, TargetEach *each, void *cookie);

@@ -56,6 +56,7 @@ static Status remove_file(Target *target, const char *name) {
 typedef struct Listing {
     Target *target;
     const char *folder;
+    Slice start; /* of the names */
     TargetEach *each;
     void *cookie;
     Status status;
@@ -63,6 +64,8 @@ typedef struct Listing {
 
 static void on_name(void *cookie, const char *name, bool is_dir) {
     Listing *listing = cookie;
+    if (!slice_starts_with(slice_of_text(name), listing->start))
+        return;
     CLEANUP(path_free) char *path = path_join(listing->folder, name);
     TargetEntry entry = {slice_of_text(name), .is_folder = is_dir};
     Status status = is_dir ? OK : path_file_bytes(path, &entry.bytes);
@@ -72,9 +75,11 @@ static void on_name(void *cookie, const char *name, bool is_dir) {
         listing->status = explain(listing->target, status, "read", path);
 }
 
-static Status list_folder(Target *target, const char *folder, TargetEach *each, void *cookie) {
+static Status list_folder(Target *target, const char *prefix, TargetEach *each, void *cookie) {
+    const char *slash = strrchr(prefix, '/'), *start = slash ? slash + 1 : prefix;
+    CLEANUP(path_free) char *folder = mem_copy(prefix, (size_t)(start - prefix));
     CLEANUP(path_free) char *path = path_join(target_name(target), folder);
-    Listing listing = {target, path, each, cookie, OK};
+    Listing listing = {target, path, slice_of_text(start), each, cookie, OK};
     if (path_state(path) == PATH_ABSENT)
         return OK;
     return disk_list(path, on_name, &listing) == OK ? listing.status

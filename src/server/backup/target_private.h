@@ -7,7 +7,7 @@ typedef struct TargetOps {
     Status (*put)(Target *target, const char *path, Slice bytes);
     Status (*get)(Target *target, const char *path, size_t bytes_max, Buf *out);
     Status (*remove)(Target *target, const char *path);
-    Status (*list)(Target *target, const char *folder, TargetEach *each, void *cookie);
+    Status (*list)(Target *target, const char *prefix, TargetEach *each, void *cookie);
 } TargetOps;
 
 typedef struct S3Client S3Client;
