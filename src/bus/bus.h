@@ -17,6 +17,7 @@
 #include "base/map.h"
 #include "base/shared.h"
 #include "base/slice.h"
+#include "bus/author.h"
 #include "io/worker.h"
 
 typedef struct Bus Bus;
@@ -58,6 +59,7 @@ typedef struct Message {
     /* With VIA_PEER or VIA_HUB: the other server sent it after this time of our clock_mono_ns. */
     uint64_t sent_after_ns;
     uint64_t generation; /* generation.h; 0: it is published on this worker now */
+    Author author;       /* read it with message_author */
 } Message;
 
 /* The message if it has an owner, else a copy in *room that has one. NULL: it has neither owner nor
@@ -102,6 +104,8 @@ typedef struct PortOps {
     void (*describe)(Port *port, Buf *out);
     /* Optional. Describes the port in advisories: a JSON object. */
     void (*identify)(Port *port, Buf *out);
+    /* Optional. The author of what the port publishes; without it, Message.author counts. */
+    Author (*author)(Port *port);
     /* Optional, for services of other accounts: the port's round trip time (0 = not known), and its
      * user's JWT (empty = none that may be shown). */
     uint64_t (*rtt_ns)(Port *port);
@@ -151,6 +155,12 @@ struct Port {
      * they apply to none: see sub_lift_denials. */
     Shared *denials;
 };
+
+/* Borrowed for the call. Whoever keeps a message, or passes it on without `from`, copies this. */
+static inline Author message_author(const Message *message) {
+    Port *from = message->from;
+    return from && from->ops->author ? from->ops->author(from) : message->author;
+}
 
 /* A subscription. Made by sub_new, owned by its port, freed by sub_remove.
  *

@@ -15,6 +15,10 @@ static void identify(Port *port, Buf *out) {
     crossing_write_info(CONTAINER_OF(port, Crossing, port), out);
 }
 
+static Author author(Port *port) {
+    return author_of(AUTHOR_ACCOUNT, account_name(CONTAINER_OF(port, Crossing, port)->source));
+}
+
 static uint64_t rtt_ns(Port *port) {
     return port_rtt_ns(CONTAINER_OF(port, Crossing, port)->first->from);
 }
@@ -83,8 +87,11 @@ static bool is_unchecked(Port *port, Slice subject) {
 static const Rights crossing_rights = {
     .grant = grant, .may_subscribe = may_subscribe, .is_unchecked = is_unchecked};
 
-const PortOps CROSSING_OPS = {
-    .kind = PORT_IMPORT, .identify = identify, .rtt_ns = rtt_ns, .rights = &crossing_rights};
+const PortOps CROSSING_OPS = {.kind = PORT_IMPORT,
+                              .identify = identify,
+                              .author = author,
+                              .rtt_ns = rtt_ns,
+                              .rights = &crossing_rights};
 
 static const Crossing *crossing_of(Port *port) {
     return port_is_crossing(port) ? CONTAINER_OF(port, Crossing, port) : NULL;

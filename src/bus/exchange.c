@@ -44,9 +44,11 @@ typedef struct MessageItem {
     uint8_t via;
     uint32_t origin, deliveries, requester;
     uint64_t sent_after_ns, generation;
+    Author author;
     const char *headers, *payload;
     uint32_t to_len, subject_len, reply_len, headers_len, payload_len, picks_size;
-    char text[]; /* to, subject, reply, picks (length of 2 bytes and name each), headers, payload */
+    /* to, subject, reply, picks (length of 2 bytes and name each), author, headers, payload */
+    char text[];
 } MessageItem;
 
 typedef struct CreditItem {
@@ -280,12 +282,13 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     bool is_shared = held != NULL;
     if (is_shared)
         message = held;
+    const Author author = message_author(message);
     size_t picks_size = 0;
     for (size_t i = 0; i < pick_count; i++)
         if (picks[i].worker == to_worker)
             picks_size += sizeof(uint16_t) + picks[i].queue.len;
     size_t size = offsetof(MessageItem, text) + to.len + message->subject.len + message->reply.len +
-                  picks_size + message->headers.len;
+                  picks_size + author.name_len + message->headers.len;
     if (!is_shared)
         size += message->payload.len;
 
@@ -315,6 +318,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
         uint16_t len = (uint16_t)picks[i].queue.len;
         at = bytes_put(bytes_put(at, slice_from(&len, sizeof len)), picks[i].queue);
     }
+    item->author = author_of(author.kind, bytes_keep(&at, author_name(author)));
     item->headers = at;
     at = bytes_put(at, message->headers);
     item->payload = is_shared ? message->payload.ptr : at;
@@ -428,6 +432,7 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
         .via = item->via,
         .sent_after_ns = item->sent_after_ns,
         .generation = item->generation,
+        .author = item->author,
     };
     if (item->trace)
         message.trace = trace_part_new(bus->home, item->trace, from, item->is_trace_only);

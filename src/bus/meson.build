@@ -1,5 +1,5 @@
 bus_sources = files(
-  'arrival.c', 'bus.c', 'congestion.c', 'crossing.c', 'delivery.c', 'denials.c', 'exchange.c',
+  'arrival.c', 'author.c', 'bus.c', 'congestion.c', 'crossing.c', 'delivery.c', 'denials.c', 'exchange.c',
   'extensions.c', 'forwards.c', 'group_parts.c', 'import.c', 'interest.c', 'latency.c', 'mapping.c',
   'match_cache.c', 'message.c', 'publish.c', 'query.c', 'ref_table.c', 'reroute.c', 'response.c',
   'service.c', 'shadow.c', 'subject_interest.c', 'trace.c', 'trace_report.c', 'unheard.c',
@@ -9,7 +9,7 @@ bus_lib = static_library('bus', bus_sources, include_directories: inc, dependenc
 bus_dep = declare_dependency(link_with: bus_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])
 
 bus_tests = [
-  'bus_far_test', 'bus_test', 'bus_threads_test', 'denials_test', 'exchange_test', 'interest_test',
+  'bus_far_test', 'author_test', 'bus_test', 'bus_threads_test', 'denials_test', 'exchange_test', 'interest_test',
   'mapping_test', 'ref_table_test', 'request_test',
 ]
 foreach name : bus_tests

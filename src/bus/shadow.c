@@ -156,6 +156,8 @@ void shadow_deliver(Sub *shadow, Slice to, const Message *message) {
     Buf room = scratch_take(imports);
     Slice local = renaming_to_local(link->import->renaming, to, &room);
     Message seen = imported(message, to, local);
+    if (port->ops->kind == PORT_STREAM)
+        seen.author = author_of(AUTHOR_ACCOUNT, account_name(link->import->exporter));
     if ((seen.trace == NULL || cross_with_trace(link->import, local, &seen)) &&
         sub_may_have(original, local, &seen, NULL) &&
         (seen.trace == NULL || trace_port(seen.trace, shadow, &seen, NULL))) {

@@ -127,6 +127,7 @@ typedef struct LinkSetup {
     uint64_t peer_jetstream_id;
     uint16_t port;
     bool takes_congestion, takes_reroutes, takes_withdrawals, takes_generations, takes_raft_lanes;
+    bool takes_authors;
     bool is_dialled;
     bool checks_extensions;
     Compression offered;    /* by this side: in the handshake, or since a reload */

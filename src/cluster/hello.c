@@ -22,6 +22,7 @@ static const JsonField hello_fields[] = {
     FLAG(reroutes),
     FLAG(withdrawals),
     FLAG(generations),
+    FLAG(authors),
     FLAG(raft_lanes),
     FLAG(checks_extensions),
     TEXT(compression),

@@ -53,6 +53,10 @@ bool link_checks_extensions(const PeerLink *link) {
     return link->setup->checks_extensions;
 }
 
+bool link_takes_authors(const PeerLink *link) {
+    return link->setup->takes_authors;
+}
+
 bool link_takes_generations(const PeerLink *link) {
     return link->setup->takes_generations;
 }

@@ -141,6 +141,8 @@ bool link_takes_reroutes(const PeerLink *link);
 bool link_takes_withdrawals(const PeerLink *link);
 /* The same for the frames of peer_generation.c. */
 bool link_takes_generations(const PeerLink *link);
+/* The same for FRAME_AUTHOR, and the author of a FRAME_CALL. */
+bool link_takes_authors(const PeerLink *link);
 /* The other server checks the permissions of its clients for extensions; older releases do not. */
 bool link_checks_extensions(const PeerLink *link);
 

@@ -1,4 +1,5 @@
 /* Sends messages to the other servers of the cluster, and publishes those that they send. */
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "bus/reroute.h"
@@ -102,6 +103,38 @@ static const char *objection(Port *port, Slice to, const Message *message, const
     return from && (from->ops->kind == PORT_PEER || from->ops->kind == PORT_HUB) ? "" : NULL;
 }
 
+/* ---- authors ---- */
+
+static void keep_author(LaneAuthor *kept, AuthorKind kind, Slice name) {
+    kept->kind = kind;
+    buf_clear(&kept->name);
+    buf_append(&kept->name, name);
+}
+
+/* Messages come in runs from one login, so only a change is sent. */
+static inline void tell_author(PeerLane *lane, Author author) {
+    const Slice name = author_name(author);
+
+    if ((author.kind == lane->author_out.kind &&
+         slice_equal(name, buf_slice(&lane->author_out.name))) ||
+        !link_takes_authors(lane->link))
+        return;
+    keep_author(&lane->author_out, author.kind, name);
+    char *to = link_reserve(lane->link, FRAME_AUTHOR, 1 + name.len);
+    *to = (char)author.kind;
+    bytes_put(to + 1, name);
+    link_commit(lane->link, 1 + name.len);
+}
+
+bool peer_on_author(PeerLane *lane, Slice body) {
+    if (body.len == 0 || body.len > 1 + UINT16_MAX)
+        return false;
+    const uint8_t kind = (uint8_t)body.ptr[0];
+    keep_author(&lane->author_in, kind < AUTHOR_KINDS ? kind : AUTHOR_UNKNOWN,
+                slice_from_at(body, 1));
+    return true;
+}
+
 /* ---- out ---- */
 
 /* Takes one byte more than message_frame_room at most. */
@@ -176,6 +209,7 @@ static void forward(Port *port, const Forwarding *forwarding) {
         message_generation(forwarding->message, peer->lane->ports->generation);
     if (__builtin_expect(generation != peer->lane->generation_out, 0))
         peer_tell_generation(peer->lane, generation);
+    tell_author(peer->lane, message_author(forwarding->message));
     if (__builtin_expect(peer->is_walking, 0) && forwarding->message->reply.len)
         peer_tell_of_inbox(peer, forwarding->message->reply);
     if (__builtin_expect(forwarding->message->trace == NULL, 1)) {
@@ -235,6 +269,7 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner, un
         .from = &peer->port,
         .sent_after_ns = link_sent_after_ns(peer->lane->link),
         .generation = peer->lane->generation_in,
+        .author = author_of(peer->lane->author_in.kind, buf_slice(&peer->lane->author_in.name)),
     };
     if (frame->queues.len > 3 * QUEUES_AT_HAND) /* a name takes 3 bytes at least */
         names = arena_alloc(peer->port.home->turn, frame->queues.len / 3 * sizeof *names);

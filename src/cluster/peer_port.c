@@ -151,6 +151,7 @@ static void on_up(void *cookie, PeerLink *link) {
     lane->counts = link_counts(link);
     lane->kind = peer_cluster(link_peer(link)).len ? LINK_GATEWAY : LINK_ROUTE;
     lane->relays = lane->has_relayed = ports->relays[peer_index(link_peer(link))];
+    lane->author_in.kind = link_takes_authors(link) ? AUTHOR_SERVER : AUTHOR_UNKNOWN;
     task_init(&lane->tell_task, run_tell);
     *lane_of(ports, link) = lane;
     for (size_t i = 0; i < ports->account_count; i++)
@@ -262,6 +263,8 @@ static void lane_free(PeerLane *lane) {
     task_cancel(&lane->tell_task);
     vec_done(&lane->telling);
     vec_done(&lane->askers);
+    buf_done(&lane->author_in.name);
+    buf_done(&lane->author_out.name);
     mem_free(lane->at);
     mem_free(lane);
 }
@@ -345,6 +348,9 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         break;
     case FRAME_REROUTED:
         is_good = peer_on_rerouted(lane, body, owner);
+        break;
+    case FRAME_AUTHOR:
+        is_good = peer_on_author(lane, body);
         break;
     case FRAME_INTEREST:
     case FRAME_WITHDRAWAL:

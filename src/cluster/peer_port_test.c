@@ -114,6 +114,9 @@ bool link_takes_reroutes(const PeerLink *link) {
 bool link_checks_extensions(const PeerLink *link) {
     return !link->is_of_old_release;
 }
+bool link_takes_authors(const PeerLink *link) {
+    return !link->is_of_old_release;
+}
 bool link_takes_generations(const PeerLink *link) {
     return !link->is_of_old_release;
 }

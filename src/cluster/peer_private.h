@@ -20,6 +20,7 @@ enum {
     FRAME_GENERATION, /* that of the messages that follow */
     FRAME_SYNC,       /* the receiver raises its workers to it */
     FRAME_SYNCED,     /* the answer, in order: the highest of its workers */
+    FRAME_AUTHOR,     /* of the messages that follow: u8 AuthorKind | name */
 };
 
 enum {
@@ -57,6 +58,12 @@ typedef struct PeerPort {
     DrainWait stream_wait;                        /* for the end of congested_here */
 } PeerPort;
 
+/* Zeroed, it is the server. */
+typedef struct LaneAuthor {
+    AuthorKind kind;
+    Buf name;
+} LaneAuthor;
+
 /* One lane to another server, while it is up. */
 struct PeerLane {
     PeerPorts *ports;
@@ -72,6 +79,7 @@ struct PeerLane {
     bool has_relayed; /* it may have been sent that interest */
     uint64_t serial;  /* counts the lanes of this worker, from 1 */
     uint64_t generation_in, generation_out; /* of the last message in each direction */
+    LaneAuthor author_in, author_out;       /* likewise */
     VEC(GenerationAsker) askers;            /* wait for FRAME_SYNCED; a silent link closes */
     uint64_t loss_check_ns, drop_until_ns;  /* peer_lost.c */
 };
@@ -111,6 +119,7 @@ extern const PortOps PEER_PORT_OPS[LINK_KINDS];
 /* False: the body was no message. */
 bool peer_on_message(PeerLane *lane, Slice body, Shared *owner);
 bool peer_on_rerouted(PeerLane *lane, Slice body, Shared *owner);
+bool peer_on_author(PeerLane *lane, Slice body);
 
 /* peer_congestion.c */
 /* After a message from peer: tells it to pause its publishers if subject is congested here. */

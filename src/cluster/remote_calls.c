@@ -19,9 +19,10 @@ enum {
 enum { TELL_PULSE = 0, TELL_CLOCK = 255 };
 
 enum { CALL_PARTS = 7 }; /* account, subject, reply, client, presence, headers, payload */
+enum { TAIL_PARTS = 2 }; /* origin, author */
 
 /* Little-endian, as all that these servers write. The parts stand behind it, and then the request's
- * origin (u32) unless that is 0. */
+ * origin (u32) and its author. Without an author, an origin of 0 is left out. */
 typedef struct __attribute__((packed)) CallHead {
     uint64_t catalog_index;
     uint32_t len[CALL_PARTS];
@@ -65,17 +66,24 @@ static void set_parts(const Account *account, const RemoteRequest *request, Call
     memcpy(out_parts, parts, sizeof parts);
 }
 
+/* Sets TAIL_PARTS parts, and returns how many of them are sent. */
+static size_t set_tail(const PeerLink *link, const RemoteRequest *request, Slice *out_parts) {
+    out_parts[0] = slice_from(&request->origin, sizeof request->origin);
+    out_parts[1] = request->author;
+    return request->author.len && link_takes_authors(link) ? TAIL_PARTS : request->origin != 0;
+}
+
 static bool send(void *cookie, Account *account, const RemoteServer *server,
                  const RemoteRequest *request) {
     PeerLink *link = lane_to(cookie, remote_server_name(server), account);
-    Slice parts[2 + CALL_PARTS];
+    Slice parts[1 + CALL_PARTS + TAIL_PARTS];
     CallHead head;
 
     if (!link)
         return false;
     set_parts(account, request, &head, parts);
-    parts[1 + CALL_PARTS] = slice_from(&request->origin, sizeof request->origin);
-    link_send(link, FRAME_CALL, parts, 1 + CALL_PARTS + (request->origin != 0), NULL);
+    const size_t tail = set_tail(link, request, parts + 1 + CALL_PARTS);
+    link_send(link, FRAME_CALL, parts, 1 + CALL_PARTS + tail, NULL);
     return true;
 }
 
@@ -90,15 +98,15 @@ static RemoteOffer offer(void *cookie, Account *account, Slice server, const Rem
         return OFFER_NO_LINK;
     if (link_is_congested(link) && !insists)
         return OFFER_CONGESTED;
-    Slice *parts = arena_alloc(calls->home->turn, count * sizeof *parts);
-    Shared **owners = arena_zalloc(calls->home->turn, count * sizeof(Shared *));
+    Slice *parts = arena_alloc(calls->home->turn, (count + TAIL_PARTS) * sizeof *parts);
+    Shared **owners = arena_zalloc(calls->home->turn, (count + TAIL_PARTS) * sizeof(Shared *));
     set_parts(account, request, &head, parts);
     for (size_t i = 0; i < piece_count; i++) {
         parts[1 + CALL_PARTS + i] = pieces[i].bytes;
         owners[1 + CALL_PARTS + i] = pieces[i].owner;
         head.len[CALL_PARTS - 1] += (uint32_t)pieces[i].bytes.len;
     }
-    link_send_each(link, FRAME_CALL, parts, owners, count);
+    link_send_each(link, FRAME_CALL, parts, owners, count + set_tail(link, request, parts + count));
     return OFFER_SENT;
 }
 
@@ -194,8 +202,10 @@ static bool read_call(Slice body, Slice *out_account, RemoteRequest *out) {
     out->catalog_index = head.catalog_index;
     out->stage = head.stage;
     out->hops = head.hops;
-    (void)bytes_cut_u32(&body, &out->origin);
-    return body.len == 0;
+    if (body.len && !bytes_cut_u32(&body, &out->origin))
+        return false;
+    out->author = body;
+    return true;
 }
 
 static void on_pulse(const RemoteCalls *calls, PeerLink *link, Slice body) {

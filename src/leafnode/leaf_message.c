@@ -19,6 +19,7 @@ static void describe(Port *port, Buf *out);
 static void identify(Port *port, Buf *out);
 static Slice origin_of(const Port *port);
 static uint64_t rtt_ns(Port *port);
+static Author author(Port *port);
 
 static const Rights rights = {
     .grant = grant, .may_subscribe = may_subscribe, .is_unchecked = is_unchecked};
@@ -27,7 +28,7 @@ static const Rights rights = {
     {                                                                                              \
         .kind = (side), .is_congested = is_congested, .describe = describe, .identify = identify,  \
         .rights = &rights, .forward = forward, .objection = objection, .origin = origin_of,        \
-        .rtt_ns = rtt_ns                                                                           \
+        .rtt_ns = rtt_ns, .author = author                                                         \
     }
 
 const PortOps LEAF_PORT_OPS = OPS_OF(PORT_LEAF), LEAF_HUB_PORT_OPS = OPS_OF(PORT_HUB);
@@ -43,6 +44,10 @@ static bool is_congested(Port *port) {
 
 static uint64_t rtt_ns(Port *port) {
     return leaf_of(port)->rtt_ns;
+}
+
+static Author author(Port *port) {
+    return author_of(AUTHOR_LEAFNODE, leaf_of(port)->name);
 }
 
 static void describe(Port *port, Buf *out) {

@@ -123,7 +123,7 @@ def a_purge_is_undone_from_its_log_line_while_the_leader_dies(context):
         assert ask(wire, "STREAM.PURGE.OBJ_o", {"filter": "$O.o.C.x"})["purged"] == 1
         for body in {"filter": "$KV.b.last"}, {"filter": "$KV.b.k0"}, {"keep": 1200}:
             ask(wire, "STREAM.PURGE.KV_b", body)
-        words += ["--at", logged_time(cluster, "stream purged"), "--keys", ">"]
+        words += ["--at", logged_time(cluster, " filter="), "--keys", ">"]
         back_up(context, cluster["n1"])
         leader = cluster[ask(wire, "STREAM.INFO.KV_b")["cluster"]["leader"]]
         other = next(member for member in cluster if member is not leader)

@@ -12,7 +12,7 @@ from full_tests import until_level_11
 from programs import Programs
 from run import test
 from server import until
-from version_tests import ONE, history, listed, plain_bucket, put, update, versioned_bucket
+from version_tests import ONE, history, listed, plain_bucket, put, set_setting, update, versioned_bucket
 from write_tests import make_bucket, until_chunks
 
 PAST = {"Date": datetime(2020, 1, 1, tzinfo=UTC)}
@@ -75,7 +75,7 @@ def rules_come_back_as_sent_and_invalid_ones_change_nothing(context):
         for where in "<Prefx>a</Prefx>", "a/", "<Prefix><a/></Prefix>":
             body = f"<Rule><Status>Enabled</Status><Filter>{where}</Filter><Expiration><Days>1</Days></Expiration></Rule>"
             assert servers.request("PUT", "/one?lifecycle", f"<LifecycleConfiguration>{body}</LifecycleConfiguration>".encode()).code == "MalformedXML"
-        assert "error" in update(servers, metadata={"_holdwater.s3.lifecycle": '{"rules":[{"id":"a","days":1,"prefx":"a"}]}'})
+        assert "error" in set_setting(servers, "lifecycle", '{"rules":[{"id":"a","days":1,"prefx":"a"}]}')
         assert s3.get_bucket_lifecycle_configuration(**ONE).items() >= (minimum | {"Rules": rules}).items()
         s3.delete_bucket_lifecycle(**ONE)
         assert error_of(s3.get_bucket_lifecycle_configuration, **ONE) == "NoSuchLifecycleConfiguration"

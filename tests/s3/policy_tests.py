@@ -12,6 +12,7 @@ from programs import Programs
 from run import test
 from server import until
 from stored_keys import key, until_level
+from version_tests import set_setting
 
 DENIED, POLICY_KEY = "AccessDenied", "_holdwater.s3.policy"
 NOTHING = 'password: word, permissions { publish { deny: ">" } }'
@@ -239,7 +240,7 @@ def a_refused_policy_changes_nothing_on_either_port(context):
         ):
             refused = servers.request("PUT", "/b12?policy", text.encode())
             assert refused.code == code and reason in refused.message, refused
-            error = change_stream(servers, "UPDATE", config | {"metadata": {POLICY_KEY: text}})["error"]
+            error = set_setting(servers, "policy", text, "b12")["error"]
             assert error["err_code"] == 10052 and reason in error["description"], error
         assert servers.request("PUT", "/b12?policy").code == "MalformedPolicy"
         copy = config | {"name": "OBJ_copy", "subjects": [], "mirror": {"name": "OBJ_b12"}, "duplicate_window": 0}
@@ -251,7 +252,7 @@ def a_refused_policy_changes_nothing_on_either_port(context):
         assert servers.request("PUT", "/b12").status == 200
         refused = servers.request("PUT", "/b12?policy", PUBLIC.encode())
         assert refused.status == 501 and "level 10" in refused.message, refused
-        assert "level 10" in change_stream(servers, "UPDATE", config)["error"]["description"]
+        assert "level 10" in set_setting(servers, "policy", PUBLIC, "b12")["error"]["description"]
 
 
 @test(servers=(1,))
@@ -261,8 +262,7 @@ def only_the_public_account_has_public_buckets(context):
         other.put_object(Bucket="b12", Key="pub/a", Body=b"of B")
         refused = servers.request("PUT", "/b12?policy", PUBLIC.encode())
         assert refused.code == DENIED and 'public_account: "A"' in refused.message
-        config = servers.stream_info("b12")["config"] | {"metadata": {POLICY_KEY: PUBLIC}}
-        assert "public_account" in change_stream(servers, "UPDATE", config)["error"]["description"]
+        assert "public_account" in set_setting(servers, "policy", PUBLIC, "b12")["error"]["description"]
 
         reload(servers[0], "# options", "no_auth_user: bob")
         s3.put_bucket_policy(Bucket="b12", Policy=PUBLIC)

@@ -69,6 +69,14 @@ def update(servers, **changes):
         return wire.api("STREAM.UPDATE.OBJ_one", servers.stream_info("one")["config"] | changes)
 
 
+def set_setting(servers, name, value, bucket="one"):
+    """As a NATS client changes one S3 setting."""
+    key = f"_holdwater.s3.{name}"
+    with servers.wire() as wire:
+        body = json.dumps({"metadata": {key: value}})
+        return json.loads(wire.request(f"$JS.API.STREAM.UPDATE.OBJ_{bucket}", body, {"HW-Bucket-Key": key}).data)
+
+
 def meta_subject(name, encoding="utf-8"):
     return "$O.one.M." + base64.urlsafe_b64encode(name.encode(encoding)).decode()
 
@@ -228,7 +236,7 @@ def nothing_else_removes_versions(context):
         for change in {"max_age": 10**12}, {"discard": "old", "max_msgs": 1}, {"max_msgs_per_subject": 1}, {"allow_msg_ttl": True}:
             assert "Lifecycle rules" in update(servers, **change)["error"]["description"]
         for value in "", "enabled":
-            assert "Enabled or Suspended" in update(servers, metadata={"_holdwater.s3.versioning": value})["error"]["description"]
+            assert "Enabled or Suspended" in set_setting(servers, "versioning", value)["error"]["description"]
         assert "error" not in update(servers, metadata={})
         for config, code in ({}, "IllegalVersioningConfigurationException"), ({"Status": "Disabled"}, "MalformedXML"):
             assert error_of(s3.put_bucket_versioning, **ONE, VersioningConfiguration=config) == code
@@ -366,7 +374,7 @@ def a_cluster_below_level_10_refuses_versioning_and_rules(context):
         rules = {"Rules": [{"Status": "Enabled", "Prefix": "", "Expiration": {"Days": 1}}]}
         assert error_of(set_versioning, s3=s3) == "NotImplemented"
         assert error_of(s3.put_bucket_lifecycle_configuration, **ONE, LifecycleConfiguration=rules) == "NotImplemented"
-        assert "level" in update(servers, metadata={"_holdwater.s3.versioning": "Enabled"})["error"]["description"]
+        assert "level" in set_setting(servers, "versioning", "Enabled")["error"]["description"]
 
 
 @test(servers=(3,))

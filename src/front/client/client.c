@@ -117,6 +117,16 @@ static void on_output_dropped(Conn *conn) {
     client_remove_queue_members(client_of(conn));
 }
 
+/* A delivery to the client itself may close it, before its message has reached a stream. */
+static void keep_author(Client *client) {
+    Arena *turn = client->clients->home->turn;
+    const Author author = client_author(&client->port);
+    Author *kept = arena_alloc(turn, sizeof *kept);
+
+    *kept = author_of(author.kind, arena_copy(turn, author_name(author)));
+    client->last_author = kept;
+}
+
 /* The end as far as others can see: no subscription, not counted, no more input. */
 static void end(Client *client, CloseReason reason) {
     Clients *clients = client->clients;
@@ -154,6 +164,7 @@ static void end(Client *client, CloseReason reason) {
         account->in_bytes += client->in_bytes;
         account->out_msgs += client->out_msgs;
         account->out_bytes += client->out_bytes;
+        keep_author(client);
         client_unbind(client);
     }
 }

@@ -58,6 +58,7 @@ void client_stall_if_congested(Client *client, Slice subject, size_t payload_len
 /* The PortOps that all clients share. */
 void client_describe(Port *port, Buf *out);
 void client_identify(Port *port, Buf *out);
+Author client_author(Port *port);
 Slice client_jwt(Port *port);
 extern const Rights CLIENT_RIGHTS;
 bool client_may_publish(Port *port, Slice subject, bool is_told);

@@ -25,6 +25,7 @@ const PortOps CLIENT_PORT_OPS = {
     .is_congested = is_congested,
     .describe = client_describe,
     .identify = client_identify,
+    .author = client_author,
     .rtt_ns = client_rtt_ns,
     .jwt = client_jwt,
     .presence = client_presence,

@@ -24,7 +24,8 @@ static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
     (void)message;
 }
 
-static const PortOps left_port_ops = {.kind = PORT_CLIENT, .deliver = deliver_nothing};
+static const PortOps left_port_ops = {
+    .kind = PORT_CLIENT, .deliver = deliver_nothing, .author = client_author};
 
 /* They go first: other servers send to them until they hear of it. False: more may be left. */
 static bool remove_queue_members(ClientLeave *leave) {

@@ -64,12 +64,13 @@ struct Client {
     char *proxy;            /* key of the trusted proxy that it came through; NULL = none */
     ClientDialect *dialect; /* NULL: it speaks NATS */
     const ClientProtocol *protocol;
-    ClientMove *move;        /* NULL: it stays on this worker */
-    ClientLeave *leave;      /* NULL, or: it is closed, and some of its subscriptions are left */
-    ClientRecheck *recheck;  /* NULL, or: its subscriptions are checked against new rights */
-    LeaderWait *leader_wait; /* NULL until a request in a cluster had no responder */
-    ClosedClient *closed;    /* its row for /connz, once it is closing */
-    char *texts;             /* ip, name, lang, version, claimed user */
+    ClientMove *move;          /* NULL: it stays on this worker */
+    ClientLeave *leave;        /* NULL, or: it is closed, and some of its subscriptions are left */
+    ClientRecheck *recheck;    /* NULL, or: its subscriptions are checked against new rights */
+    LeaderWait *leader_wait;   /* NULL until a request in a cluster had no responder */
+    ClosedClient *closed;      /* its row for /connz, once it is closing */
+    const Author *last_author; /* only in the turn in which it has closed */
+    char *texts;               /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     int64_t start_wall_ns;
     uint64_t start_ns, last_ns; /* monotonic */

@@ -1,6 +1,7 @@
 /* Says who a client is: to other parts of the server, and to itself ($SYS.REQ.USER.INFO). */
 #include "auth/callout.h"
 #include "auth/jwt_user.h"
+#include "auth/user_author.h"
 #include "front/client/client_private.h"
 #include "proto/json_members.h"
 
@@ -81,6 +82,11 @@ void client_identify(Port *port, Buf *out) {
             json_add_list(out, "tags", claims->tags.at, claims->tags.count);
     }
     buf_printf(out, ",\"kind\":\"Client\",\"client_type\":\"%s\"}", client_type(client));
+}
+
+Author client_author(Port *port) {
+    const Client *client = CONTAINER_OF(port, Client, port);
+    return client->user ? auth_user_author(client->user) : *client->last_author;
 }
 
 uint64_t client_rtt_ns(Port *port) {

@@ -388,6 +388,7 @@ MqttClient *mqtt_client_new(Brokers *all) {
                  .is_congested = is_congested,
                  .describe = client_describe,
                  .identify = client_identify,
+                 .author = client_author,
                  .jwt = client_jwt,
                  .on_crossing = inbound_on_crossing,
                  .rights = &CLIENT_RIGHTS,

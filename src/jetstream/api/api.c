@@ -250,10 +250,16 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message, Sli
 
 /* Their own advisories or log lines name the client. */
 static bool names_its_client(Slice subject) {
-    return slice_starts_with(subject, LIT("$JS.API.STREAM.SNAPSHOT.")) ||
-           slice_starts_with(subject, LIT("$JS.API.STREAM.DELETE.")) ||
-           slice_starts_with(subject, LIT("$JS.API.STREAM.PURGE.")) ||
-           slice_starts_with(subject, LIT("$JS.API.STREAM.RESTORE."));
+    static const Slice verbs[] = {LIT("STREAM.SNAPSHOT."), LIT("STREAM.DELETE."),
+                                  LIT("STREAM.PURGE."),    LIT("STREAM.RESTORE."),
+                                  LIT("STREAM.UPDATE."),   LIT("ACCOUNT."),
+                                  LIT("HW.S3KEY.")};
+    const Slice tail = slice_from_at(subject, API_PREFIX.len);
+
+    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++)
+        if (slice_starts_with(tail, verbs[i]))
+            return true;
+    return false;
 }
 
 /* Only where it is wanted, since it is longer than most requests. */
@@ -421,6 +427,8 @@ static void run_call(ApiPort *port, const Message *message) {
         api_drop(call);
         return;
     }
+    if (!(call->endpoint->flags & API_READS))
+        author_text_write(&call->author, message_author(message));
     ApiError error = refuse_early(port, call);
     if (api_failed(error)) {
         api_reply_error(call, error);
@@ -454,6 +462,7 @@ static void run_remote_call(ApiPort *port, const Message *message, const RemoteR
     if (!call)
         return;
     find_endpoint(call);
+    author_text_parse(request->author, &call->author);
     call->catalog_index = request->catalog_index;
     call->stage = request->stage;
     call->hops = request->hops;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "proto/bucket.h"
 
@@ -11,6 +12,7 @@ typedef struct Republish {
     uint64_t sent_after_ns, generation;
     bool is_ours; /* this server says so if nobody wants it */
     Slice subject, reply, headers, payload;
+    Author author;
     char bytes[];
 } Republish;
 
@@ -22,6 +24,7 @@ static void republish_arrived(Worker *here, Mail *mail) {
                        .headers = again->headers,
                        .payload = again->payload,
                        .via = again->via,
+                       .author = again->author,
                        .sent_after_ns = again->sent_after_ns,
                        .generation = again->via ? again->generation : 0};
 
@@ -35,7 +38,8 @@ static void republish_arrived(Worker *here, Mail *mail) {
 /* In a later turn, since the bus is in the middle of a delivery. */
 static void republish(ApiPort *port, Slice subject, const Message *message, bool is_ours) {
     const Slice parts[] = {subject, message->reply, message->headers, message->payload};
-    size_t len = 0;
+    const Author author = message_author(message);
+    size_t len = author.name_len;
 
     for (size_t i = 0; i < 4; i++)
         len += parts[i].len;
@@ -50,6 +54,7 @@ static void republish(ApiPort *port, Slice subject, const Message *message, bool
                          .is_ours = is_ours};
     Slice *const to[] = {&again->subject, &again->reply, &again->headers, &again->payload};
     char *at = again->bytes;
+    again->author = author_of(author.kind, bytes_keep(&at, author_name(author)));
     for (size_t i = 0; i < 4; i++) {
         if (parts[i].len)
             memcpy(at, parts[i].ptr, parts[i].len);

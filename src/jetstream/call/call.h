@@ -79,6 +79,7 @@ struct ApiCall {
     bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
     bool is_lead_confirmed;    /* likewise, by a quorum of its stream (stream_confirm_lead) */
     bool is_for_leader;        /* the replica on this server cannot answer it */
+    AuthorText author;         /* who asks; not set for API_READS */
     char bytes[];              /* what the slices point into */
 };
 

@@ -18,6 +18,7 @@ static void send_call(ApiCall *call) {
         .payload = call->body,
         .client = call->client,
         .presence = call->presence,
+        .author = slice_from(call->author.bytes, call->author.len),
         .catalog_index = call->catalog_index,
         .stage = (uint8_t)call->stage,
         .hops = (uint8_t)(call->hops + 1),

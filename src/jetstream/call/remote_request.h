@@ -92,6 +92,7 @@ bool remote_server_is_called(Slice name, Slice peer);
 typedef struct RemoteRequest {
     Slice subject, reply, headers, payload;
     Slice client, presence; /* of whoever asks, as in ApiCall */
+    Slice author;           /* likewise; empty: not known */
     uint64_t catalog_index; /* what the catalog has to have applied before it is looked at */
     uint8_t stage;          /* ApiStage */
     uint8_t hops;           /* servers that have passed it on */

@@ -1,7 +1,9 @@
 #include "jetstream/catalog/bucket_settings.h"
 
 #include "base/log.h"
+#include "jetstream/catalog/catalog_private.h"
 #include "jetstream/client/requests.h"
+#include "jetstream/config/audit.h"
 #include "jetstream/config/bucket_policy.h"
 #include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/config/s3_metadata.h"
@@ -66,6 +68,39 @@ void bucket_log_public(Slice account, const StreamConfig *config, const StreamCo
                  "account=%.*s stream=%.*s", SLICE_ARG(account), SLICE_ARG(config->name));
 }
 
+/* ---- authors ---- */
+
+/* A mirror keeps its origin's headers. That of another account or domain cannot be checked here. */
+static bool mirrors_unaudited(const ApiCall *call, const StreamConfig *config) {
+    if (!config->has_mirror || config->mirror.has_external)
+        return false;
+    const Asset *origin =
+        catalog_find(call->js->catalog, account_name(call->account), config->mirror.name);
+    return origin && !audit_is_on(origin->config);
+}
+
+static ApiError check_audit(const ApiCall *call, const StreamConfig *config,
+                            const StreamConfig *old) {
+    Buf why = {0};
+
+    if (!has_new_value(config, old, LIT(AUDIT_KEY)) ||
+        slice_equal(s3_metadata_get(config, LIT(AUDIT_KEY)), LIT("false")))
+        return API_OK;
+    if (!audit_is_on(config)) {
+        buf_append_lit(&why, "must be true or false");
+    } else if (!jetstream_has_level(call->js, INTEGRITY_LEVEL)) {
+        buf_append_lit(&why, "needs ");
+        jetstream_write_missing_level(call->js, INTEGRITY_LEVEL, &why);
+    } else if (mirrors_unaudited(call, config)) {
+        buf_append_lit(&why, "must be set on the mirror's origin first");
+    } else {
+        return API_OK;
+    }
+    const Slice text = turn_printf(call->home, "stream metadata " AUDIT_KEY " %s", buf_text(&why));
+    buf_done(&why);
+    return api_error_with(api_arena(call), JSStreamInvalidConfigF, text);
+}
+
 /* ---- all settings ---- */
 
 static bool check_lifecycle(const ApiCall *call, const StreamConfig *config,
@@ -111,11 +146,11 @@ bool bucket_setting_has_level(const JetStream *js, Slice key, Buf *out_why) {
 
 ApiError bucket_settings_check(const ApiCall *call, const StreamConfig *config,
                                const StreamConfig *old) {
-    ApiError error = API_OK;
+    ApiError error = check_audit(call, config, old);
     Buf why = {0};
 
     if (!bucket_is_object_stream(config->name))
-        return API_OK;
+        return error;
     for (size_t i = 0; i < CHECK_COUNT && !api_failed(error); i++) {
         const Slice key = CHECKS[i].key;
         if ((has_new_value(config, old, key) && !bucket_setting_has_level(call->js, key, &why)) ||

@@ -1,5 +1,6 @@
-/* Checks the S3 settings in a bucket's config (config/s3_metadata.h). NATS clients can write them
- * too, so the meta leader does this for every create, update and restore. */
+/* Checks the S3 settings in a bucket's config (config/s3_metadata.h), which NATS clients can write
+ * too, and that of config/audit.h. The meta leader does this for every create, update and restore.
+ */
 #pragma once
 
 #include "jetstream/call/call.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "jetstream/call/removal_log.h"
+#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/account_transfer.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -94,6 +94,10 @@ static void apply_update(const Applied *applied, Asset *asset, const AssetFacts 
         refuse(applied, refusal);
         return;
     }
+    if (catalog->is_started)
+        change_log_update(&(LoggedChange){asset_account(asset), config->name,
+                                          applied->record->time_ns, applied->call},
+                          asset->config, config);
     catalog_change_config(catalog, asset, config);
     if (catalog->is_started)
         catalog_tell_config(catalog, asset, applied->call);
@@ -144,7 +148,8 @@ static void apply_put(const Applied *applied) {
         if (facts.group > applied->catalog->group_last)
             applied->catalog->group_last = (uint32_t)facts.group;
         if (applied->record->type == RECORD_ASSIGNMENT)
-            reassign_apply(applied->catalog, &facts, config, applied->call);
+            reassign_apply(applied->catalog, &facts, config, applied->record->time_ns,
+                           applied->call);
         else if (facts.is_hidden || facts.is_reveal)
             apply_restore(applied, &facts, config);
         else if (facts.is_update)
@@ -204,8 +209,8 @@ static void apply_delete(const Applied *applied) {
         removal_of_deletion(asset_account(asset), applied->record->time_ns,
                             catalog->is_started ? jetstream_now_ns(catalog->js) : 0);
     if (catalog->is_started) {
-        removal_log_deletion(&(LoggedRemoval){asset_account(asset), asset->config->name,
-                                              applied->record->time_ns, applied->call});
+        change_log_deletion(&(LoggedChange){asset_account(asset), asset->config->name,
+                                            applied->record->time_ns, applied->call});
         catalog_tell_removed(catalog, asset, &removal, goes_on ? NULL : applied->call);
     } else {
         Stream *stream = catalog_stream_of(catalog, group);

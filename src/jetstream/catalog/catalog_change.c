@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/slice_list.h"
 #include "io/clock.h"
+#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -16,6 +17,7 @@
 #include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
+#include "jetstream/config/audit.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/versioning.h"
 #include "jetstream/stream/roster.h"
@@ -297,6 +299,7 @@ void catalog_on_stream_create(ApiCall *call) {
     }
     Asset *existing = find_asset(call);
     s3_metadata_inherit(config, existing ? existing->config : NULL);
+    audit_inherit(config, existing ? existing->config : NULL);
     min_replicas_apply(call, existing, config);
     read_request_complete(call, existing, config);
     error = check_create(call, config, is_pedantic, existing);
@@ -374,7 +377,10 @@ static void update_one_key(ApiCall *call, const Asset *asset, const StreamConfig
 
 /* Adds what clients leave out. asset may be NULL. */
 static void complete_update(const ApiCall *call, const Asset *asset, StreamConfig *config) {
+    if (asset)
+        s3_metadata_ignore_values(config, asset->config);
     s3_metadata_inherit(config, asset ? asset->config : NULL);
+    audit_inherit(config, asset ? asset->config : NULL);
     min_replicas_apply(call, asset, config);
     read_request_complete(call, asset, config);
 }
@@ -475,8 +481,11 @@ void catalog_on_account_purge(ApiCall *call) {
     if (catalog_purge_key(catalog, call))
         return;
     catalog_page(catalog, call->stream, (Slice){0}, PURGED_AT_ONCE, api_arena(call), &page);
-    LOG_INFO("account purge asked for", "account=%.*s streams=%zu", SLICE_ARG(call->stream),
-             page.total);
+    Buf origin = {0};
+    change_log_write_origin(&origin, jetstream_now_ns(call->js), call);
+    LOG_INFO("account purge asked for", "account=%.*s streams=%zu%s", SLICE_ARG(call->stream),
+             page.total, buf_text(&origin));
+    buf_done(&origin);
     for (size_t i = 0; i < page.count; i++) /* the last one answers, or goes on */
         propose_delete(catalog, page.assets[i], index, i + 1 < page.count ? NULL : call);
     if (page.count == 0)

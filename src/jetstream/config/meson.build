@@ -2,6 +2,7 @@
 # assigned: plain data, read from JSON and checked. No state, no clock. May include index/.
 jetstream_sources += files(
   'assignment.c',
+  'audit.c',
   'bucket_policy.c',
   'consumer_config.c',
   'consumer_config_check.c',

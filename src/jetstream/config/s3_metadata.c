@@ -35,6 +35,20 @@ void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old) {
                     old ? s3_metadata_get(old, S3_DELETING_KEY) : (Slice){0});
 }
 
+void s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old) {
+    /* `holdwater move` gives its copy the origin's settings when it finishes. */
+    if (s3_metadata_get(old, LIT("holdwater.unfinished")).len)
+        return;
+    MetaPair *pairs = arena_alloc(config->arena, (config->metadata_count + 1) * sizeof *pairs);
+    size_t count = 0;
+
+    for (size_t i = 0; i < config->metadata_count; i++)
+        if (!is_of_s3(&config->metadata[i]) || config->metadata[i].value.len == 0)
+            pairs[count++] = config->metadata[i];
+    config->metadata = pairs;
+    config->metadata_count = count;
+}
+
 Slice s3_metadata_get(const StreamConfig *config, Slice key) {
     for (size_t i = 0; i < config->metadata_count; i++)
         if (slice_equal(config->metadata[i].key, key))

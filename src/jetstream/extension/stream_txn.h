@@ -16,6 +16,7 @@ typedef struct TxnPart {
     Slice stream; /* its name */
     uint32_t group;
     Worker *home;
+    AuthorText author;
     TxnOp *ops;
     size_t op_count;
     void (*back)(struct TxnPart *part); /* on worker 0, after each step */

@@ -262,6 +262,7 @@ static TxnPart *part_of(Txn *txn, uint32_t group, Slice name) {
     TxnPart *part = mem_zalloc(sizeof *part);
     *part = (TxnPart){.txn = txn,
                       .from = txn->js->home,
+                      .author = txn->call->author,
                       .stream = name,
                       .group = group,
                       .home = jetstream_home_of(txn->js->home, group),
@@ -373,6 +374,7 @@ static void run_in_cluster(ApiCall *call) {
     ApiCall *named = api_call_make(call->js->api, call->account, &at_catalog, call->subject, name,
                                    call->reply, call->body);
     named->hops = call->hops;
+    named->author = call->author;
     api_drop(call);
     run_at_catalog(named);
 }

@@ -65,12 +65,15 @@ static void move_to_stream(ApiCall *call) {
     api_move(call, ref ? ref->home : call->home->all[0]);
 }
 
-static void send_step(JetStream *js, Account *account, Slice reply, const TxnStep *step) {
+static void send_step(JetStream *js, Account *account, Slice reply, const AuthorText *author,
+                      const TxnStep *step) {
     Buf bytes = {0};
 
     txn_step_write(&bytes, step);
     ApiCall *call = make_call(js, account, reply, step, buf_slice(&bytes));
     buf_done(&bytes);
+    if (step->phase == PHASE_WRITE)
+        call->author = *author;
     if (step->phase != PHASE_ANSWER) {
         move_to_stream(call);
         return;
@@ -84,7 +87,7 @@ static void send_step(JetStream *js, Account *account, Slice reply, const TxnSte
 
 /* Takes call, into which step may point. */
 static void go_on(ApiCall *call, const TxnStep *step) {
-    send_step(call->js, call->account, call->reply, step);
+    send_step(call->js, call->account, call->reply, &call->author, step);
     api_drop(call);
 }
 
@@ -111,6 +114,7 @@ void txn_cluster_on_step(JetStream *js, Account *account, const RemoteRequest *r
         return;
     ApiCall *call = make_call(js, account, request->reply, &step, request->payload);
     call->hops = request->hops;
+    author_text_parse(request->author, &call->author);
     api_run(call);
 }
 
@@ -338,8 +342,9 @@ static int64_t time_of_step(Stream *stream, const TxnStep *step) {
 }
 
 /* Appends the operations of this stream to the entry's headers, and their messages. */
-static ApiError write_operations(Stream *stream, const TxnStep *step, int64_t time_ns, Buf *headers,
-                                 Buf *messages, size_t *out_failed_op) {
+static ApiError write_operations(Stream *stream, const TxnStep *step, const AuthorText *author,
+                                 int64_t time_ns, Buf *headers, Buf *messages,
+                                 size_t *out_failed_op) {
     Slice rest = step->operations, ops;
     uint64_t count;
     Record member;
@@ -352,7 +357,7 @@ static ApiError write_operations(Stream *stream, const TxnStep *step, int64_t ti
         if (!txn_step_read_op(&ops, &op))
             return api_error(JSBadRequestErr);
         if (op.is_write) {
-            const ApiError error = txn_draft_member(stream, &op, time_ns, &member);
+            const ApiError error = txn_draft_member(stream, &op, author, time_ns, &member);
             if (api_failed(error)) {
                 *out_failed_op = op.number;
                 return error;
@@ -388,7 +393,8 @@ static void propose_operations(Stream *stream, ApiCall *call, TxnStep *step) {
 
     if (draft.type == RECORD_TXN_PART)
         txn_chain_write(&headers, &step->chain);
-    ApiError error = write_operations(stream, step, draft.time_ns, &headers, &messages, &failed_op);
+    ApiError error = write_operations(stream, step, &call->author, draft.time_ns, &headers,
+                                      &messages, &failed_op);
     draft.headers = buf_slice(&headers);
     draft.payload = buf_slice(&messages);
     draft.flags = delete_marker_flag_of_batch(stream, &draft);
@@ -535,5 +541,5 @@ void txn_on_overdue(Stream *stream, const TxnChain *chain) {
     TxnStep step = {.phase = PHASE_ASK, .chain = *chain};
 
     step.chain.asker = step.chain.at++;
-    send_step(stream->js, stream->account, (Slice){0}, &step);
+    send_step(stream->js, stream->account, (Slice){0}, &(AuthorText){0}, &step);
 }

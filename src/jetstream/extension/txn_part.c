@@ -36,7 +36,7 @@ static void draft_members(Stream *stream, TxnPart *part) {
         Record member;
         if (!op->is_write)
             continue;
-        const ApiError error = txn_draft_member(stream, op, part->time_ns, &member);
+        const ApiError error = txn_draft_member(stream, op, &part->author, part->time_ns, &member);
         if (api_failed(error))
             fail(part, op, error, op->seq);
         else

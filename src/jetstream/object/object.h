@@ -72,6 +72,8 @@ typedef struct ObjectAccess {
     /* May be empty. Writes with the same id, name, condition and content take effect once. */
     Slice request_id;
     Principal principal;
+    Slice author;      /* of its writes, as author_text gives it; empty: the server */
+    Slice ip;          /* of the client, for the log */
     bool is_anonymous; /* only a policy gives it rights */
     BucketRules rules;
 } ObjectAccess;

@@ -322,6 +322,10 @@ void object_call_send(ObjectCall *call, const ObjectAccess *access, const Object
                              : (Slice){0};
     OpenCall *open = open_call_new(js, access->account, verb, stream, request);
     open->waiter = call;
+    if (verb_needs_fence(verb) && access->author.len)
+        author_text_parse(access->author, &open->author);
+    else if (verb_needs_fence(verb))
+        author_text_write(&open->author, (Author){.kind = AUTHOR_SERVER});
     if (verb_needs_fence(verb) && access->request_id.len) {
         open->id = object_write_id(access->request_id);
     } else if (verb_needs_fence(verb)) {

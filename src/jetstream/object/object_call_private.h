@@ -45,6 +45,7 @@ typedef struct OpenCall {
     size_t account;
     const ObjectVerb *verb;
     KeptMessage request;
+    AuthorText author;   /* only of verbs that need a fence */
     size_t memory_bytes; /* of POOL_CALLS */
     struct Lane *asker;  /* NULL, or it came from another server, which calls it asker_id */
     uint64_t asker_id;

@@ -35,6 +35,7 @@ ApiCall *object_dispatch_make(JetStream *js, OpenCall *open) {
                                                                    : &at_stream,
                                   OBJECT_CALL_SUBJECT, open->request.text, (Slice){0}, (Slice){0});
     call->cookie = open;
+    call->author = open->author;
     return call;
 }
 

@@ -171,7 +171,8 @@ static RemoteOffer offer(JetStream *js, Account *account, const Lane *lane, Remo
 
 static RemoteOffer offer_call(JetStream *js, const Lane *lane, const OpenCall *open, bool insists) {
     const ApiCall *call = open->attempt.call;
-    const RemoteRequest request = {.catalog_index = call->catalog_index,
+    const RemoteRequest request = {.author = slice_from(open->author.bytes, open->author.len),
+                                   .catalog_index = call->catalog_index,
                                    .stage = (uint8_t)call->stage,
                                    .hops = (uint8_t)(call->hops + 1)};
     const ObjectMessage empty = {0};
@@ -287,6 +288,7 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
 
     open->asker = get_lane(js->objects, request->sender, account);
     open->asker_id = frame->id;
+    author_text_parse(request->author, &open->author);
     open->history = frame->history;
     open->attempt.fence = frame->fence;
     if (!verb || request->stage >= API_STAGES) {

@@ -125,6 +125,7 @@ static void try_load(const Load *load, Slice subject) {
         result = (ObjectResult){OBJECT_CORRUPT, LIT("a message of the bucket is damaged")};
     step->seq = status == ERR_NOT_FOUND ? 0 : seq;
     step->time_ns = status == OK ? msg.time_ns : 0;
+    step->headers = status == OK ? msg.headers : (Slice){0};
     step->payload = status == OK ? msg.payload : (Slice){0};
     go_on(step, load->call, load->stream, result);
     if (status == OK)
@@ -246,7 +247,7 @@ static ObjectResult write_operations(Stream *stream, const TxnOp *ops, size_t co
         op.number = i;
         op.has_any_subject = true;
         if (op.is_write) {
-            const ApiError error = txn_draft_member(stream, &op, draft->time_ns, &member);
+            const ApiError error = txn_draft_member(stream, &op, NULL, draft->time_ns, &member);
             if (api_failed(error))
                 return object_result_of(error);
             record_append(messages, &member);
@@ -320,7 +321,7 @@ void object_store_on_applied(ApiCall *call, Stream *stream, const Record *record
     attempt->has_proposed = true;
     step->seq = stream->state.last_seq;
     step->time_ns = record->time_ns;
-    step->payload = (Slice){0};
+    step->headers = step->payload = (Slice){0};
     go_on(step, call, stream, object_result_of(error));
 }
 

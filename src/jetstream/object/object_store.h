@@ -28,10 +28,10 @@ typedef struct ObjectStep ObjectStep;
 struct ObjectStep { /* embedded in the verb's own state, if it has any */
     void (*then)(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result);
     /* Results, borrowed for `then`. */
-    uint64_t seq;        /* of the message that was loaded, or stored last */
-    int64_t time_ns;     /* likewise */
-    Slice payload;       /* of a loaded message */
-    ObjectReport report; /* of object_commit */
+    uint64_t seq;           /* of the message that was loaded, or stored last */
+    int64_t time_ns;        /* likewise */
+    Slice headers, payload; /* of a loaded message */
+    ObjectReport report;    /* of object_commit */
 };
 
 /* The last message of subject, from the disk if need be. OBJECT_NOT_FOUND: there is none. */

@@ -6,6 +6,7 @@
 #include "jetstream/source/source_origin.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/purge/delete_marker.h"
+#include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/usage.h"
 #include "journal/store_space.h"
@@ -185,6 +186,13 @@ static bool passes_as_delete(Stream *stream, const Record *draft) {
     return delete_marker_flag_of(stream, draft, &ask);
 }
 
+/* The origin may store whatever its clients send, so a source does not take over its authors. */
+static void name_origin_as_author(const SourceOrigin *source, Record *draft) {
+    AuthorText author;
+    author_text_write(&author, author_of(AUTHOR_STREAM, source->config->name));
+    draft->headers = stream_add_author(source->sources->stream, draft->headers, &author);
+}
+
 static void append(SourceOrigin *source, const Message *message, const Delivered *delivered) {
     Sources *sources = source->sources;
     Stream *stream = sources->stream;
@@ -200,6 +208,8 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
                     .subject = source_make_subject(source, message->subject),
                     .headers = make_headers(source, message, delivered->sseq),
                     .payload = message->payload};
+    if (!source->is_mirror && stream_wants_author(stream, draft.subject))
+        name_origin_as_author(source, &draft);
     if (source->next_touch.seq == delivered->sseq)
         mirror_touch_rewrite_ttl(source, delivered->time_ns, &draft);
     if (rolls_up(stream, draft.headers))

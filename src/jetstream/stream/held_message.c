@@ -19,7 +19,8 @@ void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Mess
 }
 
 void held_message_keep(HeldTotals *totals, List *list, const Message *message) {
-    HeldMessage *held = mem_alloc(sizeof *held + message_bytes(message));
+    const Author author = message_author(message);
+    HeldMessage *held = mem_alloc(sizeof *held + message_bytes(message) + author.name_len);
     char *to = held->text;
     held->message = (Message){.subject = bytes_keep(&to, message->subject),
                               .reply = bytes_keep(&to, message->reply),
@@ -29,6 +30,7 @@ void held_message_keep(HeldTotals *totals, List *list, const Message *message) {
                               .via = message->via,
                               .sent_after_ns = message->sent_after_ns,
                               .generation = message->generation};
+    held->message.author = author_of(author.kind, bytes_keep(&to, author_name(author)));
     if (message->trace)
         trace_hold(message->trace);
     list_push_back(list, &held->link);

@@ -6,7 +6,7 @@
 typedef struct HeldMessage {
     Link link;
     Message message;
-    char text[]; /* subject, reply, headers, payload */
+    char text[]; /* subject, reply, headers, payload, author */
 } HeldMessage;
 
 /* Of the messages that share a limit. */

@@ -55,8 +55,10 @@ static void send(Stream *stream, const StoredMsg *msg, uint64_t last_seq) {
     StoredMsg whole = {0};
     if (payload.len && !payload.ptr && stream_read_now(stream, msg->seq, &whole) == OK)
         payload = whole.payload;
-    Message message = {
-        .subject = buf_slice(&to), .headers = buf_slice(&headers), .payload = payload};
+    Message message = {.subject = buf_slice(&to),
+                       .headers = buf_slice(&headers),
+                       .payload = payload,
+                       .author = author_of(AUTHOR_STREAM, stream_name(stream))};
     if (!payload.len || payload.ptr)
         bus_publish(stream->account, message.subject, &message, NULL);
     stored_msg_done(&whole);

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_parts.h"
 #include "base/mem.h"
 #include "jetstream/call/call.h"
+#include "jetstream/config/audit.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
@@ -54,11 +55,13 @@ void stream_parts_new(Stream *stream) {
     republish_init(stream);
     config_retry_init(stream);
     piece_sweep_init(stream);
+    parts->intake.is_audited = audit_is_on(stream->config);
     make_transforms(stream);
 }
 
 void stream_parts_configure(Stream *stream) {
     StreamParts *parts = stream->parts;
+    parts->intake.is_audited = audit_is_on(stream->config);
     make_transforms(stream);
     if (!parts->republish.transform) {
         republish_stop(stream);

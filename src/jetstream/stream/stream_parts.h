@@ -67,6 +67,7 @@ typedef struct Intake {
     /* After a handoff, lead_ns is when it heard of the seal. It also takes the publishes from this
      * generation on that were sent after it subscribed. 0: there was no handoff. */
     uint64_t first_generation, standby_ns;
+    bool is_audited;   /* audit_is_on, without its search */
     bool is_congested; /* somebody was told so */
     uint8_t reach;     /* a SubReach: less than the cluster after stream_withdraw */
     bool is_checking; /* a publish that has no entry yet: an answer now is not backed by a commit */
@@ -150,7 +151,8 @@ struct StreamParts {
     struct PurgeWalk *purge;           /* that is being applied; NULL: none */
     ApiCall *purge_call;               /* its request, once this server has lost the leadership */
     struct PurgeWalk *paused_walk;     /* of a purge or rollup, between two steps */
-    uint64_t purge_quiet_ns;           /* mono: no partial purge is logged before */
+    uint64_t purge_quiet_ns;           /* mono: until then, see log_purge */
+    uint64_t purge_author_hash;
 
     /* Checkpoints. */
     uint64_t heap_count;         /* live messages that are kept in memory */

@@ -10,6 +10,7 @@
 #include "jetstream/stream/puback_current.h"
 #include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/purge/delete_marker.h"
+#include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/sub_set.h"
 #include "jetstream/stream/update_race.h"
@@ -283,7 +284,7 @@ static bool precedes_lead(const Stream *stream, const Message *message) {
            message->sent_after_ns < intake->standby_ns;
 }
 
-void stream_take_publish(Stream *stream, const Message *message) {
+static void take_publish(Stream *stream, const Message *message) {
     PubHeaders headers, *ask = NULL;
 
     if (message->headers.len) {
@@ -300,6 +301,19 @@ void stream_take_publish(Stream *stream, const Message *message) {
     else
         publish_one(stream, message, ask);
     stream->parts->intake.is_checking = false;
+}
+
+void stream_take_publish(Stream *stream, const Message *message) {
+    Message with_author;
+    AuthorText author;
+
+    if (stream_wants_author(stream, message->subject)) {
+        author_text_write(&author, message_author(message));
+        with_author = *message;
+        with_author.headers = stream_add_author(stream, message->headers, &author);
+        message = &with_author;
+    }
+    take_publish(stream, message);
 }
 
 void stream_on_publish(Stream *stream, const Message *message) {

@@ -1,10 +1,12 @@
 /* Delete and purge: proposed by the API, decided when applied. */
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
-#include "jetstream/call/removal_log.h"
+#include "jetstream/call/change_log.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/purge/purge_walk.h"
+#include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/bucket.h"
@@ -149,21 +151,26 @@ static void answer_purge(Stream *stream, const Record *record, ApiCall *call, Ap
     api_finish(call, &out);
 }
 
-/* Object clients purge one subject at each put, delete and rename. Of other partial purges, which
- * may come once for each key, the first in an interval is logged. */
+/* Object clients purge one subject at each put, delete and rename. A bucket's compaction purges
+ * once for each key: unless the stream is audited, a login's first in an interval is logged. */
 static void log_purge(Stream *stream, const Record *record, const ApiCall *call, uint64_t purged) {
     enum { INTERVAL_S = 60 };
+    StreamParts *parts = stream->parts;
     const Slice name = stream_name(stream), filter = record->subject;
-    const bool is_partial = filter.len || stream->state.messages;
-    const uint64_t now_ns = clock_mono_ns();
+    const bool is_of_one = filter.len && subject_is_literal(filter);
 
-    if ((bucket_is_object_stream(name) && filter.len && subject_is_literal(filter)) ||
-        (is_partial && now_ns < stream->parts->purge_quiet_ns))
+    if (is_of_one && bucket_is_object_stream(name))
         return;
-    if (is_partial)
-        stream->parts->purge_quiet_ns = now_ns + (uint64_t)INTERVAL_S * NS_PER_S;
-    removal_log_purge(&(LoggedRemoval){account_name(stream->account), name, record->time_ns, call},
-                      filter, purged);
+    if (is_of_one && !stream_is_audited(stream)) {
+        const uint64_t now_ns = clock_mono_ns(),
+                       author_hash = hash_slice(author_text(&call->author));
+        if (now_ns < parts->purge_quiet_ns && author_hash == parts->purge_author_hash)
+            return;
+        parts->purge_quiet_ns = now_ns + (uint64_t)INTERVAL_S * NS_PER_S;
+        parts->purge_author_hash = author_hash;
+    }
+    change_log_purge(&(LoggedChange){account_name(stream->account), name, record->time_ns, call},
+                     filter, purged);
 }
 
 bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, bool is_live) {

@@ -3,6 +3,7 @@
 #include "auth/access_key.h"
 #include "auth/grant.h"
 #include "auth/jwt_user.h"
+#include "auth/user_author.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/http/http_host.h"
@@ -485,6 +486,17 @@ static Principal principal_of(const S3Login *login, const KeyHolder *holder) {
                        .key_id = holder->is_of_s3 ? login->attempt.signature.key_id : (Slice){0}};
 }
 
+/* In the request's arena. */
+static Slice author_of_request(const S3Login *login, const S3Request *request) {
+    const Principal *principal = &request->access.principal;
+    AuthorText text;
+
+    author_text_write(&text, !principal->user.len && principal->key_id.len
+                                 ? author_of(AUTHOR_LOGIN, principal->key_id)
+                                 : auth_user_author(login->user));
+    return arena_copy(request->arena, author_text(&text));
+}
+
 static Step join_account(S3Login *login, const KeyHolder *holder) {
     S3Request *request = login->attempt.request;
     const S3Admission admission = s3_service_admit(request->connection, login->user);
@@ -494,6 +506,8 @@ static Step join_account(S3Login *login, const KeyHolder *holder) {
         request->access.account = bus_account(request->home->bus, login->user->account);
         request->access.user = &login->port;
         request->access.principal = principal_of(login, holder);
+        request->access.author = author_of_request(login, request);
+        request->access.ip = slice_of_text(login->ip);
         request->owner = account_name(request->access.account);
         if (holder->buckets.len)
             request->access.grants = arena_copy(request->arena, holder->buckets);

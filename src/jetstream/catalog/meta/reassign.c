@@ -1,6 +1,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 
 #include "base/mem.h"
+#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -24,7 +25,7 @@ void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
 }
 
 void reassign_apply(Catalog *catalog, const AssetFacts *facts, StreamConfig *config,
-                    ApiCall *call) {
+                    int64_t time_ns, ApiCall *call) {
     Asset *asset = map64_get(&catalog->by_group, facts->group);
 
     if (!asset || !catalog->members || facts->assignment.epoch != asset->assignment.epoch + 1 ||
@@ -36,6 +37,9 @@ void reassign_apply(Catalog *catalog, const AssetFacts *facts, StreamConfig *con
     }
     if (facts->assignment.origin_count > 0 && !asset->origin)
         asset->origin = stream_config_copy(asset->config);
+    if (facts->is_update && catalog->is_started)
+        change_log_update(&(LoggedChange){asset_account(asset), config->name, time_ns, call},
+                          asset->config, config);
     if (facts->is_update)
         catalog_change_config(catalog, asset, config);
     else

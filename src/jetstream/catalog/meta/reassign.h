@@ -20,7 +20,8 @@
 void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
                       const StreamConfig *config, ApiCall *call);
 /* RECORD_ASSIGNMENT. Takes config and call. */
-void reassign_apply(Catalog *catalog, const AssetFacts *facts, StreamConfig *config, ApiCall *call);
+void reassign_apply(Catalog *catalog, const AssetFacts *facts, StreamConfig *config,
+                    int64_t time_ns, ApiCall *call);
 /* The asset has that assignment from now on, and this server follows it. */
 void reassign(Catalog *catalog, Asset *asset, const Assignment *next);
 

@@ -44,8 +44,10 @@ static void begin_headers(Buf *out, const StreamChange *change) {
         header_append(out, BUCKET_MARK_HEADER, change->mark);
 }
 
-static void call_catalog(JetStream *js, Account *account, StreamVerb verb, Slice stream, Slice user,
+static void call_catalog(const ObjectAccess *access, StreamVerb verb, Slice stream,
                          const Message *message) {
+    JetStream *js = access->js;
+    Account *account = access->account;
     const ApiEndpoint *endpoint = &ENDPOINTS[verb];
     const Slice subject =
         turn_printf(js->home, "$JS.API.%.*s.%.*s", SLICE_ARG(endpoint->verb), SLICE_ARG(stream));
@@ -53,15 +55,17 @@ static void call_catalog(JetStream *js, Account *account, StreamVerb verb, Slice
 
     buf_append(&content, message->headers);
     buf_append(&content, message->payload);
-    if (verb == STREAM_DELETE && user.len) { /* for the log */
+    if (access->author.len) { /* for the log */
         buf_append_char(&content, '{');
         json_add_text(&content, "acc", account_name(account));
-        json_add_text(&content, "user", user);
+        json_add_text(&content, "user", access->author);
+        json_add_text_unless_empty(&content, "host", access->ip);
         buf_append_char(&content, '}');
     }
     ApiCall *call = api_call_make(js->api, account, endpoint, subject, stream, message->reply,
                                   buf_slice(&content));
     buf_done(&content);
+    author_text_parse(access->author, &call->author);
     call->headers = slice_first(call->body, message->headers.len);
     call->client = slice_from_at(call->body, message->headers.len + message->payload.len);
     call->body = slice_from(call->body.ptr + message->headers.len, message->payload.len);
@@ -74,9 +78,7 @@ static bool send_to_catalog(BusRequest *base, const Message *message) {
     Worker *home = access->js->home;
 
     worker_fence(home); /* all workers hear of the inbox first */
-    call_catalog(access->js, access->account, request->change.verb,
-                 bucket_object_stream(home->turn, access->bucket),
-                 access->principal.user.len ? access->principal.user : access->principal.key_id,
+    call_catalog(access, request->change.verb, bucket_object_stream(home->turn, access->bucket),
                  message);
     return true;
 }
@@ -156,7 +158,8 @@ void stream_request_unmark(Stream *stream) {
         return;
     begin_headers(&headers, &change);
     header_end(&headers);
-    call_catalog(stream->js, stream->account, change.verb, stream_name(stream), (Slice){0},
+    call_catalog(&(ObjectAccess){.js = stream->js, .account = stream->account}, change.verb,
+                 stream_name(stream),
                  &(Message){.headers = buf_slice(&headers), .payload = change.config});
     buf_done(&headers);
 }

@@ -108,11 +108,12 @@ static void on_stream_end(Wait *wait, WaitEnd end) {
 /* ---- requests ---- */
 
 /* NULL: too many are open. */
-static ClientWrite *send_commit(Stream *stream, const ObjectCommit *commit, Slice id,
-                                size_t bytes) {
+static ClientWrite *send_commit(Stream *stream, const ObjectCommit *commit,
+                                const AuthorText *author, Slice id, size_t bytes) {
     const ObjectAccess access = {.js = stream->js,
                                  .account = stream->account,
                                  .bucket = object_store_bucket(stream),
+                                 .author = author_text(author),
                                  .request_id = id};
     ClientWrites *all = writes_of(stream);
     if (all->open_bytes > OPEN_BYTES_MAX)
@@ -179,7 +180,9 @@ bool client_write_description(Stream *stream, const Message *message) {
     if (info.link_bucket.len && !info.nuid.len) /* clients purge its chunks when they delete it */
         info.nuid = object_new_nuid(stream->group.home, stream->group.home->turn);
     commit.kind = info.is_deleted ? COMMIT_DELETE : COMMIT_OBJECT;
-    ClientWrite *write = send_commit(stream, &commit, ask.msg_id, message->payload.len);
+    AuthorText author;
+    author_text_write(&author, message_author(message));
+    ClientWrite *write = send_commit(stream, &commit, &author, ask.msg_id, message->payload.len);
     if (write)
         buf_append(&write->reply, message->reply);
     else
@@ -195,7 +198,8 @@ static void purge_description(Stream *stream, ApiCall *call, Slice subject) {
     ObjectCommit commit = {
         .kind = COMMIT_DELETE, .info = &info, .condition.etag = LIT("*"), .led_ns = stream->led_ns};
     const bool is_of_name = !api_failed(check_subject(stream, subject, &commit));
-    ClientWrite *write = is_of_name ? send_commit(stream, &commit, (Slice){0}, name.len) : NULL;
+    ClientWrite *write =
+        is_of_name ? send_commit(stream, &commit, &call->author, (Slice){0}, name.len) : NULL;
     if (write)
         write->purge = call;
     else if (is_of_name)

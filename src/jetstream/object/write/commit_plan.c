@@ -1,4 +1,5 @@
 /* Judges a commit by the descriptions that it has loaded, and makes its operations. */
+#include "jetstream/config/audit.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/commit_private.h"
@@ -13,11 +14,18 @@ TxnOp commit_expect(const Form *form) {
 }
 
 TxnOp commit_describe(const Commit *commit, const Form *form, const ObjectInfo *info) {
+    return commit_describe_as(commit, form, info, &commit->call->author);
+}
+
+TxnOp commit_describe_as(const Commit *commit, const Form *form, const ObjectInfo *info,
+                         const AuthorText *author) {
     TxnOp op = commit_expect(form);
     Buf json = {0};
     object_info_write(&json, object_store_bucket(commit->stream), info);
     op.is_write = true;
-    op.headers = ROLLUP_HEADERS;
+    op.headers = audit_is_on(commit->stream->config)
+                     ? author_add_header(commit_turn_arena(commit), ROLLUP_HEADERS, author)
+                     : ROLLUP_HEADERS;
     op.payload = arena_copy(commit_turn_arena(commit), buf_slice(&json));
     buf_done(&json);
     return op;
@@ -121,7 +129,9 @@ static ObjectResult add_change(Commit *commit, TxnOps *ops) {
     for (const Form *other = commit->forms; other < commit->forms + commit->form_count; other++)
         if (other != form)
             vec_push(ops, commit_expect(other));
-    vec_push(ops, commit_describe(commit, form, &info));
+    const AuthorText *author =
+        commit->wanted.kind == COMMIT_TAGS ? &form->author : &commit->call->author;
+    vec_push(ops, commit_describe_as(commit, form, &info, author));
     return RESULT(OBJECT_OK);
 }
 

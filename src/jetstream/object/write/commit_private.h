@@ -23,6 +23,7 @@ typedef struct Form {
     uint64_t seq; /* of its message, which may be a deleted description; 0: there is none */
     FormState state;
     ObjectInfo info; /* zeroed with FORM_ABSENT and FORM_UNREADABLE */
+    AuthorText author;
 } Form;
 
 /* What a commit that lacks room has waited for. */
@@ -79,6 +80,9 @@ ObjectResult commit_plan(Commit *commit, TxnOps *ops);
 /* Operations that expect the sequence of form. */
 TxnOp commit_expect(const Form *form);
 TxnOp commit_describe(const Commit *commit, const Form *form, const ObjectInfo *info);
+/* The same for a version that exists, which keeps its author when it is moved or tagged. */
+TxnOp commit_describe_as(const Commit *commit, const Form *form, const ObjectInfo *info,
+                         const AuthorText *author);
 /* A deleted description that is no version, unless form is absent. */
 TxnOp commit_delete_if_present(const Commit *commit, const Form *form);
 /* That for each form. */

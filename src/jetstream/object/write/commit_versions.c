@@ -62,7 +62,7 @@ static void keep_current(const Commit *commit, TxnOps *ops) {
     const Form place = {
         .subject = version_subject(commit->arena, commit->wanted.info->name, info.version)};
     info.modified_ns = info.time_ns;
-    TxnOp op = commit_describe(commit, &place, &info);
+    TxnOp op = commit_describe_as(commit, &place, &info, &commit_current(commit)->author);
     op.has_expected = false; /* a promoted mirror may have that version twice */
     vec_push(ops, op);
 }
@@ -123,7 +123,7 @@ static ObjectResult remove_current(Commit *commit, TxnOps *ops) {
                               LIT("The next older version is corrupt. Delete that one first.")};
     if (older->seq) {
         remove_noncurrent(commit, ops);
-        op = commit_describe(commit, current, &older->info);
+        op = commit_describe_as(commit, current, &older->info, &older->author);
     } else if (commit->room_search == AWAITED_NOTHING) { /* only watchers need it */
         op = commit_delete_if_present(commit, current);
     }

@@ -360,6 +360,7 @@ static void read_form(Commit *commit, Form *form, const ObjectStep *loaded) {
                               ? object_info_parse(json, commit->arena, &info)
                               : object_info_parse_brief(json, commit->arena, &info);
     form->seq = loaded->seq;
+    author_text_of_headers(loaded->headers, &form->author);
     form->state = status != OK ? FORM_UNREADABLE : info.is_deleted ? FORM_ABSENT : FORM_LIVE;
     if (status == OK && commit->versioning && object_is_delete_marker(&info))
         form->state = FORM_MARKER;

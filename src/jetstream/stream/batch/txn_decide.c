@@ -3,6 +3,7 @@
 #include "jetstream/message/stream_subjects.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/object/version_guard.h"
+#include "jetstream/stream/stream_author.h"
 
 static ApiError invalid(Arena *texts, Slice why) {
     return texts ? api_error_with(texts, HWTransactionInvalidErrF, why)
@@ -54,13 +55,15 @@ ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchVie
     return API_OK;
 }
 
-ApiError txn_draft_member(Stream *stream, const TxnOp *op, int64_t time_ns, Record *out_member) {
-    const Message message = {
-        .subject = op->subject, .headers = op->headers, .payload = op->payload};
+ApiError txn_draft_member(Stream *stream, const TxnOp *op, const AuthorText *author,
+                          int64_t time_ns, Record *out_member) {
+    Message message = {.subject = op->subject, .headers = op->headers, .payload = op->payload};
     PubHeaders headers, *ask = NULL;
 
-    if (op->headers.len) {
-        pub_headers_parse(op->headers, &headers);
+    if (author && stream_wants_author(stream, op->subject))
+        message.headers = stream_add_author(stream, op->headers, author);
+    if (message.headers.len) {
+        pub_headers_parse(message.headers, &headers);
         ask = &headers;
     }
     *out_member = stream_draft(stream, &message, ask);

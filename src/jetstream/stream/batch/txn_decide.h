@@ -10,8 +10,10 @@
 ApiError txn_decide_op(Stream *stream, TxnOp *op, const Record *member, BatchView *view,
                        Arena *texts);
 
-/* Makes the message of an operation that writes. Its bytes may lie in the turn's arena. */
-ApiError txn_draft_member(Stream *stream, const TxnOp *op, int64_t time_ns, Record *out_member);
+/* Makes the message of an operation that writes. Its bytes may lie in the turn's arena. author:
+ * NULL for the server's own operations, whose headers are complete. */
+ApiError txn_draft_member(Stream *stream, const TxnOp *op, const AuthorText *author,
+                          int64_t time_ns, Record *out_member);
 
 /* What an operation that clears subject frees, as limits count it. */
 uint64_t txn_cleared_bytes(Stream *stream, Slice subject);

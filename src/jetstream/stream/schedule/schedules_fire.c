@@ -9,6 +9,7 @@
 #include "jetstream/config/schedule.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/schedule/schedules_private.h"
+#include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum {
@@ -115,12 +116,14 @@ static bool propose(Stream *stream, ActiveSchedule *active, const StoredMsg *sch
     if (schedule.kind != SCHEDULE_AT &&
         schedule_next(&schedule, active->due_ns, stream_clock(stream), &next_ns))
         return false;
+    AuthorText author; /* whoever made the schedule, also if it copies another's message */
+    author_text_of_headers(schedule_msg->headers, &author);
     Buf headers = {0};
     schedule_write_headers(&headers, from->headers, ask, schedule_msg->subject, &schedule, next_ns);
     Record message = {.type = RECORD_PUBLISH,
                       .flags = RECORD_FIRED,
                       .subject = ask->target,
-                      .headers = buf_slice(&headers),
+                      .headers = stream_add_author(stream, buf_slice(&headers), &author),
                       .payload = from->payload};
     if (may_store(stream, active, &message))
         append_fired(stream, active->seq, next_ns, &message);

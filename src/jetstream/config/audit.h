@@ -1,0 +1,11 @@
+/* The setting with which a stream stores the author of each message (bus/author.h). */
+#pragma once
+
+#include "jetstream/config/stream_config.h"
+
+#define AUDIT_KEY "holdwater.audit"
+
+bool audit_is_on(const StreamConfig *config);
+/* A config without the key keeps the setting of old, which may be NULL: many applications create or
+ * update their bucket at each start. */
+void audit_inherit(StreamConfig *config, const StreamConfig *old);

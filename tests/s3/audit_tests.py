@@ -1,0 +1,70 @@
+"""The authors of objects and their versions, and the log of a bucket's settings."""
+
+import base64
+import json
+import re
+
+from deployments import MIB, USER, error_of
+from policy_tests import POLICY_KEY
+from rig import ask
+from run import test
+from server import until
+from stored_keys import key
+from version_tests import KEY, ONE, meta_subject, plain_bucket, put, set_versioning, update
+
+
+def authors(servers):
+    """Of the versions of "k", the oldest first."""
+    older = servers.stream_info("one", subjects_filter="$HW.V.>")["state"].get("subjects") or {}
+    found = []
+    with servers.wire() as wire:
+        for subject in *sorted(older), meta_subject("k"):
+            message = ask(wire, "STREAM.MSG.GET.OBJ_one", {"last_by_subj": subject})["message"]
+            found += re.findall("HW-Author: (.*)\r", base64.b64decode(message["hdrs"]).decode())
+    return found
+
+
+@test()
+async def each_version_keeps_its_author(context):
+    with context.start() as servers:
+        app = plain_bucket(servers, metadata={"holdwater.audit": "true"})
+        created = key(servers[0], "create shop --account A --bucket one:rw")
+        shop = servers.client(servers.leader("one") + 1, created["access_key"], created["secret_key"])
+        put(app, b"replaced")
+        shop.delete_object(**KEY)
+        assert authors(servers) == ["shop"]
+        put(app, bytes(MIB), Metadata={"HW-Author": "boss"})
+        set_versioning(app)
+
+        upload = KEY | {"UploadId": app.create_multipart_upload(**KEY)["UploadId"]}
+        part = {"PartNumber": 1, "ETag": app.upload_part(**upload, PartNumber=1, Body=b"2")["ETag"]}
+        shop.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+        app.put_object_tagging(**KEY, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+        async with servers.jetstream(servers.leader("one") + 1) as js:
+            await (await js.object_store("one")).put("k", bytes(MIB))
+        assert shop.get_object(**KEY)["Body"].read() == bytes(MIB)
+        shop.copy_object(**KEY, CopySource=KEY, MetadataDirective="REPLACE")
+        marker = app.delete_object(**KEY)["VersionId"]
+        assert authors(servers) == [USER, "shop", USER, "shop", USER]
+        app.delete_object(**KEY, VersionId=marker)
+        assert authors(servers) == [USER, "shop", USER, "shop"]
+        assert not any("stream purged" in member.log_text() for member in servers)
+
+
+@test()
+def a_policy_is_logged_and_a_saved_config_does_not_bring_it_back(context):
+    allow = {"Effect": "Allow", "Principal": {"AWS": "ann"}, "Action": "s3:GetObject"}
+    policy = {"Version": "2012-10-17", "Statement": [allow | {"Resource": "arn:aws:s3:::one/*"}]}
+    rules = {"Rules": [{"Status": "Enabled", "Prefix": "", "Expiration": {"Days": 1}}]}
+    with context.start() as servers:
+        s3 = plain_bucket(servers)
+        s3.put_bucket_policy(**ONE, Policy=json.dumps(policy))
+        s3.put_bucket_lifecycle_configuration(**ONE, LifecycleConfiguration=rules)
+        saved = servers.stream_info("one")["config"]
+        s3.delete_bucket_policy(**ONE)
+        s3.delete_bucket_lifecycle(**ONE)
+        assert update(servers, **saved | {"max_bytes": MIB})["config"]["max_bytes"] == MIB
+        assert error_of(s3.get_bucket_policy, **ONE) == "NoSuchBucketPolicy"
+        assert error_of(s3.get_bucket_lifecycle_configuration, **ONE) == "NoSuchLifecycleConfiguration"
+        line = f'user="{USER}" host="127.0.0.1" changed={POLICY_KEY}\n'
+        until(lambda: sum(member.log_text().count(line) for member in servers) == 2, line)
