@@ -154,7 +154,7 @@ static bool is_far(void *cookie, uint32_t number) {
 static void relay_notice(const Worker *here, uint32_t group, const ConsensusMessage *notice) {
     const Stream *stream = map64_get(&here->jetstream->streams, group);
 
-    if (stream && stream_has_read_replica(stream, notice->to))
+    if (stream && stream->assigned && commit_relay_is_needed(stream, notice->to))
         commit_relay_owe(
             stream, (RelayedCommit){group, replica_server(notice->to), notice->term, notice->hint});
 }

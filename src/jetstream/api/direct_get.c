@@ -11,6 +11,7 @@
 #include "jetstream/api/plain_call.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/source/mirror_direct.h"
@@ -121,11 +122,23 @@ static bool is_behind_its_origin(const Stream *stream) {
            !stream_has_state(stream, (StateWanted){.is_settling = true});
 }
 
+/* Another server takes this follower for the leader or the read replica that it was. It may lack
+ * writes that were acknowledged there. */
+static bool has_changed_role(const Stream *stream) {
+    return stream->assigned && !stream->is_started && jetstream_is_super_cluster(stream->js) &&
+           journal_leader(&stream->group) && !stream_is_read_replica(stream);
+}
+
+/* Its successor may have acknowledged a write to the server that has passed the get on. */
+static bool may_be_deposed(const Stream *stream, uint8_t hops) {
+    return hops && journal_is_transferring(&stream->group);
+}
+
 /* NULL unless it lives here and may be asked. */
-static Stream *stream_here(const DirectGet *get) {
+static Stream *stream_here(const DirectGet *get, uint8_t hops) {
     Stream *stream = get->ref ? get->ref->stream : NULL;
 
-    if (!stream || !stream->config->allow_direct)
+    if (!stream || !stream->config->allow_direct || (hops && has_changed_role(stream)))
         return NULL;
     if (get->ref->remote)
         journal_note_reader(&stream->group);
@@ -135,9 +148,11 @@ static Stream *stream_here(const DirectGet *get) {
 /* Finds what can be answered at once. */
 static void look_ahead(const DirectQueue *queue, StreamAhead *aheads) {
     for (unsigned i = 0; i < queue->count; i++) {
-        Stream *stream = stream_here(&queue->gets[i]);
+        Stream *stream = stream_here(&queue->gets[i], queue->gets[i].hops);
+        const bool is_ready =
+            stream && !is_behind_its_origin(stream) && !may_be_deposed(stream, queue->gets[i].hops);
         aheads[i] = (StreamAhead){
-            .stream = stream && !is_behind_its_origin(stream) ? stream : NULL,
+            .stream = is_ready ? stream : NULL,
             .subject = queue->gets[i].rest,
         };
     }
@@ -297,7 +312,7 @@ static bool pass_to_read_replica(const DirectGet *get, const Message *message) {
 
 static void answer(const DirectGet *get, const Message *message) {
     ApiPort *port = get->port;
-    Stream *stream = stream_here(get);
+    Stream *stream = stream_here(get, forward_hops(message));
 
     if (stream) {
         direct_get_answer(port->api, stream, get->rest, message);
@@ -367,7 +382,8 @@ static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *
     bool is_asked = get_options_must_wait(options);
     const StateWanted wanted = {.seq = options->min_seq,
                                 .is_settling = options->is_linearizable || !is_asked,
-                                .is_linearizable = options->is_linearizable};
+                                .is_linearizable = options->is_linearizable ||
+                                                   may_be_deposed(stream, forward_hops(message))};
     if (stream_has_state(stream, wanted))
         return false;
     DirectWait *waiting =
@@ -401,7 +417,8 @@ void direct_get_answer(Api *api, Stream *stream, Slice rest, const Message *mess
         api_send_status(api, stream->account, message->reply, LIT("412 Required Api Level"));
     else if (message->headers.len && get_options_parse(message->headers, &options, &bad))
         refuse_header(api, stream->account, message->reply, bad);
-    else if ((!is_behind_its_origin(stream) && !get_options_must_wait(&options)) ||
+    else if ((!is_behind_its_origin(stream) && !get_options_must_wait(&options) &&
+              !may_be_deposed(stream, forward_hops(message))) ||
              !wait_for_state(api, stream, rest, message, &options))
         direct_query(api, stream, rest, message, &options);
 }

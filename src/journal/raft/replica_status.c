@@ -83,7 +83,8 @@ void replica_note_contact(Replica *replica, const ConsensusMessage *message) {
 
 void journal_note_commit(JournalGroup *group, uint64_t index) {
     Replica *replica = group->replica;
-    if (replica && replica->leader && !replica->is_leading && index > replica->contact.commit)
+    if (replica && (replica->leader || replica->contact.commit) && !replica->is_leading &&
+        index > replica->contact.commit)
         note_commit(replica, index, replica->journal->home->now_ns);
 }
 

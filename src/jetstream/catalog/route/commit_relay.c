@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/wake.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/stream_read.h"
 #include "journal/raft/replica.h"
 
@@ -102,6 +103,21 @@ static void owed_arrived(Worker *here, Mail *mail) {
     if (here->jetstream)
         owe_cluster(here->jetstream, bus_account(here->bus, news->account), news->commit);
     mem_free(news);
+}
+
+/* Replicas are listed by age, so in a move the former read replica is the first voter that stays.
+ */
+bool commit_relay_is_needed(const Stream *stream, uint64_t replica) {
+    if (stream_has_read_replica(stream, replica))
+        return true;
+    const Assignment *assignment = stream->assigned ? &stream->assigned->assignment : NULL;
+    if (!assignment || !assignment_changes_voters(assignment) ||
+        !jetstream_is_far(stream->js, replica_server(replica)))
+        return false;
+    for (size_t i = 0; i < assignment->count; i++)
+        if (!(assignment->marks[i] & (MARK_LEAVING | MARK_READ)))
+            return assignment->replicas[i] == replica;
+    return false;
 }
 
 void commit_relay_owe(const Stream *stream, RelayedCommit commit) {

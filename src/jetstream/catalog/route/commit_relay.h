@@ -16,6 +16,8 @@ typedef struct __attribute__((packed)) RelayedCommit {
     uint64_t term, index;   /* term 0: not known */
 } RelayedCommit;
 
+/* That member is a read replica, or was one so recently that its cluster may still send it gets. */
+bool commit_relay_is_needed(const Stream *stream, uint64_t replica);
 /* On the stream's home: its leader announces a commit to a read replica. */
 void commit_relay_owe(const Stream *stream, RelayedCommit commit);
 /* On any worker: gives it to the replica on commit.server, or with 0 to that on this server. */

@@ -8,6 +8,10 @@
 #include "journal/raft/replica_status.h"
 #include "proto/bucket.h"
 
+/* A change of leader takes less, plus the round trips of its election. */
+#define HANDOVER_NS ((uint64_t)2 * NS_PER_S)
+enum { HANDOVER_ROUND_TRIPS = 4 };
+
 static bool is_reached(const JetStream *js, const RemoteServer *server) {
     return server && remote_server_is_online(server, js->home->now_ns) &&
            !journal_is_server_away(js->journal, server->number);
@@ -54,6 +58,18 @@ bool stream_is_cut_off_read_replica(const Stream *stream) {
             !journal_is_server_away(stream->js->journal, replica_server(assignment->replicas[i])))
             return false;
     return true;
+}
+
+/* While the voters change, the next leader may owe this replica no notice of its commits. */
+bool stream_awaits_next_leader(const Stream *stream) {
+    const uint64_t wait_ns =
+        HANDOVER_NS + HANDOVER_ROUND_TRIPS * journal_rtt_ns(stream->js->journal);
+
+    if ((uint64_t)(clock_wall_ns() - stream->unled_ns) >= wait_ns ||
+        stream_is_cut_off_read_replica(stream))
+        return false;
+    return hosting_known_commit(stream) > stream->group.index_applied ||
+           (stream->assigned && assignment_changes_voters(&stream->assigned->assignment));
 }
 
 /* ---- on the home of the read replica ---- */

@@ -41,6 +41,8 @@ static inline bool is_current(const StreamRef *ref) {
 
     if (stream->group.offline || (stream->is_started ? stream->is_in_doubt : !is_whole(ref)))
         return false;
+    if (stream->unled_ns && !stream->is_started && stream_awaits_next_leader(stream))
+        return false;
     if (!ref->remote) /* during a change of leader, the replica may know more than the directory */
         return stream->is_started || !journal_leader(&stream->group) ||
                !journal_is_behind(&stream->group, 0);

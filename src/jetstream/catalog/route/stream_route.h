@@ -25,3 +25,7 @@ typedef enum Route {
 
 /* ref: from this worker's directory, or NULL. */
 Route stream_route(const JetStream *js, const StreamRef *ref, RouteNeed need);
+
+/* read_route.c. Of a replica without a leader: it may lack an acknowledged write, and an election
+ * is likely to end soon. */
+bool stream_awaits_next_leader(const Stream *stream);

@@ -27,6 +27,7 @@ enum {
     NO_CLOCK = 1 << 14,
     HAS_EXPIRED = 1 << 15,
     CUT_OFF_READ_REPLICA = 1 << 16,
+    HANDOVER = 1 << 17,
 };
 static unsigned facts;
 
@@ -57,6 +58,9 @@ bool stream_has_expired(Stream *stream) {
 bool stream_is_cut_off_read_replica(const Stream *stream) {
     return facts & CUT_OFF_READ_REPLICA;
 }
+bool stream_awaits_next_leader(const Stream *stream) {
+    return facts & HANDOVER;
+}
 bool cluster_clock_is_awaited(const ClusterClock *clock) {
     return facts & NO_CLOCK;
 }
@@ -69,6 +73,7 @@ static Route route_for(RouteNeed need) {
     JetStream js = {.home = all[0], .servers.len = facts & SINGLE ? 0 : 2};
     Stream stream = {.group.fill_index = facts & IN_SNAPSHOT,
                      .js = &js,
+                     .unled_ns = facts & LEADERLESS,
                      .is_started = facts & LEADS,
                      .is_in_doubt = facts & UNCONFIRMED};
     const uint32_t group = facts & ELSEWHERE ? 1 : 2;
@@ -108,6 +113,7 @@ static void only_who_knows_answers(void **state) {
         {FOLLOWS | REMOTE | IN_SNAPSHOT, {server, server, server}},
         {FOLLOWS | REMOTE | REAPPLYING, {server, server, server}},
         {FOLLOWS | LEADERLESS, {wait, wait, here}},
+        {FOLLOWS | LEADERLESS | HANDOVER, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | REAPPLYING, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | IN_SNAPSHOT, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | BEHIND, {wait, wait, wait}},
