@@ -45,6 +45,7 @@ journal_sources = files(
   'raft/replica_restart.c',
   'raft/replica_room.c',
   'raft/replica_send.c',
+  'raft/replica_shown.c',
   'raft/replica_slow_disk.c',
   'raft/replica_start.c',
   'raft/replica_state.c',

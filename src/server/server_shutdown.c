@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "io/service_manager.h"
+#include "journal/raft/replica_shown.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
@@ -68,6 +69,8 @@ static void skip_last_checkpoint(Server *server) {
 static void say_goodbye(Gather *goodbye, Worker *here) {
     (void)goodbye;
     jetstream_end_pulls(here);
+    if (here->jetstream != NULL)
+        journal_note_shown(here->journal);
     if (here->leafnodes != NULL)
         leafnodes_close_all(here->leafnodes);
     if (here->cluster != NULL)

@@ -126,6 +126,10 @@ static void note_facts(Replica *replica, uint64_t term, uint64_t vote, uint64_t 
         &(ReplicaNote){.kind = REPLICA_NOTE_VOTE, .term = term, .vote = vote, .commit = commit});
 }
 
+void replica_write_commit(Replica *replica, uint64_t commit) {
+    note_facts(replica, replica->noted.term, replica->noted.vote, commit);
+}
+
 static void on_vote(void *cookie, uint64_t term, uint64_t vote, uint64_t commit) {
     note_facts(cookie, term, vote, commit);
 }
@@ -163,6 +167,7 @@ static void on_append(void *cookie, uint64_t first, const ConsensusEntry *entrie
         replica_cut(replica, first);
     for (size_t i = 0; i < count;)
         i += replica_write_received(replica, entries + i, records + i, count - i);
+    replica_shown_consider_note(replica);
 }
 
 static void on_send(void *cookie, const ConsensusMessage *message) {
@@ -199,8 +204,8 @@ static void on_commit(void *cookie, uint64_t index) {
     replica->committed = index;
     if (index >= replica->recovered)
         replica->fills.blind_voters = witness_blind_voters(replica->journal->store->witness);
-    if (replica->notes_commits || changes_members)
-        note_facts(replica, replica->noted.term, replica->noted.vote, index);
+    if (replica->notes_commits || replica_shown_on_commit(replica, changes_members))
+        replica_write_commit(replica, index);
 }
 
 static void on_confirmed(void *cookie, uint64_t request, uint64_t index) {
@@ -431,6 +436,7 @@ static void tick(Replica *replica) {
         replica_continue_reappend(replica);
     if (!can_go_on(replica))
         return;
+    replica_shown_consider_note(replica);
     if (!list_is_empty(&replica->reads) && ++replica->read_ticks >= REPLICA_READ_TICKS)
         replica->has_new_reads = true;
     for (uint64_t to; can_go_on(replica) && (to = replica_next_filled(replica)) != 0;)

@@ -96,6 +96,6 @@ bool journal_hears_commits(const JournalGroup *group) {
 
 bool journal_is_reapplying(const JournalGroup *group) {
     const Replica *replica = group->replica;
-    return replica && group->index_applied < replica->recovered &&
+    return replica && group->index_applied < replica->shown.max &&
            group->index_applied < replica_tail_last(&replica->tail); /* a leader may have cut it */
 }

@@ -16,6 +16,7 @@
  * replica_urgency.c  which of these can wait
  * replica_slow_disk.c  a disk that is slow, or hangs
  * replica_room.c     a disk that is full
+ * replica_shown.c    what a learner may have shown to readers before a restart
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
@@ -197,7 +198,12 @@ typedef struct Replica {
     uint64_t committed; /* may be applied */
     uint64_t recovered; /* the last entry that the start found in the log */
     bool notes_commits; /* they are noted first: a start must know what was applied */
-    bool is_in_steps;   /* the next entry is applied in part (journal_apply_again) */
+    struct {
+        uint64_t max;        /* before the start, it had applied no later entry */
+        uint64_t noted_last; /* the last entry when the commit was noted; 0: no note follows it */
+        bool is_stopping;
+    } shown;          /* replica_shown.c */
+    bool is_in_steps; /* the next entry is applied in part (journal_apply_again) */
     Task step;
     VEC(LateNote) late_notes;
     uint64_t index_saved;         /* of the state that a checkpoint took last */
@@ -301,6 +307,8 @@ void replica_members_at(const Replica *replica, uint64_t index, MemberList *out)
  * left. True: the call succeeded, and the replica goes on. */
 bool replica_called(Replica *replica, Status status);
 void replica_look(Replica *replica);
+/* Writes a note with that commit, and the term and vote of the last one. */
+void replica_write_commit(Replica *replica, uint64_t commit);
 /* Proposes to the engine what was written since the last call. It must precede any other call of
  * the engine. */
 bool replica_propose(Replica *replica);
@@ -430,6 +438,14 @@ void replicas_send(Journal *journal);
 /* Drops the messages that wait to be sent; after a truncation, those with entries. */
 void replica_forget_messages(Replica *replica, bool with_entries_only);
 void replica_outbox_free(Journal *journal);
+
+/* replica_shown.c */
+/* With each tick, and after it has received entries. */
+void replica_shown_consider_note(Replica *replica);
+/* Whether a new commit must be noted. is_noted: it is anyway. */
+bool replica_shown_on_commit(Replica *replica, bool is_noted);
+/* Recovery has read everything. */
+void replica_shown_recover(Replica *replica);
 
 /* replica_state.c */
 bool replica_can_give(const Replica *replica);

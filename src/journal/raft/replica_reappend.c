@@ -41,7 +41,8 @@ void replica_consider_reappend(Replica *replica) {
     if (!floor || !holds_too_much(replica, log_bytes_after(store->log, floor)))
         return;
     replica->reappend_next = applied + 1;
-    if (replica->voids_pending) /* else a start looks for what stood between them and the tail */
+    replica->shown.noted_last = 0; /* the floor will pass that note */
+    if (replica->voids_pending)    /* else a start looks for what stood between them and the tail */
         replica_write_void(replica);
 }
 

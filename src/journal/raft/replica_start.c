@@ -19,6 +19,8 @@ static void remember(ReplicaFacts *facts, const ReplicaNote *note) {
 }
 
 static void replay_vote(Replica *replica, const ReplicaNote *note) {
+    if (note->kind == REPLICA_NOTE_VOTE && note->term == replica->durable.term)
+        replica->shown.noted_last = replica_tail_last(&replica->tail);
     if (replica->state == STATE_DIVERGED && note->term > replica->durable.term)
         replica_set_state(replica, STATE_RECOVERING); /* a rescue has continued from it */
     if (note->term >= replica->durable.term && note->commit == NEVER_REACHED_DIVERGED)
@@ -114,6 +116,7 @@ static void replay_entry(Replica *replica, const Record *record, LogPosition pla
         replica->log_last = record->index;
     if (replica_tail_last(&replica->tail) == last)
         return;
+    replica->shown.noted_last = 0;
     size_t bytes = record_bytes(record);
     ReplicaEntry listed = {0};
     if (record->type == RECORD_PUBLISH || record_type_is_batch(record->type))
@@ -211,6 +214,7 @@ void replicas_check(Journal *journal, bool has_damage) {
             replica_forgot(replica, "its index file is lost");
         }
         replica->recovered = replica_tail_last(&replica->tail);
+        replica_shown_recover(replica);
         list_old(replica);
         vec_done(&replica->old);
     }
