@@ -2,17 +2,16 @@
 
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/client/requests.h"
+#include "proto/bucket.h"
 
 static Slice default_of(const ApiCall *call) {
     return jetstream_limits(call->js->options, account_index(call->account))->read_replicas;
 }
 
-void read_request_complete(const ApiCall *call, const Asset *existing, StreamConfig *config) {
+static void complete_clusters(const ApiCall *call, const Asset *existing, StreamConfig *config) {
     const Slice *own = read_clusters_text(config);
     const Slice *old = existing ? read_clusters_text(existing->config) : NULL;
 
-    if (!call->js->catalog->members || !jetstream_has_level(call->js, READ_REPLICAS_LEVEL))
-        return;
     if (own && own->len == 0) /* some clients drop empty values, and the default would return */
         read_clusters_set(config, LIT("none"));
     if (own)
@@ -21,6 +20,24 @@ void read_request_complete(const ApiCall *call, const Asset *existing, StreamCon
         read_clusters_set(config, *old);
     else if ((!existing || call_is_update(call)) && stream_config_can_replicate(config))
         read_clusters_set(config, default_of(call));
+}
+
+/* A repeated create must equal the bucket, which may have got the setting in this way. */
+static void allow_direct_gets(const ApiCall *call, const Asset *existing, StreamConfig *config) {
+    if (!read_clusters_text(config) ||
+        !(bucket_is_kv_stream(config->name) || bucket_is_object_stream(config->name)))
+        return;
+    if (existing && !call_is_update(call))
+        config->allow_direct |= existing->config->allow_direct;
+    else
+        config->allow_direct |= read_clusters_of(config).count > 0;
+}
+
+void read_request_complete(const ApiCall *call, const Asset *existing, StreamConfig *config) {
+    if (!call->js->catalog->members || !jetstream_has_level(call->js, READ_REPLICAS_LEVEL))
+        return;
+    complete_clusters(call, existing, config);
+    allow_direct_gets(call, existing, config);
 }
 
 /* If it is not, out_names has the known ones. */

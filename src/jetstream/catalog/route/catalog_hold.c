@@ -90,13 +90,29 @@ static bool waits_in_vain(const Catalog *catalog, const ApiCall *call) {
                  : catalog_has_lost_quorum(catalog);
 }
 
+/* The read replica in this cluster would have answered a direct get. */
+static bool could_get_directly(const Catalog *catalog, const ApiCall *call) {
+    const Asset *asset = stream_for(catalog, call);
+    return asset && slice_equal(call->endpoint->verb, LIT("STREAM.MSG.GET")) &&
+           catalog_replication_of(catalog, asset).read_server;
+}
+
 static void refuse_held(const Catalog *catalog, ApiCall *call) {
-    if (!is_for_offline(catalog, call))
-        api_reply_error(call, api_error(JSClusterNotAvailErr));
-    else if (slice_equal(call->endpoint->verb, LIT("CONSUMER.INFO")))
-        api_reply_error(call, api_error(JSConsumerOfflineErr));
-    else
-        api_reply_error(call, api_error(JSStreamOfflineErr));
+    const bool is_of_consumer = slice_equal(call->endpoint->verb, LIT("CONSUMER.INFO"));
+    ApiError error = api_error(!is_for_offline(catalog, call) ? JSClusterNotAvailErr
+                               : is_of_consumer               ? JSConsumerOfflineErr
+                                                              : JSStreamOfflineErr);
+    Buf text = {0};
+
+    if (could_get_directly(catalog, call)) {
+        buf_printf(&text,
+                   "%.*s: this get needs the leader. To read from the read replica, use direct "
+                   "gets: set allow_direct on the stream, and in nats.js pass it to kvm.open",
+                   SLICE_ARG(error.text));
+        error.text = buf_slice(&text);
+    }
+    api_reply_error(call, error);
+    buf_done(&text);
 }
 
 void catalog_limit_wait(const Catalog *catalog, ApiCall *call) {
