@@ -7,6 +7,7 @@
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/health/settled_check.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/read_replica_view.h"
 #include "jetstream/stream/usage.h"
@@ -88,7 +89,8 @@ static void visit(Gather *gather, Worker *here) {
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
     if (all->probe == PROBE_CLUSTER ||
-        (all->probe == PROBE_READINESS && js->catalog && catalog_is_shut_out(js->catalog)))
+        (all->probe == PROBE_READINESS && js->catalog &&
+         (catalog_is_shut_out(js->catalog) || membership_holds_streams(js->catalog))))
         health_visit(&all->health, js);
     if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
         diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),

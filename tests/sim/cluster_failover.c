@@ -43,6 +43,8 @@ typedef struct Faults {
 /* The surviving replicas of some stream differ. A failover does not wait for one that is offline,
  * and the ledger requires the newest. */
 static bool do_survivors_differ;
+/* By Book.number: in the last failover it continued from a read replica. */
+static bool is_promoted[BOOKS_MAX];
 
 static Faults plan_faults(bool has_any, unsigned spared) {
     return (Faults){
@@ -231,6 +233,7 @@ static void go_back(unsigned region) {
             (loses_messages(origin, of_origin) || follower_has_seen_rollback(book) ||
              (origin->kind == BOOK_QUEUE && loses_messages(book, survivors[i]))))
             follower_note_rollback(book, own, of_origin ? of_origin->state.last_seq : 0);
+        is_promoted[i] = survivors[i] && stream_is_read_replica(survivors[i]);
         if (!survivors[i])
             continue;
         do_survivors_differ |= has_older_replica(book, survivors[i], region);
@@ -290,6 +293,33 @@ void failover_lose(unsigned region) {
 }
 
 /* ---- the return ---- */
+
+void failover_restart(unsigned region) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) == region)
+            server_end(n, (ServerEnd)pick(3));
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) == region)
+            server_start(n);
+}
+
+void failover_start_without_link(unsigned region, unsigned ms) {
+    const uint64_t until_ms = world.now_ms + ms;
+
+    failover_restart(region);
+    for (; world.now_ms < until_ms; world_run(pick(POLL_MS))) {
+        const unsigned n = pick(world.count);
+        Book *book = &ledger.books[pick(ledger.book_count)];
+        if (regions_of(n) != region || !is_promoted[book->number] || book->origin ||
+            book->kind >= BOOK_KINDS)
+            continue;
+        world.servers[n].has_no_clients = false;
+        const Request *request = client_publish(n, book);
+        world.servers[n].has_no_clients = true;
+        if (client_wait(request))
+            seed_fail("n%u acknowledges a publish to %s, which has failed over", n, book->name);
+    }
+}
 
 static bool has_joined(unsigned n, unsigned region) {
     const Catalog *own = catalog_on(n), *other = catalog_on(any_server_outside(region));

@@ -16,5 +16,10 @@ bool failover_needs_rescue(unsigned region);
  * For each of its streams that has a replica elsewhere, the ledger goes back to the one that has
  * applied most. The ledger still requires all of the other streams. */
 void failover_lose(unsigned region);
+/* All its servers end, and then start. */
+void failover_restart(unsigned region);
+/* A lost region restarts while it is still cut off. For so long its clients publish to the streams
+ * that have failed over, and the seed fails if one takes a message. */
+void failover_start_without_link(unsigned region, unsigned ms);
 /* It comes back with its stores, and gets its clients when it has joined. */
 void failover_return(unsigned region, void (*use)(unsigned via));

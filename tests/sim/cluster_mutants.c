@@ -11,8 +11,10 @@
 #include "jetstream/catalog/health/group_health.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/meta/census.h"
+#include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/config/sequence_jump.h"
 #include "jetstream/consumer/origin_check.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/replica/stream_fill.h"
@@ -66,6 +68,14 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
                                          "origin_is_rescued"},
     [RESCUE_WITHOUT_SURVIVOR] = {"rescue a stream as an empty one", "rescue_is_sudden"},
     [RESCUE_WITHOUT_JUMP] = {"reuse revisions after a rescue", "rescue_reuses_no_revision"},
+    [PROMOTE_THE_OLDER_REPLICA] = {"promote the older replica in a failover",
+                                   "newest_replica_wins_in_any_region"},
+    [WRITE_WHILE_REJOINING] = {"write after hearing of a failover",
+                               "returning_region_acknowledges_nothing"},
+    [WRITE_WHILE_UNCONFIRMED] = {"write before a failover is ruled out",
+                                 "region_returns_before_its_link"},
+    [GET_BETWEEN_TWO_LEADERS] = {"answer any get between two leaders",
+                                 "gets_show_own_puts_in_a_planned_failover"},
     [FORGET_A_COMMIT] = {"tell a held stream of an abort after a commit"},
     [NEW_LEADER_IGNORES_THE_HOLD] = {"let the next leader of a held stream write",
                                      "held_stream_loses_its_leader"},
@@ -289,12 +299,39 @@ bool mutant_origin_check_admits(Stream *stream, ApiCall *call) {
            real_origin_check_admits(stream, call);
 }
 
+WRAP(stream_may_have_failed_over);
+bool mutant_stream_may_have_failed_over(const Stream *stream) {
+    const bool is_rejoining = stream->js->membership == MEMBERSHIP_REJOINING;
+    return cluster_mutation != (is_rejoining ? WRITE_WHILE_REJOINING : WRITE_WHILE_UNCONFIRMED) &&
+           real_stream_may_have_failed_over(stream);
+}
+
+WRAP(stream_awaits_next_leader);
+bool mutant_stream_awaits_next_leader(const Stream *stream) {
+    return cluster_mutation != GET_BETWEEN_TWO_LEADERS && real_stream_awaits_next_leader(stream);
+}
+
+static void hide_newer_read_replicas(Census *census, const ReplicaReports *reports) {
+    const ReplicaReport *oldest = NULL;
+
+    for (unsigned i = 0; i < ASSIGNED_MAX; i++)
+        if (census->whole_read >> i & 1 &&
+            (!oldest || reports->at[i].last_index < oldest->last_index))
+            oldest = &reports->at[i];
+    if (!oldest)
+        return;
+    census->whole_read = 1u << (oldest - reports->at);
+    census->best = census->best_whole = oldest;
+}
+
 WRAP(census_take);
 Census mutant_census_take(const Assignment *assignment, const ReplicaReports *reports,
                           uint64_t now_ns) {
     Census census = real_census_take(assignment, reports, now_ns);
     if (cluster_mutation == RESCUE_WITHOUT_SURVIVOR && assignment->rescue == RESCUE_FROZEN)
         census.best = NULL;
+    if (cluster_mutation == PROMOTE_THE_OLDER_REPLICA && assignment->rescue == RESCUE_FROZEN)
+        hide_newer_read_replicas(&census, reports);
     return census;
 }
 

@@ -489,9 +489,18 @@ static void lose_region_and_return(unsigned from, unsigned to) {
             fault_any(pick(world.count), fault_kinds);
         use_any(pick(world.count));
     }
+    if (pick(3) == 0) { /* clients go on in both parts */
+        regions_cut_off(from);
+        for (unsigned left = pick(STEPS / 10); left > 0; left--, world_run(pick(200)))
+            use_any(pick(world.count));
+    }
     world_run(pick(50));
     failover_lose(from);
+    if (pick(4) == 0)
+        failover_restart(to);
     (void)failover_run(from, to, "force", use_any);
+    if (pick(3) == 0)
+        failover_start_without_link(from, pick(20 * 1000));
     failover_return(from, use_any);
 }
 

@@ -1,6 +1,6 @@
 /* Whole clusters under one seed: see README.md.
  *
- *     cluster_sim_test scenarios [seeds of each] | mutations
+ *     cluster_sim_test scenarios [seeds of each] | mutations [part of a name]
  *     cluster_sim_test [scenario] first [count [step]]  one seed alone tells what it does */
 #include <ctype.h>
 #include <inttypes.h>
@@ -14,31 +14,20 @@
 enum { MUTANT_SEEDS = 500, SCENARIO_SEEDS = 5, PROBLEM_BYTES = 512 };
 
 static const ClusterScenario random_run = {"", cluster_run_random};
-static const ClusterScenario *const scenario_lists[] = {cluster_scenarios,
-                                                        cluster_loss_scenarios,
-                                                        cluster_operator_scenarios,
-                                                        cluster_rot_scenarios,
-                                                        cluster_state_scenarios,
-                                                        cluster_consumer_scenarios,
-                                                        cluster_account_scenarios,
-                                                        cluster_clock_scenarios,
-                                                        cluster_read_scenarios,
-                                                        cluster_disk_scenarios,
-                                                        cluster_pair_scenarios,
-                                                        cluster_erase_scenarios,
-                                                        cluster_txn_scenarios,
-                                                        cluster_stale_scenarios,
-                                                        cluster_last_copy_scenarios,
-                                                        cluster_host_scenarios,
-                                                        cluster_region_scenarios,
-                                                        cluster_read_replica_scenarios,
-                                                        cluster_dedup_scenarios,
-                                                        cluster_wide_scenarios,
-                                                        cluster_restart_scenarios,
-                                                        cluster_handoff_scenarios,
-                                                        cluster_object_scenarios,
-                                                        cluster_failover_scenarios,
-                                                        NULL};
+static const ClusterScenario *const scenario_lists[] = {
+    cluster_scenarios,           cluster_loss_scenarios,
+    cluster_operator_scenarios,  cluster_rot_scenarios,
+    cluster_state_scenarios,     cluster_consumer_scenarios,
+    cluster_account_scenarios,   cluster_clock_scenarios,
+    cluster_read_scenarios,      cluster_disk_scenarios,
+    cluster_pair_scenarios,      cluster_erase_scenarios,
+    cluster_txn_scenarios,       cluster_stale_scenarios,
+    cluster_last_copy_scenarios, cluster_host_scenarios,
+    cluster_region_scenarios,    cluster_read_replica_scenarios,
+    cluster_dedup_scenarios,     cluster_wide_scenarios,
+    cluster_restart_scenarios,   cluster_return_scenarios,
+    cluster_handoff_scenarios,   cluster_object_scenarios,
+    cluster_failover_scenarios,  NULL};
 
 /* Returns how many failed. */
 static unsigned run_seeds(const ClusterScenario *scenario, uint64_t first, uint64_t count,
@@ -90,10 +79,10 @@ static bool is_caught(ClusterMutation mutation) {
     return false;
 }
 
-static bool are_mutations_caught(void) {
+static bool are_mutations_caught(const char *part) {
     unsigned missed = 0;
     for (ClusterMutation one = CLUSTER_UNCHANGED + 1; one < CLUSTER_MUTATIONS; one++)
-        missed += !is_caught(one);
+        missed += strstr(cluster_mutants[one].name, part) && !is_caught(one);
     return missed == 0;
 }
 
@@ -101,7 +90,7 @@ int main(int argc, char **argv) {
     if (argc == 1 || strcmp(argv[1], "scenarios") == 0)
         return !do_scenarios_hold(argc > 2 ? strtoull(argv[2], NULL, 10) : SCENARIO_SEEDS);
     if (strcmp(argv[1], "mutations") == 0)
-        return !are_mutations_caught();
+        return !are_mutations_caught(argc > 2 ? argv[2] : "");
     const ClusterScenario *scenario = isdigit(argv[1][0]) ? &random_run : find_scenario(*++argv);
     uint64_t numbers[] = {1, 1, 1};
     for (unsigned i = 0; i < 3 && argv[i + 1]; i++)

@@ -259,7 +259,8 @@ bool server_has_promised(unsigned n) {
 }
 
 bool server_is_removed(unsigned n) {
-    return world.servers[n].is_up && world.servers[n].all[0]->jetstream->catalog->seat.is_removed;
+    return world.servers[n].is_up &&
+           catalog_is_removed(world.servers[n].all[0]->jetstream->catalog);
 }
 
 bool server_has_hidden_streams(unsigned n) {

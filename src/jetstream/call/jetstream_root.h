@@ -61,6 +61,14 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;
 
+/* Whether this server may act for its streams (catalog/meta/membership.h). */
+typedef enum Membership {
+    MEMBERSHIP_CONFIRMED,
+    MEMBERSHIP_UNCONFIRMED, /* it has started, and its cluster may have failed over meanwhile */
+    MEMBERSHIP_REJOINING,   /* a super-cluster went on without it, so its catalog is outdated */
+    MEMBERSHIP_REMOVED,
+} Membership;
+
 struct JetStream {
     Worker *home;
     const JetStreamOptions *options;
@@ -77,7 +85,8 @@ struct JetStream {
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */
     AtomicCount shared_id;     /* likewise: of the meta group, from SHARED_NAME_LEVEL on; else 0 */
-    bool is_left_out; /* other clusters may have taken its streams over (meta/meta_seat.c) */
+    AtomicCount has_new_archive; /* of worker 0, for all to set (health/archive_watch.h) */
+    Membership membership;
     bool is_starting; /* no meta leader has confirmed its catalog; for seconds at most */
     bool
         awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */

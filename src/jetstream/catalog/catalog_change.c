@@ -392,8 +392,9 @@ bool catalog_has_config(ApiCall *call, const Asset *asset) {
     if (api_failed(read_config(call, &config, &is_pedantic)))
         return false;
     complete_update(call, asset, config);
-    const bool is_equal = !api_failed(check_update(call, config, is_pedantic, asset)) &&
-                          stream_config_equal(asset->config, config);
+    const ApiError error =
+        (call_is_update(call) ? check_update : check_create)(call, config, is_pedantic, asset);
+    const bool is_equal = !api_failed(error) && stream_config_equal(asset->config, config);
     stream_config_free(config);
     return is_equal;
 }

@@ -25,23 +25,25 @@ typedef enum CatalogMessageType {
     CATALOG_INVITE = 2, /* asks a server to promise itself to a cluster */
     CATALOG_ASK = 3,    /* remote_ask.h, survey.h */
     CATALOG_ANSWER = 4,
-    CATALOG_LEADS = 5,          /* which streams a server leads */
-    CATALOG_UNFIT = 10,         /* unfit.h */
-    CATALOG_REPLICA = 20,       /* ReplicaReport, to the meta leader */
-    CATALOG_SEAT = 21,          /* meta_seat.c */
-    CATALOG_USAGE = 22,         /* cluster_usage.c */
-    CATALOG_RESTORE = 23,       /* restore_report.h */
-    CATALOG_SIZES = 27,         /* stream_sizes.h */
-    CATALOG_NO_ACCOUNT = 28,    /* unknown_account.h */
-    CATALOG_SUMMARY = 30,       /* server_summary.h */
-    CATALOG_ASK_SETTLED = 31,   /* settled_check.h */
-    CATALOG_TAKEOVER = 40,      /* catalog_takeover.h */
-    CATALOG_RESTORE_POINT = 41, /* restore_points.h */
-    CATALOG_HISTORY = 42,       /* cluster_history.h */
-    CATALOG_ASK_KEYS = 50,      /* revocation.h */
-    CATALOG_S3_PORT = 51,       /* s3_ports.h */
-    CATALOG_ASK_REPLICAS = 60,  /* replica_survey.h */
-    CATALOG_RESCUE = 61,        /* meta_rescue.c */
+    CATALOG_LEADS = 5,           /* which streams a server leads */
+    CATALOG_UNFIT = 10,          /* unfit.h */
+    CATALOG_REPLICA = 20,        /* ReplicaReport, to the meta leader */
+    CATALOG_SEAT = 21,           /* meta_seat.c */
+    CATALOG_USAGE = 22,          /* cluster_usage.c */
+    CATALOG_RESTORE = 23,        /* restore_report.h */
+    CATALOG_SIZES = 27,          /* stream_sizes.h */
+    CATALOG_NO_ACCOUNT = 28,     /* unknown_account.h */
+    CATALOG_SUMMARY = 30,        /* server_summary.h */
+    CATALOG_ASK_SETTLED = 31,    /* settled_check.h */
+    CATALOG_TAKEOVER = 40,       /* catalog_takeover.h */
+    CATALOG_RESTORE_POINT = 41,  /* restore_points.h */
+    CATALOG_HISTORY = 42,        /* cluster_history.h */
+    CATALOG_ASK_KEYS = 50,       /* revocation.h */
+    CATALOG_S3_PORT = 51,        /* s3_ports.h */
+    CATALOG_ASK_REPLICAS = 60,   /* replica_survey.h */
+    CATALOG_RESCUE = 61,         /* meta_rescue.c */
+    CATALOG_ASK_MEMBERSHIP = 62, /* membership.h */
+    CATALOG_MEMBERSHIP = 63,
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -100,9 +102,8 @@ static inline Slice asset_account(const Asset *asset) {
 
 /* The state of this server's replica of the meta group (meta_members.h). */
 typedef struct MetaSeat {
-    uint64_t request; /* not 0: it asks for a new one */
-    bool is_removed;
-    bool is_left_out;         /* as the workers were last told (JetStream.is_left_out) */
+    uint64_t request;         /* not 0: it asks for a new one */
+    Membership membership;    /* only membership.c changes it */
     uint64_t caught_up;       /* the leader's: what it had applied at the last tick */
     size_t rescue_quorum;     /* that an operator has asked for, */
     uint64_t rescue_until_ns; /* and until when that holds */
@@ -158,6 +159,10 @@ struct Catalog {
     struct CatalogTakeover *takeover;      /* may be NULL */
     VEC(struct OwedDelete *) owed_deletes; /* catalog_forget.c */
 };
+
+static inline bool catalog_is_removed(const Catalog *catalog) {
+    return catalog->seat.membership == MEMBERSHIP_REMOVED;
+}
 
 /* An entry in flight, and what it will take from the limits when it is accepted. */
 typedef struct Proposal {

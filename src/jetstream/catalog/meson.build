@@ -68,6 +68,7 @@ jetstream_sources += files(
   'meta/founding.c',
   'meta/lone_member.c',
   'meta/members.c',
+  'meta/membership.c',
   'meta/membership_step.c',
   'meta/meta_members.c',
   'meta/meta_rescue.c',

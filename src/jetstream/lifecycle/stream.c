@@ -225,7 +225,7 @@ void stream_serve(Stream *stream, bool is_served) {
 }
 
 void stream_doubt(Stream *stream, bool is_in_doubt) {
-    stream->is_in_doubt = is_in_doubt || stream->js->is_left_out;
+    stream->is_in_doubt = is_in_doubt || stream_may_have_failed_over(stream);
     stream_serve(stream, stream->js->options->account_is_enabled[account_index(stream->account)]);
 }
 

@@ -523,7 +523,7 @@ static void begin_lead(Stream *stream) {
     handoff_before_lead(stream);
     stream_subscribe_in_steps(stream);
     stream_start(stream);
-    stream->is_in_doubt |= stream->js->is_left_out;
+    stream->is_in_doubt |= stream_may_have_failed_over(stream);
     stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
     handoff_after_lead(stream);
     tell_lead(stream);

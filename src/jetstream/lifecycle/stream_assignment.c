@@ -86,6 +86,14 @@ bool stream_is_outdated(const Stream *stream) {
     return assigned && !(assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED);
 }
 
+bool stream_may_have_failed_over(const Stream *stream) {
+    const Assignment *assignment = stream->assigned ? &stream->assigned->assignment : NULL;
+
+    return stream->js->membership == MEMBERSHIP_REJOINING ||
+           (stream->js->membership == MEMBERSHIP_UNCONFIRMED && stream->group.replica &&
+            assignment && assignment_voters(assignment) < assignment->count);
+}
+
 /* No probe comes for an outdated copy, as the change is over. So a timer tries again. */
 static void found(Stream *stream) {
     Worker *home = stream->js->home;

@@ -93,7 +93,8 @@ static void visit_worker(Round *round, Worker *here) {
     void *stream;
 
     for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &stream);)
-        if (!js->is_left_out || stream_is_read_replica(stream)) /* a voter may be outdated */
+        if (js->membership != MEMBERSHIP_REJOINING || /* else a voter may be outdated */
+            stream_is_read_replica(stream))
             describe(CONTAINER_OF(round, Visit, round), stream);
 }
 

@@ -372,7 +372,7 @@ Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
     Inspection all = {.catalog = catalog, .diagnosis = diagnosis, .now_ns = clock_wall_ns()};
 
     diagnosis->arena = arena;
-    if (!catalog->members || !catalog->group.replica || catalog->seat.is_removed) {
+    if (!catalog->members || !catalog->group.replica || catalog_is_removed(catalog)) {
         diagnosis->meta = META_NOT_JOINED;
         return diagnosis;
     }

@@ -4,6 +4,7 @@
 
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/group_facts.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/lifecycle/stream_offline.h"
@@ -76,10 +77,12 @@ static char *find_meta_trouble(const Catalog *catalog, HealthScope scope) {
         buf_append(&text, buf_slice(&join));
     } else if (catalog_takeover_wait(catalog).len) {
         buf_printf(&text, "JetStream is %.*s", SLICE_ARG(catalog_takeover_wait(catalog)));
-    } else if (catalog->seat.is_removed) {
+    } else if (catalog_is_removed(catalog)) {
         buf_append_lit(&text, "JetStream is disabled: this server was removed from the cluster");
-    } else if (catalog->seat.is_left_out) {
+    } else if (catalog->seat.membership == MEMBERSHIP_REJOINING) {
         buf_append_lit(&text, "JetStream went on without this server, which is joining again");
+    } else if (membership_holds_streams(catalog)) {
+        buf_append_lit(&text, "JetStream " MEMBERSHIP_WAIT_TEXT);
     } else if (reasons) {
         buf_printf(&text, "%s", group_health_meta_text(reasons));
         if ((reasons & OF_OWN_REPLICA) == REASON_BEHIND && has_slow_disk(catalog))

@@ -14,6 +14,7 @@
 #include "jetstream/catalog/keys/s3_ports.h"
 #include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/cluster_level.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/restore_points.h"
 #include "jetstream/catalog/meta/start_wait.h"
@@ -127,6 +128,10 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         server_summary_on_message(catalog, server, body);
     else if (kind == CATALOG_SEAT)
         meta_seat_on_message(catalog, server, body);
+    else if (kind == CATALOG_ASK_MEMBERSHIP)
+        membership_on_question(catalog, server, body);
+    else if (kind == CATALOG_MEMBERSHIP)
+        membership_on_answer(catalog, body);
     else if (kind == CATALOG_RESCUE && catalog->members)
         meta_rescue_on_message(catalog, body);
     else if (kind == CATALOG_ASK_REPLICAS && catalog->members)
@@ -182,6 +187,7 @@ void catalog_join_cluster(Catalog *catalog) {
     catalog->cluster = cluster;
     for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
         home->all[i]->jetstream->restored_ns = clock_wall_ns();
+    membership_start(catalog);
     start_wait_new(catalog);
     reconciler_start(catalog);
     if (catalog->members)
@@ -201,6 +207,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     restore_points_free(cluster->restore_points);
     cluster_history_free(cluster->history);
     start_wait_free(catalog);
+    membership_stop(catalog);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         neighbour_done(&cluster->all[i]);

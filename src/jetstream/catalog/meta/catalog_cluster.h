@@ -27,6 +27,8 @@ struct CatalogCluster {
     Catalog *catalog;
     struct RestorePoints *restore_points;
     struct ClusterHistory *history;
+    struct MembershipWait *membership_wait;
+    struct ArchiveWatch *archives;
     Timer timer;
     Neighbour all[NEIGHBOURS_MAX];
     size_t count;

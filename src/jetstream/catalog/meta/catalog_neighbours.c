@@ -10,6 +10,7 @@
 #include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/lone_member.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 
@@ -95,6 +96,7 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     cluster_history_tell(cluster->history);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                   buf_slice(&body));
+    membership_ask(catalog);
     if (catalog->members) {
         MemberReport report = {.name = own.name,
                                .cluster = options->cluster_name,

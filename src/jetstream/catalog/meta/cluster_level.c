@@ -69,6 +69,18 @@ void cluster_level_consider(Catalog *catalog) {
     catalog->cluster->level_index = catalog->group.index_last;
 }
 
+bool cluster_level_delays(Catalog *catalog, ApiCall *call) {
+    if (committed_level(catalog) || !catalog->cluster || !catalog->group.replica ||
+        cluster_level_offered(catalog) < COMMITTED_LEVEL_MIN)
+        return false;
+    if (is_undecided(catalog)) {
+        catalog_defer_until(catalog, call, catalog->cluster->level_index);
+        return true;
+    }
+    return lowest_offer(catalog) == 0 &&
+           catalog_wait_for_servers(catalog, call, api_error(JSClusterNotAvailErr));
+}
+
 void cluster_level_raise(Catalog *catalog, uint8_t level) {
     if (!catalog->members || level <= committed_level(catalog))
         return;

@@ -15,6 +15,9 @@ void cluster_level_tick(Catalog *catalog);
 /* The meta leader proposes a higher level if all members offer it. Call it before the calls that
  * wait for a leader or a report, so that a new cluster has its level before its first stream. */
 void cluster_level_consider(Catalog *catalog);
+/* For the meta leader. True: it has taken call, and runs it again when the new cluster has its
+ * first level. Without that, a stream would miss the defaults that need one. */
+bool cluster_level_delays(Catalog *catalog, ApiCall *call);
 /* Whether entries of that type commit a level. */
 bool cluster_level_is_entry(RecordType type);
 void cluster_level_apply(Catalog *catalog, const Record *record);

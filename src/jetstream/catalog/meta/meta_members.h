@@ -51,8 +51,6 @@ MemberStatus meta_seat_status(const Catalog *catalog);
 /* A member has reported. Tells it its seat if the catalog knows another one. */
 void meta_seat_check(Catalog *catalog, const Member *member);
 void meta_seat_on_message(Catalog *catalog, Slice server, Slice body);
-/* Stops or resumes the streams of a server whose catalog a failover may have outdated. */
-void meta_seat_tick(Catalog *catalog);
 /* An online member whose side has gone on without this server, as this side has without it. name:
  * empty for any. NULL: there is none. */
 const Member *meta_seat_find_rival(const Catalog *catalog, Slice name);

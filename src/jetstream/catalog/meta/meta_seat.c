@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "base/mem.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/cluster_level.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "proto/json_members.h"
 
@@ -121,84 +121,13 @@ static bool note_rival(Catalog *catalog, Slice server) {
     return true;
 }
 
-/* ---- the streams of a server without a seat ---- */
-
-static void tell_workers(Worker *home, void (*arrive)(Worker *here, Mail *mail)) {
-    for (unsigned i = 0; i < home->count; i++) {
-        Mail *mail = mem_zalloc(sizeof *mail);
-        mail->arrive = arrive;
-        worker_post(home, home->all[i], mail);
-    }
-}
-
-static void set_left_out(JetStream *js, bool is_left_out) {
-    uint64_t group;
-    void *value;
-
-    js->is_left_out = is_left_out;
-    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        if (stream->is_started && (stream->group.replica || !stream_is_outdated(stream)))
-            stream_doubt(stream, is_left_out);
-    }
-}
-
-static void suspend_streams(Worker *here, Mail *mail) {
-    set_left_out(here->jetstream, true);
-    mem_free(mail);
-}
-
-static void resume_streams(Worker *here, Mail *mail) {
-    set_left_out(here->jetstream, false);
-    mem_free(mail);
-}
-
-/* A cluster that returns has the quorums of its former streams, and would acknowledge writes. */
-void meta_seat_tick(Catalog *catalog) {
-    const JournalGroup *group = &catalog->group;
-    const bool awaits_snapshot =
-        replica_life(journal_replica(group)) > 1 && group->index_applied == 0;
-    const bool is_left_out =
-        members_have_clusters(catalog->members) && (catalog->seat.request || awaits_snapshot);
-
-    if (is_left_out == catalog->seat.is_left_out)
-        return;
-    catalog->seat.is_left_out = is_left_out;
-    if (is_left_out)
-        LOG_WARNING("JetStream went on without this server:", "%s",
-                    "it takes no writes until it knows which streams have failed over");
-    tell_workers(catalog->js->home, is_left_out ? suspend_streams : resume_streams);
-}
-
-bool catalog_is_shut_out(const Catalog *catalog) {
-    return catalog->seat.is_removed || catalog->seat.is_left_out;
-}
-
-/* A stream whose only replica was here has begun anew elsewhere: no request may find this one. */
-static void stop_stream(Stream *stream) {
-    StreamRef *ref = jetstream_find(stream->js, stream->account, stream_name(stream));
-
-    stream->is_leaving = true;
-    journal_stop_replica(&stream->group, "the server was removed");
-    stream_serve(stream, false);
-    if (!stream->group.replica && ref && ref->stream == stream)
-        ref->stream = NULL;
-}
-
-static void stop_streams(Worker *here, Mail *mail) {
-    uint64_t group;
-    void *stream;
-
-    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &stream);)
-        stop_stream(stream);
-    mem_free(mail);
-}
+/* ---- a server without a seat ---- */
 
 static void on_removed(Catalog *catalog) {
     JetStream *js = catalog->js;
     Buf fields = {0};
 
-    catalog->seat.is_removed = true;
+    membership_set_removed(catalog);
     if (members_have_had_leader(catalog->members)) {
         LOG_ERR("JetStream is disabled: this server was removed from the cluster.", "%s",
                 "Stop it now. If it is started again, it sets its store aside and joins as a new "
@@ -209,7 +138,6 @@ static void on_removed(Catalog *catalog) {
         catalog->cluster->store_fate = STORE_REMOVED;
         neighbours_tell_report(catalog->cluster);
     }
-    tell_workers(js->home, stop_streams);
     json_add_text(&fields, "server", js->options->server_name);
     json_add_text(&fields, "server_id", js->options->server_id);
     json_add_text(&fields, "cluster", js->options->cluster_name);
@@ -233,7 +161,7 @@ void meta_seat_on_message(Catalog *catalog, Slice server, Slice body) {
     uint64_t own = journal_replica(&catalog->group);
     SeatSaid said;
 
-    if (body.len < sizeof said || !own || catalog->seat.is_removed)
+    if (body.len < sizeof said || !own || catalog_is_removed(catalog))
         return;
     memcpy(&said, body.ptr, sizeof said);
     if (said.cluster != members_cluster(catalog->members) ||
@@ -247,5 +175,5 @@ void meta_seat_on_message(Catalog *catalog, Slice server, Slice body) {
         catalog->seat.request = rand_u64(&catalog->js->home->rand) | 1;
     else if (said.request == catalog->seat.request)
         take_seat(catalog, said.replica);
-    meta_seat_tick(catalog);
+    membership_update(catalog);
 }

@@ -23,7 +23,7 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     if (!out_view->is_clustered)
         return;
     out_view->cluster = catalog->js->options->cluster_name;
-    out_view->is_removed = catalog->seat.is_removed;
+    out_view->is_removed = catalog_is_removed(catalog);
     out_view->level = catalog->members ? cluster_level_in_use(catalog) : 0;
     out_view->led_ns = catalog->led_ns;
     if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns &&

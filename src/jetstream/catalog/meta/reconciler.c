@@ -11,6 +11,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -137,10 +138,10 @@ static void on_timer(Timer *timer) {
 
     start_wait_tick(catalog);
     reconciler->is_busy = false;
-    if (catalog->group.replica && !catalog->seat.is_removed) {
+    if (catalog->group.replica && !catalog_is_removed(catalog)) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
         reconciler->is_busy |= meta_rescue_tick(catalog);
-        meta_seat_tick(catalog);
+        membership_update(catalog);
         visit_some(reconciler);
         health_tick(catalog);
         restore_log_tick(&reconciler->restore_log, catalog);

@@ -1,10 +1,12 @@
 #include "jetstream/catalog/route/call_route.h"
 
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/route/host_route.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_subscriptions.h"
@@ -77,6 +79,14 @@ static void run_without_stream(ApiCall *call) {
         call->endpoint->run(call);
 }
 
+static ApiError doubt_error(const Stream *stream) {
+    ApiError error = api_error(JSClusterNotAvailErr);
+
+    if (stream->js->membership == MEMBERSHIP_UNCONFIRMED && stream_may_have_failed_over(stream))
+        error.text = LIT("JetStream system temporarily unavailable: " MEMBERSHIP_WAIT_TEXT);
+    return error;
+}
+
 static void await_catalog(ApiCall *call, const StreamRef *ref) {
     call->wait.done = api_run_after_wait;
     if (!ref && !call->js->catalog)
@@ -86,7 +96,7 @@ static void await_catalog(ApiCall *call, const StreamRef *ref) {
     else if (call->js->is_starting)
         wait_add(&call->js->catalog_waits, &call->wait);
     else
-        api_reply_error(call, api_error(JSClusterNotAvailErr));
+        api_reply_error(call, doubt_error(ref->stream));
 }
 
 static void route_to_stream(ApiCall *call) {

@@ -114,7 +114,7 @@ static bool is_ahead_of_its_inbox(const ApiCall *call) {
 static const RemoteServer *way_to_leader(const Catalog *catalog) {
     const Member *member;
 
-    if (!catalog->seat.is_removed)
+    if (!catalog_is_removed(catalog))
         return members_remote(catalog->members, members_leader(catalog->members));
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
         const RemoteServer *remote = members_remote(catalog->members, member->server->number);
@@ -147,8 +147,12 @@ bool catalog_route(Catalog *catalog, ApiCall *call) {
             answer_decided(catalog, call);
         return true;
     }
-    if (call->stage == API_IN_QUESTION || catalog_is_leading(catalog))
+    if (call->stage == API_IN_QUESTION)
         return false;
+    if (local_answer_by_read_replica(catalog, call))
+        return true;
+    if (catalog_is_leading(catalog))
+        return cluster_level_delays(catalog, call);
     const RemoteServer *next = way_to_leader(catalog);
     if (next)
         api_pass_on(call, next);
