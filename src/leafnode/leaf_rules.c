@@ -10,9 +10,6 @@ static const Slice system_denied[] = {LIT("$JSC.>"), LIT("$NRG.>"), LIT("$JS.API
                                       LIT("$OBJ.>")};
 enum { JETSTREAM_DENIED = 3, SYSTEM_DENIED = 5 };
 
-/* Every allow list ends with this, because MQTT may keep its streams on the other side. */
-static const Slice mqtt_subjects = LIT("$MQTT.>");
-
 typedef VEC(Slice) Subjects;
 
 void leaf_rules_free(LeafRules *rules) {
@@ -35,7 +32,7 @@ bool leaf_rules_may_tell(const LeafRules *rules, Slice subject) {
     for (size_t i = 0; i < list->deny_count; i++)
         if (subject_is_subset(subject, slice_trim(list->deny[i])))
             return false;
-    for (size_t i = 0; i + 1 < list->allow_count; i++) /* without mqtt_subjects */
+    for (size_t i = 0; i < list->allow_count; i++)
         if (subject_overlaps(subject, slice_trim(list->allow[i])))
             return true;
     return false;
@@ -72,25 +69,10 @@ static void add_domain_denials(const LeafFacts *facts, size_t account, Slice rem
     }
 }
 
-static void allow_mqtt(SubjectRules *rules, Subjects *room) {
-    if (!rules->has_allow && rules->allow_count == 0)
-        return;
-    add_all(room, rules->allow, rules->allow_count);
-    vec_push(room, mqtt_subjects);
-    rules->allow = room->at;
-    rules->allow_count = room->len;
-}
-
 static Status make(const PermissionsOptions *options, Buf *out_error, Permissions **out) {
     PermissionsOptions set = *options;
-    Subjects publish = {0}, subscribe = {0};
     set.is_set = true;
-    allow_mqtt(&set.publish, &publish);
-    allow_mqtt(&set.subscribe, &subscribe);
-    Status status = permissions_new(&set, out_error, out);
-    vec_done(&publish);
-    vec_done(&subscribe);
-    return status;
+    return permissions_new(&set, out_error, out);
 }
 
 /* What is denied to single queue groups of the other side. */

@@ -293,8 +293,8 @@ def sessions_that_have_the_domain_of_the_leafnode_go_on(context):
 
 
 @test()
-def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
-    rights = '{publish: [a, "$JS.hub.API.>", "$JS.ACK.>"], subscribe: {allow: [a], deny: "$MQTT.msgs.secret"}}'
+def a_leafnode_with_the_subjects_of_mqtt_in_its_allow_lists_uses_the_hubs_streams(context):
+    rights = '{publish: [a, "$JS.hub.API.>", "$JS.ACK.>", "$MQTT.>"], subscribe: {allow: [a, "$MQTT.>"], deny: "$MQTT.msgs.secret"}}'
     door = f'leafnodes {{ listen: "127.0.0.1:-1" }}\nno_auth_user: all\naccounts {{ A {{ jetstream: true, users: [{{user: all, password: p}}, {{user: edge, password: p, permissions: {rights}}}] }} }}\n'
     for above, below in ((context.binary, context.binary), (context.binary, genuine()), (genuine(), context.binary)):
         with Server(above, conf=door + mqtt_block(), jetstream="domain: hub\n", monitor=True) as hub:
@@ -313,10 +313,10 @@ def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
 
 
 @test()
-def only_a_deny_keeps_a_leafnode_from_the_messages_of_mqtt(context):
-    def crossing(below, deny):
+def an_allow_list_keeps_a_leafnode_from_the_messages_of_mqtt(context):
+    def crossing(below, more):
         """The subjects that the leafnode hears, and the payloads that a subscriber of the hub gets."""
-        rights = f"{{allow: [open] {deny}}}"
+        rights = f"{{allow: [open {more}]}}"
         edge = f"{{user: edge, password: p, permissions: {{publish: {rights}, subscribe: {rights}}}}}"
         users = f"no_auth_user: all\nauthorization {{ users: [{{user: all, password: p}}, {edge}] }}\n"
         with broker(context, conf='leafnodes { listen: "127.0.0.1:-1" }\n' + users) as hub, Wire(hub.port) as here:
@@ -339,9 +339,9 @@ def only_a_deny_keeps_a_leafnode_from_the_messages_of_mqtt(context):
                 return heard, list(iter(lambda: receiver.receive()[1], b"last"))
 
     for below in (context.binary, genuine()):
-        heard, got = crossing(below, "")
+        heard, got = crossing(below, ', "$MQTT.>"')
         assert "$MQTT.msgs.secret" in heard and got == [b"first", b"forged"], (heard, got)
-        heard, got = crossing(below, ', deny: "$MQTT.>"')
+        heard, got = crossing(below, "")
         assert heard <= {"open"} and got == [b"first"], (heard, got)
 
 
