@@ -2,9 +2,11 @@
 
 import base64
 import re
+from pathlib import Path
 
 from backup_tests import back_up
 from failover_tests import IN_WEST, fail_over, until_copied
+from identity import Key, creds, enter
 from line_tests import put_behind
 from mqtt_wire import device, mqtt_block
 from older_peer_tests import OlderLine
@@ -172,6 +174,26 @@ def a_single_server_keeps_the_setting_and_never_stores_a_token(context):
             assert headers_of(wire, "S.put") == ""
         until(lambda: "changed=holdwater.audit" in server.log_text(), server.log_text)
         assert "hush" not in server.log_text()
+
+
+@test(only_ours=True)
+def a_bearer_token_and_a_nameless_leafnode_go_by_public_keys(context):
+    operator, account, system, user = (Key(kind) for kind in "OAAU")
+    token = account.user(user, bearer_token=True)
+    conf = f"""operator: "{operator.operator()}", system_account: {system.public}, resolver: MEMORY
+        resolver_preload {{ {system.public}: "{operator.account(system)}"
+            {account.public}: "{operator.account(account, limits={"disk_storage": -1})}" }}
+        leafnodes {{ listen: "127.0.0.1:-1" }}"""
+    with Server(context.binary, conf, monitor=True) as hub, enter(hub.port, token=token) as wire:
+        add_stream(wire, "S")
+        put(wire, "S.bearer")
+        assert author_of(wire, "S.bearer") == user.public
+        path, port = Path(hub.dir, "user.creds"), hub.get("/varz")["leaf"]["port"]
+        path.write_text(creds(token, user))
+        edge = f'leafnodes {{ remotes: [{{url: "nats://127.0.0.1:{port}", credentials: "{path}"}}] }}'
+        with Server(context.binary, edge, jetstream=False) as leaf, Wire(leaf.port) as there:
+            put(there, "S.leaf")
+            assert author_of(wire, "S.leaf") == f"(leafnode {there.info['server_id']})"
 
 
 @test(only_ours=True)

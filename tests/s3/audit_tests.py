@@ -51,6 +51,19 @@ async def each_version_keeps_its_author(context):
         assert not any("stream purged" in member.log_text() for member in servers)
 
 
+@test(servers=(1,))
+def a_header_from_before_the_setting_is_no_author(context):
+    with context.start() as servers, servers.wire() as wire:
+        s3 = plain_bucket(servers)
+        empty = {"name": "k", "bucket": "one", "nuid": "n", "size": 0, "chunks": 0}
+        wire.request(meta_subject("k"), json.dumps(empty), {"HW-Author": "boss"})
+        metadata = {"holdwater.audit": "true", "_holdwater.audit_since": "2020-01-01T00:00:00Z"}
+        for _ in range(2):
+            update(servers, metadata=metadata | {"_holdwater.s3.versioning": "Enabled"})
+        put(s3, b"next")
+        assert authors(servers) == ["(unknown)", USER]
+
+
 @test()
 def a_policy_is_logged_and_a_saved_config_does_not_bring_it_back(context):
     allow = {"Effect": "Allow", "Principal": {"AWS": "ann"}, "Action": "s3:GetObject"}
@@ -66,5 +79,6 @@ def a_policy_is_logged_and_a_saved_config_does_not_bring_it_back(context):
         assert update(servers, **saved | {"max_bytes": MIB})["config"]["max_bytes"] == MIB
         assert error_of(s3.get_bucket_policy, **ONE) == "NoSuchBucketPolicy"
         assert error_of(s3.get_bucket_lifecycle_configuration, **ONE) == "NoSuchLifecycleConfiguration"
+        until(lambda: any("they are ignored" in member.log_text() for member in servers), "a warning")
         line = f'user="{USER}" host="127.0.0.1" changed={POLICY_KEY}\n'
         until(lambda: sum(member.log_text().count(line) for member in servers) == 2, line)

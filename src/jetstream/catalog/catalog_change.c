@@ -299,7 +299,7 @@ void catalog_on_stream_create(ApiCall *call) {
     }
     Asset *existing = find_asset(call);
     s3_metadata_inherit(config, existing ? existing->config : NULL);
-    audit_inherit(config, existing ? existing->config : NULL);
+    audit_inherit(config, existing ? existing->config : NULL, jetstream_now_ns(call->js));
     min_replicas_apply(call, existing, config);
     read_request_complete(call, existing, config);
     error = check_create(call, config, is_pedantic, existing);
@@ -377,10 +377,13 @@ static void update_one_key(ApiCall *call, const Asset *asset, const StreamConfig
 
 /* Adds what clients leave out. asset may be NULL. */
 static void complete_update(const ApiCall *call, const Asset *asset, StreamConfig *config) {
-    if (asset)
-        s3_metadata_ignore_values(config, asset->config);
+    if (asset && s3_metadata_ignore_values(config, asset->config) && call->stage == API_ASKED)
+        LOG_WARNING("update has other S3 settings than the bucket, and they are ignored",
+                    "account=%.*s stream=%.*s next=\"set them through S3, or with the header "
+                    "HW-Bucket-Key\"",
+                    SLICE_ARG(account_name(call->account)), SLICE_ARG(asset->config->name));
     s3_metadata_inherit(config, asset ? asset->config : NULL);
-    audit_inherit(config, asset ? asset->config : NULL);
+    audit_inherit(config, asset ? asset->config : NULL, jetstream_now_ns(call->js));
     min_replicas_apply(call, asset, config);
     read_request_complete(call, asset, config);
 }

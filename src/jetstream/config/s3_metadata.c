@@ -35,18 +35,26 @@ void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old) {
                     old ? s3_metadata_get(old, S3_DELETING_KEY) : (Slice){0});
 }
 
-void s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old) {
+bool s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old) {
     /* `holdwater move` gives its copy the origin's settings when it finishes. */
     if (s3_metadata_get(old, LIT("holdwater.unfinished")).len)
-        return;
+        return false;
+    const bool has_versioning = s3_metadata_get(old, S3_VERSIONING_KEY).len > 0;
     MetaPair *pairs = arena_alloc(config->arena, (config->metadata_count + 1) * sizeof *pairs);
     size_t count = 0;
+    bool differs = false;
 
-    for (size_t i = 0; i < config->metadata_count; i++)
-        if (!is_of_s3(&config->metadata[i]) || config->metadata[i].value.len == 0)
-            pairs[count++] = config->metadata[i];
+    for (size_t i = 0; i < config->metadata_count; i++) {
+        const MetaPair *pair = &config->metadata[i];
+        if (!is_of_s3(pair) || !pair->value.len ||
+            (!has_versioning && slice_equal(pair->key, S3_VERSIONING_KEY)))
+            pairs[count++] = *pair;
+        else
+            differs = differs || !slice_equal(pair->value, s3_metadata_get(old, pair->key));
+    }
     config->metadata = pairs;
     config->metadata_count = count;
+    return differs;
 }
 
 Slice s3_metadata_get(const StreamConfig *config, Slice key) {

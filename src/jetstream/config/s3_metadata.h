@@ -17,8 +17,9 @@
 /* Applies that rule to config. old: the stream's current config, or NULL. */
 void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old);
 /* Before that, for an update with a whole config: drops the values of these keys. The config may
- * have been saved before a policy or a rule was deleted, and must not bring it back. */
-void s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old);
+ * have been saved before a policy or a rule was deleted, and must not bring it back. It may begin
+ * versioning, which is never deleted. True: a dropped value differs from that of old. */
+bool s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old);
 /* Empty: the key is not set. */
 Slice s3_metadata_get(const StreamConfig *config, Slice key);
 /* Copies key and value. An empty value removes the key. */

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/config/audit.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/version/client_writes.h"
@@ -360,7 +361,8 @@ static void read_form(Commit *commit, Form *form, const ObjectStep *loaded) {
                               ? object_info_parse(json, commit->arena, &info)
                               : object_info_parse_brief(json, commit->arena, &info);
     form->seq = loaded->seq;
-    author_text_of_headers(loaded->headers, &form->author);
+    if (loaded->time_ns >= audit_since_ns(commit->stream->config))
+        author_text_of_headers(loaded->headers, &form->author);
     form->state = status != OK ? FORM_UNREADABLE : info.is_deleted ? FORM_ABSENT : FORM_LIVE;
     if (status == OK && commit->versioning && object_is_delete_marker(&info))
         form->state = FORM_MARKER;

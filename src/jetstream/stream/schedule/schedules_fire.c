@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/clock.h"
+#include "jetstream/config/audit.h"
 #include "jetstream/config/schedule.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/schedule/schedules_private.h"
@@ -116,8 +117,9 @@ static bool propose(Stream *stream, ActiveSchedule *active, const StoredMsg *sch
     if (schedule.kind != SCHEDULE_AT &&
         schedule_next(&schedule, active->due_ns, stream_clock(stream), &next_ns))
         return false;
-    AuthorText author; /* whoever made the schedule, also if it copies another's message */
-    author_text_of_headers(schedule_msg->headers, &author);
+    AuthorText author = {0}; /* whoever made the schedule, also if it copies another's message */
+    if (schedule_msg->time_ns >= audit_since_ns(stream->config))
+        author_text_of_headers(schedule_msg->headers, &author);
     Buf headers = {0};
     schedule_write_headers(&headers, from->headers, ask, schedule_msg->subject, &schedule, next_ns);
     Record message = {.type = RECORD_PUBLISH,
