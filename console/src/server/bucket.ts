@@ -1,7 +1,7 @@
 // A key-value bucket: a stream with a subject for each key.
 import { hasCode, type Header, publish, WRONG_LAST_SEQUENCE } from "./api";
 import { getMessage, type Message, newestOf } from "./messages";
-import type { Stream } from "./streams";
+import { auditedSince, type Stream } from "./streams";
 
 export const HISTORY_MAX = 64;
 
@@ -11,6 +11,7 @@ export interface Bucket {
   prefix: string;
   isWritable: boolean;
   allowsKeyTtl: boolean;
+  auditedSince?: number;
   /** Changes with the bucket's contents. */
   version: string;
 }
@@ -23,6 +24,7 @@ export function bucketOf({ config, state }: Stream): Bucket {
     prefix: `$KV.${name.slice("KV_".length)}.`,
     isWritable: !config.mirror && !config.sealed,
     allowsKeyTtl: !!config.allow_msg_ttl,
+    auditedSince: auditedSince(config),
     version: `${state.last_seq} ${state.messages}`,
   };
 }

@@ -1,8 +1,10 @@
 // How S3 clients see this server, its object stores and their objects.
 import { fromBase64, toHex } from "../lib/bytes";
+import { TIMEOUT_MS } from "./api";
 import type { Pages } from "./monitoring";
 import type { StoredObject } from "./objects";
 import { samples } from "./samples";
+import { connection } from "./session";
 
 export type S3Port = NonNullable<Pages["varz"]["s3"]>;
 
@@ -12,6 +14,16 @@ export function endpointOf({ domain, public_host, port, tls_required }: S3Port):
   const named = domain ?? (public_host.includes(":") ? `[${public_host}]` : public_host);
   const host = ["0.0.0.0", "[::]"].includes(named) ? location.hostname : named;
   return `http${tls_required ? "s" : ""}://${host}:${port}`;
+}
+
+/** The port cannot check a signature with a password's hash. A user who may not ask can try. */
+export async function canLoginSign(): Promise<boolean> {
+  try {
+    const answer = await connection().request("$SYS.REQ.USER.INFO", "", { timeout: TIMEOUT_MS });
+    return !answer.json<{ data: { hw_password_is_hashed?: boolean } }>().data.hw_password_is_hashed;
+  } catch {
+    return true;
+  }
 }
 
 /** Dots stand for underscores, where that makes a valid S3 name. */

@@ -168,3 +168,9 @@ export function putConsumer(
 export function deleteConsumer({ stream_name, name }: Consumer): Promise<unknown> {
   return api(`CONSUMER.DELETE.${stream_name}.${name}`);
 }
+
+/** From this time on, in milliseconds, the server has set the authors. Undefined: it sets none. */
+export function auditedSince({ metadata }: Stream["config"]): number | undefined {
+  if (metadata?.["holdwater.audit"] !== "true") return undefined;
+  return Date.parse(metadata["_holdwater.audit_since"] ?? "") || 0;
+}

@@ -3,6 +3,7 @@
 #include "auth/jwt_user.h"
 #include "auth/user_author.h"
 #include "front/client/client_private.h"
+#include "proto/conf_password.h"
 #include "proto/json_members.h"
 
 void client_write_server(const Clients *clients, unsigned flags, uint64_t sequence, Buf *out) {
@@ -120,6 +121,8 @@ void client_answer_user_info(Client *client, Slice reply) {
         json_add_text_unless_empty(&body, "user_name", token->claims.jwt.name);
     if (client->user->permissions)
         append_permissions(&body, client->user);
+    json_add_true_if(&body, "hw_password_is_hashed",
+                     conf_password_kind(client->user->password) == PASSWORD_BCRYPT);
     if (token && token->until_s)
         json_add_u64(&body, "expires", left_ns(token));
     buf_append_lit(&body, "}}");

@@ -4,17 +4,21 @@ import { excerpt } from "../../lib/bytes";
 import { useLoad } from "../../lib/load";
 import { type Bucket, historyUpTo, latest, removalOf } from "../../server/bucket";
 import type { Message } from "../../server/messages";
+import { Author } from "../../ui/author";
 import { show } from "../../ui/dialog";
 import { Diff } from "../../ui/diff";
 import { Badge, Detail, Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
-import { Table } from "../../ui/table";
+import { type Column, Table } from "../../ui/table";
 import { Value } from "../../ui/value";
 import { DeleteKey, PutKey, RollBack } from "./write";
 
 export function revisionExcerpt(revision: Message) {
   return removalOf(revision) ? <Badge>{removalOf(revision)}</Badge> : excerpt(revision.data);
 }
+
+const authorColumn = (since?: number): Column<Message>[] =>
+  since === undefined ? [] : [["Author", (row) => <Author of={row} since={since} />]];
 
 /** A change of another key costs one request. */
 function useHistory(bucket: Bucket, name: string) {
@@ -140,6 +144,7 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
                 ),
               ],
               ["Value", revisionExcerpt, "grow mono"],
+              ...authorColumn(bucket.auditedSince),
               ["Written", ({ time }) => <Time of={time} />, "wide muted"],
             ]}
           />

@@ -4,6 +4,7 @@ import { useLoad } from "../../lib/load";
 import { go, href, hrefWith } from "../../lib/route";
 import { deleteObject, getObject, readObject, type StoredObject } from "../../server/objects";
 import { etagOf, s3Port } from "../../server/s3";
+import { ObjectAuthor } from "../../ui/author";
 import { Dialog, show } from "../../ui/dialog";
 import { Detail, Facts, Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
@@ -56,11 +57,13 @@ export function ObjectDetail({
   name,
   version,
   versioning,
+  auditedSince,
 }: {
   store: string;
   name: string;
   version: string;
   versioning?: string;
+  auditedSince?: number;
 }) {
   const loaded = useLoad(() => resolve(store, name), [], { version });
   const { object, link, content } = loaded.data ?? {};
@@ -115,6 +118,12 @@ export function ObjectDetail({
                     content && `${size(content.size)} in ${plural(content.chunks, "chunk")}`,
                   ],
                   ["Written", <Time of={object.mtime} />],
+                  [
+                    "Author",
+                    auditedSince === undefined ? null : (
+                      <ObjectAuthor of={object} since={auditedSince} />
+                    ),
+                  ],
                   ["Digest", content && <span class="mono">{content.digest}</span>],
                   ["ETag", etag && <span class="mono">{etag}</span>],
                 ]}
@@ -137,7 +146,9 @@ export function ObjectDetail({
           )
         }
       </Await>
-      {versioning && <Versions store={store} name={name} version={version} />}
+      {versioning && (
+        <Versions store={store} name={name} version={version} auditedSince={auditedSince} />
+      )}
     </Detail>
   );
 }

@@ -4,6 +4,7 @@ import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
 import { deleteObject, listObjects } from "../../server/objects";
+import { auditedSince } from "../../server/streams";
 import { endpointOf, s3Name, s3Port } from "../../server/s3";
 import { Icon } from "../../ui/icon";
 import { Input, Segments } from "../../ui/inputs";
@@ -122,6 +123,7 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
           name={item}
           version={version}
           versioning={versioning}
+          auditedSince={auditedSince(stream.config)}
         />
       )}
       <DropZone store={store} folder={folder} />

@@ -1,9 +1,10 @@
 // A link to one object. The browser signs it, and the S3 port checks the signer's rights at each use.
 import { useState } from "preact/hooks";
+import { useLoad } from "../../lib/load";
 import { presign } from "../../lib/presign";
 import { parseAmount, TIME } from "../../lib/units";
 import { page } from "../../server/monitoring";
-import { endpointOf, s3Name, type S3Port } from "../../server/s3";
+import { canLoginSign, endpointOf, s3Name, type S3Port } from "../../server/s3";
 import { session } from "../../server/session";
 import { Dialog, type Fields } from "../../ui/dialog";
 import { Field, Segments } from "../../ui/inputs";
@@ -17,7 +18,9 @@ const ANY_KEY = { id: "console", secret: "console" };
 
 export function Share({ s3, store, name }: { s3: S3Port; store: string; name: string }) {
   const login = session.value.state === "open" ? session.value.login : undefined;
-  const ownKey = login?.accessKey ?? (s3.unsigned_access === "open" ? ANY_KEY : undefined);
+  const canSign = useLoad(async () => !!login?.accessKey && (await canLoginSign()), []).data;
+  const loginKey = canSign ? login?.accessKey : undefined;
+  const ownKey = loginKey ?? (s3.unsigned_access === "open" ? ANY_KEY : undefined);
   const [signer, setSigner] = useState<(typeof SIGNERS)[number]>("My login");
   const [link, setLink] = useState<{ url: string; expires: string }>();
   const key = signer === "My login" ? ownKey : undefined;
@@ -42,6 +45,7 @@ export function Share({ s3, store, name }: { s3: S3Port; store: string; name: st
     return null;
   }
 
+  if (canSign === undefined) return null;
   return (
     <Dialog title={`Share ${name}`} action="Create link" onSubmit={submit}>
       <p class="muted">
@@ -55,13 +59,13 @@ export function Share({ s3, store, name }: { s3: S3Port; store: string; name: st
       <Field label="S3 address" hint="As the recipient reaches it">
         <input name="address" defaultValue={endpointOf(s3)} required />
       </Field>
-      {login?.accessKey && (
+      {loginKey && (
         <Segments label="Sign with" options={SIGNERS} value={signer} onChange={setSigner} />
       )}
       {key && login && (
         <p class="muted">
           The link shows your user name, and lets its holder guess a weak password. Use an access
-          key if yours is weak, or if the server has only its hash.
+          key if yours is weak.
         </p>
       )}
       {!key && (

@@ -2,13 +2,17 @@
 import { size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { listVersions, restoreVersion, type StoredObject } from "../../server/objects";
+import { ObjectAuthor } from "../../ui/author";
 import { Dialog, show } from "../../ui/dialog";
 import { Time } from "../../ui/parts";
 import { Await } from "../../ui/states";
-import { PagedTable } from "../../ui/table";
+import { type Column, PagedTable } from "../../ui/table";
 
 const idOf = ({ hw_s3 }: StoredObject) =>
   hw_s3?.version === hw_s3?.null_version ? "null" : String(hw_s3?.version);
+
+const authorColumn = (since?: number): Column<StoredObject>[] =>
+  since === undefined ? [] : [["Author", (row) => <ObjectAuthor of={row} since={since} />]];
 
 function Restore({ version, current }: { version: StoredObject; current: StoredObject }) {
   async function submit() {
@@ -29,10 +33,12 @@ export function Versions({
   store,
   name,
   version,
+  auditedSince,
 }: {
   store: string;
   name: string;
   version: string;
+  auditedSince?: number;
 }) {
   const loaded = useLoad(() => listVersions(store, name), [], { version });
   return (
@@ -54,6 +60,7 @@ export function Versions({
                 ),
                 "grow",
               ],
+              ...authorColumn(auditedSince),
               ["Size", (row) => (row.deleted ? "delete marker" : size(row.size)), "number"],
               [
                 "Action",
