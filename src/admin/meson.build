@@ -38,6 +38,7 @@ admin_sources = files(
   'side.c',
   'side_open.c',
   'status/status_command.c',
+  'status/status_logins.c',
   'status/status_report.c',
   'status/status_screen.c',
   'transfer_command.c',

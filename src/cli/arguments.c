@@ -155,6 +155,12 @@ static Fit fit_of(const Arguments *read) {
     return read->command->if_flag || read->command->if_word ? FIT_NONE : FIT_DEFAULT;
 }
 
+/* As "init --add-region" is, which also takes the --hosts that selects plain "init". */
+static bool is_narrower(const Arguments *read, const Arguments *than) {
+    return fit_of(read) == FIT_SELECTED && fit_of(than) == FIT_SELECTED && than->command->if_flag &&
+           flag_is_given(read, than->command->if_flag);
+}
+
 bool arguments_parse(int argc, char **argv, Arguments *out) {
     const Command *form = argc > 1 ? command_find(argv[1]) : NULL;
 
@@ -163,7 +169,7 @@ bool arguments_parse(int argc, char **argv, Arguments *out) {
     *out = parse_as(form, argc, argv);
     while ((form = command_next_form(form)) != NULL) {
         Arguments other = parse_as(form, argc, argv);
-        if (fit_of(&other) > fit_of(out)) {
+        if (fit_of(&other) > fit_of(out) || is_narrower(&other, out)) {
             arguments_done(out);
             *out = other;
         } else {

@@ -237,6 +237,17 @@ def monitor_auth_needs_a_usable_token(context):
 
 
 @test()
+def a_hashed_password_between_servers_gets_a_warning(context):
+    hashed = "$2a$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG"
+    for block in "cluster", "gateway":
+        conf = f'{block} {{ name: C, listen: "127.0.0.1:-1", authorization {{ user: r, password: "{hashed}" }} }}'
+        warning = f"{block} password is a bcrypt hash"
+        with Server(context.binary, conf, jetstream=False) as server, Folder(context) as folder:
+            assert warning in folder.run(context.binary, "-t", "-c", f"{server.dir}/server.conf")
+            until(lambda warning=warning: warning in server.log_text(), server.log_text)
+
+
+@test()
 def an_advertised_address_outside_the_certificate_gets_a_warning(context):
     cluster = 'cluster { name: C, listen: "127.0.0.1:-1" }\n'
     with tempfile.TemporaryDirectory() as folder:

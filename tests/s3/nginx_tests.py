@@ -1,11 +1,14 @@
 """Lock files and large uploads go through nginx, configured as in the guide, while leaders are killed."""
 
 import contextlib
+import http.client
 import io
 import os
 import re
 import shutil
 import socket
+import ssl
+import subprocess
 import tempfile
 import threading
 import types
@@ -25,25 +28,28 @@ from server import HANG_S, until
 from write_tests import make_bucket, read
 
 
-def configuration(folder, port, upstream_ports):
+def configuration(folder, port, upstream_ports, certificates):
     (site,) = re.findall(r"^    upstream .*?\n\n", (ROOT / "docs/guide/s3.md").read_text(), re.S | re.M)
     ports = iter(upstream_ports)
     site, servers = re.subn(r"server [\w.]+:9000", lambda _: f"server 127.0.0.1:{next(ports)}", site)
     site, listeners = re.subn(r"listen 9000", f"listen 127.0.0.1:{port}", site)
     assert (servers, listeners) == (3, 1), site
+    if certificates:
+        (tls,) = re.findall(r"^    ssl_certificate .*?\n\n", (ROOT / "docs/guide/s3.md").read_text(), re.S | re.M)
+        site = site.replace(f":{port};", f":{port} ssl;\n" + tls.replace("/etc/holdwater", certificates)).replace("http://", "https://")
     paths = "".join(f"{kind}_temp_path {folder}/{kind};\n" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     user = "user root;" if os.getuid() == 0 else ""
     return f"{user} daemon off; master_process off; pid {folder}/pid; events {{}}\nhttp {{ access_log off;\n{paths}{site}}}"
 
 
 @contextlib.contextmanager
-def nginx(upstreams):
+def nginx(upstreams, certificates=None):
     """Yields Servers with nginx as their only one. Its first request goes to the first of upstreams."""
     program = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
     assert program, "nginx is missing: run tools/install"
     with tempfile.TemporaryDirectory(prefix="hw-nginx-") as folder, hold_port() as held:
         port, log = held.getsockname()[1], Path(folder, "error.log")
-        Path(folder, "nginx.conf").write_text(configuration(folder, port, [member.s3_port for member in upstreams]))
+        Path(folder, "nginx.conf").write_text(configuration(folder, port, [member.s3_port for member in upstreams], certificates))
         process = Process([program, "-p", folder, "-c", "nginx.conf", "-e", log, "-g", f"error_log {log};"], log)
 
         def is_listening():
@@ -150,3 +156,15 @@ def nginx_repeats_a_lock_whose_server_died_after_the_commit(context):
                 servers[at].kill()
                 assert lock.result().status == 200, lock.result()
             assert proxy.request("PUT", "/one/lock", b"mine", ABSENT).status == 412
+
+
+@test(servers=(1,))
+def nginx_reaches_ports_with_the_certificates_of_init(context):
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run([context.binary, "init", "--hosts=a", "--other-names=s3.example,127.0.0.1", "--out", folder], check=True, capture_output=True)
+        tls = f'tls {{ cert_file: "{folder}/a/server.pem", key_file: "{folder}/a/server.key" }}'
+        with context.start(s3=tls) as servers, nginx([servers[0]] * 3, f"{folder}/a") as proxy:
+            trust = ssl.create_default_context(cafile=f"{folder}/a/ca.pem")
+            with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", proxy[0].s3_port, timeout=HANG_S, context=trust)) as link:
+                link.request("PUT", "/b12", headers=proxy.signed_headers("PUT", "/b12"))
+                assert link.getresponse().status == 200

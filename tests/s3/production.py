@@ -219,6 +219,9 @@ def follow_page(operator):
     asyncio.run(find_everything())
     wait_for_backups()
     asyncio.run(renew(operator))
+    operator.run("\n".join(re.findall("(?m)^    .*", operator.follow("--rotate"))))
+    operator.wait_for_health()
+    assert "photos" in operator.run("aws s3 ls")
 
     operator.run(install[install.index("for host"):].replace("$hosts", " ".join(HOSTS[3:])))
     operator.run("\n".join(re.findall("(?m)^    .*", operator.follow("--add-host"))))

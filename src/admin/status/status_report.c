@@ -1,4 +1,5 @@
 #include "admin/status/status_report.h"
+#include "admin/status/status_logins.h"
 #include "base/buf.h"
 
 #include <stdlib.h>
@@ -166,6 +167,7 @@ static void collect(Request *request, const json_t *viewer, json_t *servers, con
 static void ask_servers(Side *side, const json_t *view, json_t *servers) {
     const json_t *viewer = json_object_get(view, "server");
     const char *to = cluster_of(view) ? "PING" : text_of(viewer, "id");
+    Request logins = request_open(side, to, "LOGINZ", json_object());
     Request health = request_open(side, to, "HEALTHZ",
                                   json_pack("{sbsb}", "js-server-only", true, "details", true));
     Request backup = request_open(side, to, "BACKUPZ", json_object());
@@ -175,6 +177,8 @@ static void ask_servers(Side *side, const json_t *view, json_t *servers) {
         json_object_del(json_array_get(servers, i), "backup");
     collect(&health, viewer, servers, "health");
     collect(&backup, viewer, servers, "backup");
+    logins.deadline_ms = 0; /* these answers came first, and release 0.3 sends none */
+    collect(&logins, viewer, servers, "logins");
 }
 
 /* Servers with the same text share a warning. An empty text is none. */
@@ -252,6 +256,7 @@ json_t *status_report_take(Side *side) {
         add_warnings(warnings, server);
         are_all_ready &= has_text(json_object_get(server, "health"), "status", "ok");
     }
+    status_warn_of_logins(warnings, servers);
     const bool is_settled = has_text(report, "status", "ok");
     if (!is_clustered && !are_all_ready)
         json_object_set_new(report, "status", json_string("outage"));

@@ -1,5 +1,6 @@
 /* The logins of single doors, and trusted proxies. */
 #include "auth/nonce.h"
+#include "proto/conf_password.h"
 #include "server/config/directive.h"
 
 static const Directive login_rows[] = {
@@ -46,11 +47,22 @@ static void note_lone_password(Options *options, const char *block, Slice user, 
                    "%s has a password but no user: nobody is asked for that password\n", block);
 }
 
+/* Servers prove that they know the hash, so that the password is never sent. */
+static void note_hashed_password(Options *options, const char *block, Slice password) {
+    if (conf_password_kind(password) == PASSWORD_BCRYPT)
+        buf_printf(&options->oddities,
+                   "the %s password is a bcrypt hash, which is enough to join: keep it as secret "
+                   "as the password\n",
+                   block);
+}
+
 void options_note_odd_logins(Options *options) {
     const AuthorizationOptions *auth = &options->authorization;
     note_lone_password(options, "authorization", auth->user, auth->password);
     note_lone_password(options, "cluster", options->cluster.user, options->cluster.password);
     note_lone_password(options, "leafnodes", options->leafnodes.user, options->leafnodes.password);
+    note_hashed_password(options, "cluster", options->cluster.password);
+    note_hashed_password(options, "gateway", options->gateway.link.password);
     if (auth->default_permissions.is_set && (auth->user.len > 0 || auth->token.len > 0))
         buf_append_lit(&options->oddities,
                        "permissions have no effect on a single user or a "

@@ -67,23 +67,40 @@ static void trim_slashes(Slice *path) {
         path->len--;
 }
 
+static InitAction action_of(const Arguments *given) {
+    static const char *const flags[INIT_ACTIONS] = {[INIT_ADD_HOST] = "add-host",
+                                                    [INIT_REMOVE_HOST] = "remove-host",
+                                                    [INIT_ADD_REGION] = "add-region",
+                                                    [INIT_ROTATE] = "rotate",
+                                                    [INIT_RENEW] = "renew"};
+
+    for (InitAction action = INIT_ADD_HOST; action < INIT_ACTIONS; action++)
+        if (flag_is_given(given, flags[action]))
+            return action;
+    return INIT_CREATE;
+}
+
 Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *out) {
+    const InitAction action = action_of(given);
     InitArguments read = {
-        .action = flag_is_given(given, "hosts")      ? INIT_CREATE
-                  : flag_is_given(given, "add-host") ? INIT_ADD
-                                                     : INIT_RENEW,
+        .action = action,
         .out = flag_slice(given, "out"),
-        .hosts = text_or(given, "hosts", flag_text(given, "add-host")),
+        .hosts = text_or(given, "hosts",
+                         flag_text(given, action == INIT_ADD_HOST ? "add-host" : "remove-host")),
+        .region = text_or(given, "region", flag_text(given, "add-region")),
+        .secrets = flag_slice(given, "rotate"),
         .backup_ca_file = flag_slice(given, "backup-ca"),
         .store_key_file = flag_slice(given, "store-key"),
         .settings = {.name = text_or(given, "name", "holdwater"),
                      .store_dir = text_or(given, "store-dir", INIT_STORE_DIR),
                      .server_names = flag_slice(given, "server-names"),
+                     .other_names = flag_slice(given, "other-names"),
                      .binds_host = flag_is_given(given, "bind-host"),
                      .client_port = number_or(given, "port", 4222, error),
                      .cluster_port = number_or(given, "cluster-port", 6222, error),
                      .monitor_port = number_or(given, "monitor-port", 8222, error),
                      .s3_port = number_or(given, "s3-port", 9000, error),
+                     .gateway_port = number_or(given, "gateway-port", 0, error),
                      .days = number_or(given, "days", 730, error),
                      .backup_to = text_or(given, "backup-to", INIT_BACKUP_DIR),
                      .backup_endpoint = flag_slice(given, "backup-endpoint"),

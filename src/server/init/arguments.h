@@ -4,11 +4,19 @@
 #include "cli/arguments.h"
 #include "server/init/settings.h"
 
-typedef enum InitAction { INIT_CREATE, INIT_ADD, INIT_RENEW } InitAction;
+typedef enum InitAction {
+    INIT_CREATE,
+    INIT_ADD_HOST,
+    INIT_REMOVE_HOST,
+    INIT_ADD_REGION,
+    INIT_ROTATE,
+    INIT_RENEW,
+    INIT_ACTIONS
+} InitAction;
 
 typedef struct InitArguments {
     InitAction action;
-    Slice out, hosts, backup_ca_file, store_key_file;
+    Slice out, hosts, region, secrets, backup_ca_file, store_key_file;
     InitSettings settings; /* those of a new cluster, without hosts and generated secrets */
 } InitArguments;
 

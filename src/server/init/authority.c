@@ -94,19 +94,23 @@ Status authority_create(Slice cluster, Arena *arena, Buf *error, PemPair *out) {
     return fail_in_openssl(error);
 }
 
+static Slice add_name(Slice names, Slice name, Arena *arena) {
+    return init_text(arena, "%s%s%s:%.*s", names.ptr, names.len ? "," : "",
+                     tls_host_is_address(name) ? "IP" : "DNS", SLICE_ARG(name));
+}
+
 /* Some clients check a server's certificate against another name than its address: nats.js against
  * "localhost", and nats-py against the host that told it of that address. */
 static Slice alternative_names(const InitSettings *settings, Slice host, Arena *arena) {
+    Slice names = add_name(LIT(""), host, arena), rest = settings->other_names;
+    for (Slice name; rest.len && slice_cut(&rest, ',', &name);)
+        names = add_name(names, name, arena);
     if (!tls_host_is_address(host))
-        return init_text(arena, "DNS:%.*s", SLICE_ARG(host));
-    Slice names = init_text(arena, "IP:%.*s,DNS:localhost", SLICE_ARG(host));
-    for (size_t i = 0; i < settings->host_count; i++) {
-        const Slice other = settings->hosts[i];
-        if (!slice_equal(other, host))
-            names = init_text(arena, "%s,%s:%.*s", names.ptr,
-                              tls_host_is_address(other) ? "IP" : "DNS", SLICE_ARG(other));
-    }
-    return names;
+        return names;
+    for (size_t i = 0; i < settings->host_count; i++)
+        if (!slice_equal(settings->hosts[i], host))
+            names = add_name(names, settings->hosts[i], arena);
+    return add_name(names, LIT("localhost"), arena);
 }
 
 Status authority_issue(PemPair ca, const InitSettings *settings, Slice host, Arena *arena,

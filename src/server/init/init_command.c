@@ -6,90 +6,11 @@
 #include "io/path_check.h"
 #include "server/config/options.h"
 #include "server/config/s3_address.h"
-#include "server/init/arguments.h"
-#include "server/init/authority.h"
-#include "server/init/folder.h"
+#include "server/init/files.h"
 #include "server/init/next_steps.h"
 #include "server/init/templates.h"
 
-#define OPERATOR LIT("operator")
-
-typedef struct Init {
-    Arena *arena;
-    InitArguments arguments;
-    InitSettings before, settings; /* before has no hosts if the cluster is new */
-    PemPair ca;
-    InitFolder folder;
-    Buf error, report;
-    Buf old_text, text; /* of one file, from before and from settings */
-} Init;
-
-static Status put_certificate(Init *init, Slice host) {
-    InitFolder *folder = &init->folder;
-    PemPair pair = {0};
-    if (init_folder_read_optional(folder, init_folder_path(folder, host, "server.key"),
-                                  &pair.key) != OK ||
-        authority_issue(init->ca, &init->settings, host, init->arena, &init->error, &pair) != OK)
-        return ERR_IO;
-    init_folder_put(folder, host, "server.key", pair.key);
-    init_folder_put(folder, host, "server.pem", pair.certificate);
-    return OK;
-}
-
-/* Puts text, and clears both texts. An edited file stays, and its new version goes beside it. */
-static Status put_text(Init *init, Slice part, const char *name) {
-    const char *path = init_folder_path(&init->folder, part, name);
-    const Slice old_text = buf_slice(&init->old_text), text = buf_slice(&init->text);
-    Slice found;
-    if (init_folder_read_optional(&init->folder, path, &found) != OK)
-        return ERR_IO;
-    if (found.len == 0 || slice_equal(found, old_text)) {
-        init_folder_put(&init->folder, part, name, text);
-    } else if (!slice_equal(old_text, text)) {
-        init_folder_put(&init->folder, part, init_text(init->arena, "%s.new", name).ptr, text);
-        buf_printf(&init->report,
-                   "%s was edited, so it is unchanged. First merge %s.new into it%s.\n", path, name,
-                   slice_equal(part, OPERATOR) ? "" : ", and repeat your edits for each new host");
-    }
-    buf_clear(&init->old_text);
-    buf_clear(&init->text);
-    return OK;
-}
-
-static Status put_host(Init *init, size_t at) {
-    const Slice host = init->settings.hosts[at];
-    if (at < init->before.host_count) {
-        template_write_config(&init->old_text, &init->before, at);
-    } else {
-        if (init_folder_check_absent(&init->folder, host) != OK ||
-            put_certificate(init, host) != OK)
-            return ERR_IO;
-        init_folder_put(&init->folder, host, "ca.pem", init->ca.certificate);
-        if (init->settings.backup_ca.len)
-            init_folder_put(&init->folder, host, "backup-ca.pem", init->settings.backup_ca);
-    }
-    template_write_config(&init->text, &init->settings, at);
-    return put_text(init, host, "holdwater.conf");
-}
-
-static Status put_cluster(Init *init) {
-    path_write_absolute(&init->text, init->folder.path);
-    init->settings.operator_dir = init_text(init->arena, "%s/operator", buf_text(&init->text));
-    buf_clear(&init->text);
-    for (size_t i = 0; i < init->settings.host_count; i++)
-        if (put_host(init, i) != OK)
-            return ERR_IO;
-    for (const OperatorFile *file = OPERATOR_FILES; file->name; file++) {
-        if (init->before.host_count)
-            file->write(&init->old_text, &init->before);
-        file->write(&init->text, &init->settings);
-        if (put_text(init, OPERATOR, file->name) != OK)
-            return ERR_IO;
-    }
-    template_write_settings(&init->text, &init->settings);
-    init_folder_put(&init->folder, OPERATOR, "init.json", buf_slice(&init->text));
-    return OK;
-}
+enum { GATEWAY_PORT = 7222 };
 
 static Status read_backup_ca(Init *init) {
     const char *path = init->arguments.backup_ca_file.ptr;
@@ -149,9 +70,10 @@ static Status check_backup_block(Init *init) {
 static Status create(Init *init) {
     InitSettings *settings = &init->settings;
     *settings = init->arguments.settings;
-    init_settings_add_hosts(settings, init->arguments.hosts, init->arena);
+    init_settings_add_hosts(settings, init->arguments.hosts, settings->name, init->arena);
     const size_t count = settings->host_count;
     settings->began_alone = count == 1;
+    settings->has_keys_without_quorum = true;
     if (read_backup_ca(init) != OK || read_lost_cluster(init) != OK ||
         init_settings_check(settings, init->arena, &init->error) != OK)
         return ERR_SYNTAX;
@@ -159,65 +81,134 @@ static Status create(Init *init) {
         return init_fail(&init->error,
                          "begin with one, three or five hosts, not %zu; --add-host adds more",
                          count);
-    if (check_backup_block(init) != OK || init_folder_check_absent(&init->folder, OPERATOR) != OK ||
-        init_settings_make_secrets(settings, init->arena, &init->error) != OK ||
+    if (check_backup_block(init) != OK ||
+        init_folder_check_absent(&init->folder, INIT_OPERATOR) != OK ||
+        init_secrets_make(settings, ALL_SECRETS, init->arena, &init->error) != OK ||
+        (!settings->store_key.len &&
+         init_store_key_make(settings, init->arena, &init->error) != OK) ||
         authority_create(settings->name, init->arena, &init->error, &init->ca) != OK)
         return ERR_IO;
-    init_folder_put(&init->folder, OPERATOR, "ca.key", init->ca.key);
-    init_folder_put(&init->folder, OPERATOR, "ca.pem", init->ca.certificate);
-    init_folder_put(&init->folder, OPERATOR, "store-key",
+    init_folder_put(&init->folder, INIT_OPERATOR, "ca.key", init->ca.key);
+    init_folder_put(&init->folder, INIT_OPERATOR, "ca.pem", init->ca.certificate);
+    init_folder_put(&init->folder, INIT_OPERATOR, "store-key",
                     init_text(init->arena, "%.*s\n", SLICE_ARG(settings->store_key)));
     next_steps_write_created(&init->report, settings, init->folder.path);
-    return put_cluster(init);
+    return init_put_files(init);
 }
 
-/* Reads what an earlier run wrote, and applies the arguments to it. */
+/* Reads what an earlier run wrote. */
 static Status load(Init *init) {
     InitFolder *folder = &init->folder;
-    const char *path = init_folder_path(folder, OPERATOR, "init.json");
+    const char *path = init_folder_path(folder, INIT_OPERATOR, "init.json");
     Slice json;
     if (init_folder_read(folder, path, &json) != OK)
         return init_fail(&init->error, ". --out must be a folder that init has written");
     if (init_settings_parse(json, init->arena, &init->error, &init->before) != OK)
         return init_fail(&init->error, ": %s is corrupt", path);
-    if (init_folder_read(folder, init_folder_path(folder, OPERATOR, "ca.pem"),
+    if (init_folder_read(folder, init_folder_path(folder, INIT_OPERATOR, "ca.pem"),
                          &init->ca.certificate) != OK ||
-        init_folder_read(folder, init_folder_path(folder, OPERATOR, "ca.key"), &init->ca.key) != OK)
+        init_folder_read(folder, init_folder_path(folder, INIT_OPERATOR, "ca.key"),
+                         &init->ca.key) != OK)
         return ERR_IO;
     init->settings = init->before;
     init->settings.days = init->arguments.settings.days;
-    init_settings_add_hosts(&init->settings, init->arguments.hosts, init->arena);
-    return init_settings_check(&init->settings, init->arena, &init->error);
+    return OK;
 }
 
-static Status add(Init *init) {
-    if (load(init) != OK || put_cluster(init) != OK)
+static Status put_changes(Init *init) {
+    if (init_settings_check(&init->settings, init->arena, &init->error) != OK ||
+        init_read_edited_secrets(init) != OK)
+        return ERR_SYNTAX;
+    return init_put_files(init);
+}
+
+static Status add_hosts(Init *init) {
+    InitSettings *settings = &init->settings;
+    Slice region = init->arguments.region;
+
+    if (!region.len && !init_has_several_regions(settings))
+        region = init_region_of(settings, 0);
+    if (init_region_size(settings, region) == 0) {
+        buf_append_lit(&init->error, "--region must name one of ");
+        template_write_regions(&init->error, settings);
+        return ERR_SYNTAX;
+    }
+    init_settings_add_hosts(settings, init->arguments.hosts, region, init->arena);
+    if (put_changes(init) != OK)
         return ERR_IO;
-    next_steps_write_added(&init->report, &init->settings, init->folder.path,
-                           init->before.host_count);
+    next_steps_write_added(&init->report, settings, init->folder.path, init->before.host_count);
+    return OK;
+}
+
+static Status remove_hosts(Init *init) {
+    if (init_settings_remove_hosts(&init->settings, init->arguments.hosts, init->arena,
+                                   &init->error) != OK ||
+        put_changes(init) != OK)
+        return ERR_IO;
+    next_steps_write_removed(&init->report, &init->settings, init->folder.path, &init->before);
+    return OK;
+}
+
+static Status add_region(Init *init) {
+    InitSettings *settings = &init->settings;
+    const Slice region = init->arguments.region;
+    const int64_t port = init->arguments.settings.gateway_port;
+
+    if (init_region_size(settings, region))
+        return init_fail(&init->error, "the region %.*s exists: use --add-host with --region",
+                         SLICE_ARG(region));
+    if (!settings->gateway_port)
+        settings->gateway_port = port ? port : GATEWAY_PORT;
+    if (port && port != settings->gateway_port)
+        return init_fail(&init->error, "the gateways already have port %lld",
+                         (long long)settings->gateway_port);
+    /* Else the loss of one region of two would end all logins with stored keys. */
+    settings->has_keys_without_quorum = true;
+    init_settings_add_hosts(settings, init->arguments.hosts, region, init->arena);
+    if (put_changes(init) != OK)
+        return ERR_IO;
+    next_steps_write_region(&init->report, settings, init->folder.path, &init->before);
+    return OK;
+}
+
+static Status rotate(Init *init) {
+    if (init_secrets_parse(init->arguments.secrets, &init->error, &init->rotated) != OK ||
+        init_secrets_make(&init->settings, init->rotated, init->arena, &init->error) != OK ||
+        put_changes(init) != OK)
+        return ERR_IO;
+    next_steps_write_rotated(&init->report, &init->settings, init->folder.path, init->rotated);
     return OK;
 }
 
 static Status renew(Init *init) {
-    Status status = load(init);
+    if (init->arguments.settings.other_names.len) {
+        init->settings.other_names = init->arguments.settings.other_names;
+        init_put_settings(init);
+    }
+    Status status = init_settings_check(&init->settings, init->arena, &init->error);
     for (size_t i = 0; i < init->settings.host_count && status == OK; i++)
-        status = put_certificate(init, init->settings.hosts[i]);
+        status = init_put_certificate(init, init->settings.hosts[i]);
     if (status == OK)
         next_steps_write_renewed(&init->report, &init->settings, init->folder.path);
     return status;
 }
 
 static Status run(Init *init) {
+    static Status (*const actions[INIT_ACTIONS])(Init *) = {[INIT_CREATE] = create,
+                                                            [INIT_ADD_HOST] = add_hosts,
+                                                            [INIT_REMOVE_HOST] = remove_hosts,
+                                                            [INIT_ADD_REGION] = add_region,
+                                                            [INIT_ROTATE] = rotate,
+                                                            [INIT_RENEW] = renew};
     const InitAction action = init->arguments.action;
     if (path_check_local(init->arguments.out, &init->error) != OK)
         return ERR_SYNTAX;
     init->folder =
         (InitFolder){.arena = init->arena, .error = &init->error, .path = init->arguments.out};
     file_owner_follow_folders();
-    Status status = action == INIT_CREATE ? create(init)
-                    : action == INIT_ADD  ? add(init)
-                                          : renew(init);
-    return status == OK ? init_folder_commit(&init->folder) : status;
+    if ((action != INIT_CREATE && load(init) != OK) || actions[action](init) != OK)
+        return ERR_IO;
+    return init_folder_commit(&init->folder);
 }
 
 int init_command_run(const Arguments *arguments) {

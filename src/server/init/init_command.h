@@ -1,4 +1,4 @@
-/* `holdwater init`: writes the files of a new cluster, adds hosts to it, or renews its
+/* `holdwater init`: writes the files of a new cluster, or changes its hosts, regions, secrets or
  * certificates. It contacts nobody. */
 #pragma once
 

@@ -11,14 +11,18 @@ static void begin_loop(Buf *out, const InitSettings *settings, size_t from, size
 }
 
 /* The files arrive as root's, readable by the service's group. */
-static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const char *action) {
+static void write_copy(Buf *out, Slice dir, const char *files, const char *action) {
     buf_append_lit(out, "      tar -c --owner=root --group=holdwater --mode=g+rX -C ");
     template_write_word(out, dir);
     buf_printf(out,
                "/$host %s |\n"
-               "        ssh $host 'sudo tar -x -C /etc/holdwater && sudo systemctl %s holdwater'\n"
-               "    done\n\n",
+               "        ssh $host 'sudo tar -x -C /etc/holdwater && sudo systemctl %s holdwater'\n",
                files, action);
+}
+
+static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const char *action) {
+    write_copy(out, dir, files, action);
+    buf_append_lit(out, "    done\n\n");
 }
 
 static void write_folder_setup(Buf *out, Slice path, Slice usual, const char *name,
@@ -117,9 +121,111 @@ void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, s
     if (old_count == 1)
         buf_append_lit(out,
                        "Existing streams keep one replica until you run `holdwater replicate`.\n");
-    if (settings->host_count % 2 == 0)
+    if (settings->host_count % 2 == 0 && !init_has_several_regions(settings))
         buf_printf(out, "%zu servers survive no more failures than %zu: add one more.\n",
                    settings->host_count, settings->host_count - 1);
+}
+
+static void write_for_removed(Buf *out, const InitSettings *settings, Slice dir,
+                              const InitSettings *before, const char *verb) {
+    for (size_t i = 0; i < before->host_count; i++) {
+        if (init_find_host(settings, before->hosts[i]) < settings->host_count)
+            continue;
+        buf_append_lit(out, "\n    nats --context ");
+        template_write_word(out, dir);
+        buf_printf(out, "/operator/nats-system.json server cluster %s ", verb);
+        template_write_word(out, init_server_name(before, i));
+    }
+    buf_append_lit(out, "\n\n");
+}
+
+void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
+                              const InitSettings *before) {
+    Slice region;
+
+    for (size_t at = 0; init_next_region(before, &at, &region);)
+        if (init_region_size(settings, region) == 0)
+            buf_printf(out,
+                       "This closes the region %.*s. First move its streams with `holdwater "
+                       "failover`, and take it\n"
+                       "out of their holdwater.read_replicas.\n",
+                       SLICE_ARG(region));
+    buf_append_lit(
+        out,
+        "Only the files have changed. If a server is still a member, move its replicas away:\n");
+    write_for_removed(out, settings, dir, before, "evacuate");
+    buf_append_lit(out, "When `holdwater status` shows that it has none left, remove it, and then "
+                        "stop it for good:\n");
+    write_for_removed(out, settings, dir, before, "peer-remove");
+    buf_append_lit(
+        out,
+        "If that does not find it, it is the meta leader: first run `server cluster step-down`.\n");
+    write_update(out, settings, dir, settings->host_count, "holdwater.conf", "reload");
+    buf_printf(out,
+               "Delete the host's folder in %.*s, and give Prometheus the targets in "
+               "operator/prometheus.yml.\n"
+               "The host still has the cluster's secrets, so wipe it.\n",
+               SLICE_ARG(dir));
+}
+
+/* A reload opens no port. */
+static void write_rolling_restart(Buf *out, const InitSettings *before, Slice dir) {
+    if (init_is_local(before))
+        return buf_append_lit(out, "Restart the running servers one by one.\n");
+    buf_append_lit(out, "Restart the running servers one by one with their new files:\n");
+    begin_loop(out, before, 0, before->host_count);
+    write_copy(out, dir, "holdwater.conf", "restart");
+    buf_append_lit(
+        out,
+        "      timeout 600 sh -c 'until sleep 3 && holdwater healthcheck \"$0\"; do :; done' \\\n"
+        "        'https://");
+    url_write_address(out, before->hosts[0], (unsigned)before->monitor_port);
+    buf_append_lit(out, "/healthz?js-settled=true' || break\n    done\n\n");
+}
+
+void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,
+                             const InitSettings *before) {
+    const Slice region = init_region_of(settings, before->host_count);
+
+    if (!before->has_keys_without_quorum)
+        buf_append_lit(
+            out,
+            "First upgrade all servers to this release: the files now have keys_without_quorum.\n");
+    buf_printf(out, "Open port %lld between all hosts, and to nobody else.\n",
+               (long long)settings->gateway_port);
+    if (before->host_region_count)
+        write_update(out, settings, dir, before->host_count, "holdwater.conf", "reload");
+    else
+        write_rolling_restart(out, before, dir);
+    write_start(out, settings, dir, before->host_count);
+    buf_append_lit(
+        out, "New streams get a read replica in each other region. For each existing one, run\n"
+             "`nats kv edit NAME --metadata holdwater.read_replicas=");
+    template_write_regions(out, settings);
+    buf_printf(out,
+               "`, or the same with `nats stream edit`.\nTools reach the region with "
+               "operator/nats-app-%.*s.json and the AWS profile %.*s.\n"
+               "Give Prometheus the new targets in operator/prometheus.yml.\n",
+               SLICE_ARG(region), SLICE_ARG(region));
+}
+
+void next_steps_write_rotated(Buf *out, const InitSettings *settings, Slice dir,
+                              SecretSet rotated) {
+    static const char *const advice[INIT_SECRETS] = {
+        [SECRET_APP] = "Give the clients of app the password in operator/cluster.json.\n",
+        [SECRET_SYSTEM] = "The password of sys is in operator/cluster.json.\n",
+        [SECRET_S3] = "Give S3 clients with the key of app the secret in operator/aws-config.\n",
+        [SECRET_MONITOR] = "Give Prometheus the new operator/monitor-token.\n",
+        [SECRET_ROUTE] = "Servers stay linked, but restart none until all are reloaded.\n"};
+
+    buf_append_lit(
+        out,
+        "The files have new secrets. The old ones work on each server until it is reloaded.\n");
+    write_update(out, settings, dir, settings->host_count, "holdwater.conf", "reload");
+    buf_append_lit(out, "`holdwater status` warns while the servers' logins differ.\n");
+    for (InitSecret secret = 0; secret < INIT_SECRETS; secret++)
+        if (secret_set_has(rotated, secret))
+            buf_append(out, slice_of_text(advice[secret]));
 }
 
 void next_steps_write_renewed(Buf *out, const InitSettings *settings, Slice dir) {

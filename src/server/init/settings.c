@@ -1,10 +1,7 @@
 #include "server/init/settings.h"
 
 #include <arpa/inet.h>
-#include <crypt.h>
 #include <ctype.h>
-
-#include <openssl/rand.h>
 
 #include "io/path_check.h"
 #include "proto/conf_clean.h"
@@ -15,17 +12,20 @@ enum {
     HOSTS_MAX = 15,
     HOST_BYTES_MAX = 253,
     LABEL_BYTES_MAX = 63,
-    DAYS_MAX = 3650,
-    SECRET_BYTES = 20,
-    STORE_KEY_BYTES = 32,
-    BCRYPT_COST = 4, /* the lowest: nobody guesses a random secret, and logins stay cheap */
+    DAYS_MAX = 820, /* Apple refuses over 825 days, and a certificate begins in the past */
+    REGION_HOSTS_MIN = 3,
 };
 
 #define ROW(member, kind) JSON_ROW(InitSettings, member, #member, JSON_##kind, )
+#define OPTIONAL_ROW(member, kind)                                                                 \
+    JSON_ROW(InitSettings, member, #member, JSON_##kind, .flags = JSON_OMIT_EMPTY)
 static const JsonField rows[] = {
     JSON_LIST_ROW(InitSettings, hosts, host_count, "hosts", JSON_STRINGS, ),
     ROW(name, STRING),
-    JSON_ROW(InitSettings, server_names, "server_names", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_LIST_ROW(InitSettings, host_regions, host_region_count, "host_regions", JSON_STRINGS,
+                  .flags = JSON_OMIT_EMPTY),
+    OPTIONAL_ROW(server_names, STRING),
+    OPTIONAL_ROW(other_names, STRING),
     ROW(operator_dir, STRING),
     ROW(store_dir, STRING),
     ROW(binds_host, BOOL),
@@ -34,6 +34,7 @@ static const JsonField rows[] = {
     ROW(cluster_port, INT),
     ROW(monitor_port, INT),
     ROW(s3_port, INT),
+    OPTIONAL_ROW(gateway_port, INT),
     ROW(backup_to, STRING),
     ROW(backup_endpoint, STRING),
     ROW(backup_region, STRING),
@@ -49,7 +50,9 @@ static const JsonField rows[] = {
     ROW(route_password, STRING),
     ROW(monitor_token, STRING),
     ROW(s3_secret, STRING),
-    JSON_ROW(InitSettings, store_key, "store_key", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    OPTIONAL_ROW(store_key, STRING),
+    OPTIONAL_ROW(has_keys_without_quorum, BOOL),
+    OPTIONAL_ROW(has_rclone, BOOL),
 };
 static const JsonSchema schema = JSON_SCHEMA("settings", rows);
 
@@ -81,6 +84,8 @@ Status init_settings_parse(Slice json, Arena *arena, Buf *error, InitSettings *o
         !read.system_password.len || !read.system_hash.len || !read.route_password.len ||
         !read.monitor_token.len || !read.s3_secret.len)
         return init_fail(error, "hosts or secrets are missing");
+    if (read.host_region_count && read.host_region_count != read.host_count)
+        return init_fail(error, "each host needs a region");
     *out = read;
     return OK;
 }
@@ -89,49 +94,90 @@ void init_settings_write(Buf *out, const InitSettings *settings) {
     json_write(out, &schema, settings);
 }
 
-void init_settings_add_hosts(InitSettings *settings, Slice list, Arena *arena) {
-    Slice *hosts = arena_alloc(arena, (settings->host_count + list.len + 1) * sizeof *hosts);
-    for (size_t i = 0; i < settings->host_count; i++)
+void init_settings_add_hosts(InitSettings *settings, Slice list, Slice region, Arena *arena) {
+    const size_t bytes = (settings->host_count + list.len + 1) * sizeof(Slice);
+    Slice *hosts = arena_alloc(arena, bytes), *regions = arena_alloc(arena, bytes);
+    for (size_t i = 0; i < settings->host_count; i++) {
         hosts[i] = settings->hosts[i];
-    for (Slice host; slice_cut(&list, ',', &host);)
-        hosts[settings->host_count++] = arena_copy(arena, host);
+        regions[i] = init_region_of(settings, i);
+    }
+    for (Slice host; slice_cut(&list, ',', &host); settings->host_count++) {
+        hosts[settings->host_count] = arena_copy(arena, host);
+        regions[settings->host_count] = region;
+    }
     settings->hosts = hosts;
+    settings->host_regions = regions;
+    if (settings->host_region_count || !slice_equal(region, settings->name))
+        settings->host_region_count = settings->host_count;
 }
 
-static bool make_random_hex(Arena *arena, size_t len, Slice *out) {
-    unsigned char *bytes = arena_alloc(arena, len);
-    Buf text = {0};
-    if (RAND_priv_bytes(bytes, (int)len) != 1)
-        return false;
-    for (size_t i = 0; i < len; i++)
-        buf_printf(&text, "%02x", bytes[i]);
-    *out = arena_copy(arena, buf_slice(&text));
-    buf_done(&text);
-    return true;
+static void remove_host(InitSettings *settings, size_t at, Arena *arena) {
+    const InitSettings old = *settings;
+    Slice names = LIT("");
+
+    settings->hosts = arena_alloc(arena, old.host_count * sizeof(Slice));
+    settings->host_regions = arena_alloc(arena, old.host_count * sizeof(Slice));
+    settings->host_count = 0;
+    for (size_t i = 0; i < old.host_count; i++) {
+        if (i == at)
+            continue;
+        settings->hosts[settings->host_count] = old.hosts[i];
+        settings->host_regions[settings->host_count++] = init_region_of(&old, i);
+        names = init_text(arena, "%s,%.*s", names.ptr, SLICE_ARG(init_server_name(&old, i)));
+    }
+    settings->host_region_count -= old.host_region_count > 0;
+    if (old.server_names.len)
+        settings->server_names = slice_from_at(names, 1);
+    settings->began_alone &= at > 0; /* else the next host would get the first one's store */
 }
 
-static bool make_secret(Arena *arena, Slice *out) {
-    return make_random_hex(arena, SECRET_BYTES, out);
+Status init_settings_remove_hosts(InitSettings *settings, Slice list, Arena *arena, Buf *error) {
+    for (Slice host; slice_cut(&list, ',', &host);) {
+        const size_t at = init_find_host(settings, host);
+        if (at == settings->host_count) {
+            json_go_quote(error, host);
+            return init_fail(error, " is not among the hosts in operator/init.json");
+        }
+        remove_host(settings, at, arena);
+    }
+    if (settings->host_count < REGION_HOSTS_MIN)
+        return init_fail(error, "at least three hosts must remain: first add one with --add-host");
+    return OK;
 }
 
-static bool make_password(Arena *arena, Slice *out_password, Slice *out_hash) {
-    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
-    struct crypt_data *data = arena_zalloc(arena, sizeof *data);
-    if (!make_secret(arena, out_password) ||
-        !crypt_gensalt_rn("$2a$", BCRYPT_COST, NULL, 0, salt, sizeof salt))
-        return false;
-    *out_hash = slice_of_text(crypt_rn(out_password->ptr, salt, data, sizeof *data));
-    return out_hash->len > 0;
+size_t init_find_host(const InitSettings *settings, Slice host) {
+    size_t at = 0;
+    while (at < settings->host_count && !slice_equal(settings->hosts[at], host))
+        at++;
+    return at;
 }
 
-Status init_settings_make_secrets(InitSettings *settings, Arena *arena, Buf *error) {
-    if (make_password(arena, &settings->app_password, &settings->app_hash) &&
-        make_password(arena, &settings->system_password, &settings->system_hash) &&
-        make_secret(arena, &settings->route_password) &&
-        make_secret(arena, &settings->monitor_token) && make_secret(arena, &settings->s3_secret) &&
-        (settings->store_key.len || make_random_hex(arena, STORE_KEY_BYTES, &settings->store_key)))
-        return OK;
-    return init_fail(error, "cannot make passwords: this system lacks random numbers or bcrypt");
+Slice init_region_of(const InitSettings *settings, size_t host_at) {
+    return settings->host_region_count ? settings->host_regions[host_at] : settings->name;
+}
+
+static size_t count_in_region(const InitSettings *settings, Slice region, size_t end) {
+    size_t count = 0;
+    for (size_t i = 0; i < end; i++)
+        count += slice_equal(init_region_of(settings, i), region);
+    return count;
+}
+
+size_t init_region_size(const InitSettings *settings, Slice region) {
+    return count_in_region(settings, region, settings->host_count);
+}
+
+bool init_next_region(const InitSettings *settings, size_t *at, Slice *out_region) {
+    while (*at < settings->host_count) {
+        *out_region = init_region_of(settings, *at);
+        if (count_in_region(settings, *out_region, (*at)++) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool init_has_several_regions(const InitSettings *settings) {
+    return init_region_size(settings, init_region_of(settings, 0)) < settings->host_count;
 }
 
 static bool is_loopback(Slice host) {
@@ -225,10 +271,39 @@ static Status check_server_name(const InitSettings *settings, size_t at, Buf *er
     return OK;
 }
 
+static Status check_regions(const InitSettings *settings, Buf *error) {
+    Slice region;
+
+    for (size_t at = 0; settings->host_region_count && init_next_region(settings, &at, &region);) {
+        if (!is_label(region) || slice_equal(region, LIT("none")))
+            return init_fail(error,
+                             "a region's name has up to %d letters, digits and inner hyphens, and "
+                             "is not \"none\"",
+                             LABEL_BYTES_MAX);
+        if (init_region_size(settings, region) < REGION_HOSTS_MIN)
+            return init_fail(error,
+                             "the region %.*s needs at least three hosts, for three replicas",
+                             SLICE_ARG(region));
+    }
+    return OK;
+}
+
+static Status check_other_names(Slice list, Arena *arena, Buf *error) {
+    for (Slice rest = list, name; list.len && slice_cut(&rest, ',', &name);) {
+        if (slice_starts_with(name, LIT("*.")) ? is_host_name(slice_from_at(name, 2))
+                                               : spelling_of(name, arena) != NULL)
+            continue;
+        json_go_quote(error, name);
+        return init_fail(error, " in --other-names is not a host name or an IP address");
+    }
+    return OK;
+}
+
 static Status check_ports(const InitSettings *settings, Buf *error) {
     const int64_t ports[] = {settings->client_port, settings->cluster_port, settings->monitor_port,
-                             settings->s3_port};
-    for (size_t i = 0; i < sizeof ports / sizeof ports[0]; i++) {
+                             settings->s3_port, settings->gateway_port};
+    const size_t count = sizeof ports / sizeof ports[0] - (settings->host_region_count == 0);
+    for (size_t i = 0; i < count; i++) {
         if (ports[i] < IPPORT_RESERVED || ports[i] > UINT16_MAX)
             return init_fail(error, "the service can listen on ports 1024 to 65535, not on %lld",
                              (long long)ports[i]);
@@ -287,8 +362,12 @@ Status init_settings_check(const InitSettings *settings, Arena *arena, Buf *erro
         return init_fail(error, "--name takes up to %d letters, digits and inner hyphens",
                          LABEL_BYTES_MAX);
     if (settings->days < 1 || settings->days > DAYS_MAX)
-        return init_fail(error, "--days must be 1 to %d", DAYS_MAX);
-    if (check_ports(settings, error) != OK ||
+        return init_fail(
+            error, "--days must be 1 to %d: Apple's systems refuse certificates that last longer",
+            DAYS_MAX);
+    if (check_regions(settings, error) != OK ||
+        check_other_names(settings->other_names, arena, error) != OK ||
+        check_ports(settings, error) != OK ||
         check_folder("--store-dir", settings->store_dir, error) != OK)
         return ERR_SYNTAX;
     return check_backup(settings, arena, error);

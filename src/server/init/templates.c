@@ -6,7 +6,7 @@
 #include "proto/json_members.h"
 #include "proto/url.h"
 
-#define S3_KEY_ID "app-s3"
+#define ALL_REGIONS ((Slice){0})
 
 void template_write_word(Buf *out, Slice text) {
     bool is_plain = text.len > 0;
@@ -20,14 +20,22 @@ void template_write_word(Buf *out, Slice text) {
     buf_append_char(out, '\'');
 }
 
-/* The addresses of all hosts, with quotes around the whole. */
-static void write_urls(Buf *out, const InitSettings *settings, const char *scheme, int64_t port,
-                       const char *separator) {
-    for (size_t i = 0; i < settings->host_count; i++) {
-        buf_printf(out, "%s%s", i ? separator : "\"", scheme);
+/* The addresses of a region's hosts, with quotes around the whole. */
+static void write_urls(Buf *out, const InitSettings *settings, Slice region, const char *scheme,
+                       int64_t port, const char *separator) {
+    for (size_t i = 0, count = 0; i < settings->host_count; i++) {
+        if (region.len && !slice_equal(region, init_region_of(settings, i)))
+            continue;
+        buf_printf(out, "%s%s", count++ ? separator : "\"", scheme);
         url_write_address(out, settings->hosts[i], (unsigned)port);
     }
     buf_append_char(out, '"');
+}
+
+void template_write_regions(Buf *out, const InitSettings *settings) {
+    Slice region;
+    for (size_t at = 0, count = 0; init_next_region(settings, &at, &region); count++)
+        buf_printf(out, "%s%.*s", count ? "," : "", SLICE_ARG(region));
 }
 
 /* ---- holdwater.conf ---- */
@@ -65,6 +73,11 @@ static void write_jetstream(Buf *out, const InitSettings *settings, size_t host_
             out, "  # Encrypts the store and its backups. No restore works without this key.\n"
                  "  cipher: aes\n");
     write_option(out, "  key", settings->store_key);
+    if (init_has_several_regions(settings)) {
+        buf_append_lit(out, "  read_replicas: \"");
+        template_write_regions(out, settings);
+        buf_append_lit(out, "\"\n");
+    }
     buf_printf(out, "%s}\n", settings->host_count > 1 ? "  min_replicas: 3\n" : "");
 }
 
@@ -82,18 +95,39 @@ void template_write_backup(Buf *out, const InitSettings *settings) {
     buf_append_lit(out, "}\n");
 }
 
-static void write_cluster(Buf *out, const InitSettings *settings, Slice host) {
-    buf_append_lit(out, "\ncluster {\n");
-    write_option(out, "  name", settings->name);
-    write_address(out, "  listen", listen_host(settings, host), settings->cluster_port);
-    write_address(out, "  advertise", host, settings->cluster_port);
+/* What the cluster and gateway blocks have in common. */
+static void begin_link(Buf *out, const char *block, const InitSettings *settings, size_t host_at,
+                       int64_t port) {
+    const Slice host = settings->hosts[host_at];
+    buf_printf(out, "\n%s {\n", block);
+    write_option(out, "  name", init_region_of(settings, host_at));
+    write_address(out, "  listen", listen_host(settings, host), port);
+    write_address(out, "  advertise", host, port);
     buf_printf(out,
                "  tls: $CERTIFICATES\n"
-               "  authorization { user: route, password: \"%.*s\" }\n"
-               "  routes: [",
+               "  authorization { user: route, password: \"%.*s\" }\n",
                SLICE_ARG(settings->route_password));
-    write_urls(out, settings, "nats://", settings->cluster_port, "\", \"");
+}
+
+static void write_cluster(Buf *out, const InitSettings *settings, size_t host_at) {
+    begin_link(out, "cluster", settings, host_at, settings->cluster_port);
+    buf_append_lit(out, "  routes: [");
+    write_urls(out, settings, init_region_of(settings, host_at), "nats://", settings->cluster_port,
+               "\", \"");
     buf_append_lit(out, "]\n}\n");
+}
+
+static void write_gateway(Buf *out, const InitSettings *settings, size_t host_at) {
+    Slice region;
+
+    begin_link(out, "gateway", settings, host_at, settings->gateway_port);
+    buf_append_lit(out, "  reject_unknown_cluster: true\n  gateways: [\n");
+    for (size_t at = 0; init_next_region(settings, &at, &region);) {
+        buf_printf(out, "    { name: \"%.*s\", urls: [", SLICE_ARG(region));
+        write_urls(out, settings, region, "nats://", settings->gateway_port, "\", \"");
+        buf_append_lit(out, "] }\n");
+    }
+    buf_append_lit(out, "  ]\n}\n");
 }
 
 void template_write_config(Buf *out, const InitSettings *settings, size_t host_at) {
@@ -124,12 +158,14 @@ void template_write_config(Buf *out, const InitSettings *settings, size_t host_a
     write_address(out, "  listen", listen, settings->s3_port);
     buf_printf(out,
                "  tls: $CERTIFICATES\n"
-               "  keys: [{ id: " S3_KEY_ID ", secret: \"%.*s\", user: app }]\n}\n",
+               "  keys: [{ id: " INIT_S3_KEY_ID ", secret: \"%.*s\", user: app }]\n}\n",
                SLICE_ARG(settings->s3_secret));
     write_jetstream(out, settings, host_at);
     template_write_backup(out, settings);
     if (settings->host_count > 1)
-        write_cluster(out, settings, host);
+        write_cluster(out, settings, host_at);
+    if (settings->host_region_count)
+        write_gateway(out, settings, host_at);
 }
 
 /* ---- the operator's folder ---- */
@@ -147,25 +183,41 @@ void template_write_settings(Buf *out, const InitSettings *settings) {
     write_indented(out, &json);
 }
 
+static void add_regions(Buf *json, const InitSettings *settings) {
+    Slice region;
+
+    buf_append_lit(json, ",\"regions\":{");
+    for (size_t at = 0, count = 0; init_next_region(settings, &at, &region); count++) {
+        buf_printf(json, "%s\"%.*s\":[", count ? "," : "", SLICE_ARG(region));
+        write_urls(json, settings, region, "tls://", settings->client_port, "\",\"");
+        buf_append_char(json, ']');
+    }
+    buf_append_char(json, '}');
+}
+
 static void write_logins(Buf *out, const InitSettings *settings) {
     Buf json = {0};
     buf_append_lit(&json, "{\"servers\":[");
-    write_urls(&json, settings, "tls://", settings->client_port, "\",\"");
+    write_urls(&json, settings, ALL_REGIONS, "tls://", settings->client_port, "\",\"");
     buf_append_lit(&json, "],\"ca\":\"ca.pem\",\"system\":{\"user\":\"sys\"");
     json_add_text(&json, "password", settings->system_password);
     buf_append_lit(&json, "},\"app\":{\"account\":\"APP\",\"user\":\"app\"");
     json_add_text(&json, "password", settings->app_password);
-    buf_append_lit(&json, "}}");
+    buf_append_char(&json, '}');
+    if (settings->host_region_count)
+        add_regions(&json, settings);
+    buf_append_char(&json, '}');
     write_indented(out, &json);
 }
 
 /* The nats and aws tools know no paths relative to their files. These name the place where the
  * folder was written, and env.sh overrides that. */
-static void write_context(Buf *out, const InitSettings *settings, Slice user, Slice password) {
+static void write_context(Buf *out, const InitSettings *settings, Slice region, Slice user,
+                          Slice password) {
     Buf json = {0}, ca = {0};
     buf_printf(&ca, "%.*s/ca.pem", SLICE_ARG(settings->operator_dir));
     buf_append_lit(&json, "{\"url\":");
-    write_urls(&json, settings, "tls://", settings->client_port, ",");
+    write_urls(&json, settings, region, "tls://", settings->client_port, ",");
     json_add_text(&json, "user", user);
     json_add_text(&json, "password", password);
     json_add_text(&json, "ca", buf_slice(&ca));
@@ -174,24 +226,38 @@ static void write_context(Buf *out, const InitSettings *settings, Slice user, Sl
     buf_done(&ca);
 }
 
+void template_write_region_context(Buf *out, const InitSettings *settings, Slice region) {
+    write_context(out, settings, region, LIT("app"), settings->app_password);
+}
+
+/* A stream is placed in the region of the client that creates it, so the context has only one. */
 static void write_app_context(Buf *out, const InitSettings *settings) {
-    write_context(out, settings, LIT("app"), settings->app_password);
+    template_write_region_context(out, settings, init_region_of(settings, 0));
 }
 
 static void write_system_context(Buf *out, const InitSettings *settings) {
-    write_context(out, settings, LIT("sys"), settings->system_password);
+    write_context(out, settings, ALL_REGIONS, LIT("sys"), settings->system_password);
 }
 
-static void write_aws_profile(Buf *out, const InitSettings *settings) {
-    buf_printf(out, "[profile %.*s]\nendpoint_url = https://", SLICE_ARG(settings->name));
-    url_write_address(out, settings->hosts[0], (unsigned)settings->s3_port);
+static void write_aws_profile(Buf *out, const InitSettings *settings, Slice name, Slice host) {
+    buf_printf(out, "[profile %.*s]\nendpoint_url = https://", SLICE_ARG(name));
+    url_write_address(out, host, (unsigned)settings->s3_port);
     buf_printf(out,
                "\nregion = us-east-1\n"
-               "aws_access_key_id = " S3_KEY_ID "\n"
+               "aws_access_key_id = " INIT_S3_KEY_ID "\n"
                "aws_secret_access_key = %.*s\n"
                "ca_bundle = %.*s/ca.pem\n"
                "s3 =\n  addressing_style = path\n",
                SLICE_ARG(settings->s3_secret), SLICE_ARG(settings->operator_dir));
+}
+
+static void write_aws_profiles(Buf *out, const InitSettings *settings) {
+    Slice region;
+
+    if (init_region_size(settings, settings->name) == 0) /* env.sh selects this one */
+        write_aws_profile(out, settings, settings->name, settings->hosts[0]);
+    for (size_t at = 0; init_next_region(settings, &at, &region);)
+        write_aws_profile(out, settings, region, settings->hosts[at - 1]);
 }
 
 static void write_prometheus_job(Buf *out, const InitSettings *settings) {
@@ -205,7 +271,7 @@ static void write_prometheus_job(Buf *out, const InitSettings *settings) {
                "    static_configs:\n"
                "      - targets: [",
                SLICE_ARG(settings->name));
-    write_urls(out, settings, "", settings->monitor_port, "\", \"");
+    write_urls(out, settings, ALL_REGIONS, "", settings->monitor_port, "\", \"");
     buf_append_lit(out, "]\n");
 }
 
@@ -236,13 +302,18 @@ static void write_environment(Buf *out, const InitSettings *settings) {
         "# So that a key's file, sourced after this one, replaces the profile's key.\n"
         "export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY\n",
         SLICE_ARG(settings->name));
+    if (settings->has_rclone)
+        buf_append_lit(
+            out,
+            "# Some releases of rclone fail on AWS_CA_BUNDLE. This keeps the system's CAs too.\n"
+            "rclone() { AWS_CA_BUNDLE= SSL_CERT_FILE=\"$NATS_CA\" command rclone \"$@\"; }\n");
 }
 
 const OperatorFile OPERATOR_FILES[] = {
     {"cluster.json", write_logins},
     {"nats-app.json", write_app_context},
     {"nats-system.json", write_system_context},
-    {"aws-config", write_aws_profile},
+    {"aws-config", write_aws_profiles},
     {"prometheus.yml", write_prometheus_job},
     {"monitor-token", write_token},
     {"env.sh", write_environment},

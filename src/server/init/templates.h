@@ -15,5 +15,8 @@ extern const OperatorFile OPERATOR_FILES[];
 void template_write_config(Buf *out, const InitSettings *settings, size_t host_at);
 void template_write_backup(Buf *out, const InitSettings *settings);
 void template_write_settings(Buf *out, const InitSettings *settings);
+void template_write_region_context(Buf *out, const InitSettings *settings, Slice region);
+/* "east,west" */
+void template_write_regions(Buf *out, const InitSettings *settings);
 /* As one word of a shell command. */
 void template_write_word(Buf *out, Slice text);

@@ -12,6 +12,7 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/system/loginz.h"
 #include "server/system/service_request.h"
 #include "server/system/system_backlog.h"
 #include "server/system/system_publish.h"
@@ -58,6 +59,7 @@ static const Endpoint endpoints[] = {
     {LIT("SCRUB"), LIT("/scrub"), ANSWER_ACTION, true, false},
     {LIT("BACKUP"), LIT("/backup"), ANSWER_ACTION, true, false},
     {LIT("BACKUPZ"), LIT("/backupz"), ANSWER_ACTION, true, false},
+    {LIT("LOGINZ"), LIT("/loginz"), ANSWER_ACTION, true, false},
     {LIT("KICK"), LIT("/kick"), ANSWER_DONE, true, false},
     {LIT("LDM"), LIT("/ldm"), ANSWER_DONE, true, false},
     {LIT("RELOAD"), LIT("/reload"), ANSWER_DONE, true, false},
@@ -359,6 +361,7 @@ Services *services_new(Worker *main, Pages *pages, const VarzFacts *facts) {
     services->account = bus_account_by_name(first->bus, facts->monitor->system_account);
     statsz_add_page(services->own, facts);
     monitor_add_actions(services->own, facts->monitor);
+    pages_add(services->own, LIT("/loginz"), loginz_page, (void *)(uintptr_t)facts);
     kick_add_pages(services->own);
     pages_add(services->own, LIT("/profilez"), profilez_page, NULL);
     if (services->account == NULL)

@@ -1,0 +1,65 @@
+#include "server/system/loginz.h"
+
+#include "base/hash.h"
+#include "proto/json_members.h"
+#include "server/config/options.h"
+#include "server/system/varz.h"
+
+static uint64_t chain(uint64_t sum, Slice text) {
+    const uint64_t both[] = {sum, text.len ? hash_checksum(text.ptr, text.len) : 0};
+    return hash_checksum(both, sizeof both);
+}
+
+/* Sums do not depend on the order in the file. */
+static uint64_t sum_list(Slice name, const Slice *texts, size_t count) {
+    uint64_t sum = 0;
+    for (size_t i = 0; i < count; i++)
+        sum += chain(chain(0, name), texts[i]);
+    return sum;
+}
+
+static uint64_t sum_rules(Slice name, const SubjectRules *rules) {
+    return chain(sum_list(LIT("allow"), rules->allow, rules->allow_count) +
+                     sum_list(LIT("deny"), rules->deny, rules->deny_count),
+                 name);
+}
+
+static uint64_t sum_permissions(const PermissionsOptions *permissions) {
+    return sum_rules(LIT("publish"), &permissions->publish) +
+           sum_rules(LIT("subscribe"), &permissions->subscribe);
+}
+
+static uint64_t sum_users(const Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+    uint64_t sum = chain(chain(sum_permissions(&auth->default_permissions), auth->token),
+                         options->no_auth_user);
+
+    for (size_t i = 0; i < auth->users.len; i++) {
+        const UserOptions *user = &auth->users.at[i];
+        const uint64_t rights =
+            chain(sum_permissions(&user->permissions), options->accounts.at[user->account].name);
+        if (!slice_equal(user->name, LIT(AUTH_IMPLICIT_USER)))
+            sum += chain(chain(rights, user->name), user->password);
+    }
+    return sum;
+}
+
+/* 24 bits show a difference, and say little about a strong password. */
+static void add_sum(Buf *out, const char *name, uint64_t sum) {
+    json_add_u64(out, name, sum >> 40);
+}
+
+void loginz_page(Page *page, void *cookie) {
+    const Options *options = ((const VarzFacts *)cookie)->options;
+    Buf *out = &page->body;
+
+    buf_append_char(out, '{');
+    add_sum(out, "users", sum_users(options));
+    add_sum(out, "route", chain(chain(0, options->cluster.user), options->cluster.password));
+    if (options->s3.port)
+        add_sum(out, "s3", options->s3.keys_digest);
+    if (options->monitor_token.len)
+        add_sum(out, "monitor", chain(0, options->monitor_token));
+    buf_append_char(out, '}');
+    page_finish(page);
+}

@@ -1,0 +1,243 @@
+"""`holdwater init` changes the secrets, hosts and regions of a folder that it has written."""
+
+import contextlib
+import json
+import re
+import signal
+import ssl
+import subprocess
+from pathlib import Path
+
+from init_tests import ENV, ROOT, Folder, get
+from processes import Process
+from run import test
+from server import HANG_S, free_port, until
+from wire import Wire
+
+SECRETS = "app_password app_hash system_password system_hash route_password monitor_token s3_secret"
+
+
+def settings(folder):
+    return json.loads((folder.path / "out/operator/init.json").read_text())
+
+
+def edit(folder, name, old, new):
+    path = folder.path / "out" / name
+    assert old in path.read_text()
+    path.write_text(path.read_text().replace(old, new))
+
+
+def holders(folder, secret):
+    return {name for name, text in folder.files().items() if secret in text}
+
+
+def assert_valid(folder):
+    for host in settings(folder)["hosts"]:
+        said = folder.run(folder.binary, "-t", "-c", f"out/{host}/holdwater.conf")
+        assert re.fullmatch(".* is valid .*\n", said)
+
+
+@test()
+def rotation_leaves_no_old_secret_even_in_edited_files(context):
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")
+        edit(folder, "b/holdwater.conf", "user: app, password", "user: app\n password")
+        edit(folder, "operator/aws-config", "us-east-1", "eu-west-1")
+        folder.init("--add-region=west", "--hosts=d,e,f")
+        first = settings(folder)
+        folder.init("--rotate=app")
+        old = settings(folder)
+        assert {name for name in old if old[name] != first[name]} == {"app_password", "app_hash"}
+        places = {name: holders(folder, old[name]) for name in SECRETS.split()}
+        said, new = folder.init("--rotate=all"), settings(folder)
+        for name, files in places.items():
+            assert not holders(folder, old[name]) and holders(folder, new[name]) == files, name
+            assert not holders(folder, first[name]) and new[name] not in said
+        assert holders(folder, "eu-west-1") and new["store_key"] == first["store_key"]
+        assert "edited" not in said
+        assert_valid(folder)
+
+
+@test()
+def a_secret_that_was_changed_by_hand_does_not_come_back(context):
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")
+        old = settings(folder)
+        for host in "abc":
+            edit(folder, f"{host}/holdwater.conf", old["app_hash"], "by-hand")
+            edit(folder, f"{host}/holdwater.conf", f'"{old["monitor_token"]}"', "$TOKEN")
+        edit(folder, "operator/nats-app.json", old["app_password"], "by-hand")
+        assert "a random one" in folder.init("--add-host=d")
+        assert holders(folder, old["app_hash"]) == {"out/operator/init.json"}
+        assert not any(".conf" in name for name in holders(folder, old["monitor_token"]))
+        assert "out/d/holdwater.conf" in holders(folder, "by-hand")
+        before = folder.files()
+        assert '"monitor"' in folder.init("--rotate=all", code=2) and folder.files() == before
+        assert "merge nats-app.json.new" in folder.init("--rotate=app")
+        assert holders(folder, "by-hand") == {"out/operator/nats-app.json"}
+
+
+@test()
+def hosts_and_regions_come_and_go_and_bad_changes_write_nothing(context):
+    refusals = {
+        "--add-host=x": "one of east,west",
+        "--add-host=x --region=north": "one of east,west",
+        "--add-region=west --hosts=x,y,z": "exists",
+        "--add-region=a.b --hosts=x,y,z": "letters",
+        "--add-region=north --hosts=x,y": "three hosts",
+        "--add-region=north --hosts=x,y,a": "twice",
+        "--add-region=north --hosts=x,y,z --gateway-port=7000": "7222",
+        "--add-region=north": "--hosts",
+        "--add-region=north --hosts=x,y,z --port=5000": "--port does not go",
+        "--remove-host=d": "three hosts",
+        "--remove-host=x": "not among",
+        "--remove-host=a,b,c,d,e,f": "must remain",
+        "--rotate=store": "some of",
+        "--renew --days=826": "Apple",
+        "--renew --other-names=a,URI:b": "not a host name",
+    }
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c", "--name=east", "--server-names=n1,n2,n3")
+        assert "systemctl restart" in folder.init("--add-region=west", "--hosts=d,e,f")
+        before = folder.files()
+        for words, answer in refusals.items():
+            assert answer in folder.init(*words.split(), code=2), words
+        assert folder.files() == before
+
+        folder.init("--renew", "--other-names=s3.example,*.s3.example.com,192.0.2.9")
+        folder.init("--add-host=g", "--region=east")
+        for host, name in ("a", "s3.example"), ("g", "b12.s3.example.com"):
+            trust = "-CAfile", "out/operator/ca.pem", "-verify_ip", "192.0.2.9"
+            folder.run("openssl", "verify", *trust, "-verify_hostname", name, f"out/{host}/server.pem")
+        assert "evacuate n1" in folder.init("--remove-host=a")
+        assert holders(folder, "//a:") == {"out/a/holdwater.conf"}
+        assert holders(folder, 'server_name: "n2"') == {"out/b/holdwater.conf"}
+        assert holders(folder, "//d:6222") == {f"out/{host}/holdwater.conf" for host in "def"}
+        assert "closes the region east" in folder.init("--remove-host=b,c,g")
+        folder.init("--add-host=h")
+        assert "east" not in folder.files()["out/h/holdwater.conf"]
+        assert not any(name.endswith(".new") for name in folder.files())
+        assert_valid(folder)
+
+
+@test()
+def the_files_of_release_0_3_count_as_unedited(context):
+    released = json.loads(Path(__file__).with_name("init_0.3.0.json").read_text())
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")  # for its certificates
+        for name, text in released.items():
+            (folder.path / "out" / name).write_text(text)
+        said = folder.init("--rotate=all") + folder.init("--add-host=d")
+        said += folder.init("--remove-host=a")
+        assert not holders(folder, "keys_without_quorum") and holders(folder, "rclone()")
+        said += folder.init("--add-region=west", "--hosts=e,f,g")
+        assert "edited" not in said and "First upgrade" in said and not holders(folder, "cipher")
+        assert_valid(folder)
+
+
+class Hosts(contextlib.ExitStack):
+    """The servers of a folder, on this machine."""
+
+    def __init__(self, folder):
+        super().__init__()
+        self.folder, self.running = folder, {}
+        self.tls = ssl.create_default_context(cafile=folder.path / "out/operator/ca.pem")
+
+    def start(self, *hosts):
+        for host in hosts:
+            words = [self.folder.binary, "-c", self.folder.path / "out" / host / "holdwater.conf"]
+            self.running[host] = self.enter_context(Process(words, self.folder.path / host))
+            self.callback(self.running[host].kill)
+        until(lambda: all(map(self.is_settled, self.running)), self.status)
+
+    def stop(self, *hosts, by=signal.SIGTERM):
+        for host in hosts:
+            self.running[host].send_signal(by)
+            self.running.pop(host).wait(HANG_S)
+
+    def reload(self, *hosts):
+        def count():
+            logs = ((self.folder.path / host).read_text() for host in hosts)
+            return sum(log.count("Reloaded server configuration") for log in logs)
+
+        wanted = count() + len(hosts)
+        for host in hosts:
+            self.running[host].send_signal(signal.SIGHUP)
+        until(lambda: count() == wanted, "reloads")
+
+    def is_settled(self, host):
+        port = settings(self.folder)["monitor_port"]
+        with contextlib.suppress(OSError):
+            return get(port, "/healthz?js-settled=true", host=host, tls=self.tls)[0] == 200
+
+    def shell(self, line):
+        path = f"{Path(self.folder.binary).parent}:{ROOT}/.deps:{ENV['PATH']}"
+        env = ENV | {"PATH": path, "HOME": self.folder.name, "NATS_TIMEOUT": f"{HANG_S}s"}
+        words = "bash", "-c", f"exec 2>&1; . out/operator/env.sh; {line}"
+        done = subprocess.run(words, cwd=self.folder.path, env=env, capture_output=True, timeout=HANG_S)
+        return done.stdout.decode()
+
+    def status(self):
+        return self.shell("holdwater status")
+
+    def until_said(self, line, pattern):
+        until(lambda: re.search(pattern, self.shell(line), re.S), lambda: self.shell(line))
+
+    def admits(self, host, password):
+        login = {"user": "app", "pass": password, "verbose": True}
+        with Wire(settings(self.folder)["client_port"], login, host, tls=self.tls) as wire:
+            return wire.next() == "+OK"
+
+
+@test(heavy=True)
+def a_second_region_gets_new_secrets_and_hosts_and_takes_over(context):
+    east, west = ([f"127.0.{region}.{n}" for n in (1, 2, 3)] for region in (0, 1))
+    in_west = "nats --context out/operator/nats-app-west.json"
+    with Folder(context) as folder:
+        flags = [f"--{name}port={free_port()}" for name in ("", "cluster-", "monitor-", "s3-")]
+        flags += [f"--store-dir={folder.path}/store", f"--backup-to={folder.path}/backups"]
+        folder.init("--name=east", "--hosts", ",".join(east), *flags)
+        with Hosts(folder) as hosts:
+            hosts.start(*east)
+            hosts.until_said("nats kv add old && nats kv put old k earlier", "earlier")
+            port = f"--gateway-port={free_port()}"
+            said = folder.init("--add-region=west", "--hosts", ",".join(west), port)
+            for host in east:
+                hosts.stop(host)
+                hosts.start(host)
+            hosts.start(*west)
+            advice = re.search("`(nats kv edit .*?)`", said)[1].replace("NAME", "old")
+            hosts.until_said(f"{advice} && echo done", "done\n$")
+            hosts.until_said(f"nats kv add new && {in_west} kv put new k later", "later")
+
+            leaked = settings(folder)["app_password"]
+            folder.init("--rotate=all")
+            hosts.reload(*east, *west[:2])
+            hosts.until_said("holdwater status", rf"Status: warning.*{west[2]}: the logins differ")
+            assert [host for host in east + west if hosts.admits(host, leaked)] == west[2:]
+            hosts.reload(west[2])
+            assert not hosts.admits(west[2], leaked)
+            hosts.until_said("holdwater status", "Status: ok")
+
+            folder.init("--add-host=127.0.1.4", "--region=west")
+            hosts.start("127.0.1.4")
+            hosts.reload(*east, *west)
+            for line in re.findall("(?m)^    (nats .*)", folder.init("--remove-host", west[0])):
+                step_down = line.split(" cluster ")[0] + " cluster step-down --force"
+                hosts.until_said(f"{line} --force && echo done || {step_down}", "done\n$")
+                until(lambda: hosts.is_settled(east[0]), hosts.status)
+            hosts.stop(west[0])
+            hosts.reload(*hosts.running)
+            hosts.until_said("holdwater status", "Status: ok")
+            assert hosts.shell("holdwater backup --cluster").count("backed up to") == 6
+
+            for name in "old", "new":
+                info = f"nats request --raw '$JS.API.STREAM.INFO.KV_{name}' ''"
+                hosts.until_said(info, r'"read_replicas":\[[^]]*"current":true')
+            hosts.stop(*east, by=signal.SIGKILL)
+            hosts.until_said("holdwater status", r"failover\s+--from\s+east")
+            said = hosts.shell("holdwater failover --from east --to west --force")
+            assert "Done: 2 of 2" in said, said
+            for name, value in ("old", "earlier"), ("new", "later"):
+                hosts.until_said(f"{in_west} kv get {name} k --raw", value)
+            hosts.until_said(f"{in_west} kv put new k last", "^last")
