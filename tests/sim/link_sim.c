@@ -481,6 +481,10 @@ bool link_checks_extensions(const PeerLink *link) {
     return true;
 }
 
+bool link_takes_authors(const PeerLink *link) {
+    return true;
+}
+
 bool link_takes_generations(const PeerLink *link) {
     return true;
 }
