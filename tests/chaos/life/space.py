@@ -21,6 +21,11 @@ def values_in(life, percent):
     return life.settings.volume_mib * MIB * percent // 100 // VALUE
 
 
+def usage_of_fullest(life):
+    """It asks no leader: on full volumes, an earlier release may have none."""
+    return life.usage(min(life.nodes, key=lambda node: node.volume.free_bytes()))
+
+
 def remove_stream(life, bucket):
     life.nats("stream", "rm", bucket.stream, "--force", or_else="not")
 
@@ -69,7 +74,7 @@ def overwrite_until_refused(life):
         for keys in batches(twice_over(life, bucket), bucket.batch):
             if is_refused(wire, bucket, keys):
                 break
-    life.tell(f"  {life.usage(life.nodes.group(bucket.stream)[0])}")
+    life.tell(f"  {usage_of_fullest(life)}")
     return lambda: store_all(life, bucket, life.chance.sample(bucket.keys, len(bucket.keys) // 2))
 
 
@@ -89,7 +94,7 @@ def until_refused(life, buckets, before=lambda: None):
     while not write_side_by_side(life, buckets, 32):
         assert len(buckets[0].keys) < values_in(life, 100), "more is acknowledged than a volume holds"
         before()
-    life.tell(f"  full; {life.usage(life.nodes.group(buckets[0].stream)[0])}")
+    life.tell(f"  full; {usage_of_fullest(life)}")
 
 
 def fill_up(life, by, remedy):
