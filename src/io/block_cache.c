@@ -98,6 +98,11 @@ const char *block_cache_get(const BlockTable *table, size_t block, unsigned pin)
     return (const char *)seen;
 }
 
+void block_cache_unpin(void) {
+    for (unsigned pin = 0; pin < BLOCK_CACHE_PINS; pin++)
+        atomic_store(own_pin(pin), 0);
+}
+
 /* ---- slabs, with the lock ---- */
 
 static Slab *slab_of(const Frame *frame) {

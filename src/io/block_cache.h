@@ -33,6 +33,9 @@ const char *block_cache_get(const BlockTable *table, size_t block, unsigned pin)
 /* Copies the bytes in, unless another thread was faster. Returns what block_cache_get would. */
 const char *block_cache_put(const BlockTable *table, size_t block, unsigned pin, const char *bytes);
 
+/* Releases all pins of this thread. */
+void block_cache_unpin(void);
+
 /* It may be evicted at any moment afterwards. */
 static inline bool block_cache_has(const BlockTable *table, size_t block) {
     return atomic_load_explicit(&table->entries[block], memory_order_relaxed) != 0;

@@ -358,9 +358,10 @@ static void save_now(Saving *saving, JournalGroup *group) {
     add_state(saving, group, index, &bytes);
 }
 
-/* The group has applied only a part of an entry. */
-static bool is_in_steps(const JournalGroup *group) {
-    return group->backlog || (group->replica && replica_is_in_steps(group->replica));
+/* The group has applied only a part of an entry, or not all entries before the floor. */
+static bool must_wait(const Saving *saving, const JournalGroup *group) {
+    return journal_has_backlog_before(group, saving->checkpointer->begun) ||
+           (group->replica && replica_is_in_steps(group->replica));
 }
 
 /* The group before the marker is to be saved once more. */
@@ -379,7 +380,8 @@ static void on_frozen(GroupFreeze *freeze) {
     bool is_there = freeze->status != ERR_CLOSED && group && group->id == saving->frozen;
     if (is_there && freeze->status == OK)
         add_state(saving, group, freeze->index, &freeze->state);
-    else if (is_there && freeze->status == ERR_AGAIN && is_in_steps(group))
+    else if (is_there && freeze->status == ERR_AGAIN &&
+             (must_wait(saving, group) || kept_state_is_needed(group)))
         step_back(saving, before);
     else if (is_there && freeze->status == ERR_AGAIN)
         save_now(saving, group);
@@ -420,8 +422,7 @@ static void save_some(Task *task) {
             return;
         }
         JournalGroup *group = CONTAINER_OF(next, JournalGroup, link);
-        if (is_in_steps(group) &&
-            !group->is_memory) { /* its waiting entries lie before the floor */
+        if (must_wait(saving, group) && !group->is_memory && !kept_state_is_needed(group)) {
             worker_run_next_turn(journal->home, &saving->task);
             return;
         }

@@ -33,6 +33,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     list_init(&journal->groups);
     list_init(&journal->pauses);
     list_init(&journal->backlogs);
+    list_init(&journal->index_reads);
     list_init(&journal->in_flight);
     list_init(&journal->ready);
     list_init(&journal->unused);
@@ -70,6 +71,7 @@ void journal_done(Journal *journal) {
         shared_unref(journal->scratch[kind]);
     }
     journal_free_backlogs(journal);
+    journal_free_index_reads(journal);
     replicas_done(journal);
     fills_done(journal);
     free_batches(&journal->in_flight);

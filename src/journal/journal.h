@@ -121,6 +121,10 @@ typedef struct GroupOps {
     /* Optional: prefetches what an entry will need. Recovery calls step 0, then step 1, then apply,
      * with about 8 entries between them (LogPreview). A replica calls step 0 only. */
     void (*soon)(const JournalGroup *group, const Record *record, unsigned step);
+    /* Optional, before each call of apply except in recovery. False: the entry needs the disk, and
+     * the group has set awaits_disk. fetch then begins the reads of the entries behind it. */
+    bool (*is_ready)(JournalGroup *group, const Record *record);
+    void (*fetch)(JournalGroup *group, const Record *record);
 
     /* Recovery: the loaded checkpoint has this entry already. The group only notes its position, if
      * it is a live message. */
@@ -154,7 +158,12 @@ typedef struct GroupPause GroupPause;
 typedef struct GroupBacklog GroupBacklog;
 
 /* offline.h */
-typedef enum OfflineCause { OFFLINE_NONE, OFFLINE_LOG_DAMAGED, OFFLINE_INDEX_LOST } OfflineCause;
+typedef enum OfflineCause {
+    OFFLINE_NONE,
+    OFFLINE_LOG_DAMAGED,
+    OFFLINE_INDEX_LOST,
+    OFFLINE_INDEX_UNREADABLE, /* since the start: a snapshot or the next start repairs it */
+} OfflineCause;
 
 /* The first field of a stream or of the catalog. */
 struct JournalGroup {
@@ -164,6 +173,7 @@ struct JournalGroup {
     bool is_memory;
     bool is_reluctant;   /* to lead: journal_set_reluctant */
     bool is_retired;     /* retire.h */
+    bool awaits_disk;    /* set by the group: no entry is applied until journal_wake */
     uint64_t index_last; /* given to the newest entry appended */
     uint64_t index_applied;
     uint64_t in_flight;      /* appended, not yet applied or refused */
@@ -317,6 +327,8 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
  * apply again in the next turn, with the same record and context. The group's later entries wait,
  * and so do checkpoints: a start finds the entry either applied or to be applied. */
 void journal_apply_again(Journal *journal, JournalGroup *group);
+/* Ends awaits_disk. It applies nothing within the call. */
+void journal_wake(JournalGroup *group);
 /* From ops->apply: this entry has made as much work as so many more usual ones, of about a
  * microsecond each. The turn applies that many fewer. */
 void journal_count_work(Journal *journal, uint64_t entries);

@@ -1,9 +1,10 @@
-/* Entries that are applied in steps, so that one that takes long stops nobody else; those of the
- * same group wait behind it. */
+/* Entries that are applied in steps or wait for the disk, so that they stop nobody else; those of
+ * the same group wait behind it. */
 #include <string.h>
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
+#include "journal/raft/replica_private.h"
 
 enum { ENTRIES_PER_TURN = 2048 };
 
@@ -16,13 +17,13 @@ typedef struct LateEntry {
     char data[]; /* of context */
 } LateEntry;
 
-/* The first one was begun, or is the next. */
 struct GroupBacklog {
     Link link; /* in Journal.backlogs */
     Task task;
     Journal *journal;
     JournalGroup *group;
     LateEntry *first, *last;
+    bool is_begun; /* the first one is applied in part */
 };
 
 void journal_apply_again(Journal *journal, JournalGroup *group) {
@@ -92,7 +93,9 @@ static bool apply_first(GroupBacklog *backlog) {
     if (!backlog->first)
         backlog->last = NULL;
     journal->applying = backlog;
+    backlog->is_begun = false;
     if (apply(journal, group, &durable)) {
+        backlog->is_begun = true;
         entry->next = backlog->first;
         backlog->first = entry;
         if (!backlog->last)
@@ -104,6 +107,12 @@ static bool apply_first(GroupBacklog *backlog) {
     return journal->applying == backlog;
 }
 
+static void fetch_ahead(const GroupBacklog *backlog) {
+    const LateEntry *entry = backlog->first->next;
+    for (unsigned n = 0; entry && n < JOURNAL_FETCH_ENTRIES; n++, entry = entry->next)
+        backlog->group->ops->fetch(backlog->group, &entry->record);
+}
+
 static void go_on(Task *task) {
     GroupBacklog *backlog = CONTAINER_OF(task, GroupBacklog, task);
     Journal *journal = backlog->journal;
@@ -111,6 +120,10 @@ static void go_on(Task *task) {
     for (unsigned i = 0; backlog->first; i++) {
         if (i + journal->work >= ENTRIES_PER_TURN) {
             worker_run_next_turn(journal->home, task);
+            return;
+        }
+        if (!journal_group_is_ready(backlog->group, &backlog->first->record)) {
+            fetch_ahead(backlog);
             return;
         }
         if (!apply_first(backlog))
@@ -126,16 +139,31 @@ void journal_deliver(Journal *journal, JournalGroup *group, const DurableEntry *
         push(group->backlog, keep(entry));
         return;
     }
-    if (__builtin_expect(!apply(journal, group, entry), 1))
+    const bool is_ready = journal_group_is_ready(group, entry->record);
+    if (__builtin_expect(is_ready && !apply(journal, group, entry), 1))
         return;
     GroupBacklog *backlog = mem_zalloc(sizeof *backlog);
     backlog->journal = journal;
     backlog->group = group;
+    backlog->is_begun = is_ready;
     task_init(&backlog->task, go_on);
     list_push_back(&journal->backlogs, &backlog->link);
     group->backlog = backlog;
     push(backlog, keep(entry));
     worker_run_next_turn(journal->home, &backlog->task);
+}
+
+void journal_wake(JournalGroup *group) {
+    group->awaits_disk = false;
+    if (group->backlog)
+        worker_run_next_turn(group->home, &group->backlog->task);
+    if (group->replica)
+        replica_schedule(group->replica);
+}
+
+bool journal_has_backlog_before(const JournalGroup *group, LogPosition place) {
+    const GroupBacklog *backlog = group->backlog;
+    return backlog && (backlog->is_begun || !backlog->first || backlog->first->place < place);
 }
 
 void journal_drop_backlog(Journal *journal, JournalGroup *group) {

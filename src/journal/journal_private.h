@@ -76,9 +76,10 @@ struct Journal {
     TurnHook hook;
     Task more; /* a turn did not deliver everything */
     List groups;
-    Link *marker;                    /* of a checkpoint, among groups; NULL = none */
-    List pauses;                     /* GroupPause */
-    List backlogs;                   /* GroupBacklog */
+    Link *marker;  /* of a checkpoint, among groups; NULL = none */
+    List pauses;   /* GroupPause */
+    List backlogs; /* GroupBacklog */
+    List index_reads;
     JournalGroup *again;             /* whose entry is to be applied again */
     uint64_t work;                   /* journal_count_work, since the run of entries began */
     GroupBacklog *applying;          /* of the entry that is being applied, if it waited */
@@ -128,6 +129,7 @@ struct JournalStore {
     Log *log;
     char *dir;
     Offload *offload;
+    Offload *readers;
     LogReport *report;
     JournalProgress *progress; /* may be NULL */
     Journal *journals;         /* [count]: of the working workers */
@@ -337,3 +339,12 @@ void journal_deliver(Journal *journal, JournalGroup *group, const DurableEntry *
 void journal_drop_backlog(Journal *journal, JournalGroup *group);
 /* Frees the backlogs without calling their groups. */
 void journal_free_backlogs(Journal *journal);
+/* An entry is applied in part, or one that lies before place has yet to be applied. */
+bool journal_has_backlog_before(const JournalGroup *group, LogPosition place);
+void journal_free_index_reads(Journal *journal);
+
+/* While an entry waits for the disk, the group fetches for so many later ones. */
+enum { JOURNAL_FETCH_ENTRIES = 64 };
+static inline bool journal_group_is_ready(JournalGroup *group, const Record *record) {
+    return !group->awaits_disk && (!group->ops->is_ready || group->ops->is_ready(group, record));
+}

@@ -36,6 +36,7 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     store->log = log;
     store->dir = mem_copy(options->log.dir, strlen(options->log.dir));
     store->offload = options->log.offload;
+    store->readers = options->log.readers ? options->log.readers : store->offload;
     store->progress = options->progress;
     memset(out_report, 0, sizeof *out_report);
     store->report = out_report;

@@ -3,6 +3,7 @@
 journal_sources = files(
   'checkpointer.c',
   'index_dir.c',
+  'index_read.c',
   'journal.c',
   'journal_backlog.c',
   'journal_pause.c',

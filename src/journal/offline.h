@@ -12,6 +12,9 @@
 /* Does nothing in a store without a usable checkpoint, which keeps its log
  * anyway and could not save an accepted loss. */
 void journal_take_offline(Journal *journal, JournalGroup *group);
+/* OFFLINE_INDEX_UNREADABLE, with any number of replicas. If there is another voter, this replica
+ * gives up the entry that it is applying, and asks for a whole snapshot. */
+void journal_stop_unreadable(Journal *journal, JournalGroup *group);
 /* Checkpoints save the uncertain state from now on. The group stays offline. */
 void journal_accept_loss(JournalGroup *group);
 /* A checkpoint has that state, or other replicas replace it. Harmless for any other group. */

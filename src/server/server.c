@@ -14,6 +14,8 @@
 #include "server/server_private.h"
 
 enum { OFFLOAD_THREADS = 4, LOOKUP_THREADS = 4, HASH_THREADS_MIN = 2, HASH_THREADS_MAX = 8 };
+/* Enough for 16,000 reads a second from a disk that takes 1 ms for each. */
+enum { READER_THREADS = 16 };
 
 static Status start(Server *server);
 static void stop(Server *server);
@@ -90,6 +92,7 @@ static Status make_workers(Server *server) {
         return status;
     }
     server->offload = offload_new(OFFLOAD_THREADS);
+    server->readers = offload_new(READER_THREADS);
     server->lookups = offload_new(LOOKUP_THREADS);
     server->reloader = offload_new(1);
     server->hash_checks = hash_checks_new(server->main, hash_threads());
@@ -224,6 +227,7 @@ static void stop(Server *server) {
     server_close_listeners(server, CLOSE_AT_SHUTDOWN);
     signals_close(server->signals);
     offload_stop(server->offload); /* before the owners of its jobs are freed */
+    offload_stop(server->readers);
     account_directory_stop(server->directory);
     hash_checks_stop(server->hash_checks);
     if (server->store != NULL) {

@@ -48,6 +48,7 @@ struct Server {
     Worker **all;
     Worker *main;
     Offload *offload;
+    Offload *readers;  /* of single records and index blocks */
     Offload *lookups;  /* of host names: a silent DNS server holds a thread for tens of seconds */
     Offload *reloader; /* reads the configuration anew */
     HashChecks *hash_checks;

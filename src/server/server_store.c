@@ -213,6 +213,7 @@ Status server_begin_store(Server *server) {
     js->links = jetstream_links_of(server->jetstream_links);
     options_forget_keys(server->options); /* js has them until the store is open */
     js->journal.log.offload = server->offload;
+    js->journal.log.readers = server->readers;
     if (server->recovery.try_lock)
         journal_progress_done(&server->recovery);
     server->recovery = (JournalProgress){0};

@@ -1,12 +1,12 @@
 """Index files that go bad under a running server."""
 
-import contextlib
 import json
 import os
 import re
 import resource
 import struct
 import subprocess
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from index_tests import ENCRYPTED, NO_MOVES, index_files, publish
 from run import test
 from scrub_tests import SYSTEM, scrub
 from server import HANG_S, Server, until
-from wire import Closed, Wire
+from wire import Wire
 
 KEYS = 9216
 LAZY = NO_MOVES + " index_check_bytes: 1\n scrub: off\n"
@@ -59,6 +59,14 @@ def zero_a_sector(path, section):
 def metric(server, name):
     with urllib.request.urlopen(server.monitor + "/metrics", timeout=HANG_S) as page:
         return int(re.search(rf"^holdwater_index_{name}\S* (\d+)", page.read().decode(), re.M)[1])
+
+
+def health_error(server):
+    try:
+        server.get("/healthz")
+    except urllib.error.HTTPError as error:
+        return error.read().decode()
+    return ""
 
 
 def until_replaced(server, path):
@@ -125,21 +133,32 @@ def the_scrubber_finds_a_bad_parity_file(context):
 
 
 @test()
-def damage_beyond_parity_ends_the_server_once_and_gives_no_wrong_answer(context):
-    # This exit is like a kill, and joins no thread.
-    os.environ["TSAN_OPTIONS"] = os.environ.get("TSAN_OPTIONS", "") + " report_thread_leaks=0"
+def damage_beyond_parity_stops_only_its_stream_until_the_next_start(context):
+    def get_until_refused():
+        zero_a_sector(path, HASH)
+        for key in range(1, KEYS):
+            reply = wire.request(f"$JS.API.DIRECT.GET.S.S.{key}", "")
+            if reply.data != b"%d" % key:
+                assert "503" in str(reply.headers)
+                return
+
     with Server(context.binary, jetstream=LAZY, monitor=True) as server:
         path = fill(server)
-        server.expect_exit(1)
-        os.truncate(parity_of(path), 4096)
-        zero_a_sector(path, HASH)
-        with contextlib.suppress(OSError, Closed):
+        for harm in get_until_refused, lambda: os.truncate(path, 4096):
+            with Wire(server.port) as wire:
+                os.truncate(parity_of(path), 4096)
+                harm()
+                until(lambda: "corrupt beyond its parity" in str(wire.api("STREAM.INFO.S")), "offline")
+                wire.api("STREAM.CREATE.OTHER", {"name": "OTHER"})
+                assert "error" not in json.loads(wire.request("OTHER", "x").data)
+            assert "restart this server" in health_error(server)
+            for page in "/jsz?streams=1&consumers=1", "/varz":
+                server.get(page)
+            server.until_at_rest()
+            restart(server)
             check(server)
-        assert server.process.wait(HANG_S) == 1
-        assert "corrupt beyond its parity" in server.log_text()
-        server.start()
-        assert "places_lost=0" in server.log_text()
-        check(server)
+            until_replaced(server, path)
+            path = restart(server)
 
 
 @test()

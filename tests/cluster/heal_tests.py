@@ -114,7 +114,7 @@ def what_the_scrubber_finds_is_repaired_unasked(context):
 def with_unread_index_file(cluster, member):
     create(cluster, "S")
     with cluster["n1"].wire() as wire:
-        publish_many(wire, [(f"S.{n}", b"") for n in range(9000)])
+        publish_many(wire, [(f"S.{n}", b"") for n in range(9215)])  # whole pages: a start looks nothing up
     contents(member, "S")
     member.stop()
     member.start()
@@ -136,7 +136,7 @@ def a_leader_decides_rightly_while_its_index_file_rots(context):
             for n in range(0, 9000, 300):
                 create_only = {"Nats-Expected-Last-Subject-Sequence": "0"}
                 assert b"wrong last sequence" in wire.request(f"S.{n}", b"", headers=create_only).data
-            assert publish(wire, "S.new")["seq"] == 9001
+            assert publish(wire, "S.new")["seq"] == 9216
         until(lambda: not path.exists(), "the file is replaced")
         assert contents(hit, "S") == contents(cluster["n1"], "S")
         assert "replica is damaged" not in hit.log_text()
@@ -153,6 +153,36 @@ def a_replica_whose_index_file_is_lost_with_its_parity_gets_a_snapshot(context):
         hit.until_logged("replica is repaired")
         assert contents(hit, "S") == contents(cluster["n1"], "S")
         until(lambda: hit.get("/healthz") == {"status": "ok"}, "health")
+
+
+def a_write_meets_a_lost_index_block(context, leader):
+    with three(context, "clean: false") as cluster:
+        hit = cluster["n3"]
+        path = with_unread_index_file(cluster, hit)
+        lead(cluster[leader], "S")
+        os.truncate(store_of(hit) / f"parity.{path.stem}", 4096)
+        with path.open("r+b") as file:
+            file.seek(4096)
+            file.write(bytes(path.stat().st_size - 4096))
+        with cluster[leader].wire() as wire:
+            wire.send("PUB S.4000 0\r\n\r\n")
+            hit.until_logged("corrupt beyond its parity")
+        hit.until_logged("replica is repaired")
+        cluster.until_healthy()
+        lead(hit, "S")
+        with hit.wire() as wire:
+            assert publish(wire, "S.new")["seq"] == 9217
+        assert contents(hit, "S") == contents(cluster["n1"], "S")
+
+
+@test(only_ours=True)
+def a_leader_that_needs_a_lost_index_block_gets_a_snapshot(context):
+    a_write_meets_a_lost_index_block(context, "n3")
+
+
+@test(only_ours=True)
+def a_follower_that_needs_a_lost_index_block_gets_a_snapshot(context):
+    a_write_meets_a_lost_index_block(context, "n1")
 
 
 @test(only_ours=True)

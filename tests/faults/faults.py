@@ -491,7 +491,7 @@ def an_index_file_that_gives_only_read_errors_is_replaced(context):
                 must(reply["message"]["seq"] == n, "a wrong answer:", reply)
         with urllib.request.urlopen(server.monitor + "/metrics", timeout=HANG_S) as page:
             (line,) = (line for line in page if line.startswith(b"holdwater_index_blocking_reads_total"))
-        must(int(line.split()[-1]) > 0, "no read has counted as blocking")
+        must(int(line.split()[-1]) == 0, "a worker has waited for the disk")
         until_now(lambda: not os.path.exists(path), "the file is replaced")
 
 

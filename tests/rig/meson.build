@@ -70,6 +70,7 @@ own_wraps = {
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_chain_count'],
   'source_steps_test': ['-Wl,--wrap=source_origin_new,--wrap=source_origin_free,--wrap=source_ask'],
+  'cold_index_test': ['-Wl,--wrap=index_handle_read,--wrap=index_file_ref'],
   'subscription_steps_test': ['-Wl,--wrap=sub_add,--wrap=sub_remove,--wrap=bus_has_worker_behind',
     '-Wl,--wrap=group_view_take,--wrap=journal_transfer'],
 }

@@ -20,6 +20,7 @@
 #include "cluster_transfers.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
+#include "disk_sim.h"
 #include "jetstream/catalog/catalog.h"
 #include "journal/raft/replica_private.h"
 
@@ -536,6 +537,31 @@ void cluster_run_failovers(void) {
     cluster_finish();
 }
 
+/* An index file takes only whole pages of messages, which the steps alone rarely fill. */
+static void put_books_on_index_files(void) {
+    enum { BOOKS = 2, TOGETHER = 16, CHECKPOINT_MS = 200 };
+
+    for (unsigned i = ledger.book_count, left = BOOKS; left && i-- > 0;) {
+        Book *book = &ledger.books[i];
+        if (book == bucket || book->origin || book->jumps || !book_is_live(book))
+            continue;
+        left--;
+        for (unsigned n = 1; n <= MSG_PAGE_SLOTS; n++) {
+            const Request *request = client_publish(0, book);
+            if (n % TOGETHER == 0)
+                (void)client_wait(request);
+        }
+        for (unsigned n = 0; n < world.count; n++) {
+            Stream *stream = server_stream(n, book->name);
+            if (!stream)
+                continue;
+            stream->group.wants_index_file = true;
+            server_checkpoint(n);
+        }
+        world_run(CHECKPOINT_MS);
+    }
+}
+
 static void run_faults(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
@@ -567,6 +593,8 @@ static void run_faults(void) {
             if (kind == BOOK_QUEUE && pick(2))
                 (void)client_create(pick(world.count), any_new_book(book));
         }
+        if (disk_sim_has_cold_index() && !world.has_large_payloads && seed_now % 3 == 0)
+            put_books_on_index_files();
     }
     run_steps();
     if (theme.is_founding && has_objects && ledger.book_count < BOOKS_MAX) {

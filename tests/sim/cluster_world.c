@@ -19,6 +19,7 @@
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "disk_sim.h"
+#include "index_sim.h"
 #include "io/loop.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/start/jetstream.h"
@@ -333,6 +334,7 @@ static bool run_server(unsigned n) {
     SimServer *server = &world.servers[n];
     bool is_busy = false;
     machine_enter(n);
+    index_sim_evict(server->all, world.now_ms + n);
     for (unsigned i = 0; i <= server->all[0]->count && !disk_sim_is_stopped(); i++) {
         Worker *worker = server->all[i];
         if (!has_work(server, worker))

@@ -35,6 +35,7 @@ struct DiskFile {
     Inode *inode;
     uint64_t life;
     bool is_direct, is_index_file;
+    bool has_missed; /* disk_read_cached, of an index file: the next read succeeds */
     char *lock_path;
 };
 
@@ -435,7 +436,22 @@ void disk_close(DiskFile *file) {
     mem_free(file);
 }
 
+static bool is_index_cold;
+
+void disk_sim_set_cold_index(bool is_cold) {
+    is_index_cold = is_cold;
+}
+
+bool disk_sim_has_cold_index(void) {
+    return is_index_cold;
+}
+
 Status disk_read(DiskFile *file, void *to, size_t len, uint64_t offset) {
+    if (file->has_missed && offset + len <= file->inode->now_len) {
+        file->has_missed = false;
+        memcpy(to, file->inode->now + offset, len);
+        return OK;
+    }
     if (is_stale(file))
         return ERR_IO;
     if (disk->reads_bad && disk->reads_good)
@@ -467,10 +483,13 @@ void disk_prefetch(DiskFile *file, size_t len, uint64_t offset) {
     (void)offset;
 }
 
-/* Index files are always in the page cache, with whatever damage they have: a server that could not
- * read them at all would exit, and the simulation with it. */
+/* Look-ups in index files get no I/O errors, only whatever damage the files have: a server would
+ * sleep through its retries, and the simulation with it. */
 Status disk_read_cached(DiskFile *file, void *to, size_t len, uint64_t offset) {
     if (file->is_index_file && offset + len <= file->inode->now_len) {
+        file->has_missed = is_index_cold;
+        if (is_index_cold)
+            return ERR_AGAIN;
         memcpy(to, file->inode->now + offset, len);
         return OK;
     }

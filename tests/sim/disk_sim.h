@@ -70,3 +70,6 @@ uint64_t *disk_sim_birth_ns(const char *path);
 const char *disk_sim_bytes(const char *path, uint64_t *out_len);
 /* The n-th existing file, or NULL. */
 const char *disk_sim_name(size_t n);
+/* From now on the page cache lacks all index files, on all machines. */
+void disk_sim_set_cold_index(bool is_cold);
+bool disk_sim_has_cold_index(void);

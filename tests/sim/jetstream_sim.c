@@ -8,11 +8,13 @@
 #include "base/rand.h"
 #include "base/vec.h"
 #include "clock_sim.h"
+#include "index_sim.h"
 #include "io/clock.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
 #include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/journal_private.h"
 #include "journal/maintenance/erase.h"
 #include "journal/store_space.h"
 #include "lead_sim.h"
@@ -250,8 +252,17 @@ static bool has_waiting_publishes(void) {
     return false;
 }
 
+/* An answer may wait for them, unlike for a checkpoint. */
+static bool has_index_reads(void) {
+    for (unsigned i = 0; i < sim->workers; i++)
+        if (!list_is_empty(&sim->all[i]->journal->index_reads))
+            return true;
+    return false;
+}
+
 static void run(bool is_to_the_end) {
     Log *log = journal_log(sim->all[0]->journal);
+    index_sim_evict(sim->all, log_head(log));
     for (unsigned turn = 0, quiet = 0; turn < TURNS_MAX && quiet < TURNS_QUIET; turn++) {
         size_t before = sim->got.len + sim->watched.len;
         LogPosition head = log_head(log);
@@ -262,8 +273,8 @@ static void run(bool is_to_the_end) {
             sim->has_lost_lead = true;
         }
         log_commit_now(log);
-        bool is_due =
-            quiet + 1 == TURNS_QUIET ? is_to_the_end : !rand_below(&sim->rand, sim->job_one_in);
+        bool is_due = quiet + 1 == TURNS_QUIET ? is_to_the_end || has_index_reads()
+                                               : !rand_below(&sim->rand, sim->job_one_in);
         bool has_run = is_due && offload_sim_run(sim->offload);
         quiet = sim->got.len + sim->watched.len == before && log_head(log) == head && !has_run
                     ? quiet + 1

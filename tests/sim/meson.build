@@ -17,7 +17,7 @@ if has_clusters
 endif
 
 # clock_sim.c and offload_sim.c take the place of its clock and its threads.
-sim_sources = files('seed_sim.c', 'life_sim.c', 'jetstream_sim.c', 'lead_sim.c', 'disk_sim.c', 'clock_sim.c', 'offload_sim.c', 'poll_sim.c', 'random_sim.c', 'state_sim.c', 'machine_sim.c', 'file_damage.c', 'heavy_damage.c')
+sim_sources = files('seed_sim.c', 'life_sim.c', 'index_sim.c', 'jetstream_sim.c', 'lead_sim.c', 'disk_sim.c', 'clock_sim.c', 'offload_sim.c', 'poll_sim.c', 'random_sim.c', 'state_sim.c', 'machine_sim.c', 'file_damage.c', 'heavy_damage.c')
 sims = {
   'blob': mutant_blob_table,
   'delivery': files('delivery_sim.c', 'delivery_ops.c', 'delivery_hear.c', 'delivery_model.c'),

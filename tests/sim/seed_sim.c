@@ -33,6 +33,7 @@ bool seed_run(uint64_t seed, bool is_telling, void (*run)(void), char *out_probl
     sim_seed(seed);
     clock_sim_reset();
     disk_sim_reset(seed, 0);
+    disk_sim_set_cold_index(seed % 2);
     log_init(on_line, LOG_WARN);
     bool is_good = !setjmp(here.end);
     if (is_good)

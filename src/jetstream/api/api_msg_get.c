@@ -9,6 +9,7 @@
 #include "jetstream/message/get_options.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/msg_query.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/stream_write.h"
@@ -66,6 +67,11 @@ static void answer_expired(ApiCall *call, const Stream *stream) {
 
 /* Answers call now, or when the message was read; waiting is the earlier wait, or NULL. */
 static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWait *waiting) {
+    if (!stream_index_has_message(stream, seq)) {
+        waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
+        stream_index_wait(stream, &waiting->wait);
+        return;
+    }
     if ((!waiting || waiting->tries == 0) && !msg_answer_takes_turn(call, stream, seq)) {
         waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
         stream_wait_for_turn(stream, &waiting->wait);
@@ -99,7 +105,7 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
 static void get_ready(Wait *wait, WaitEnd end) {
     GetWait *waiting = CONTAINER_OF(wait, GetWait, wait);
 
-    if (end == WAIT_READY && msg_index_get(waiting->stream->index, waiting->seq)) {
+    if (end == WAIT_READY && msg_index_next(waiting->stream->index, waiting->seq) == waiting->seq) {
         get(waiting->call, waiting->stream, waiting->seq, waiting->no_hdr, waiting);
         return;
     }
@@ -144,7 +150,7 @@ static void on_searched(void *call, Stream *stream, const MsgQuery *request, Wai
 
 static void answer(ApiCall *call, Stream *stream, const MsgQuery *request,
                    const GetOptions *options) {
-    if (msg_query_may_be_long(request))
+    if (msg_query_may_be_long(request, stream))
         msg_query_search(request, stream, on_searched, call);
     else
         answer_now(call, stream, request, options);

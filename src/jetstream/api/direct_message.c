@@ -87,7 +87,8 @@ DirectPick direct_pick_copy(const DirectPick *pick, char *bytes) {
 
 void direct_pick_renew(DirectPick *pick, Stream *stream) {
     const Filters filters = {&pick->filter, pick->filter.len > 0};
-    if (pick->rule == PICK_BY_SEQ || msg_index_get(stream->index, pick->seq))
+    if (pick->rule == PICK_BY_SEQ ||
+        (pick->seq && msg_index_next(stream->index, pick->seq) == pick->seq))
         return;
     pick->seq = pick->rule == PICK_LAST ? stream_last(stream, &filters, 0)
                                         : stream_next(stream, &filters, pick->seq);

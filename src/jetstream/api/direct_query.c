@@ -234,7 +234,7 @@ static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Sl
         refusal = bad_request;
     if (refusal.len) {
         api_send_status(api, stream->account, reply, refusal);
-    } else if (msg_query_may_be_long(request)) {
+    } else if (msg_query_may_be_long(request, stream)) {
         LongGet *get = mem_alloc(sizeof *get + reply.len);
         *get = (LongGet){api, *options, reply.len};
         memcpy(get->reply, reply.ptr, reply.len);

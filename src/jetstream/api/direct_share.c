@@ -1,6 +1,7 @@
 #include "jetstream/api/direct_share.h"
 
 #include "base/mem.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/stream/expired.h"
 
@@ -39,6 +40,8 @@ static void give_back(Worker *here, SharedGet *get) {
 }
 
 static Status read_same(Stream *mirror, const SharedGet *get) {
+    if (!stream_index_has_message(mirror, get->pick.seq))
+        return ERR_NOT_FOUND; /* the origin answers */
     const MsgSlot *slot = msg_index_get(mirror->index, get->pick.seq);
     StoredMsg msg;
     if (!slot || slot->time_ns != get->time_ns)
@@ -93,7 +96,9 @@ static void on_shared(Worker *here, Mail *mail) {
 void direct_share_send(Api *api, Stream *origin, const DirectPick *pick) {
     /* An origin without a leader says so in its own answer. */
     uint32_t mirror = origin->direct_mirrors && !origin->unled_ns ? direct_mirrors_next(origin) : 0;
-    const MsgSlot *slot = mirror ? msg_index_get(origin->index, pick->seq) : NULL;
+    const MsgSlot *slot = mirror && stream_index_has_message(origin, pick->seq)
+                              ? msg_index_get(origin->index, pick->seq)
+                              : NULL;
     if (!slot || stream_is_expired(origin, pick->seq) != EXPIRED_NO) {
         direct_message_send(api, origin, pick);
         return;

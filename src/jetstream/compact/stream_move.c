@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/compact/stream_move_private.h"
+#include "jetstream/message/stream_index.h"
 
 enum {
     SLICE_LOOK = 16, /* messages between two looks at the clock */
@@ -29,6 +30,7 @@ static void finish(StreamMove *self) {
     Stream *stream = self->stream;
     stream->move = NULL;
     task_cancel(&self->task);
+    wait_cancel(&self->block);
     timer_cancel(stream->group.home, &self->timer);
     if (self->fetch)
         self->fetch->move = NULL;
@@ -252,13 +254,36 @@ static void pass_over(StreamMove *self) {
     self->found_bytes = 0;
 }
 
+typedef struct Find {
+    StreamMove *move;
+    uint64_t began_ns;
+    bool is_done;
+} Find;
+
+static void find_some(void *cookie) {
+    Find *find = cookie;
+    find->is_done = stream_move_find(find->move, find->began_ns);
+}
+
+static void on_block(Wait *wait, WaitEnd end) {
+    (void)end;
+    StreamMove *self = CONTAINER_OF(wait, StreamMove, block);
+    worker_run_next_turn(self->stream->group.home, &self->task);
+}
+
 static void run_slice(Task *task) {
     StreamMove *self = CONTAINER_OF(task, StreamMove, task);
     uint64_t began_ns = clock_mono_ns();
     unsigned left = 1;
     for (;;) {
         if (self->phase == PHASE_WALKING) {
-            if (!stream_move_find(self, began_ns)) {
+            Find find = {self, began_ns, false};
+            if (!stream_index_try(self->stream, find_some, &find)) {
+                wait_cancel(&self->block);
+                stream_index_wait(self->stream, &self->block);
+                return;
+            }
+            if (!find.is_done) {
                 worker_run_next_turn(self->stream->group.home, &self->task);
                 return;
             }
@@ -314,7 +339,7 @@ static bool may_have_work(Stream *stream, GroupMoveKind kind) {
 
 bool stream_move(JournalGroup *group, GroupMove *move) {
     Stream *stream = (Stream *)group;
-    if (stream->move || !may_have_work(stream, move->kind))
+    if (stream->move || stream_index_is_lost(stream) || !may_have_work(stream, move->kind))
         return false;
     StreamMove *self = mem_zalloc(sizeof *self);
     self->stream = stream;
@@ -322,7 +347,10 @@ bool stream_move(JournalGroup *group, GroupMove *move) {
     self->phase = first_phase(move);
     task_init(&self->task, run_slice);
     timer_init(&self->timer, on_timer);
-    if (self->phase == PHASE_WALKING && stream_move_find(self, clock_mono_ns()) &&
+    self->block.done = on_block;
+    link_init(&self->block.link);
+    if (self->phase == PHASE_WALKING &&
+        stream_index_try(stream, find_some, &(Find){self, clock_mono_ns(), false}) &&
         self->is_walked && !self->found.len) {
         vec_done(&self->found);
         mem_free(self);

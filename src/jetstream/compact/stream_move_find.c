@@ -104,11 +104,14 @@ static void look_at(StreamMove *self, uint64_t seq, const MsgSlot *slot) {
     if (slot->place & MSG_IN_HEAP || slot->size & (MSG_DAMAGED | MSG_UNSEEN))
         return;
     bool is_ref = slot->place & MSG_REF;
+    bool is_wanted =
+        move->kind == MOVE_OUT ? is_leaving(move, slot->place) : is_plain(move, slot->place);
+    /* Before any change, as it may abandon the walk (index_try.h). */
+    size_t subject_len = is_wanted ? stream_slot_subject(self->stream, slot).len : 0;
     if (is_ref)
         look_at_blob(self, seq);
-    if (!(move->kind == MOVE_OUT ? is_leaving(move, slot->place) : is_plain(move, slot->place)))
+    if (!is_wanted)
         return;
-    size_t subject_len = stream_slot_subject(self->stream, slot).len;
     size_t bytes = is_ref ? stream_live_bytes(subject_len, slot->place, slot->size)
                           : stream_record_bytes(subject_len, slot->size);
     if (move->kind != MOVE_OUT && !frame_takes(bytes))
@@ -152,17 +155,15 @@ static void walk_page(StreamMove *self) {
     MsgScan scan;
     const MsgSlot *slot;
     msg_scan_up(&scan, index, self->seq);
-    self->seq = end;
     while ((slot = msg_scan_next_up(&scan, &seq))) {
         if (seq >= end) { /* the next page that is there, of the base or not */
             self->seq = seq < msg_index_base_end(index) ? end : seq;
             return;
         }
         look_at(self, seq, slot);
-        if (has_enough(self)) {
-            self->seq = seq + 1;
+        self->seq = seq + 1;
+        if (has_enough(self))
             return;
-        }
     }
     self->is_walked = true;
 }

@@ -24,6 +24,7 @@ struct StreamMove {
     GroupMove *move;
     Task task;
     Timer timer;
+    Wait block;                   /* of the index */
     uint64_t seq;                 /* all below it were looked at */
     VEC(Candidate) found;         /* to be read, in order */
     VEC(LogPosition) found_blobs; /* of found, which may be needed by several messages */

@@ -124,7 +124,7 @@ MsgSlot *msg_base_slot_as_stored(MsgBase *base, size_t page, unsigned i) {
     if (find_edit(base, page, i))
         return msg_base_slot(base, page, i);
     MsgSlot *copy = &base->copies[base->copy_at++ % MSG_BASE_COPIES];
-    index_stack_stored(base->stack, page, i, &message);
+    index_stack_recall(base->stack, &base->lookup, page, i, &message);
     *copy = slot_of(base, page, i, &message);
     return copy;
 }

@@ -9,6 +9,7 @@ SubjectBase *subject_base_new(const IndexStack *stack) {
     const size_t bitmap_bytes = (stack->ordinal_count / 64 + 1) * sizeof *stack->stale;
     SubjectBase *base = mem_zalloc(sizeof *base);
     base->stack = stack;
+    base->sought_ordinal = INDEX_FILE_NO_SUBJECT;
     for (unsigned i = 0; i < SUBJECT_BASE_FOUND; i++)
         base->found[i].ordinal = UINT32_MAX;
     base->changed = memcpy(mem_alloc(bitmap_bytes), stack->stale, bitmap_bytes);
@@ -31,6 +32,7 @@ void subject_base_free(SubjectBase *base) {
     subject_base_drop_orders(base);
     map64_done(&base->taken);
     buf_done(&base->text);
+    buf_done(&base->sought);
     buf_done(&base->common);
     mem_free(base->changed);
     mem_free(base);
@@ -46,11 +48,6 @@ SubjectId subject_base_taken(const SubjectBase *base, uint32_t ordinal) {
     return (SubjectId)(uintptr_t)map64_get(&base->taken, ordinal);
 }
 
-void subject_base_found(SubjectBase *base, uint32_t ordinal, Slice text) {
-    base->found[ordinal % SUBJECT_BASE_FOUND] = (SubjectFound){ordinal, base->copy_at};
-    (void)subject_base_copy_as(base, ordinal, text);
-}
-
 /* NULL: it was not found lately. */
 static SubjectEntry *found_copy(const SubjectBase *base, uint32_t ordinal) {
     const SubjectFound *found = &base->found[ordinal % SUBJECT_BASE_FOUND];
@@ -59,6 +56,26 @@ static SubjectEntry *found_copy(const SubjectBase *base, uint32_t ordinal) {
         base->copy_at - found->copy_at < SUBJECT_BASE_COPIES - SUBJECT_BASE_KEPT)
         return base->copies[found->copy_at % SUBJECT_BASE_COPIES];
     return NULL;
+}
+
+SubjectId subject_base_find(SubjectBase *base, Slice subject, uint64_t hash) {
+    uint32_t ordinal = base->sought_ordinal;
+
+    if (hash != base->sought_hash || !slice_equal(subject, buf_slice(&base->sought))) {
+        if (!index_stack_find(base->stack, subject, &ordinal))
+            ordinal = INDEX_FILE_NO_SUBJECT;
+        base->sought_ordinal = ordinal;
+        base->sought_hash = hash;
+        buf_clear(&base->sought);
+        buf_append(&base->sought, subject);
+    }
+    if (ordinal == INDEX_FILE_NO_SUBJECT || subject_base_is_changed(base, ordinal))
+        return 0;
+    if (!found_copy(base, ordinal)) {
+        (void)subject_base_copy_as(base, ordinal, subject);
+        base->found[ordinal % SUBJECT_BASE_FOUND] = (SubjectFound){ordinal, base->copy_at - 1};
+    }
+    return ordinal | SUBJECT_OF_BASE;
 }
 
 Slice subject_base_text(SubjectBase *base, uint32_t ordinal) {

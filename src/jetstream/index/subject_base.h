@@ -29,6 +29,10 @@ struct SubjectBase {
     uint64_t copy_at;                       /* how many were made */
     SubjectFound found[SUBJECT_BASE_FOUND]; /* copied before they are asked for */
     Buf text;
+    /* The last result of subject_base_find. */
+    Buf sought;
+    uint64_t sought_hash;
+    uint32_t sought_ordinal;
     Buf common; /* what all begin with */
     /* Of each file; owned. NULL: no SubjectOrder has needed it. */
     struct BaseOrder *orders[INDEX_FILES_MAX];
@@ -46,8 +50,9 @@ static inline bool subject_base_is_changed(const SubjectBase *base, uint32_t ord
 void subject_base_take(SubjectBase *base, uint32_t ordinal, SubjectId id);
 /* Of one that was taken over. */
 SubjectId subject_base_taken(const SubjectBase *base, uint32_t ordinal);
-/* One that is not changed was found by its text, and will be asked for. */
-void subject_base_found(SubjectBase *base, uint32_t ordinal, Slice text);
+/* 0: the files lack the subject, or it has changed. hash: hash_slice of it. Asking for the same one
+ * again is cheap. */
+SubjectId subject_base_find(SubjectBase *base, Slice subject, uint64_t hash);
 /* Of one that is not changed. */
 SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal);
 /* The same for whoever knows its text. */

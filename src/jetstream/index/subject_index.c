@@ -172,16 +172,6 @@ void subject_index_free(SubjectIndex *aside) {
     mem_free(aside);
 }
 
-/* 0: the base lacks the subject, or the heap has taken it over. */
-static SubjectId find_in_base(const SubjectIndex *index, Slice subject) {
-    uint32_t ordinal;
-    if (!index->base || !index_stack_find(index->base->stack, subject, &ordinal) ||
-        subject_base_is_changed(index->base, ordinal))
-        return 0;
-    subject_base_found(index->base, ordinal, subject);
-    return ordinal | SUBJECT_OF_BASE;
-}
-
 /* Looks in the snapshot, then in the base. */
 static SubjectId find_lower(const SubjectIndex *index, Slice subject, uint64_t hash) {
     const SubjectIndex *below = index->below;
@@ -189,7 +179,7 @@ static SubjectId find_lower(const SubjectIndex *index, Slice subject, uint64_t h
         below ? id_hash_find(&below->subjects, below, key_of_subject, (IdKey){subject, 0}, hash)
               : 0;
     if (!id)
-        return find_in_base(index, subject);
+        return index->base ? subject_base_find(index->base, subject, hash) : 0;
     return is_there_below(slab_at(below, id)) ? id : 0;
 }
 
@@ -215,8 +205,17 @@ void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint
         index_stack_prefetch(index->base->stack, subject, 1);
 }
 
+static bool has_text(const SubjectIndex *index, SubjectId id, Slice subject) {
+    return id && slice_equal(subject_entry_text(slab_at(index, id)), subject);
+}
+
+/* An entry's subject is looked up several times in a row. */
 SubjectId subject_index_find(SubjectIndex *index, Slice subject) {
-    return subject_index_find_hashed(index, subject, hash_slice(subject));
+    if (has_text(index, index->found, subject))
+        return index->found;
+    const uint64_t hash = hash_slice(subject);
+    index->found = id_hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
+    return index->found ? index->found : find_lower(index, subject, hash);
 }
 
 void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step) {
@@ -254,8 +253,11 @@ static SubjectId make_entry(SubjectIndex *index, Slice subject, uint64_t hash) {
 }
 
 SubjectId subject_index_add(SubjectIndex *index, Slice subject) {
+    if (has_text(index, index->found, subject))
+        return index->found;
+    index->found = 0;
     /* Many streams have one subject, and an object's chunks have one. */
-    if (index->made && slice_equal(subject_entry_text(slab_at(index, index->made)), subject))
+    if (has_text(index, index->made, subject))
         return index->made;
     uint64_t hash = hash_slice(subject);
     SubjectId id = id_hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
@@ -383,6 +385,8 @@ void subject_index_set_base(SubjectIndex *index, const IndexStack *stack) {
 static void remove_entry(SubjectIndex *index, SubjectId id) {
     SubjectEntry *entry = subject_index_entry(index, id);
     uint32_t parent = entry->parent & ~IN_RING;
+    if (index->found == id)
+        index->found = 0;
     if (index->made == id)
         index->made = 0;
     if (index->order)

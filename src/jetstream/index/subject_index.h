@@ -67,6 +67,7 @@ typedef struct SubjectIndex {
     uint32_t root;
     uint32_t made, made_prefix; /* the newest entry, 0 = none, and what its text has before its last
                                    token: the next one is often its neighbour */
+    SubjectId found;            /* by the last subject_index_find, if on the heap; else 0 */
     uint32_t ring[SUBJECT_RING];
     unsigned ring_at;
     uint64_t entry_count;       /* with those in the ring */

@@ -3,6 +3,7 @@
 #include "jetstream/index/subject_base.h"
 #include "jetstream/index/subject_index_private.h"
 #include "proto/subject.h"
+#include "store/index_file/index_try.h"
 
 static bool are_all_below(const SubjectIndex *index, Slice prefix) {
     uint32_t id = index->root;
@@ -132,6 +133,7 @@ static ScanEnd scan_list(Scan *scan, uint32_t id, bool is_checked) {
         if (!is_there_below(entry) ||
             (is_checked && !subject_matches(scan->pattern, subject_entry_text(entry))))
             continue;
+        scan->at->item = i; /* an abandoned scan goes on here (index_try.h) */
         if (!scan->each(scan->cookie, list[i], entry))
             return SCAN_STOPPED;
     }
@@ -221,12 +223,14 @@ static ScanEnd scan_trie(Scan *scan, SubjectIndex *index) {
 
 static ScanEnd scan_file(Scan *scan, SubjectBase *base, const IndexLevel *level) {
     IndexFileScan file;
+    IndexCleanup cleanup;
     uint32_t ordinal, *at = &scan->at->base_at;
     uint64_t looks = scan->looks;
     Slice text;
     bool is_all = slice_equal(scan->pattern, LIT(">"));
     ScanEnd end = SCAN_WHOLE;
     index_file_scan_begin(&file, level->file, subject_literal_begin(scan->pattern));
+    index_cleanup_push(&cleanup, &file.text);
     if (*at > level->first_ordinal)
         index_file_scan_skip(&file, *at - level->first_ordinal);
     while (end == SCAN_WHOLE && index_file_scan_next(&file, &ordinal, &text)) {
@@ -241,7 +245,9 @@ static ScanEnd scan_file(Scan *scan, SubjectBase *base, const IndexLevel *level)
                  !scan->each(scan->cookie, ordinal | SUBJECT_OF_BASE,
                              subject_base_copy_as(base, ordinal, text)))
             end = SCAN_STOPPED;
+        *at += end == SCAN_WHOLE; /* an abandoned scan goes on behind it (index_try.h) */
     }
+    index_cleanup_pop(&cleanup);
     index_file_scan_done(&file);
     scan->looks = end == SCAN_PAUSED ? 0 : looks;
     return end;

@@ -323,10 +323,10 @@ static void a_purge_keeps_its_number_though_messages_go_between_its_steps(void *
     for (unsigned i = 0; i < 2; i++) {
         const Slice filter = slice_of_text(filters[i]);
         PurgeWalk *walk = purge_walk_new(stream(), filter, 0, 7);
-        assert_false(purge_walk_step(walk));
+        assert_false(purge_walk_step(walk, false));
         stream_drop(stream(), stream_next(stream(), &(Filters){&filter, 1}, 0), false);
         stream_drop(stream(), stream_last(stream(), &(Filters){&filter, 1}, 0), false);
-        while (!purge_walk_step(walk)) {
+        while (!purge_walk_step(walk, false)) {
         }
         purge_walk_free(walk);
         assert_int_equal(count_each(filters[i], 1), 7);

@@ -94,6 +94,7 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
     list_init(&stream->watches);
     list_init(&stream->replica_waits);
     stream->on_damaged = on_damaged;
+    stream->on_index_lost = stream_stop_unreadable;
     messages_new(stream);
     stream_blobs_new(stream);
     stream_parts_new(stream);

@@ -14,7 +14,9 @@
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
+#include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/expired.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/loss/stream_outcome.h"
@@ -286,10 +288,14 @@ static bool tells_time(const Record *record) {
     return record->type != RECORD_TXN_OUTCOME;
 }
 
+static bool causes_expiry(const Stream *stream, const Record *record) {
+    return tells_time(record) && (!stream_has_markers(stream) || record->type == RECORD_EXPIRE);
+}
+
 /* What was due before the entry came is gone; where that leaves markers, an entry of its own says
  * so. */
 static bool expire_before(Stream *stream, const Record *record, bool is_live) {
-    if (!tells_time(record) || (stream_has_markers(stream) && record->type != RECORD_EXPIRE))
+    if (!causes_expiry(stream, record))
         return true;
     uint64_t max = is_live ? STREAM_DROPS_PER_TURN : UINT64_MAX;
     return stream_expire(stream, record->time_ns, max, is_live);
@@ -370,6 +376,20 @@ static void on_soon(const JournalGroup *group, const Record *record, unsigned st
     const Stream *stream = (const Stream *)group;
     if (record->type == RECORD_PUBLISH)
         subject_index_soon(&stream->subjects, record->subject, step);
+}
+
+static bool is_ready(JournalGroup *group, const Record *record) {
+    Stream *stream = (Stream *)group;
+    if (!stream->index->base || group->is_retired)
+        return true;
+    const bool has_blocks = !stream_index_is_lost(stream) && entry_has_blocks(stream, record) &&
+                            (!stream_may_expire(stream) || !causes_expiry(stream, record) ||
+                             expiry_has_blocks(stream, record->time_ns, STREAM_DROPS_PER_TURN));
+    return stream_index_may_apply(stream, has_blocks);
+}
+
+static void on_fetch(JournalGroup *group, const Record *record) {
+    (void)entry_has_blocks((Stream *)group, record);
 }
 
 static ApiError refusal(Stream *stream, Status why) {
@@ -574,6 +594,8 @@ const GroupOps stream_group_ops = {
     .accepts = stream_accepts,
     .describe = describe,
     .soon = on_soon,
+    .is_ready = is_ready,
+    .fetch = on_fetch,
     .place = stream_place,
     .placed = on_placed,
     .lost = stream_lost,

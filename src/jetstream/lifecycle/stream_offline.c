@@ -3,7 +3,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/archive/snapshot.h"
+#include "jetstream/compact/stream_move.h"
+#include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/message/messages.h"
+#include "jetstream/message/stream_index.h"
+#include "jetstream/stream/object/object_state.h"
+#include "jetstream/stream/purge/purge_walk.h"
 #include "journal/offline.h"
 
 #define POLL_NS ((uint64_t)20 * NS_PER_MS)
@@ -22,6 +29,9 @@ typedef struct Acceptance {
 } Acceptance;
 
 const char *stream_offline_text(OfflineCause cause) {
+    if (cause == OFFLINE_INDEX_UNREADABLE)
+        return "an index file is corrupt beyond its parity. Check the disk. Unless other replicas "
+               "repair the stream, restart this server: it then rebuilds the file from the log";
     return cause == OFFLINE_INDEX_LOST
                ? "an index file and its positions file are lost. " NEXT_STEP
                : "a log file is damaged, and the outcome of later writes is unknown. " NEXT_STEP;
@@ -51,6 +61,20 @@ static void end_acceptance(Stream *stream, WaitEnd end) {
 void stream_acceptance_free(Stream *stream) {
     if (stream->acceptance)
         end_acceptance(stream, WAIT_ABANDONED);
+}
+
+void stream_stop_unreadable(Stream *stream) {
+    stream_acceptance_free(stream);
+    stream_abandon_purge(stream);
+    if (stream->move)
+        stream_move_leave(stream);
+    journal_stop_unreadable(stream->js->journal, &stream->group);
+    stream_offline_log(stream);
+    stream_serve(stream, false);
+    hosting_release(stream);
+    object_states_stop(stream);
+    stream_end_waits(stream, WAIT_ABANDONED);
+    snapshot_end_all(stream, LIT("500 stream is offline"));
 }
 
 static void on_timer(Timer *timer) {
@@ -98,6 +122,10 @@ void api_on_stream_accept_loss(ApiCall *call) {
     }
     if (!stream->group.offline) {
         api_reply_success(call);
+        return;
+    }
+    if (stream_index_is_lost(stream)) { /* nothing is lost that could be accepted */
+        api_reply_error(call, stream_offline_error(stream));
         return;
     }
     if (!stream->acceptance)

@@ -13,3 +13,7 @@ void stream_offline_log(const Stream *stream);
 void api_on_stream_accept_loss(ApiCall *call);
 /* The stream is freed. */
 void stream_acceptance_free(Stream *stream);
+
+/* Stream.on_index_lost: takes this replica offline, and ends all work that would use its index. Its
+ * durable entries wait without an answer, as a snapshot or the next start has them. */
+void stream_stop_unreadable(Stream *stream);

@@ -48,8 +48,9 @@ static bool count_on(MatchScan *scan, PageWork *budget) {
            msg_index_bits_from(scan->stream->index, scan->at, &bits)) {
         if (*budget <= 0)
             return false;
-        scan->at = msg_bits_last(&bits) + 1;
-        page_filter_apply(scan->pages, &bits, budget);
+        const uint64_t end = msg_bits_last(&bits) + 1;
+        page_filter_apply(scan->pages, &bits, budget); /* may abandon the step (index_try.h) */
+        scan->at = end;
         if (scan->count == 0)
             scan->first = msg_bits_first(&bits);
         scan->count += msg_bits_count(&bits);
@@ -61,8 +62,9 @@ static bool count_on(MatchScan *scan, PageWork *budget) {
 static bool find_first(MatchScan *scan, PageWork *budget) {
     MsgBits bits;
     while (scan->count && msg_index_bits_from(scan->stream->index, scan->first, &bits)) {
-        scan->first = msg_bits_last(&bits) + 1;
+        const uint64_t end = msg_bits_last(&bits) + 1;
         page_filter_apply(scan->pages, &bits, budget);
+        scan->first = end;
         if (msg_bits_count(&bits)) {
             scan->first = msg_bits_first(&bits);
             return true;

@@ -17,6 +17,7 @@ jetstream_sources += files(
   'stream_ahead.c',
   'stream_wait.c',
   'stream_find.c',
+  'stream_index.c',
   'stream_read.c',
   'stream_reread.c',
   'stream_search.c',
@@ -27,6 +28,7 @@ jetstream_tests += files(
 )
 world_tests += files(
   'stream_ahead_test.c',
+  'cold_index_test.c',
   'stream_read_test.c',
   'stream_search_test.c',
   'stream_wait_test.c',

@@ -15,6 +15,9 @@ typedef struct Unreadable {
 } Unreadable;
 enum { UNREADABLE_MAX = 16 };
 
+/* After that a replica suspects its disk. */
+#define SLOW_READ_NS ((uint64_t)2 * NS_PER_S)
+
 /* What the waits of a stream are for (stream_wait.c). */
 typedef enum WaitEvent {
     FOR_TURN,
@@ -33,6 +36,7 @@ typedef enum WaitEvent {
 typedef struct Messages {
     Stream *stream;
     List fetches;                          /* StreamFetch under way */
+    struct BlockFetches *blocks;           /* stream_index.c; NULL: no block was missed yet */
     Unreadable unreadable[UNREADABLE_MAX]; /* stream_read.c */
     unsigned unreadable_count;
     struct Reread *reread; /* stream_reread.c; NULL: no message was damaged yet */
@@ -43,8 +47,9 @@ typedef struct Messages {
     List searches, scans, found;
     size_t search_count; /* of searches and scans */
     Task search_task;
-    uint64_t looks; /* that scans of subjects and messages have taken, ever */
-    List queries;   /* that wait for a turn's budget (msg_query.c) */
+    Wait search_wait; /* for an index block */
+    uint64_t looks;   /* that scans of subjects and messages have taken, ever */
+    List queries;     /* that wait for a turn's budget (msg_query.c) */
     size_t query_count;
     Task query_task;
     FilterLookup *subject_lookup; /* stream_subjects.h */
@@ -84,3 +89,7 @@ bool filters_share_a_scan(const Filters *filters, const Stream *stream, uint64_t
 
 void stream_waits_init(Stream *stream);
 void stream_end_fetch_waits(Stream *stream, WaitEnd end);
+
+bool block_fetches_are_slow(const Stream *stream);
+void block_fetches_end(Stream *stream, WaitEnd end);
+void block_fetches_free(Stream *stream);

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "jetstream/index/subject_table.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "proto/subject.h"
 
@@ -56,12 +57,39 @@ uint64_t msg_query_find(const MsgQuery *query, Stream *stream) {
     return seq;
 }
 
-bool msg_query_may_be_long(const MsgQuery *query) {
+static bool needs_search(const MsgQuery *query) {
     return query->multi_last_count || (query->batch && query->next_by_subj.len) ||
            subject_has_wildcard(query->last_by_subj) || subject_has_wildcard(query->next_by_subj);
 }
 
-/* A query while it waits for the budget of a turn, and while its search is made. */
+typedef struct QueryLookup {
+    const MsgQuery *query;
+    Stream *stream;
+} QueryLookup;
+
+/* A search tries its own look-ups. */
+static void look_up(void *cookie) {
+    const MsgQuery *query = ((QueryLookup *)cookie)->query;
+    Stream *stream = ((QueryLookup *)cookie)->stream;
+
+    if (needs_search(query)) {
+        (void)msg_query_start(query, stream);
+        (void)msg_query_upto(query, stream);
+    } else {
+        (void)msg_index_get(stream->index, msg_query_find(query, stream));
+    }
+}
+
+static bool has_blocks(const MsgQuery *query, Stream *stream) {
+    return !stream->index->base || stream_index_try(stream, look_up, &(QueryLookup){query, stream});
+}
+
+bool msg_query_may_be_long(const MsgQuery *query, Stream *stream) {
+    return needs_search(query) || !has_blocks(query, stream);
+}
+
+/* A query while it waits for the budget of a turn or an index block, and while its search is made.
+ */
 typedef struct QueryWait {
     Wait wait;
     Arena *arena; /* has it, and the query's texts */
@@ -117,12 +145,27 @@ static SearchWanted wanted_by(const MsgQuery *query, Stream *stream) {
         query->batch ? SEARCH_COUNT : SEARCH_NEXT, {&query->next_by_subj, 1}, from};
 }
 
+static void begin(QueryWait *waiting);
+
+static void on_block(Wait *wait, WaitEnd end) {
+    wait->done = on_end;
+    if (end == WAIT_READY)
+        begin(CONTAINER_OF(wait, QueryWait, wait));
+    else
+        on_end(wait, end);
+}
+
 static void begin(QueryWait *waiting) {
     Stream *stream = waiting->stream;
+    if (!has_blocks(&waiting->query, stream)) {
+        waiting->wait.done = on_block;
+        stream_index_wait(stream, &waiting->wait);
+        return;
+    }
     const uint64_t looks = stream->messages->looks;
     if (waiting->query.multi_last_count)
         index_multi(&waiting->query, waiting->arena);
-    if (stream_is_large(stream)) {
+    if (stream_is_large(stream) && needs_search(&waiting->query)) {
         const SearchWanted wanted = wanted_by(&waiting->query, stream);
         waiting->search = search_begin(stream, &wanted, on_searched, waiting);
     }

@@ -27,8 +27,9 @@ uint64_t msg_query_find(const MsgQuery *query, Stream *stream);
 /* More subjects than these are too many for multi_last. */
 enum { MULTI_LAST_MAX = 1024 };
 
-/* Whether the answer may take a scan of subjects, or a search (stream_search.h). */
-bool msg_query_may_be_long(const MsgQuery *query);
+/* Whether the answer may take a scan of subjects, a search (stream_search.h), or a read of an index
+ * block. */
+bool msg_query_may_be_long(const MsgQuery *query, Stream *stream);
 /* Makes that search, and calls done with a copy of query, at once or in a later turn. With
  * WAIT_READY the answer is quick to find during that call. Its scans spend the turn's budget. */
 typedef void MsgQueryDone(void *cookie, Stream *stream, const MsgQuery *query, WaitEnd end);

@@ -81,7 +81,7 @@ static void enter_file(PageFilter *filter, IndexFile *file) {
     filter->low = high ? low - low % BLOCK_SUBJECTS : 0;
     filter->span = high - filter->low;
     filter->blocks = mem_zalloc((filter->span / BLOCK_SUBJECTS + 1) * sizeof *filter->blocks);
-    index_file_scan_begin(&filter->scan, file, (Slice){0});
+    filter->scan = (IndexFileScan){.file = file};
 }
 
 static void compare_block(PageFilter *filter, Block *block) {

@@ -2,11 +2,13 @@
 
 #include "base/hash.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/message/stream_index.h"
 
 /* As much of a record as is worth it. */
 enum { RECORD_AHEAD_BYTES = 512 };
 
-static void find_slot(StreamAhead *ahead) {
+static void find_slot(void *cookie) {
+    StreamAhead *ahead = cookie;
     const SubjectIndex *subjects = &ahead->stream->subjects;
     SubjectId id = subject_index_find_hashed(subjects, ahead->subject, ahead->hash);
     if (!id)
@@ -47,7 +49,7 @@ void stream_ahead(StreamAhead *ahead, unsigned step) {
         subject_index_prefetch_entry(&ahead->stream->subjects, ahead->subject, ahead->hash);
         break;
     case 2:
-        find_slot(ahead);
+        (void)stream_index_try(ahead->stream, find_slot, ahead);
         break;
     default:
         find_record(ahead);

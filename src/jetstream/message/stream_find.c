@@ -6,6 +6,7 @@
 #include "jetstream/index/seq_sort.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/message/stream_index.h"
 #include "proto/subject.h"
 
 enum {
@@ -294,9 +295,23 @@ uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from) {
     return seq;
 }
 
+typedef struct Nearby {
+    Stream *stream;
+    const Filters *filters;
+    uint64_t from, *seq;
+    bool is_found;
+} Nearby;
+
+static void find_next_nearby(void *cookie) {
+    Nearby *nearby = cookie;
+    nearby->is_found =
+        find_next(nearby->stream, nearby->filters, nearby->from, LOOK_NEARBY, nearby->seq);
+}
+
 bool stream_next_nearby(Stream *stream, const Filters *filters, uint64_t from, uint64_t *out_seq) {
     const uint64_t looks = stream->messages->looks;
-    const bool is_found = find_next(stream, filters, from, LOOK_NEARBY, out_seq);
+    Nearby nearby = {stream, filters, from, out_seq, false};
+    const bool is_found = stream_index_try(stream, find_next_nearby, &nearby) && nearby.is_found;
     worker_spend(stream->group.home, (stream->messages->looks - looks) * UNITS_PER_LOOK);
     return is_found;
 }
@@ -348,13 +363,19 @@ static bool find_last(Stream *stream, const Filters *filters, uint64_t upto, uin
     return false;
 }
 
+static void find_last_nearby(void *cookie) {
+    Nearby *nearby = cookie;
+    Newest newest = {nearby->stream, UINT64_MAX, 0};
+    nearby->is_found =
+        find_last(nearby->stream, nearby->filters, UINT64_MAX, &newest.best) ||
+        each_match_within(nearby->stream, nearby->filters, PASSES_NEARBY, take_newest, &newest);
+    if (nearby->is_found)
+        *nearby->seq = newest.best;
+}
+
 bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq) {
-    Newest newest = {stream, UINT64_MAX, 0};
-    if (!find_last(stream, filters, UINT64_MAX, &newest.best) &&
-        !each_match_within(stream, filters, PASSES_NEARBY, take_newest, &newest))
-        return false;
-    *out_seq = newest.best;
-    return true;
+    Nearby nearby = {stream, filters, 0, out_seq, false};
+    return stream_index_try(stream, find_last_nearby, &nearby) && nearby.is_found;
 }
 
 uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto) {

@@ -8,6 +8,7 @@
 #include "jetstream/message/copy_entry.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "journal/raft/replica.h"
 
@@ -17,8 +18,7 @@ enum {
     UNREADABLE_TRIES_MAX = 10,
 };
 
-#define UNASKED_NS   ((uint64_t)60 * NS_PER_S)
-#define SLOW_READ_NS ((uint64_t)2 * NS_PER_S)
+#define UNASKED_NS ((uint64_t)60 * NS_PER_S)
 
 /* Of a message kept in memory, before subject, headers, payload. */
 typedef struct HeapMsg {
@@ -35,6 +35,7 @@ typedef struct StreamFetch {
     LogPosition place;
     List waits;
     Timer slow;
+    Wait index; /* listed: it reads no record, but waits for an index block */
 } StreamFetch;
 
 Shared *heap_msg_new(Slice subject, Slice headers, Slice payload) {
@@ -203,13 +204,41 @@ static BlobPart record_part(const Stream *stream, const MsgSlot *slot) {
                           stream_record_bytes(stream_slot_subject(stream, slot).len, slot->size)};
 }
 
+typedef struct SlotLookup {
+    Stream *stream;
+    uint64_t seq;
+    const MsgSlot *slot;
+    Slice subject;
+} SlotLookup;
+
+static void look_up_slot(void *cookie) {
+    SlotLookup *lookup = cookie;
+    lookup->slot = msg_index_get_as_stored(lookup->stream->index, lookup->seq);
+}
+
+static void look_up_subject(void *cookie) {
+    SlotLookup *lookup = cookie;
+    if (lookup->slot->subject)
+        lookup->subject = subject_index_text(&lookup->stream->subjects, lookup->slot->subject);
+}
+
+/* Most messages that are read lie on the heap. */
+static inline bool try_lookup(IndexLookups *lookups, SlotLookup *lookup) {
+    if (lookup->stream->index->base && lookup->seq < msg_index_base_end(lookup->stream->index))
+        return stream_index_try(lookup->stream, lookups, lookup);
+    lookups(lookup);
+    return true;
+}
+
 /* slot may be as stored. */
 static Status read_record(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
                           Shared **out_owner) {
     if (read_of_base(stream, seq, slot, out_record, out_owner) == OK)
         return OK;
-    Slice subject =
-        slot->subject ? subject_index_text(&stream->subjects, slot->subject) : (Slice){0};
+    SlotLookup lookup = {stream, seq, slot};
+    if (!try_lookup(look_up_subject, &lookup))
+        return ERR_AGAIN;
+    const Slice subject = lookup.subject;
     Status status =
         stream_peek_record(stream, seq, slot->place, stream_record_bytes(subject.len, slot->size),
                            out_record, out_owner);
@@ -265,7 +294,10 @@ static Status read_ref(Stream *stream, uint64_t seq, const MsgSlot *slot, Stored
 }
 
 Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
-    const MsgSlot *slot = msg_index_get_as_stored(stream->index, seq);
+    SlotLookup lookup = {stream, seq};
+    if (!try_lookup(look_up_slot, &lookup))
+        return ERR_AGAIN;
+    const MsgSlot *slot = lookup.slot;
     if (!slot)
         return ERR_NOT_FOUND;
     if (slot->place & MSG_IN_HEAP) {
@@ -276,6 +308,8 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     /* Readers still try the blob of a message that was given up. They must get past it. */
     if (stream->messages->unreadable_count && is_unreadable(stream, seq))
         return slot->size & MSG_DAMAGED && !stream->may_be_repaired ? ERR_CORRUPT : ERR_IO;
+    if (slot->place & MSG_REF && !stream_index_has_message(stream, seq))
+        return ERR_AGAIN;
     if (slot->place & MSG_REF)
         return unless_repairing(stream, read_ref(stream, seq, msg_index_get(stream->index, seq),
                                                  out_msg, &(BlobPart){0}));
@@ -336,7 +370,9 @@ static void on_fetched(void *cookie, Status status) {
     StreamFetch *fetch = cookie;
     Stream *stream = fetch->stream;
     if (stream) {
-        const MsgSlot *slot = msg_index_get(stream->index, fetch->seq);
+        const MsgSlot *slot = status == OK || stream_index_is_lost(stream)
+                                  ? NULL
+                                  : msg_index_get(stream->index, fetch->seq);
         bool is_damaged = status == ERR_CORRUPT;
         if (fetch->blob && is_damaged)
             blob_mark_damaged(stream->js->blobs, fetch->blob, fetch->place);
@@ -364,6 +400,8 @@ static void on_slow(Timer *timer) {
 
 bool stream_has_slow_fetch(const Stream *stream) {
     const List *fetches = &stream->messages->fetches; /* the oldest is first */
+    if (stream->messages->blocks && block_fetches_are_slow(stream))
+        return true;
     return !list_is_empty(fetches) &&
            !timer_is_set(&CONTAINER_OF(fetches->next, StreamFetch, link)->slow);
 }
@@ -398,10 +436,21 @@ static bool part_to_fetch(Stream *stream, uint64_t seq, BlobPart *out_part, Blob
     return status == ERR_AGAIN;
 }
 
+/* What stream_read and part_to_fetch look up. */
+static void look_up_all(void *cookie) {
+    SlotLookup *lookup = cookie;
+    look_up_slot(lookup);
+    if (!lookup->slot)
+        return;
+    look_up_subject(lookup);
+    (void)stream_slot_subject(lookup->stream, msg_index_get(lookup->stream->index, lookup->seq));
+}
+
 Status stream_read_now(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     for (;;) {
         BlobPart part;
         Blob *blob;
+        look_up_all(&(SlotLookup){stream, seq});
         Status status = stream_read(stream, seq, out_msg);
         if (status != ERR_AGAIN || !part_to_fetch(stream, seq, &part, &blob))
             return status;
@@ -411,12 +460,41 @@ Status stream_read_now(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     }
 }
 
+static StreamFetch *add_fetch(Stream *stream, uint64_t seq, Wait *wait) {
+    StreamFetch *fetch = mem_alloc(sizeof *fetch);
+    *fetch = (StreamFetch){.stream = stream, .seq = seq};
+    list_init(&fetch->waits);
+    wait_add(&fetch->waits, wait);
+    list_push_back(&stream->messages->fetches, &fetch->link);
+    timer_init(&fetch->slow, on_slow);
+    if (stream->is_replicated)
+        timer_set(stream->group.home, &fetch->slow, stream->group.home->now_ns + SLOW_READ_NS);
+    return fetch;
+}
+
+/* Readers give up after a few fetches, so they sleep on until the record has come too. */
+static void on_index_fetched(Wait *wait, WaitEnd end) {
+    StreamFetch *fetch = CONTAINER_OF(wait, StreamFetch, index);
+    list_remove(&fetch->link);
+    timer_cancel(fetch->stream->group.home, &fetch->slow);
+    for (Link *link; end == WAIT_READY && (link = list_pop_front(&fetch->waits));)
+        stream_fetch(fetch->stream, fetch->seq, CONTAINER_OF(link, Wait, link));
+    waits_end(&fetch->waits, end);
+    mem_free(fetch);
+}
+
 void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     ASSERT_HOME(&stream->group);
     Messages *messages = stream->messages;
     StreamFetch *fetch = find_fetch(messages, seq);
     if (fetch) {
         wait_add(&fetch->waits, wait);
+        return;
+    }
+    if (!try_lookup(look_up_all, &(SlotLookup){stream, seq})) {
+        fetch = add_fetch(stream, seq, wait);
+        fetch->index.done = on_index_fetched;
+        stream_index_wait(stream, &fetch->index);
         return;
     }
     BlobPart part;
@@ -428,17 +506,9 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
             stream_wait_for_turn(stream, wait);
         return;
     }
-    fetch = mem_alloc(sizeof *fetch);
-    *fetch = (StreamFetch){.stream = stream,
-                           .seq = seq,
-                           .blob = blob ? blob_ref(stream->js->blobs, blob) : NULL,
-                           .place = part.place};
-    list_init(&fetch->waits);
-    wait_add(&fetch->waits, wait);
-    list_push_back(&messages->fetches, &fetch->link);
-    timer_init(&fetch->slow, on_slow);
-    if (stream->is_replicated)
-        timer_set(stream->group.home, &fetch->slow, stream->group.home->now_ns + SLOW_READ_NS);
+    fetch = add_fetch(stream, seq, wait);
+    fetch->blob = blob ? blob_ref(stream->js->blobs, blob) : NULL;
+    fetch->place = part.place;
     stream_fetch_record(stream, part.place, part.bytes, on_fetched, fetch);
 }
 
@@ -446,6 +516,7 @@ void stream_end_fetch_waits(Stream *stream, WaitEnd end) {
     LIST_FOR_EACH(link, &stream->messages->fetches) {
         waits_end(&CONTAINER_OF(link, StreamFetch, link)->waits, end);
     }
+    block_fetches_end(stream, end);
 }
 
 void messages_new(Stream *stream) {
@@ -461,6 +532,7 @@ void messages_new(Stream *stream) {
 void messages_free(Stream *stream) {
     Messages *messages = stream->messages;
     stream_end_waits(stream, WAIT_ABANDONED);
+    block_fetches_free(stream);
     LIST_FOR_EACH(link, &messages->fetches) {
         StreamFetch *fetch = CONTAINER_OF(link, StreamFetch, link);
         list_remove(&fetch->link);

@@ -82,6 +82,8 @@ struct Stream {
     List watches; /* RemovalWatch (messages.h): who is told of messages that go */
     /* NULL, or: the disk does not give a live message; or gives it again. */
     void (*on_damaged)(Stream *stream, uint64_t seq, Slice subject, bool is_damaged);
+    /* A block of its index files cannot be read, nor reconstructed. */
+    void (*on_index_lost)(Stream *stream);
 
     /* What each room has of it; opened there only. */
     struct Messages *messages;            /* message/ */

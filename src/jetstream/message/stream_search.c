@@ -1,5 +1,8 @@
 /* A search asks the subjects that its filters cover, and walks the messages beside that. The way
- * that ends first gives the answer. */
+ * that ends first gives the answer.
+ *
+ * A step is abandoned at an index block that is not in memory (index_try.h). So the progress is
+ * right at each look-up. */
 #include "jetstream/message/stream_search.h"
 
 #include "base/mem.h"
@@ -7,6 +10,7 @@
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/match_scan.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/message/stream_index.h"
 #include "proto/subject.h"
 
 enum {
@@ -49,6 +53,7 @@ struct Search {
     FilterLookup *lookup; /* that it has made for them, or NULL */
     bool is_all;          /* the filters cover every subject */
     unsigned steps, restarts;
+    bool is_over; /* the result of the last try */
     void (*done)(void *cookie);
     void *cookie;
     Progress progress;
@@ -238,8 +243,12 @@ static bool walk_chains(Search *search) {
             return true;
         if (progress->looks == 0)
             return false;
-        progress->chain_at = progress->chain_at ? walk_chain(search, progress->chain_at)
-                                                : begin_chain(search, vec_pop(&progress->chains));
+        if (progress->chain_at) {
+            progress->chain_at = walk_chain(search, progress->chain_at);
+        } else {
+            progress->chain_at = begin_chain(search, progress->chains.at[progress->chains.len - 1]);
+            progress->chains.len--;
+        }
     }
     return false;
 }
@@ -275,8 +284,11 @@ static bool walk_slots(Search *search) {
             progress->slot_at = seq;
             return false;
         }
-        if (!slot->subject || !filters_match(&search->wanted.filters,
-                                             subject_index_text(&stream->subjects, slot->subject)))
+        const bool matches =
+            slot->subject && filters_match(&search->wanted.filters,
+                                           subject_index_text(&stream->subjects, slot->subject));
+        progress->slot_at = is_down ? seq - 1 : seq + 1;
+        if (!matches)
             continue;
         if (progress->slot_count++ == 0)
             search->found.first = seq;
@@ -292,12 +304,43 @@ static bool walk_slots(Search *search) {
 /* True: it was the last. */
 static bool step(Search *search) {
     search->progress.looks = LOOKS_PER_STEP;
-    search->steps++;
     if (is_of_lasts(search))
         return scan_subjects(search) && (search->wanted.what != SEARCH_LASTS || sort_lasts(search));
     if (search->wanted.what == SEARCH_COUNT)
         return (scan_subjects(search) && walk_chains(search)) || walk_slots(search);
     return walk_slots(search) || (scan_subjects(search) && walk_chains(search));
+}
+
+static void take_step(void *cookie) {
+    Search *search = cookie;
+    search->is_over = step(search);
+    search->steps++;
+}
+
+static void take_scan_step(void *cookie) {
+    Search *search = cookie;
+    search->is_over =
+        match_scan_step(search->stream->scan, &search->found.first, &search->found.count);
+}
+
+static void on_block(Wait *wait, WaitEnd end) {
+    (void)end;
+    Messages *messages = CONTAINER_OF(wait, Messages, search_wait);
+    if (messages->search_count)
+        worker_run_next_turn(messages->stream->group.home, &messages->search_task);
+}
+
+/* False: the stream's searches sleep until an index block has come. */
+static bool try_step(Search *search, IndexLookups *take) {
+    Messages *messages = search->stream->messages;
+    if (stream_index_try(search->stream, take, search))
+        return true;
+    task_cancel(&messages->search_task);
+    wait_cancel(&messages->search_wait);
+    stream_index_wait(search->stream, &messages->search_wait);
+    if (search->stream->is_searched)
+        (void)stream_index_may_apply(search->stream, false); /* or an entry asks in each turn */
+    return false;
 }
 
 static bool should_scan(const Search *search) {
@@ -353,7 +396,11 @@ static void advance_search(Search *search) {
         start(search);
     }
     stream->is_searched = true;
-    while (!step(search)) {
+    while (try_step(search, take_step)) {
+        if (search->is_over) {
+            finish(search);
+            return;
+        }
         if (should_scan(search)) {
             leave_queue(search);
             enter_queue(search);
@@ -362,7 +409,6 @@ static void advance_search(Search *search) {
         if (search->restarts < RESTARTS_MAX)
             return;
     }
-    finish(search);
 }
 
 /* A purge of everything ends the stream's scan, which then begins again. */
@@ -371,7 +417,7 @@ static void advance_scan(Search *search) {
     const SearchWanted *wanted = &search->wanted;
     if (!stream->scan)
         match_scan_begin(stream, &wanted->filters, wanted->from, wanted->what == SEARCH_COUNT);
-    if (!match_scan_step(stream->scan, &search->found.first, &search->found.count))
+    if (!try_step(search, take_scan_step) || !search->is_over)
         return;
     search->progress.state = stream->state;
     search->is_all = false;
@@ -420,7 +466,7 @@ Search *search_begin(Stream *stream, const SearchWanted *wanted, void (*done)(vo
         search->wanted.filters.lookup = search->lookup =
             filter_lookup_new(wanted->filters.patterns, wanted->filters.count);
     start(search);
-    if (step(search))
+    if (stream_index_try(stream, take_step, search) && search->is_over)
         note_done(search);
     else
         enter_queue(search);
@@ -456,6 +502,8 @@ void searches_init(Stream *stream) {
     list_init(&stream->messages->scans);
     list_init(&stream->messages->found);
     task_init(&stream->messages->search_task, on_turn);
+    stream->messages->search_wait.done = on_block;
+    link_init(&stream->messages->search_wait.link);
 }
 
 /* ---- what is found ---- */

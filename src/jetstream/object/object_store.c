@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_subjects.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/stream/batch/txn_decide.h"
@@ -91,20 +92,24 @@ typedef struct Load {
 
 static void on_fetched(Wait *wait, WaitEnd end);
 
-static void fetch(const Load *from, Slice subject, uint64_t seq) {
+static Wait *keep_load(const Load *from, Slice subject, unsigned fetches) {
     Load *load = mem_alloc(sizeof *load + subject.len);
 
     *load = (Load){.wait.done = on_fetched,
                    .step = from->step,
                    .call = from->call,
                    .stream = from->stream,
-                   .fetches = from->fetches + 1,
+                   .fetches = fetches,
                    .subject_len = subject.len};
     memcpy(load->subject, subject.ptr, subject.len);
-    stream_fetch(load->stream, seq, &load->wait);
+    return &load->wait;
 }
 
 static void try_load(const Load *load, Slice subject) {
+    if (!stream_index_has_subject(load->stream, subject, 0)) {
+        stream_index_wait(load->stream, keep_load(load, subject, load->fetches));
+        return;
+    }
     const uint64_t seq = stream_last_of(load->stream, subject);
     ObjectStep *step = load->step;
     ObjectResult result = {0};
@@ -112,7 +117,7 @@ static void try_load(const Load *load, Slice subject) {
     const Status status = seq ? stream_read_unexpired(load->stream, seq, &msg) : ERR_NOT_FOUND;
 
     if (status == ERR_AGAIN && load->fetches < FETCHES_MAX) {
-        fetch(load, subject, seq);
+        stream_fetch(load->stream, seq, keep_load(load, subject, load->fetches + 1));
         return;
     }
     if (status == ERR_AGAIN)

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/maintenance/scrubber.h"
 
@@ -231,7 +232,8 @@ static void continue_walk(Task *task) {
             budget -= budget > 0;
         }
         Stream *stream = map64_get(&here->jetstream->streams, walk->group);
-        bool is_done = !stream || stream->group.is_memory || check_stream(walk, stream, &budget);
+        bool is_done = !stream || stream->group.is_memory || stream_index_is_lost(stream) ||
+                       check_stream(walk, stream, &budget);
         if (is_done)
             end_stream(walk, stream);
         if (budget == 0) {

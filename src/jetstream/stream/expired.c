@@ -1,5 +1,6 @@
 #include "jetstream/stream/expired.h"
 
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/stream_parts.h"
 
 /* The regular removal comes first, with its markers, and so does a touch that is in flight. */
@@ -58,8 +59,22 @@ uint64_t stream_skip_aged(Stream *stream, uint64_t seq) {
     return first > seq ? first : seq;
 }
 
+typedef struct ExpiryCheck {
+    Stream *stream;
+    uint64_t seq;
+    Expired expired;
+} ExpiryCheck;
+
+static void check_expiry(void *cookie) {
+    ExpiryCheck *check = cookie;
+    check->expired = stream_is_expired(check->stream, check->seq);
+}
+
 Status stream_read_checking_expiry(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
-    const Expired expired = stream_is_expired(stream, seq);
+    ExpiryCheck check = {stream, seq, EXPIRED_NO};
+    if (!stream_index_try(stream, check_expiry, &check))
+        return ERR_AGAIN;
+    const Expired expired = check.expired;
     const Status status =
         expired == EXPIRED_YES ? ERR_NOT_FOUND : stream_read(stream, seq, out_msg);
     PubHeaders headers;

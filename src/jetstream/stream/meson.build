@@ -12,6 +12,7 @@ jetstream_sources += files(
   'clock_step.c',
   'config_retry.c',
   'damage.c',
+  'entry_blocks.c',
   'expected_search.c',
   'expired.c',
   'first_subjects.c',

@@ -8,6 +8,7 @@
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_base.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_build_private.h"
 #include "jetstream/stream/stream_parts.h"
@@ -276,7 +277,8 @@ static void on_written(Worker *here, OffloadJob *job) {
         finish_and_free(build, build->status ? why_failed(build) : OK);
         return;
     }
-    if (build->status == ERR_CORRUPT) /* every further checkpoint would fail in the same way */
+    /* Every further checkpoint would fail in the same way. */
+    if (build->status == ERR_CORRUPT && !stream_index_check_loss(stream))
         stream_repair_all(stream, "its index file is damaged");
     build->phase = build->status ? PHASE_TAKING_BACK : PHASE_CATCHING_UP;
     build->slice_ended_ns = clock_mono_ns();

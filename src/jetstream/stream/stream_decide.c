@@ -1,5 +1,6 @@
 /* Decides from the stream's state alone whether a message is stored. */
 #include "base/limits.h"
+#include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/object_closing.h"
@@ -437,7 +438,8 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
                   PubVerdict *out_verdict) {
     const StreamConfig *config = stream->config;
     *out_verdict = (PubVerdict){0};
-    if (stream_decides_early(stream) && !(ask && expected_search_is_needed(stream, ask))) {
+    if (stream_decides_early(stream) && draft_has_blocks(stream, draft) &&
+        !(ask && expected_search_is_needed(stream, ask))) {
         stream_expire_quietly(stream, draft->time_ns);
         if (ask || config->discard != DISCARD_OLD || config->object_value_size_max)
             out_verdict->error =

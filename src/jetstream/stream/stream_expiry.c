@@ -3,6 +3,7 @@
  * (subject_delete_marker_ttl) new messages are made, so it takes an entry; and so it does where
  * other servers have replicas, whose clocks may differ. */
 #include "io/clock.h"
+#include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/bucket.h"
@@ -198,14 +199,15 @@ int64_t stream_first_due(Stream *stream) {
 
 void stream_expiry_arm(Stream *stream) {
     StreamParts *parts = stream->parts;
-    if (!stream->is_started || parts->expiry.is_in_flight ||
+    if (!stream->is_started || parts->expiry.is_in_flight || stream_index_is_lost(stream) ||
         (stream->config->max_age_ns <= 0 && !has_ttls(stream)))
         return;
     /* What is set for ages only grows later; a new TTL may be sooner. */
     if (parts->expiry.due_ns != INT64_MAX &&
         (!has_ttls(stream) || parts->expiry.ttls.heap[0].due_ns >= parts->expiry.due_ns))
         return;
-    int64_t due_ns = stream_first_due(stream);
+    /* The timer looks again if the first message is not in memory. */
+    int64_t due_ns = expiry_has_blocks(stream, 0, 0) ? stream_first_due(stream) : 0;
     if (due_ns >= parts->expiry.due_ns)
         return;
 
@@ -262,7 +264,7 @@ void stream_expire_overdue(Stream *stream) {
     int64_t now_ns = stream_clock(stream);
     if (!stream_expires_by_entry(stream))
         stream_expire(stream, now_ns, UINT64_MAX, true);
-    else if (stream_first_due(stream) <= now_ns)
+    else if (expiry_has_blocks(stream, now_ns, 0) && stream_first_due(stream) <= now_ns)
         propose_expire(stream, now_ns);
 }
 
@@ -272,7 +274,13 @@ static void on_timer(Timer *timer) {
     int64_t now_ns = stream_clock(stream);
 
     parts->expiry.due_ns = INT64_MAX;
-    if (stream_expires_by_entry(stream)) {
+    if (stream_index_is_lost(stream) || !expiry_has_blocks(stream, now_ns, 0)) {
+        stream_expiry_arm(stream);
+        return;
+    }
+    /* An entry can wait for the disk. */
+    if (stream_expires_by_entry(stream) ||
+        !expiry_has_blocks(stream, now_ns, STREAM_EXPIRE_PER_TICK)) {
         if (!parts->expiry.is_in_flight && stream_first_due(stream) <= now_ns)
             propose_expire(stream, now_ns);
     } else if (!stream->is_searched || stream_first_due(stream) < now_ns - SEARCH_HOLDS_NS_MAX) {

@@ -128,7 +128,7 @@ void stream_job_add_steps(Stream *stream, bool (*step)(Stream *stream)) {
 /* ---- rollups ---- */
 
 static bool roll_up(Stream *stream, StreamJob *job) {
-    return purge_walk_step(job->walk);
+    return purge_walk_step(job->walk, false);
 }
 
 void stream_job_add_rollup(Stream *stream, Slice filter, uint64_t seq) {

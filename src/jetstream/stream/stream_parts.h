@@ -153,6 +153,8 @@ struct StreamParts {
     struct PurgeWalk *paused_walk;     /* of a purge or rollup, between two steps */
     uint64_t purge_quiet_ns;           /* mono: until then, see log_purge */
     uint64_t purge_author_hash;
+    struct SplitPurge *split_purges; /* that this leader is proposing; a chain */
+    struct PurgeMemo *purge_memo;    /* NULL: none */
 
     /* Checkpoints. */
     uint64_t heap_count;         /* live messages that are kept in memory */

@@ -181,7 +181,7 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
             answer_purge(stream, record, call, error, 0);
         return true;
     }
-    while (!purge_walk_step(parts->purge))
+    while (!purge_walk_step(parts->purge, is_live))
         if (is_live)
             return false;
     const PurgeResult result = purge_walk_result(parts->purge);
@@ -208,4 +208,13 @@ bool stream_keep_purge_call(Stream *stream, const Record *record, ApiCall *call)
         return false;
     stream->parts->purge_call = call;
     return true;
+}
+
+void stream_abandon_purge(Stream *stream) {
+    StreamParts *parts = stream->parts;
+    if (parts->purge_call)
+        api_drop(parts->purge_call);
+    parts->purge_call = NULL;
+    purge_walk_free(parts->purge);
+    parts->purge = NULL;
 }

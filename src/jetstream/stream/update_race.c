@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_line.h"
@@ -128,7 +129,8 @@ static bool is_independent(Stream *stream, const Record *draft, const PubHeaders
 bool update_race_is_certain(Stream *stream, const Record *draft, const PubHeaders *ask) {
     StreamParts *parts = stream->parts;
     const JournalGroup *group = &stream->group;
-    if (!is_plain(stream, ask) || group->pause || stream_passes_by(stream, draft->subject))
+    if (!is_plain(stream, ask) || group->pause || stream_passes_by(stream, draft->subject) ||
+        !draft_has_blocks(stream, draft))
         return false;
     if (!parts->race) {
         parts->race = mem_zalloc(sizeof *parts->race);

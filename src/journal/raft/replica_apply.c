@@ -110,6 +110,23 @@ static void step_back(Replica *replica, uint64_t index, Proposal *proposal) {
     worker_run_next_turn(group->home, &replica->step);
 }
 
+/* False: the entry is not in memory. */
+static bool peek(const Replica *replica, uint64_t index, Record *out_record) {
+    const ReplicaEntry *entry = replica_entry_of(replica, index);
+    return entry->owner && !entry->is_lost &&
+           record_parse_trusted(replica_entry_bytes(replica, index), out_record, &(size_t){0}) ==
+               OK;
+}
+
+/* Also for entries that are not committed yet. */
+static void fetch_behind(const Replica *replica, uint64_t index) {
+    Record record;
+    for (unsigned n = 1;
+         n <= JOURNAL_FETCH_ENTRIES && index + n <= replica_tail_last(&replica->tail); n++)
+        if (peek(replica, index + n, &record))
+            replica->group->ops->fetch(replica->group, &record);
+}
+
 /* False: the entry must be read from disk first, or is damaged, or is applied in steps. */
 static bool apply_next(Replica *replica, Held *held) {
     JournalGroup *group = replica->group;
@@ -126,6 +143,10 @@ static bool apply_next(Replica *replica, Held *held) {
         on_unreadable(replica);
     if (status != OK)
         return false;
+    if (!journal_group_is_ready(group, &record)) {
+        fetch_behind(replica, index);
+        return false;
+    }
     uint32_t checksum = bytes_get_u32(record_raw(&record).ptr + sizeof(uint32_t));
     ReplicaEntry *entry = replica_entry_of(replica, index);
     Proposal *proposal = entry->proposal;
@@ -176,11 +197,7 @@ static void preview(const Replica *replica, uint64_t to) {
     Slice before = {0};
     for (uint64_t last = index + PREVIEW_ENTRIES; index <= to && index < last; index++) {
         Record record;
-        size_t used;
-        const ReplicaEntry *entry = replica_entry_of(replica, index);
-        if (!entry->owner || entry->is_lost ||
-            record_parse_trusted(replica_entry_bytes(replica, index), &record, &used) != OK ||
-            (before.len && slice_equal(record.subject, before)))
+        if (!peek(replica, index, &record) || (before.len && slice_equal(record.subject, before)))
             return;
         group->ops->soon(group, &record, 0);
         before = record.subject;
@@ -196,7 +213,8 @@ uint64_t replica_apply(Replica *replica, uint64_t max) {
         to = replica->durable.commit;
     journal->work = 0;
     while (count + journal->work < max && !replica->is_gone && may_apply(replica) &&
-           !replica->fetch && !task_is_listed(&replica->step) && group->index_applied < to) {
+           !replica->fetch && !group->awaits_disk && !task_is_listed(&replica->step) &&
+           group->index_applied < to) {
         if (count % PREVIEW_ENTRIES == 0 && group->ops->soon && group->index_applied + 1 < to)
             preview(replica, to);
         if (!apply_next(replica, &held))

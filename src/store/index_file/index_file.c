@@ -376,9 +376,12 @@ uint32_t index_file_lower(const IndexFile *index_file, Slice text, bool is_after
                           .ordinal = block_before(index_file, text, is_after, order)};
     uint32_t ordinal;
     Slice found;
+    IndexCleanup cleanup;
+    index_cleanup_push(&cleanup, &scan.text);
     do
         ordinal = scan.ordinal;
     while (index_file_scan_next(&scan, &ordinal, &found) && order(found, text) < is_after);
+    index_cleanup_pop(&cleanup);
     index_file_scan_done(&scan);
     return ordinal;
 }

@@ -4,7 +4,7 @@
  *
  * Look-ups read through the block cache, on any thread, and do not fail. A block is verified each
  * time it comes from the disk, and a bad one is reconstructed (index_parity.h). If that is not
- * possible, the process exits.
+ * possible, the process exits, unless the caller uses index_try.h.
  * docs/internals/format.md draws the format. */
 #pragma once
 
@@ -115,7 +115,7 @@ MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher,
 /* Any thread. */
 IndexFile *index_file_ref(IndexFile *file);
 void index_file_unref(IndexFile *file);
-/* Evicts its blocks from the cache. Any thread. */
+/* Evicts its blocks from the cache, except those that other threads have pinned. */
 void index_file_forget(const IndexFile *file);
 
 /* A fault was found in it, so it should be written anew. Any thread. */

@@ -92,7 +92,7 @@ static Status verify_within(const IndexFile *index_file, IndexCheck *check) {
     if (index_file->head.file_bytes > check->bytes_left)
         return OK;
     check->bytes_left -= index_file->head.file_bytes;
-    return index_file_verify(index_file);
+    return index_blocks_verify(index_file);
 }
 
 static Status open_parity(IndexFile *index_file, const IndexFileOptions *options) {

@@ -6,6 +6,7 @@
 #include "io/block_cache.h"
 #include "io/lock.h"
 #include "store/index_file/index_parity.h"
+#include "store/index_file/index_try.h"
 
 _Static_assert((int)INDEX_FILE_BLOCK_BYTES == (int)BLOCK_CACHE_BLOCK_BYTES, "a block is cached");
 _Static_assert((int)INDEX_FILE_SLACK <= (int)BLOCK_CACHE_SLACK, "columns may end with a block");
@@ -20,7 +21,7 @@ struct IndexFile {
     IndexParity parity;
     CipherStream *cipher; /* NULL: not encrypted */
     Lock cipher_lock;
-    AtomicCount is_failing, refs;
+    AtomicCount is_failing, is_lost, refs;
     Link link; /* of index_inspect.c */
 };
 
@@ -36,6 +37,8 @@ static inline bool index_file_is_list(IndexFileSectionKind kind) {
 /* Reads a range of the body past the cache, verified and decrypted. ERR_CORRUPT: not even parity
  * gives it; ERR_FULL: no descriptor. */
 MUST_CHECK Status index_blocks_read(const IndexFile *file, IndexFileSection range, char *to);
+/* index_file_verify for a file that is being opened: it soon gives up after I/O errors. */
+MUST_CHECK Status index_blocks_verify(const IndexFile *file);
 /* The slow path of index_file_bytes. */
 const char *index_blocks_fetch(const IndexFile *file, IndexFileSectionKind kind, uint64_t at,
                                size_t len);
@@ -66,14 +69,20 @@ static inline bool index_file_is_in_one_block(uint64_t at, size_t len) {
     return at % INDEX_FILE_BLOCK_BYTES + len <= INDEX_FILE_BLOCK_BYTES;
 }
 
-/* len bytes, good for as long, with INDEX_FILE_SLACK behind them. It waits for the disk if it has
- * to, and ends the process if not even parity gives them. */
+/* len bytes, good for as long, with INDEX_FILE_SLACK behind them. Outside index_try.h it waits for
+ * the disk if it has to, and ends the process if not even parity gives them. */
 static inline const char *index_file_bytes(const IndexFile *file, IndexFileSectionKind kind,
                                            uint64_t at, size_t len) {
     const char *bytes =
         index_file_is_in_one_block(at, len) ? index_file_cached(file, kind, at) : NULL;
     return bytes ? bytes : index_blocks_fetch(file, kind, at, len);
 }
+
+/* ---- index_try.c ---- */
+
+bool index_try_may_wait(void);
+/* Returns only if this thread is in no try. */
+void index_try_abandon(IndexBlock block, Status why);
 
 /* ---- index_inspect.c ---- */
 

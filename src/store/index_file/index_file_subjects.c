@@ -7,6 +7,7 @@
 #include "store/index_file/index_columns.h"
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_table.h"
+#include "store/index_file/index_try.h"
 
 #define NONE INDEX_FILE_NO_SUBJECT
 
@@ -29,6 +30,7 @@ typedef struct Subjects {
     VEC(Loss) losses;        /* by ordinal */
     Map64 lasts;             /* ordinal -> its last live message, if that has an edit */
     IndexFileSubject *added; /* by name: its new messages */
+    uint32_t *loss_of;       /* during find_losses */
     uint32_t *names;
     Source sources[INDEX_FILES_MAX + 1]; /* one for each file, then the names */
     IndexTable table;
@@ -101,7 +103,8 @@ static void find_losses(Subjects *subjects) {
 
     for (size_t n = 0; n < pages; n++)
         removed += find_gone(merge, n, &page, gone) ? index_file_count(gone) : 0;
-    uint32_t *loss_of = removed > ordinals ? mem_zalloc(ordinals * sizeof *loss_of) : NULL;
+    uint32_t *loss_of = subjects->loss_of =
+        removed > ordinals ? mem_zalloc(ordinals * sizeof *loss_of) : NULL;
     for (size_t n = 0; n < pages; n++) {
         if (!find_gone(merge, n, &page, gone))
             continue;
@@ -111,6 +114,7 @@ static void find_losses(Subjects *subjects) {
             add_each_loss(subjects, page, gone);
     }
     mem_free(loss_of);
+    subjects->loss_of = NULL;
     sort_vec(&subjects->losses, compare_u32);
 }
 
@@ -353,20 +357,30 @@ static uint64_t count_max(const Subjects *subjects) {
     return count;
 }
 
+static void write_subjects(void *cookie) {
+    Subjects *subjects = cookie;
+
+    find_losses(subjects);
+    find_lasts(subjects);
+    index_table_begin(&subjects->table, subjects->merge->out, count_max(subjects));
+    begin_sources(subjects);
+    merge_all(subjects);
+}
+
 void index_file_merge_subjects(IndexFileMerge *merge) {
     Subjects *subjects = mem_zalloc(sizeof *subjects);
 
     subjects->merge = merge;
     subjects->names = index_sort_names(merge->in);
-    find_losses(subjects);
-    find_lasts(subjects);
     find_added(subjects);
-    index_table_begin(&subjects->table, merge->out, count_max(subjects));
-    begin_sources(subjects);
-    merge_all(subjects);
+    const Status status = index_try_blocking(write_subjects, subjects);
+    if (status != OK)
+        merge->out->status = status;
     merge->subject_count = subjects->table.count;
-    index_table_end(&subjects->table);
+    if (subjects->table.out)
+        index_table_end(&subjects->table);
 
+    mem_free(subjects->loss_of);
     for (size_t l = 0; l < merge->base->len; l++)
         index_file_scan_done(&subjects->sources[l].scan);
     vec_done(&subjects->losses);

@@ -315,9 +315,22 @@ static const IndexSuccessor *successor_of(const IndexStack *stack, IndexLookup *
     return known;
 }
 
+void index_stack_recall(const IndexStack *stack, IndexLookup *lookup, size_t page, unsigned i,
+                        IndexFileMessage *out_message) {
+    const uint64_t key = (uint64_t)page * INDEX_FILE_PAGE_SLOTS + i + 1;
+    struct IndexRecent *recent = &lookup->recent[i % INDEX_LOOKUP_RECENT];
+
+    if (recent->key == key) {
+        *out_message = recent->message;
+        return;
+    }
+    index_stack_stored(stack, page, i, out_message);
+    *recent = (struct IndexRecent){key, *out_message};
+}
+
 void index_stack_message(const IndexStack *stack, IndexLookup *lookup, size_t page, unsigned i,
                          IndexFileMessage *out_message) {
-    index_stack_stored(stack, page, i, out_message);
+    index_stack_recall(stack, lookup, page, i, out_message);
     if (stack->len == 1 || out_message->subject == INDEX_FILE_NO_SUBJECT ||
         !index_stack_is_stale(stack, out_message->subject))
         return;

@@ -69,12 +69,18 @@ uint64_t index_stack_read_places(IndexFolder folder, const IndexLayout *layout, 
 
 /* ---- messages ---- */
 
-/* Remembers the current entries of stale subjects. Zero-initialised is empty. It belongs to one
- * stack and one thread. */
+enum { INDEX_LOOKUP_RECENT = 8 };
+
+/* Remembers the current entries of stale subjects, and the last messages. Zero-initialised is
+ * empty. It belongs to one stack and one thread. */
 typedef struct IndexLookup {
     struct IndexSuccessor *known;
     uint32_t mask;
     Buf text;
+    struct IndexRecent {
+        uint64_t key; /* 0 = free */
+        IndexFileMessage message;
+    } recent[INDEX_LOOKUP_RECENT];
 } IndexLookup;
 void index_lookup_done(IndexLookup *lookup);
 
@@ -104,6 +110,9 @@ void index_stack_message(const IndexStack *stack, IndexLookup *lookup, size_t pa
                          IndexFileMessage *out_message);
 /* The same without that look-up: the subject may be stale, and then a next of 0 may be wrong. */
 void index_stack_stored(const IndexStack *stack, size_t page, unsigned i,
+                        IndexFileMessage *out_message);
+/* The same, for a message that may be asked for several times in a row. */
+void index_stack_recall(const IndexStack *stack, IndexLookup *lookup, size_t page, unsigned i,
                         IndexFileMessage *out_message);
 /* As index_file_prefetch_message and index_file_page_places. */
 void index_stack_prefetch_message(const IndexStack *stack, size_t page, unsigned i, unsigned step);

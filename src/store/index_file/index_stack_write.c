@@ -8,6 +8,7 @@
 #include "store/format/path.h"
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_positions.h"
+#include "store/index_file/index_try.h"
 
 /* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
 enum { PATCH_WEIGHT = 32 };
@@ -25,6 +26,24 @@ static bool is_needed(const IndexStack *base, uint64_t base_end, IndexEdit *edit
                        edit->seq % INDEX_FILE_PAGE_SLOTS, &written);
     edit->next = index_file_next_below(edit->seq, edit->next, base_end);
     return edit->size != written.size || edit->next != written.next;
+}
+
+/* The first reads of the files that stay, which nobody verifies: those of is_needed, and those that
+ * the next stack's owner makes at once. */
+static void read_kept(void *cookie) {
+    const IndexInput *in = cookie;
+    IndexCleanup cleanup;
+    Buf prefix = {0};
+
+    for (size_t i = 0; i < in->changes.edits.len; i++) {
+        IndexEdit edit = in->changes.edits.at[i];
+        (void)is_needed(in->base, UINT64_MAX, &edit);
+    }
+    index_cleanup_push(&cleanup, &prefix);
+    for (size_t l = 0; l < in->base->len; l++)
+        index_file_common_prefix(in->base->levels[l].file, &prefix);
+    index_cleanup_pop(&cleanup);
+    buf_done(&prefix);
 }
 
 /* What it would be if all files stayed. */
@@ -153,12 +172,15 @@ static size_t plan(const IndexInput *in, IndexLayout *layout) {
 Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     IndexLayout layout = {0};
     IndexFile *file;
+    Status status = input->base ? index_try_blocking(read_kept, (void *)(uintptr_t)input) : OK;
+    if (status != OK)
+        return status;
     const size_t kept = input->base ? plan(input, &layout) : 0;
     char *path = index_folder_path(input->folder, input->generation);
 
     layout.files.at[kept] = input->generation;
     layout.files.len = kept + 1;
-    Status status =
+    status =
         input->folder.store_dir ? index_positions_remove(input->folder, input->generation) : OK;
     if (status == OK)
         status = index_file_write(path, input, kept);

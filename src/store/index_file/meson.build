@@ -18,6 +18,7 @@ store_sources += files(
   'index_stack.c',
   'index_stack_write.c',
   'index_table.c',
+  'index_try.c',
   'index_writer.c',
 )
 store_tests += files(

@@ -25,6 +25,7 @@ typedef struct LogOptions {
     uint64_t sync_interval_ns; /* 0 = sync before each acknowledgement (default) */
     CipherOptions cipher;      /* its keys are needed until log_open_dir returned */
     struct Offload *offload;   /* for log_reader_fetch; NULL: it reads at once */
+    struct Offload *readers;   /* takes its place for reads that clients wait for; may be NULL */
     struct AtomicCount *recovered,
         *to_recover;                    /* segments, while log_recover runs; NULL: not told */
     bool is_read_ahead;                 /* log_recover has a thread that reads what comes next */

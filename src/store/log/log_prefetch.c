@@ -105,14 +105,17 @@ static void done(Worker *here, OffloadJob *job) {
     prefetch->rest_until_ns = here->now_ns + (uint64_t)ROUND_PAUSE_S * NS_PER_S;
 }
 
+bool log_prefetch_has_room(const LogPrefetch *prefetch) {
+    return log_bytes_used(prefetch->log) <= prefetch->ram_bytes / RAM_PARTS;
+}
+
 void log_prefetch_on_miss(LogPrefetch *prefetch, uint64_t now_ns) {
     if (prefetch->is_running || now_ns < prefetch->rest_until_ns || !prefetch->log->options.offload)
         return;
     if (now_ns - prefetch->missed_ns > (uint64_t)MISS_PAUSE_MS * NS_PER_MS)
         prefetch->misses = 0;
     prefetch->missed_ns = now_ns;
-    if (++prefetch->misses < MISSES ||
-        log_bytes_used(prefetch->log) > prefetch->ram_bytes / RAM_PARTS)
+    if (++prefetch->misses < MISSES || !log_prefetch_has_room(prefetch))
         return;
     prefetch->is_running = true;
     prefetch->segment = 0;

@@ -13,5 +13,8 @@ LogPrefetch *log_prefetch_new(const Log *log, Worker *home, uint64_t ram_bytes);
 /* After offload was stopped. */
 void log_prefetch_free(LogPrefetch *prefetch);
 
+/* False: the log is too large for the memory, so what is read in advance would only take the disk's
+ * time, and push index blocks out of the page cache. */
+bool log_prefetch_has_room(const LogPrefetch *prefetch);
 /* A single record was not there. now_ns: monotonic. */
 void log_prefetch_on_miss(LogPrefetch *prefetch, uint64_t now_ns);

@@ -151,12 +151,15 @@ void log_reader_fetch(LogReader *reader, LogPosition place, size_t bytes,
     fetch->file_bytes =
         fetch->file ? fetch->file->bytes : UINT64_C(1) << LOG_POSITION_OFFSET_BITS; /* unknown */
     reader_range_bounds(reader, place, bytes, fetch->file_bytes, ahead, &fetch->start, &fetch->end);
-    fetch->prefetch_bytes = ahead ? 0 : READER_AHEAD_BYTES_MIN;
+    fetch->prefetch_bytes =
+        ahead || !log_prefetch_has_room(reader->prefetch) ? 0 : READER_AHEAD_BYTES_MIN;
     if (ahead == 0 && reader->home)
         log_prefetch_on_miss(reader->prefetch, reader->home->now_ns);
     fetch->range = reader_range_memory(reader, fetch->end - fetch->start, &fetch->range_at);
-    if (reader->log->options.offload) {
-        offload_submit(reader->log->options.offload, &fetch->job);
+    const LogOptions *options = &reader->log->options;
+    if (options->offload) {
+        offload_submit(options->readers && !ahead ? options->readers : options->offload,
+                       &fetch->job);
     } else {
         fetch_run(&fetch->job);
         fetch_done(reader->home, &fetch->job);

@@ -166,7 +166,8 @@ static void inspect_meta_group(Inspection *all) {
 
 static bool is_absent(Fault fault) {
     return fault == FAULT_OFFLINE || fault == FAULT_OTHER_STORE || fault == FAULT_NO_ACCOUNT ||
-           fault == FAULT_NOT_TAKEN_OVER || fault == FAULT_DATA_LOST;
+           fault == FAULT_NOT_TAKEN_OVER || fault == FAULT_DATA_LOST ||
+           fault == FAULT_INDEX_UNREADABLE;
 }
 
 static Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {

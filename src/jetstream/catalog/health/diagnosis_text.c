@@ -24,6 +24,8 @@ static const struct {
     [FAULT_NOT_TAKEN_OVER] = {"not_taken_over", "is not taken over yet", "are not taken over yet"},
     [FAULT_DATA_LOST] = {"data_lost", "has lost a part of the only copy",
                          "have lost a part of the only copy"},
+    [FAULT_INDEX_UNREADABLE] = {"index_unreadable", "cannot read its index",
+                                "cannot read its index"},
 };
 
 static const struct {
@@ -196,6 +198,9 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
     write_account_remedy(out, stream);
     if (count_with(stream->awaited, FAULT_DATA_LOST))
         write_loss_remedy(out, stream);
+    if (count_with(stream->awaited, FAULT_INDEX_UNREADABLE))
+        write_names(out, " Check the disk of ", stream->awaited, FAULT_INDEX_UNREADABLE,
+                    " and restart it: it then rebuilds the index from its log.");
     if (count_with(stream->awaited, FAULT_NOT_TAKEN_OVER))
         buf_append_lit(out, " Start Holdwater on the servers that have the files of nats-server. "
                             "If those are lost, delete the stream.");

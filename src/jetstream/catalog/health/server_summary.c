@@ -231,12 +231,18 @@ static void check_replica(JournalGroup *group, void *cookie) {
         add_fault(cookie, group->id, FAULT_CATCHING_UP);
 }
 
+static Fault fault_of_offline(const JournalGroup *group) {
+    if (group->offline != OFFLINE_INDEX_UNREADABLE)
+        return FAULT_DATA_LOST;
+    return journal_is_damaged(group) ? FAULT_CORRUPT : FAULT_INDEX_UNREADABLE;
+}
+
 static void add_offline(Sweep *sweep, const Journal *journal) {
     uint64_t id;
     void *group;
 
     for (size_t at = 0; map64_next(journal_offline_groups(journal), &at, &id, &group);)
-        add_fault(sweep, (uint32_t)id, FAULT_DATA_LOST);
+        add_fault(sweep, (uint32_t)id, fault_of_offline(group));
 }
 
 static void add_holds(Sweep *sweep, const JetStream *js) {

@@ -15,8 +15,9 @@ typedef enum Fault {
     FAULT_DISK,
     FAULT_CATCHING_UP,
     FAULT_NO_LEADER,
-    FAULT_NOT_TAKEN_OVER, /* placeholder.h */
-    FAULT_DATA_LOST,      /* journal/offline.h */
+    FAULT_NOT_TAKEN_OVER,   /* placeholder.h */
+    FAULT_DATA_LOST,        /* journal/offline.h */
+    FAULT_INDEX_UNREADABLE, /* likewise, and no other replica repairs it */
     FAULT_KINDS
 } Fault;
 

@@ -4,6 +4,7 @@
 #include "base/vec.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/object_store.h"
@@ -241,6 +242,16 @@ static void gather_first(Reading *reading) {
     }
 }
 
+static bool has_chunk_blocks(Stream *stream, Slice nuid) {
+    Buf subject = {0};
+    if (!stream->index->base)
+        return true;
+    object_subject_write(&subject, object_store_token(stream), OBJECT_CHUNK, nuid);
+    const bool has_blocks = stream_index_has_subject(stream, buf_slice(&subject), 0);
+    buf_done(&subject);
+    return has_blocks;
+}
+
 static void open_described(Reading *reading, const StoredMsg *description) {
     Arena *turn = reading->stream->group.home->turn;
     ObjectInfo info;
@@ -250,6 +261,11 @@ static void open_described(Reading *reading, const StoredMsg *description) {
                               : object_info_parse_brief(description->payload, turn, &info);
     if (status != OK) {
         fail(reading, (ObjectResult){OBJECT_CORRUPT, LIT("The object's description is invalid.")});
+        return;
+    }
+    if (info.size && !has_chunk_blocks(reading->stream, info.nuid)) {
+        reading->lookups--;
+        stream_index_wait(reading->stream, &reading->wait);
         return;
     }
     object_info_set_message(&info, description->seq, description->time_ns);
@@ -280,8 +296,20 @@ static void open_described(Reading *reading, const StoredMsg *description) {
     gather_first(reading);
 }
 
+static void find_descriptions(void *cookie) {
+    const Reading *reading = cookie;
+    (void)current_description(reading);
+    if (reading->version_id > VERSION_NULL)
+        (void)noncurrent_description(reading, reading->version_id);
+}
+
 static void look_up(Reading *reading) {
     StoredMsg msg;
+    if (reading->stream->index->base &&
+        !stream_index_try(reading->stream, find_descriptions, reading)) {
+        stream_index_wait(reading->stream, &reading->wait);
+        return;
+    }
     if (reading->lookups++ == LOOKUPS_MAX) {
         fail(reading, (ObjectResult){.status = OBJECT_NOT_DONE});
         return;

@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/stream/batch/batch_counts.h"
+#include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/purge/delete_marker.h"
@@ -238,7 +239,8 @@ static void propose(Stream *stream, const Record *entry, Slice reply, Trace *tra
                                .pointer = trace};
     if (trace)
         trace_hold(trace);
-    if (stream_decides_early(stream) && !expected_search_is_needed_by_batch(stream, entry)) {
+    if (stream_decides_early(stream) && draft_has_blocks(stream, entry) &&
+        !expected_search_is_needed_by_batch(stream, entry)) {
         stream_expire_quietly(stream, entry->time_ns);
         stream_decide_batch(stream, entry, stream->group.home->turn, &verdict);
     }

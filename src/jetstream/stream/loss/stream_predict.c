@@ -1,6 +1,7 @@
 /* Decides an entry by the state in which it is appended, and changes nothing. */
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_state.h"
+#include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/outcomes.h"
@@ -53,6 +54,9 @@ static void predict_publish(Stream *stream, const Record *draft, EntryOutcome *o
     if (outcome->kind == OUTCOME_QUEUED &&
         condition_of_publish(stream->config, ask) == DEPENDS_ON_NOTHING)
         return;
+    if (condition_of_publish(stream->config, ask) != DEPENDS_ON_NOTHING &&
+        !entry_has_blocks(stream, draft))
+        return;
     Record message = *draft;
     if ((ask && expected_search_is_needed(stream, ask)) || !stream_unwrap(&message, &(uint64_t){0}))
         return;
@@ -64,7 +68,7 @@ static void predict_batch(Stream *stream, const Record *draft, EntryOutcome *out
     BatchVerdict verdict;
     uint64_t sequences = 0;
 
-    if (expected_search_is_needed_by_batch(stream, draft))
+    if (expected_search_is_needed_by_batch(stream, draft) || !entry_has_blocks(stream, draft))
         return;
     if (draft->type == RECORD_BATCH) {
         stream_decide_batch(stream, draft, NULL, &verdict);
@@ -90,7 +94,9 @@ void stream_predict(JournalGroup *group, const Record *draft) {
     else if (record_type_is_batch(draft->type))
         predict_batch(stream, draft, &outcome);
     /* What expires first may change the verdict, like an entry in flight. */
-    if (is_next && outcome.verdict && stream_first_due(stream) <= draft->time_ns) {
+    if (is_next && outcome.verdict &&
+        (!expiry_has_blocks(stream, draft->time_ns, 0) ||
+         stream_first_due(stream) <= draft->time_ns)) {
         const EntryOutcome start = {outcome.index, outcome.base, 0, group->id, OUTCOME_NEXT, 0};
         journal_note_outcome(stream->js->journal, &start);
         outcome.kind = OUTCOME_QUEUED;

@@ -2,6 +2,7 @@
 
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/object/object_state.h"
 #include "proto/bucket.h"
@@ -83,6 +84,8 @@ static void prefetch_next(ChunkWalk *walk) {
     const uint64_t end = walk->offset + walk->left;
     uint64_t seq = walk->cursor.seq, offset = walk->cursor.offset, fetched = 0;
     for (unsigned n = 0; n < PREFETCH_LOOKS && seq && offset < end; n++) {
+        if (!stream_index_has_message(walk->stream, seq))
+            return;
         const MsgSlot *slot = msg_index_get(index, seq);
         const uint64_t place = slot->place & ~MSG_REF, next = subject_chain_next(index, seq, slot);
         offset += slot->size & MSG_LEN_MASK;
@@ -157,13 +160,22 @@ static Step read_chunk(ChunkWalk *walk, uint64_t next_seq, ChunkTake *take, Wait
     return goes_on || walk->left == 0 ? (Step){0} : last_step(WALK_PAUSED);
 }
 
+static WalkEnd wait_for_block(const ChunkWalk *walk, Wait *wait) {
+    stream_index_wait(walk->stream, wait);
+    return WALK_FETCHING;
+}
+
 WalkEnd chunk_walk_run(ChunkWalk *walk, ChunkTake *take, Wait *wait) {
     ASSERT_HOME(&walk->stream->group);
+    if (walk->left && !stream_index_has_subject(walk->stream, buf_slice(&walk->subject), 0))
+        return wait_for_block(walk, wait);
     if (walk->left && (walk->cursor.offset > walk->offset || !has_same_chunks(walk)))
         return WALK_CHANGED;
     for (unsigned spent = 0; walk->left;) {
         if (spent >= SKIPS_PER_RUN)
             return WALK_PAUSED;
+        if (!stream_index_has_message(walk->stream, walk->cursor.seq))
+            return wait_for_block(walk, wait);
         const MsgSlot *slot = slot_at_cursor(walk);
         if (!slot)
             return WALK_CHANGED;

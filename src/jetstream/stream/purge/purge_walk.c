@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/message/page_filter.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/purge/page_drop.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
@@ -13,6 +14,7 @@ enum {
     SUBJECTS_PER_STEP = 16 * STREAM_DROPS_PER_TURN,
     /* A sweep passes so many messages in the time that one single removal takes. */
     SWEEP_SHARE = 128,
+    WAITS_MAX = 64, /* for the blocks of one page; then the worker reads them */
 };
 
 typedef enum PurgePhase { PURGE_NEW, PURGE_COUNT, PURGE_FOLLOW, PURGE_SWEEP } PurgePhase;
@@ -36,6 +38,11 @@ struct PurgeWalk {
     uint64_t subjects_per_step;
     PageFilter *pages; /* NULL without a filter */
     PageDrop *drop;
+    bool may_wait;
+    unsigned waits;
+    bool is_counted;
+    MsgBits bits;    /* of the page that is swept */
+    PageWork budget; /* of this step */
     char text[];
 };
 
@@ -76,6 +83,16 @@ static void note_purged(PurgeWalk *walk, uint64_t count) {
     walk->result.purged += count;
 }
 
+/* False: the entry waits for the disk. */
+static bool look_up(PurgeWalk *walk, IndexLookups *lookups) {
+    if (walk->may_wait && stream_index_try(walk->stream, lookups, walk))
+        return true;
+    if (walk->may_wait && !stream_index_may_apply(walk->stream, false))
+        return false;
+    lookups(walk);
+    return true;
+}
+
 /* ---- counting ---- */
 
 static bool are_few(const PurgeWalk *walk) {
@@ -87,14 +104,14 @@ static bool add_subject(void *cookie, SubjectId id, SubjectEntry *entry) {
     Matches *matches = &walk->matches;
     const Stream *stream = walk->stream;
 
+    if (walk->below && walk->keep) /* first, as its look-ups may abandon the step */
+        matches->beyond +=
+            subject_chain_count(stream->index, &stream->subjects, id, entry, walk->below);
     matches->count += entry->count;
     if (!matches->from || entry->first < matches->from)
         matches->from = entry->first;
     if (are_few(walk))
         ttl_queue_push(&matches->firsts, 0, entry->first);
-    if (walk->below && walk->keep)
-        matches->beyond +=
-            subject_chain_count(stream->index, &stream->subjects, id, entry, walk->below);
     return true;
 }
 
@@ -126,6 +143,11 @@ static bool count_matches(PurgeWalk *walk) {
                                    walk) == SCAN_WHOLE;
 }
 
+static void count_some(void *cookie) {
+    PurgeWalk *walk = cookie;
+    walk->is_counted = count_matches(walk);
+}
+
 /* ---- few messages ---- */
 
 static void queue_next(PurgeWalk *walk, uint64_t seq, const MsgSlot *slot) {
@@ -138,6 +160,9 @@ static bool follow_chains(PurgeWalk *walk) {
     TtlQueue *firsts = &walk->matches.firsts;
     for (unsigned n = 0; firsts->len && n < STREAM_DROPS_PER_TURN; n++) {
         const uint64_t seq = firsts->heap[0].seq;
+        if (walk->may_wait &&
+            !stream_index_may_apply(walk->stream, stream_index_has_message(walk->stream, seq)))
+            return false;
         const MsgSlot *slot = msg_index_get(walk->stream->index, seq);
         ttl_queue_pop(firsts);
         if (!slot)
@@ -163,28 +188,53 @@ static void begin_sweep(PurgeWalk *walk) {
     walk->phase = PURGE_SWEEP;
 }
 
+static void filter_page(void *cookie) {
+    PurgeWalk *walk = cookie;
+    MsgBits bits = walk->bits;
+    page_filter_apply(walk->pages, &bits, &walk->budget);
+    walk->bits = bits;
+}
+
+/* False: the entry waits for the disk. */
+static bool has_page(PurgeWalk *walk) {
+    uint64_t page = 0;
+    bool has_all = true;
+
+    if (!walk->may_wait || walk->waits++ == WAITS_MAX)
+        return true;
+    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
+        for (uint64_t rest = walk->bits.words[word]; rest; rest &= rest - 1)
+            has_all &=
+                stream_index_has_next(walk->stream, msg_bits_seq(&walk->bits, word, rest), &page);
+    return stream_index_may_apply(walk->stream, has_all);
+}
+
 /* False: no message is left to remove. */
-static bool sweep_page(PurgeWalk *walk, PageWork *budget) {
-    MsgBits bits;
-    if (!msg_index_bits_from(walk->stream->index, walk->matches.from, &bits))
+static bool sweep_page(PurgeWalk *walk) {
+    if (!msg_index_bits_from(walk->stream->index, walk->matches.from, &walk->bits))
         return false;
-    walk->matches.from = msg_bits_last(&bits) + 1;
-    if (walk->pages)
-        page_filter_apply(walk->pages, &bits, budget);
+    const uint64_t end = msg_bits_last(&walk->bits) + 1;
+    if ((walk->pages && !look_up(walk, filter_page)) || !has_page(walk)) {
+        walk->budget = 0;
+        return true;
+    }
+    walk->waits = 0;
+    walk->matches.from = end;
+    MsgBits bits = walk->bits;
     unsigned count = msg_bits_count(&bits);
     for (; count && !removes(walk, count, msg_bits_last(&bits)); count--) {
         walk->result.first_kept = msg_bits_last(&bits);
         msg_bits_clear(&bits, walk->result.first_kept);
     }
-    page_drop_add(walk->drop, &bits, budget);
+    page_drop_add(walk->drop, &bits, &walk->budget);
     note_purged(walk, count);
     return walk->matches.count && !walk->result.first_kept;
 }
 
 static bool sweep(PurgeWalk *walk) {
     bool has_more = true;
-    for (PageWork budget = STEP_WORK; has_more && budget > 0;)
-        has_more = sweep_page(walk, &budget);
+    for (walk->budget = STEP_WORK; has_more && walk->budget > 0;)
+        has_more = sweep_page(walk);
     page_drop_flush(walk->drop);
     return !has_more;
 }
@@ -210,7 +260,7 @@ static bool step(PurgeWalk *walk) {
         begin_count(walk);
     }
     if (walk->phase == PURGE_COUNT) {
-        if (!count_matches(walk))
+        if (!look_up(walk, count_some) || !walk->is_counted)
             return false;
         if (are_few(walk))
             walk->phase = PURGE_FOLLOW;
@@ -220,7 +270,8 @@ static bool step(PurgeWalk *walk) {
     return walk->phase == PURGE_FOLLOW ? follow_chains(walk) : sweep(walk);
 }
 
-bool purge_walk_step(PurgeWalk *walk) {
+bool purge_walk_step(PurgeWalk *walk, bool may_wait) {
+    walk->may_wait = may_wait && walk->stream->index->base;
     StreamParts *parts = walk->stream->parts;
     parts->paused_walk = NULL;
     if (step(walk))

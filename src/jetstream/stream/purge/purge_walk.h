@@ -13,8 +13,9 @@ PurgeWalk *purge_walk_new(Stream *stream, Slice filter, uint64_t below_seq, uint
 /* NULL-safe. */
 void purge_walk_free(PurgeWalk *walk);
 
-/* Does about as much work as STREAM_DROPS_PER_TURN single removals. True when it is over. */
-bool purge_walk_step(PurgeWalk *walk);
+/* Does about as much work as STREAM_DROPS_PER_TURN single removals. True when it is over. With
+ * may_wait it stops at an index block that is not in memory (stream_index_may_apply). */
+bool purge_walk_step(PurgeWalk *walk, bool may_wait);
 /* Something else is about to remove seq between two steps: acks need no entry in a memory stream.
  */
 void purge_walk_on_removed(PurgeWalk *walk, uint64_t seq, const MsgSlot *slot);
@@ -25,3 +26,7 @@ typedef struct PurgeResult {
     bool has_dropped_all; /* it emptied the stream at once, which moved all consumers to the end */
 } PurgeResult;
 PurgeResult purge_walk_result(const PurgeWalk *walk);
+
+/* Ends the purge entry that is applied in part, if any: the stream's state will not be used again.
+ */
+void stream_abandon_purge(Stream *stream);

@@ -1,11 +1,14 @@
 /* The follower stores the chunks of a fill. Limits do not apply: the leader has applied them. */
 #include "base/bytes.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/batch/txn_state.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_erase.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/maintenance/erase.h"
 #include "journal/retire.h"
@@ -16,6 +19,12 @@ Status stream_fill_reset(Stream *stream) {
     StreamParts *parts = stream->parts;
     if (parts->build)
         return ERR_BUSY;
+    if (stream_index_is_lost(stream)) { /* it may have stopped within an entry */
+        if (stream->jobs)
+            stream_jobs_free(stream);
+        expected_search_free(stream);
+        consumer_set_forget_prepared(stream->consumers);
+    }
     if (stream->unseen) /* only then: it reads the index files, which may be what is damaged */
         stream_settle_places(stream);
     if (stream->leases)
