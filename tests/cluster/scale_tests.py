@@ -165,8 +165,6 @@ def a_server_that_is_removed_hands_its_streams_over_and_a_new_one_fills_the_gap(
         messages = create_filled(wire, "ALL", 3)
         create_filled(wire, "ONE", 1, ["on:n1"])
         configure(wire, "UPDATE", "ONE", 1)
-        administer(cluster["n2"], "SERVER.EVACUATE", {"peer": "n2"})
-        until_on(wire, "ALL", "n1 n3")
         with cluster["n2"].wire(**SYSTEM) as system:
             system.sub("$JS.EVENT.ADVISORY.SERVER.REMOVED")
             ask(system, "SERVER.REMOVE", {"peer": "n1"})

@@ -1,5 +1,6 @@
 /* Scenarios with an operator or far servers. */
 #include "cluster_copies.h"
+#include "cluster_healing.h"
 #include "cluster_operator.h"
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
@@ -106,7 +107,6 @@ static void second_voter_lacks_its_promotion(void) {
 
 /* B does not hear the meta leader, so its catalog does not learn that its replica goes. */
 static void removed_replica_is_asked(void) {
-    char body[32];
     begin(3);
     for (c = 0; !leads_catalog(c);)
         c++;
@@ -114,8 +114,7 @@ static void removed_replica_is_asked(void) {
     b = next_replica(a);
     const JournalGroup *group = &server_stream(b, book->name)->group;
     link_sim_cut(c, b, true);
-    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", b);
-    (void)client_ask(a, NULL, "$JS.API.SERVER.EVACUATE", body);
+    healing_evacuate_as_level_10(b);
     for (uint64_t until_ms = world.now_ms + SETTLE_MS, before = group->index_applied;
          group->index_applied == before; world_step(1))
         if (world.now_ms > until_ms)

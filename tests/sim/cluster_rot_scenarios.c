@@ -1,5 +1,6 @@
 /* Runs in which single records rot, and other replicas have them whole. */
 #include "cluster_damage.h"
+#include "cluster_healing.h"
 #include "cluster_stage.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
@@ -394,13 +395,11 @@ static void absent_peer_is_removed_beside_rot(void) {
 
 /* No server is spare, so no fill reads the messages. C gets its replica back afterwards. */
 static void evacuated_server_has_the_whole_copy(void) {
-    char body[32];
     begin_with_old_replicas(3, 3);
     give_lead_to(pick(2) ? a : c);
     rot_message(a, book->at[20]);
     rot_message(b, book->at[20]);
-    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", c);
-    must(client_ask(a, NULL, "$JS.API.SERVER.EVACUATE", body), "an evacuation");
+    healing_evacuate_as_level_10(c);
     world_run(SETTLE_MS);
     if (server_stream(c, book->name))
         seed_fail("the evacuated server keeps its replica");

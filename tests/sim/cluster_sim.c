@@ -14,6 +14,7 @@
 #include "cluster_failover.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
+#include "cluster_healing.h"
 #include "cluster_object_clients.h"
 #include "cluster_operator.h"
 #include "cluster_regions.h"
@@ -31,6 +32,7 @@
 enum {
     STEPS = 200,
     OBJECT_SEEDS_ONE_IN = 4,
+    HEALING_SEEDS_ONE_IN = 9,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -45,6 +47,7 @@ typedef struct Theme {
     bool has_removal; /* the victim is removed from the cluster, and joins with an empty store */
     bool has_rescue;  /* all servers but the victim lose their stores */
     bool has_wrong_clock; /* the clock of server 0 is off by days, now and then */
+    bool has_evacuations; /* if the seed has healing */
 } Theme;
 
 static const Theme themes[] = {
@@ -62,6 +65,7 @@ static unsigned fault_kinds; /* a bit each */
 static bool is_rescuing, has_ambushes;
 static unsigned victim;  /* a server */
 static bool has_objects; /* S3 clients run beside those of streams */
+static bool has_healing; /* servers flap and are healed, and the cluster is balanced */
 static Book *bucket;     /* theirs, once it exists */
 
 static bool has_bucket(void) {
@@ -108,8 +112,9 @@ Book *cluster_make_jumping_book(unsigned replicas) {
 }
 
 void cluster_finish(void) {
+    healing_configure(0, 0); /* the audit needs leaders that stay */
     fault_heal_all();
-    watch_until_settled(world.has_damage || theme.has_moves ? REPAIR_MS : SETTLE_MS);
+    watch_until_settled(world.has_damage || theme.has_moves || has_healing ? REPAIR_MS : SETTLE_MS);
     transfers_audit();
     watch_audit();
     regions_audit();
@@ -270,6 +275,8 @@ static void step(void) {
         set_wrong_clock();
     if (regions_are_used() && pick(25) == 0)
         regions_do_anything(theme.has_moves ? book : NULL);
+    if (has_healing && pick(12) == 0)
+        healing_do_anything(theme.has_evacuations, use_any);
     if (has_bucket() && pick(25) == 0)
         disturb_bucket(n);
     use_bucket();
@@ -572,7 +579,8 @@ static void run_faults(void) {
         world.keeps_unsynced = true;
     }
     choose_world();
-    bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
+    theme.has_evacuations = true;
+    bool needs_spare = has_healing || (theme.has_moves && (theme.has_damage || theme.has_removal));
     if (seed_now / 2 % REGIONS_SEEDS_ONE_IN == 1 && !theme.has_rescue)
         regions_choose(theme.has_damage || theme.has_removal || theme.has_wrong_clock);
     world_begin(regions_are_used() ? SERVERS_MAX
@@ -619,12 +627,21 @@ static void run_faults(void) {
 static void run_any_faults(void) {
     const unsigned percent = pick(100);
 
+    has_healing |= seed_now % HEALING_SEEDS_ONE_IN == 0;
+    if (has_healing)
+        healing_configure(1000 + pick(2) * pick(3000), 1000 + pick(4000));
     if (percent < 25)
         cluster_run_failovers();
     else if (percent < 35)
         cluster_run_operator();
     else
         run_faults();
+}
+
+void cluster_run_with_healing(void) {
+    has_healing = true;
+    has_objects = pick(OBJECT_SEEDS_ONE_IN) == 0;
+    run_any_faults();
 }
 
 void cluster_run_with_objects(void) {

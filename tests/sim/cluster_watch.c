@@ -7,6 +7,7 @@
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_followers.h"
+#include "cluster_healing.h"
 #include "cluster_regions.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
@@ -175,6 +176,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
 }
 
 void watch_worker(unsigned n, Worker *worker) {
+    healing_watch(n, worker);
     LIST_FOR_EACH(link, &worker->journal->replicas) {
         const Replica *replica = CONTAINER_OF(link, Replica, link);
         if (replica_is_incomplete(replica) && !world.servers[n].is_failed)
@@ -286,7 +288,7 @@ static const char *trouble_of_catalog(void) {
         if (group->index_applied != first->index_last)
             return "has a replica that is behind";
     }
-    return NULL;
+    return healing_undo_evacuations() ? "has an evacuated server" : NULL;
 }
 
 static void tell_replicas(void) {

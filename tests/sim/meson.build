@@ -88,6 +88,8 @@ if has_clusters
     'cluster_erase_scenarios.c',
     'cluster_faults.c',
     'cluster_handoff_scenarios.c',
+    'cluster_healing.c',
+    'cluster_healing_scenarios.c',
     'cluster_copies.c',
     'cluster_followers.c',
     'cluster_host_scenarios.c',

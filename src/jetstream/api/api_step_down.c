@@ -4,6 +4,7 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/meta/step_down.h"
+#include "jetstream/catalog/plan/leader_balance.h"
 #include "jetstream/consumer/hosting.h"
 
 typedef struct StepDownRequest {
@@ -66,13 +67,21 @@ static JournalGroup *group_of(ApiCall *call) {
     return stream ? &stream->group : NULL;
 }
 
+static Status hand_over(JetStream *js, JournalGroup *group, uint32_t preferred) {
+    const Status status = step_down(js, group, preferred);
+
+    if (status == OK && group->id)
+        leader_balance_exempt(js, group->id, journal_term(group) + 1);
+    return status;
+}
+
 static void on_tags_matched(Worker *here, Mail *mail) {
     TagsMail *tags = CONTAINER_OF(mail, TagsMail, mail);
     ApiCall *call = tags->call;
 
     api_attach(call, here);
     JournalGroup *group = group_of(call);
-    reply(call, group && tags->server ? step_down(call->js, group, tags->server) : ERR_NOT_FOUND);
+    reply(call, group && tags->server ? hand_over(call->js, group, tags->server) : ERR_NOT_FOUND);
     mem_free(tags);
 }
 
@@ -117,12 +126,14 @@ static void step_down_by_name(ApiCall *call, const GroupView *view, Slice name) 
     for (size_t i = 0; i < view->count; i++)
         if (slice_equal(view->peers[i].name, name))
             peer = &view->peers[i];
+    if (peer && peer->is_self && group_of(call)->id)
+        leader_balance_exempt(call->js, group_of(call)->id, journal_term(group_of(call)));
     if (!peer)
         refuse_preferred(call, name, "not known");
     else if (peer->is_self)
         refuse_preferred(call, name, "is already leader");
     else
-        reply(call, step_down(call->js, group_of(call), replica_server(peer->replica)));
+        reply(call, hand_over(call->js, group_of(call), replica_server(peer->replica)));
 }
 
 static void answer(ApiCall *call) {
@@ -140,7 +151,7 @@ static void answer(ApiCall *call) {
     else if (!is_in_cluster(call->js, 0, request.cluster))
         reply(call, ERR_NOT_FOUND);
     else
-        reply(call, step_down(call->js, group_of(call), 0));
+        reply(call, hand_over(call->js, group_of(call), 0));
 }
 
 void api_on_stream_step_down(ApiCall *call) {
@@ -176,7 +187,7 @@ static bool lead_away(Stream *stream, const GroupView *view, size_t replicas, Sl
     for (size_t i = 0; i < view->count; i++) {
         const PeerView *next = &view->peers[i];
         if (!next->is_unfit && !is_shown_on(*view, next->name, replicas, peer) &&
-            step_down(stream->js, &stream->group, replica_server(next->replica)) == OK)
+            hand_over(stream->js, &stream->group, replica_server(next->replica)) == OK)
             return true;
     }
     return false;

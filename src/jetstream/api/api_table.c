@@ -5,6 +5,7 @@
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/keys/key_api.h"
+#include "jetstream/catalog/plan/balance_request.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/txn.h"
 #include "jetstream/lifecycle/stream_offline.h"
@@ -103,6 +104,10 @@ static const ApiEndpoint endpoints[] = {
      LIT("meta_rescue_response"), NO_FIELDS, catalog_on_meta_rescue},
     {LIT("META.FAILOVER"), 0, 0, API_BODY_REQUIRED, API_ANYWHERE, API_SYSTEM | API_QUIET,
      LIT("hw_failover_response"), NO_FIELDS, catalog_on_failover},
+    {LIT("META.BALANCE.PLAN"), 0, 0, API_BODY_EMPTY, API_CATALOG, API_SYSTEM | API_QUIET,
+     LIT("hw_balance_plan_response"), NO_FIELDS, catalog_on_balance_plan},
+    {LIT("META.BALANCE.MOVE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_SYSTEM | API_QUIET,
+     LIT("hw_balance_move_response"), NO_FIELDS, catalog_on_balance_move},
     {LIT("SERVER.REMOVE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_CLUSTER | API_SYSTEM,
      LIT("meta_server_remove_response"), NO_FIELDS, catalog_on_server_remove},
     {LIT("SERVER.EVACUATE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_CLUSTER | API_SYSTEM,

@@ -11,6 +11,7 @@
 #include "jetstream/catalog/health/diagnosis_log.h"
 #include "jetstream/catalog/keys/stored_key.h"
 #include "jetstream/catalog/meta/members.h"
+#include "jetstream/catalog/plan/server_load.h"
 #include "jetstream/catalog/route/leads.h"
 #include "jetstream/catalog/stream_buckets.h"
 #include "jetstream/config/read_replicas.h"
@@ -44,6 +45,7 @@ typedef enum CatalogMessageType {
     CATALOG_RESCUE = 61,         /* meta_rescue.c */
     CATALOG_ASK_MEMBERSHIP = 62, /* membership.h */
     CATALOG_MEMBERSHIP = 63,
+    CATALOG_CHOSEN_LEADER = 70, /* leader_balance.h */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -79,7 +81,8 @@ typedef struct Asset {
     int64_t created_ns;
     StreamConfig *config; /* the catalog's own copy */
     Assignment assignment;
-    uint64_t bytes; /* of one replica, as its leader has last told (stream_sizes.h) */
+    uint64_t bytes;       /* of one replica, as its leader has last told (stream_sizes.h) */
+    uint64_t chosen_term; /* the last one whose leader an operator has chosen */
     /* While the assignment changes (reassign.h). */
     StreamConfig *origin;           /* the config that a cancel goes back to; may be NULL */
     Link unsettled;                 /* in catalog->unsettled */
@@ -140,6 +143,7 @@ struct Catalog {
     bool has_changed_members;  /* its state needs a release of level 2 */
     Map64 by_group;            /* group -> Asset, of those in assets */
     Map64 single_copies;       /* likewise, of those whose config has one replica */
+    Map64 changing;            /* likewise, of those whose assignment has a change */
     Leads leads;               /* of streams with several replicas */
     List asks;                 /* RemoteAsk */
     uint64_t last_ask;         /* its number */
@@ -176,6 +180,7 @@ typedef struct Proposal {
     uint64_t replica_bytes;         /* Asset.bytes */
     int64_t replica_reserve;        /* of each new replica, */
     uint32_t servers[ASSIGNED_MAX]; /* on these servers */
+    uint8_t marks[ASSIGNED_MAX];
     size_t server_count;
 } Proposal;
 
@@ -324,35 +329,7 @@ void catalog_remove_others(Catalog *catalog, const Map64 *kept);
  * brings. */
 ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_t bytes,
                         AssetFacts *facts);
-typedef struct PlacementGoal {
-    Slice account; /* servers on which it has JetStream are preferred; empty: none are */
-    size_t count;
-    uint32_t kept[ASSIGNED_MAX]; /* servers that are chosen first, if they suit */
-    size_t kept_count;
-    bool keeps_all;     /* or not */
-    uint32_t avoided;   /* 0: none */
-    bool takes_offline; /* as in PlacementAsk */
-    /* In a super-cluster, unless the config names a cluster: a server of the cluster to choose
-     * from, 0 for this one; and whether another cluster will do if that has too few servers. */
-    uint32_t cluster_of;
-    bool may_overflow;
-    /* A server without room for so many bytes gets no new replica. With 0, as in a repair, one
-     * without room for the stream is a last resort. */
-    uint64_t needed_bytes;
-} PlacementGoal;
-/* goal->count servers for replicas of a stream. The error's text is in the turn's arena. */
-ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
-                        const PlacementGoal *goal, uint32_t *out_servers);
-/* assignment_want for chosen servers. In a super-cluster later changes stay in their cluster. */
-bool catalog_want(const Catalog *catalog, Assignment *assignment, const uint32_t *servers,
-                  size_t count);
 /* What the catalog has assigned to a server, and is about to. */
-typedef struct ServerLoad {
-    uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */
-    uint32_t firsts;   /* streams whose first replica it has: that one leads a new stream */
-    uint64_t taken[2]; /* by Storage: of each replica its size, or its reservation if larger */
-    Reserves reserves;
-} ServerLoad;
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
 /* Each server of the asset can reserve so many bytes more. */
 bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes);
@@ -360,7 +337,7 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
 bool catalog_may_grow(const Catalog *catalog, const Asset *asset, uint64_t bytes);
 void catalog_free_loads(Catalog *catalog);
 /* Adds (1) or subtracts (-1) the asset's replicas to or from the loads of their servers. */
-void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change);
+void catalog_count_replicas(Catalog *catalog, Asset *asset, int change);
 /* The same for those that a proposal adds, or streams that come together would go to one server. */
 void catalog_count_proposed(Catalog *catalog, const Proposal *proposal, int change);
 

@@ -13,6 +13,7 @@
 #include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/placeholder.h"
+#include "jetstream/catalog/plan/catalog_assign.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
 #include "jetstream/catalog/tombstones.h"
@@ -137,7 +138,7 @@ static Assignment assign_to(const Catalog *catalog, const StreamConfig *config, 
     Assignment assignment = {.cluster_of = cluster_of};
 
     (void)assignment_want(&assignment, &reader, 1);
-    if (!api_failed(catalog_choose(catalog, config, &goal, &chosen)) && chosen != reader)
+    if (!api_failed(catalog_choose(catalog, NULL, config, &goal, &chosen)) && chosen != reader)
         assignment.evacuated = reader;
     return assignment;
 }

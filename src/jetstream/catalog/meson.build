@@ -1,7 +1,8 @@
 # Which streams exist, with which config, and on which servers and workers they live. Creates and
 # deletes them. In a cluster it is the meta group: members, placement, scaling and rescue. May
 # include lifecycle/ and what is below it.
-# meta/: The meta group: bootstrap, members, placement, scaling and rescue.
+# meta/: The meta group: bootstrap, members, scaling and rescue.
+# plan/: Where replicas and leaders should be: placement, healing, evacuation and balance.
 # route/: Which worker or server answers a request, and how it gets there.
 # health/: What operators are told of the cluster.
 # failover/: Moves all streams of one cluster to another, planned or forced.
@@ -54,7 +55,6 @@ jetstream_sources += files(
   'keys/s3_ports.c',
   'keys/stored_key.c',
   'meta/barrier.c',
-  'meta/catalog_assign.c',
   'meta/catalog_cluster.c',
   'meta/catalog_join.c',
   'meta/catalog_neighbours.c',
@@ -75,7 +75,6 @@ jetstream_sources += files(
   'meta/meta_seat.c',
   'meta/meta_view.c',
   'meta/min_replicas.c',
-  'meta/placement.c',
   'meta/read_placement.c',
   'meta/read_request.c',
   'meta/reassign.c',
@@ -91,6 +90,14 @@ jetstream_sources += files(
   'meta/stream_sizes.c',
   'meta/super_cluster.c',
   'meta/unfit.c',
+  'plan/balance_plan.c',
+  'plan/balance_request.c',
+  'plan/catalog_assign.c',
+  'plan/leader_balance.c',
+  'plan/placement.c',
+  'plan/plan_status.c',
+  'plan/planner.c',
+  'plan/upkeep.c',
   'route/call_route.c',
   'route/catalog_hold.c',
   'route/catalog_lead.c',
@@ -110,7 +117,8 @@ jetstream_tests += files(
   'meta/disk_watch_test.c',
   'meta/founding_test.c',
   'meta/membership_step_test.c',
-  'meta/placement_test.c',
+  'plan/placement_test.c',
+  'plan/planner_test.c',
 )
 world_tests += files(
   'catalog_test.c',

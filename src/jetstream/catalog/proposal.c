@@ -28,8 +28,10 @@ void proposal_assign(Catalog *catalog, Proposal *proposal, const Assignment *nex
                      const Assignment *before) {
     for (size_t i = 0; i < next->count; i++) {
         uint32_t server = replica_server(next->replicas[i]);
-        if (!before || assignment_find(before, server) < 0)
-            proposal->servers[proposal->server_count++] = server;
+        if (before && assignment_find(before, server) >= 0)
+            continue;
+        proposal->marks[proposal->server_count] = next->marks[i];
+        proposal->servers[proposal->server_count++] = server;
     }
     catalog_count_proposed(catalog, proposal, 1);
 }

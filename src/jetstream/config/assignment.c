@@ -58,6 +58,22 @@ bool assignment_only_reads_on(const Assignment *assignment, uint32_t server) {
     return assignment_find(assignment, server) >= 0;
 }
 
+uint32_t assignment_survivor(const Assignment *assignment) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (!(assignment->marks[i] & (MARK_LOST | MARK_READ)))
+            return replica_server(assignment->replicas[i]);
+    return 0;
+}
+
+uint32_t assignment_newcomer(const Assignment *assignment) {
+    if (assignment->change == CHANGE_NONE || assignment->count == 0)
+        return 0;
+    const size_t last = assignment->count - 1u;
+    return replica_life(assignment->replicas[last]) > 1 && !(assignment->marks[last] & MARK_LEAVING)
+               ? replica_server(assignment->replicas[last])
+               : 0;
+}
+
 Assignment assignment_next(const Assignment *assignment, AssignmentChange change, int64_t now_ns) {
     Assignment next = *assignment;
     uint32_t servers[ASSIGNED_MAX];
@@ -99,12 +115,21 @@ bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t cou
     return true;
 }
 
-bool assignment_add_read(Assignment *assignment, uint32_t server) {
-    if (assignment->count == ASSIGNED_MAX)
+bool assignment_add(Assignment *assignment, uint32_t server, unsigned kind) {
+    const int at = assignment_find(assignment, server);
+
+    if (at < 0 && assignment->count == ASSIGNED_MAX)
         return false;
-    assignment->cluster_of = assignment_cluster_server(assignment); /* it may come to stand first */
+    if (kind == MARK_READ) /* it may come to stand first */
+        assignment->cluster_of = assignment_cluster_server(assignment);
+    if (assignment->evacuated == server)
+        assignment->evacuated = 0;
+    if (at >= 0) {
+        assignment->marks[at] &= (uint8_t)~MARK_LEAVING;
+        return true;
+    }
     assignment->replicas[assignment->count] = replica_of(server, assignment->epoch + 1);
-    assignment->marks[assignment->count++] = MARK_READ;
+    assignment->marks[assignment->count++] = (uint8_t)kind;
     return true;
 }
 
@@ -130,6 +155,9 @@ void assignment_advance(Assignment *assignment, unsigned removed, bool is_done) 
     assignment->change = CHANGE_NONE;
     assignment->origin_count = 0;
     assignment->since_ns = 0;
+    for (size_t i = 0; i < kept; i++)
+        if (assignment->marks[i] & MARK_LEAVING)
+            assignment->change = CHANGE_READ_REPLICAS;
 }
 
 void assignment_seed(Assignment *assignment, uint64_t seed, unsigned followers, uint32_t term) {

@@ -115,6 +115,10 @@ size_t assignment_read_servers(const Assignment *assignment, uint32_t out_server
 size_t assignment_voters(const Assignment *assignment);
 /* The server is listed, and only with read replicas. */
 bool assignment_only_reads_on(const Assignment *assignment, uint32_t server);
+/* The server of the first voter that is not lost; 0: there is none. */
+uint32_t assignment_survivor(const Assignment *assignment);
+/* During a change, the server of the newest replica, if a change has added it and it is wanted. */
+uint32_t assignment_newcomer(const Assignment *assignment);
 
 /* A copy with the next epoch, for the functions below to change. A change that is under way keeps
  * its kind and its origin. */
@@ -122,12 +126,13 @@ Assignment assignment_next(const Assignment *assignment, AssignmentChange change
 /* Exactly these servers shall have a voter. A read replica on one of them becomes it; the others
  * stay. False: the list has no room for them. */
 bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t count);
-/* Adds a new read replica. False: the list is full. */
-bool assignment_add_read(Assignment *assignment, uint32_t server);
+/* The server shall have a replica too; kind: MARK_READ, or 0. It has none, or one of that kind that
+ * is leaving and not lost, which then stays. False: the list is full. */
+bool assignment_add(Assignment *assignment, uint32_t server, unsigned kind);
 /* Adds marks to all replicas of server. */
 void assignment_mark(Assignment *assignment, uint32_t server, unsigned marks);
 /* The group has removed the replicas whose positions are the bits of removed. is_done: its voters
- * are the wanted replicas, which ends the change. */
+ * are the wanted replicas, which ends the change, unless a read replica has yet to leave. */
 void assignment_advance(Assignment *assignment, unsigned removed, bool is_done);
 /* The group begins anew in term with seed as its only voter. The read replicas whose positions are
  * the bits of followers stay; all other replicas are lost. */

@@ -59,8 +59,10 @@ typedef struct JetStreamOptions {
     int64_t upload_timeout_ns;   /* piece_sweep.h; 0 = 12 hours */
     /* Heartbeats end after so long without a leader; 0 = never. */
     int64_t stale_watcher_timeout_ns;
-    uint8_t min_replicas;      /* catalog/meta/min_replicas.h; 0 = not set */
-    uint8_t max_cluster_level; /* catalog/meta/cluster_level.h; 0 = any */
+    uint8_t min_replicas;           /* catalog/meta/min_replicas.h; 0 = not set */
+    uint8_t max_cluster_level;      /* catalog/meta/cluster_level.h; 0 = any */
+    uint64_t heal_after_ns;         /* catalog/plan/planner.h; 0 = never */
+    uint64_t even_leaders_after_ns; /* catalog/plan/leader_balance.h; 0 = never */
     Slice domain;
     const JetStreamLinks *links; /* of each worker; NULL: this server stays alone */
     Slice cluster_name;

@@ -3,6 +3,7 @@
 jetstream_sources += files(
   'assignment.c',
   'audit.c',
+  'assignment_check.c',
   'bucket_policy.c',
   'consumer_config.c',
   'consumer_config_check.c',
@@ -23,6 +24,7 @@ jetstream_sources += files(
   'zones.c',
 )
 jetstream_tests += files(
+  'assignment_check_test.c',
   'bucket_policy_test.c',
   'consumer_config_test.c',
   'pattern_clash_test.c',

@@ -153,6 +153,7 @@ static Options *options_new(void) {
     options->logtime = true;
     options->leafnodes.retries_writes = true;
     options->jetstream.max_memory = options->jetstream.max_file = -1;
+    options->jetstream.heal_after_ns = 15 * INT64_C(60000000000);
     options->jetstream.scrub_interval_ns = 7 * 24 * INT64_C(3600000000000);
     options->jetstream.cipher = CIPHER_NAME_CHACHA;
     options->jetstream.is_strict = true;

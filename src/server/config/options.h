@@ -182,6 +182,7 @@ typedef struct JetStreamServerOptions {
     int64_t index_check_bytes;    /* of index files that a start checks before it serves */
     int64_t stale_watcher_timeout_ns;
     int64_t upload_timeout_ns;       /* 0 = the default */
+    int64_t heal_after_ns;           /* 0 = off */
     int64_t scrub_interval_ns;       /* 0 = off */
     int64_t scrub_rate;              /* bytes a second */
     Slice cipher;                    /* CIPHER_NAME_CHACHA or CIPHER_NAME_AES */

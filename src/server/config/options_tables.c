@@ -25,7 +25,7 @@ static DirectiveHandler read_listen, read_http, read_https, read_server_name, re
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
     read_store_dir, read_sync, read_upload_timeout, read_stale_timeout, read_js_limits,
     read_js_batch, read_default_domain, read_scrub, read_scrub_interval, read_cipher, read_key,
-    read_extension_hint, read_takeover;
+    read_heal_after, read_extension_hint, read_takeover;
 
 static const Directive top_rows[] = {
     READ_FIXED("server_name", read_server_name, server_name, "ServerName", TEXT),
@@ -142,6 +142,7 @@ static const Directive jetstream_rows[] = {
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
     ROW("read_replicas", TEXT, read_replicas, 0, 0, NULL, NULL),
     ROW("min_replicas", INT, min_replicas, 1, 5, NULL, NULL),
+    READ_FIXED("heal_after", read_heal_after, heal_after_ns, NULL, DURATION),
     ROW("max_cluster_level", INT, max_cluster_level, 6, UINT8_MAX, NULL, NULL),
     READ_FIXED("stale_watcher_timeout", read_stale_timeout, stale_watcher_timeout_ns,
                "StaleWatcherTimeout", DURATION),
@@ -384,6 +385,19 @@ static void read_upload_timeout(OptionsReader *reader, const ConfValue *value, v
         reader_fail(reader, value, "upload_timeout must be at least a second");
 }
 
+static bool is_off(const ConfValue *value) {
+    return value_asks_nothing(value) ||
+           (value->type == CONF_STRING && slice_equal_ignoring_case(value->text, LIT("off")));
+}
+
+static void read_heal_after(OptionsReader *reader, const ConfValue *value, void *target) {
+    int64_t *field = target;
+    if (is_off(value))
+        *field = 0;
+    else if (reader_duration(reader, value, true, field) && *field < INT64_C(1000000000))
+        reader_fail(reader, value, "heal_after must be at least a second, or off");
+}
+
 static void read_stale_timeout(OptionsReader *reader, const ConfValue *value, void *target) {
     int64_t *field = target;
     if (reader_duration(reader, value, true, field) && *field < INT64_C(1000000000))
@@ -443,8 +457,7 @@ static void read_scrub(OptionsReader *reader, const ConfValue *value, void *targ
     char *options = (char *)target - offsetof(JetStreamServerOptions, scrub_interval_ns);
     if (value->type == CONF_MAP)
         directives_read(reader, DIRECTIVE_TABLE(scrub_rows), value, options);
-    else if (value_asks_nothing(value) ||
-             (value->type == CONF_STRING && slice_equal_ignoring_case(value->text, LIT("off"))))
+    else if (is_off(value))
         *(int64_t *)target = 0;
     else
         read_scrub_interval(reader, value, target);

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/failover/failover.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/placeholder.h"
+#include "jetstream/catalog/plan/plan_status.h"
 #include "jetstream/config/sequence_jump.h"
 #include "proto/json_members.h"
 
@@ -91,6 +92,25 @@ static const SurveyedReplica *newest_replica(const Failover *failover, const Ass
     return newest;
 }
 
+/* After a planned move the old cluster has no copy until its read replica has caught up. */
+static bool lacks_copy_in_old_cluster(const Failover *failover, const Asset *asset,
+                                      const SurveyedReplica *leader) {
+    const ReadClusters wanted = read_placement_wanted(failover->catalog, asset);
+    const SurveyFindings *found = &failover->survey->found;
+
+    if (asset->assignment.failover_ns || failover->from_servers.online == 0 ||
+        !read_clusters_have(&wanted, failover->from))
+        return false;
+    for (size_t i = 0; asset->assignment.change == CHANGE_NONE && i < found->replicas.len; i++) {
+        const SurveyedReplica *one = &found->replicas.at[i];
+        if (one->group == asset->group &&
+            assignment_only_reads_on(&asset->assignment, one->server) && !one->is_damaged &&
+            one->last_term == leader->last_term && is_in(failover, one->server, failover->from))
+            return false;
+    }
+    return true;
+}
+
 static StreamPhase phase_of(const Failover *failover, const Asset *asset, Voters voters) {
     const bool is_old = belongs_in(failover, asset, failover->from);
 
@@ -109,7 +129,8 @@ static StreamPhase phase_of(const Failover *failover, const Asset *asset, Voters
         return PHASE_OFFLINE; /* an earlier failover has moved it, and then it was lost there */
     const bool has_arrived = !assignment_changes_voters(&asset->assignment) &&
                              voters.in_new == asset->config->num_replicas && leader &&
-                             !leader->is_overdue;
+                             !leader->is_overdue &&
+                             !lacks_copy_in_old_cluster(failover, asset, leader);
     return has_arrived ? PHASE_DONE : PHASE_MOVING;
 }
 
@@ -188,7 +209,23 @@ static ApiError check_room(const Failover *failover, const Asset *asset) {
         if (assignment_find(&asset->assignment, server) == i)
             goal.kept[goal.kept_count++] = server;
     }
-    return catalog_choose(failover->catalog, &config, &goal, servers);
+    return catalog_choose(failover->catalog, asset, &config, &goal, servers);
+}
+
+static void check_read_replica(const Failover *failover, const Asset *asset, Buf *problem) {
+    const Planner planner = catalog_planner(failover->catalog);
+    const char *why = plan_why_no_read_replica(failover->catalog, &planner, asset, failover->from);
+    uint32_t servers[ASSIGNED_MAX];
+
+    for (size_t i = assignment_read_servers(&asset->assignment, servers); i-- > 0;) {
+        const PlanServer *server = planner_server(&planner, servers[i]);
+        if (server && is_in(failover, servers[i], failover->from) &&
+            (!server->is_online || server->is_unfit))
+            why = "its server is offline, or has disk trouble";
+    }
+    if (why)
+        buf_printf(problem, "it has no read replica in %.*s yet: %s", SLICE_ARG(failover->from),
+                   why);
 }
 
 /* Appends what keeps the stream from arriving, if anything does. */
@@ -215,6 +252,9 @@ static void take_step(const Failover *failover, Asset *asset, StreamPhase phase,
         buf_printf(problem, "%.*s is offline", SLICE_ARG(member_name(voters.offline)));
     else if (leader && leader->is_overdue)
         buf_append_lit(problem, "a transaction holds it");
+    else if (phase == PHASE_MOVING && asset->assignment.change == CHANGE_NONE &&
+             lacks_copy_in_old_cluster(failover, asset, leader))
+        check_read_replica(failover, asset, problem);
 }
 
 /* ---- the answer ---- */

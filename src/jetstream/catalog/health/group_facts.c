@@ -13,7 +13,8 @@ static ReplicaRole role_in_stream(const Catalog *catalog, const Assignment *assi
         return ROLE_REMOVED;
     if (member && member_is_former_store(catalog, member))
         return ROLE_FORMER_STORE;
-    if (!member || !member_is_staying(member) || server == assignment->evacuated)
+    if (!member || !member_is_staying(member) || member->is_evacuated ||
+        server == assignment->evacuated)
         return ROLE_LEAVING;
     return assignment->marks[at] & MARK_LEAVING ? ROLE_LEAVING : ROLE_WANTED;
 }

@@ -19,6 +19,7 @@
 #include "jetstream/catalog/meta/restore_points.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/plan/leader_balance.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/route/unknown_account.h"
 #include "jetstream/catalog/survey.h"
@@ -122,6 +123,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
                            catalog->js->home->now_ns);
     else if (kind == CATALOG_LEADS)
         catalog_on_leads(catalog, body);
+    else if (kind == CATALOG_CHOSEN_LEADER)
+        leader_balance_on_message(catalog, body);
     else if (kind == CATALOG_REPLICA)
         repair_on_report(catalog, body);
     else if (kind == CATALOG_SUMMARY)

@@ -216,6 +216,8 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
     note_lost(members, report->name, member);
     if (!member)
         return NULL;
+    if (!remote_server_is_online(member->server, now_ns))
+        member->online_since_ns = now_ns;
     member->status = report->status;
     member->disk = report->disk;
     atomic_count_set(&member->server->min_replicas, report->min_replicas);
@@ -278,36 +280,10 @@ bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
     return false;
 }
 
-size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
-                    PlacementServer **out, uint32_t **out_numbers) {
-    size_t count = 0;
-    *out = arena_alloc(arena, (members->all.len + 1) * sizeof **out);
-    *out_numbers = arena_alloc(arena, (members->all.len + 1) * sizeof **out_numbers);
-    for (size_t i = 0; i < members->all.len; i++) {
-        const Member *member = &members->all.at[i];
-        if (!member_is_staying(member))
-            continue;
-        bool is_heard =
-            member->state == MEMBER_ACTIVE && remote_server_is_online(member->server, now_ns);
-        uint64_t max_bytes = is_memory ? member->max_memory : member->max_file;
-        (*out)[count] = (PlacementServer){
-            .name = remote_server_name(member->server),
-            .cluster = member_cluster(member),
-            .tags = member->tag_slices,
-            .tag_count = member->tag_count,
-            .is_online = is_heard,
-            .is_unfit = now_ns < atomic_count_get(&member->server->unfit_until_ns),
-            .free_bytes = max_bytes,
-            .lacks_storage = member->cluster && max_bytes == 0, /* once it has reported */
-            .has_reported = member->state == MEMBER_ACTIVE && member->status.level != 0,
-        };
-        (*out_numbers)[count++] = member->server->number;
-    }
-    return count;
-}
+enum { SEAT_GIVEN_UP = 1, SEAT_EVACUATED = 2 /* from INTEGRITY_LEVEL on */ };
 
 typedef struct __attribute__((packed)) SavedSeat {
-    uint8_t level, is_given_up;
+    uint8_t level, flags;
     uint32_t seat;
     uint64_t request;
 } SavedSeat;
@@ -328,8 +304,9 @@ void members_save(const Members *members, Buf *out) {
     }
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];
-        const SavedSeat saved = {member->level, member->is_given_up, member->seat,
-                                 member->seat_request};
+        const uint8_t flags =
+            (member->is_given_up ? SEAT_GIVEN_UP : 0) | (member->is_evacuated ? SEAT_EVACUATED : 0);
+        const SavedSeat saved = {member->level, flags, member->seat, member->seat_request};
         buf_append_bytes(out, &saved, sizeof saved);
     }
 }
@@ -370,7 +347,8 @@ Status members_load(Members *members, Slice *from) {
     for (size_t i = 0; is_whole && i < count && cut(from, &saved, sizeof saved); i++) {
         Member *member = members_find(members, numbers.at[i]);
         member->level = saved.level;
-        member->is_given_up = saved.is_given_up;
+        member->is_given_up = saved.flags & SEAT_GIVEN_UP;
+        member->is_evacuated = saved.flags & SEAT_EVACUATED;
         member->seat = saved.seat;
         member->seat_request = saved.request;
         member_share_level(member);

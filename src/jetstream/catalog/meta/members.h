@@ -7,7 +7,6 @@
 
 #include "base/status.h"
 #include "jetstream/call/remote_request.h"
-#include "jetstream/catalog/meta/placement.h"
 #include "jetstream/config/assignment.h"
 #include "journal/raft/consensus.h"
 
@@ -56,13 +55,15 @@ typedef struct Member {
     MemberState state;
     UnfitReason unfit_reason; /* of RemoteServer.unfit_until_ns */
     uint8_t level;
-    bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
-    uint32_t seat;    /* the incarnation of its replica of the meta group */
-    uint64_t seat_request;   /* the request that gave it this seat */
-    uint64_t awaited_ns;     /* since when this server expects its reports; 0: not yet */
-    uint64_t missed_ns;      /* since when it is offline while its cluster is not; or 0 */
-    uint64_t rival_until_ns; /* see meta_seat_find_rival */
-    bool is_stopped;         /* its address refuses connections, so it is not merely cut off */
+    bool is_given_up;  /* by META.RESCUE: if it is replaced, streams do not wait for its store */
+    bool is_evacuated; /* by an operator. It outlasts the states that a restore passes through */
+    uint32_t seat;     /* the incarnation of its replica of the meta group */
+    uint64_t seat_request;    /* the request that gave it this seat */
+    uint64_t awaited_ns;      /* since when this server expects its reports; 0: not yet */
+    uint64_t online_since_ns; /* its first report after it was offline */
+    uint64_t missed_ns;       /* since when it is offline while its cluster is not; or 0 */
+    uint64_t rival_until_ns;  /* see meta_seat_find_rival */
+    bool is_stopped;          /* its address refuses connections, so it is not merely cut off */
     /* In a super-cluster, else NULL. It lives as long as Members. */
     const char *recorded_cluster;
 
@@ -177,11 +178,6 @@ void members_note_lost(Members *members, Slice name);
 /* It asks to be given no lead (unfit.h). */
 void members_note_unfit(Members *members, Slice name, UnfitReason reason, uint64_t now_ns);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);
-/* Lists the members for placement; those that have reported in the last seconds are online. The
- * caller counts replicas and takes reservations off free_bytes. *out is in arena and borrows from
- * members; out_numbers has the number of each. */
-size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
-                    PlacementServer **out, uint32_t **out_numbers);
 
 /* Part of the catalog's saved state. */
 void members_save(const Members *members, Buf *out);

@@ -20,7 +20,7 @@ static bool shall_vote(const MembershipGoal *goal, uint64_t replica) {
     return wanted && !wanted->is_learner;
 }
 
-static bool is_current(const MembershipGoal *goal, const ConsensusProgress *member) {
+bool membership_is_current(const MembershipGoal *goal, const ConsensusProgress *member) {
     return member->replica == goal->leader ||
            (member->is_active && !member->needs_a_state && member->durable > 0 &&
             member->durable >= goal->caught_up);
@@ -33,7 +33,7 @@ static bool has_quorum_without(const MembershipGoal *goal, const ConsensusProgre
         if (members[i].is_learner || members[i].replica == replica)
             continue;
         voters++;
-        current += is_current(goal, &members[i]);
+        current += membership_is_current(goal, &members[i]);
     }
     return current * 2 > voters;
 }
@@ -52,7 +52,7 @@ static MembershipStep add_next(const MembershipGoal *goal, const ConsensusProgre
             return change(ENTRY_ADD_LEARNER, wanted->replica);
         if (!member->is_learner || wanted->is_learner)
             continue;
-        if (is_current(goal, member))
+        if (membership_is_current(goal, member))
             return change(ENTRY_ADD_VOTER, wanted->replica);
         step.action = MEMBERSHIP_CATCH_UP;
     }
@@ -67,8 +67,8 @@ static MembershipStep remove_next(const MembershipGoal *goal, const ConsensusPro
         if (member->is_learner || member->replica == goal->leader)
             continue;
         if (shall_vote(goal, member->replica))
-            heir = is_current(goal, member) ? member->replica : heir;
-        else if (!leaving || !is_current(goal, member))
+            heir = membership_is_current(goal, member) ? member->replica : heir;
+        else if (!leaving || !membership_is_current(goal, member))
             leaving = member->replica;
     }
     if (!leaving && shall_vote(goal, goal->leader))

@@ -28,6 +28,8 @@ typedef struct MembershipStep {
 
 MembershipStep membership_step(const MembershipGoal *goal, const ConsensusProgress *members,
                                size_t count);
+/* It answers, and has caught up. */
+bool membership_is_current(const MembershipGoal *goal, const ConsensusProgress *member);
 /* NULL: replica is no member. */
 const ConsensusProgress *membership_find(const ConsensusProgress *members, size_t count,
                                          uint64_t replica);

@@ -22,6 +22,8 @@ typedef enum ServerChangeKind {
     SERVER_SEAT = 7,    /* it is back, and gets a new seat. value: its request */
     SERVER_GIVE_UP = 8, /* replicated streams stop waiting for its replaced store. Level 7 */
     SERVER_LOSE = 9,    /* its cluster is lost. value 1: by a rescue. FAILOVER_LEVEL */
+    /* value: Member.is_evacuated. From INTEGRITY_LEVEL on, in place of SERVER_EVACUATE. */
+    SERVER_SET_EVACUATED = 10,
 } ServerChangeKind;
 
 /* The payload of RECORD_SERVER, little-endian. SERVER_LEVEL is a RECORD_MEMBER, which releases of

@@ -1,26 +1,17 @@
 #include "jetstream/catalog/meta/min_replicas.h"
 
+#include "jetstream/catalog/plan/catalog_assign.h"
+
 /* Of one cluster, those that a stream's tags allow. */
 typedef struct ServerCount {
     int64_t reported; /* placement can choose them */
-    int64_t expected; /* with those that are down, or have yet to join */
+    int64_t members;  /* with those that are down or evacuated */
+    int64_t expected; /* and with those that have yet to join */
 } ServerCount;
 
-static Slice cluster_of(const ApiCall *call, const Asset *existing, const StreamConfig *config) {
-    if (config->placement_cluster.len)
-        return config->placement_cluster;
-    return jetstream_cluster_of(
-        call->js, existing ? assignment_cluster_server(&existing->assignment) : call->origin);
-}
-
-static bool tags_allow(const Members *members, uint32_t server, const StreamConfig *config) {
-    for (size_t i = 0; i < config->placement_tag_count; i++) {
-        const Slice tag = config->placement_tags[i];
-        const bool is_excluded = slice_starts_with(tag, LIT("!"));
-        if (members_has_tag(members, server, slice_from_at(tag, is_excluded)) == is_excluded)
-            return false;
-    }
-    return !members_has_tag(members, server, LIT("!jetstream"));
+static Slice cluster_of(const JetStream *js, uint32_t server, const StreamConfig *config) {
+    return config->placement_cluster.len ? config->placement_cluster
+                                         : jetstream_cluster_of(js, server);
 }
 
 /* A cluster begins with a majority of its routes, and a removed server usually gets a successor. */
@@ -34,29 +25,29 @@ static int64_t count_joining(const JetStream *js, Slice cluster, int64_t members
 }
 
 static ServerCount count_servers(const JetStream *js, Slice cluster, const StreamConfig *config) {
-    const Members *members = js->catalog->members;
-    const Member *member;
+    const Planner planner = catalog_planner(js->catalog);
     ServerCount count = {0};
     int64_t all = 0;
 
-    for (size_t i = 0; (member = members_at(members, i)) != NULL; i++) {
-        const uint32_t server = member->server->number;
-        if (!member_is_staying(member) || !slice_equal(jetstream_cluster_of(js, server), cluster))
+    for (size_t i = 0; i < planner.count; i++) {
+        const PlanServer *server = &planner.servers[i];
+        if (server->use >= USE_ENDED ||
+            !slice_equal(planner_cluster_of(&planner, server->number), cluster))
             continue;
         all++;
-        if (!tags_allow(members, server, config))
+        if (!placement_has_tags(server, config->placement_tags, config->placement_tag_count))
             continue;
-        count.expected++;
-        count.reported += member->state == MEMBER_ACTIVE && member->status.level != 0;
+        count.members++;
+        count.reported += server->has_reported && server->use == USE_NORMAL;
     }
-    if (count.expected == all)
-        count.expected += count_joining(js, cluster, all);
+    count.expected = count.members + (count.members == all ? count_joining(js, cluster, all) : 0);
     return count;
 }
 
 void min_replicas_apply(const ApiCall *call, const Asset *existing, StreamConfig *config) {
     const JetStream *js = call->js;
-    const Slice cluster = cluster_of(call, existing, config);
+    const Slice cluster = cluster_of(
+        js, existing ? assignment_cluster_server(&existing->assignment) : call->origin, config);
     const int64_t asked = config->num_replicas ? config->num_replicas : 1;
     const int64_t minimum = jetstream_min_replicas(js, cluster);
 
@@ -76,14 +67,18 @@ void min_replicas_apply(const ApiCall *call, const Asset *existing, StreamConfig
     config->num_replicas = replicas;
 }
 
-size_t min_replicas_initial_count(const ApiCall *call, const StreamConfig *config) {
-    const Slice cluster = cluster_of(call, NULL, config);
+size_t min_replicas_initial_count(const Catalog *catalog, uint32_t server,
+                                  const StreamConfig *config) {
+    const Slice cluster = cluster_of(catalog->js, server, config);
     const int64_t wanted = config->num_replicas;
 
-    if (!call->js->catalog->members || jetstream_min_replicas(call->js, cluster) < wanted)
+    if (!catalog->cluster)
         return (size_t)wanted;
-    const ServerCount count = count_servers(call->js, cluster, config);
-    const bool lacks_minority =
-        count.expected >= wanted && count.reported < wanted && count.reported > wanted / 2;
-    return (size_t)(lacks_minority ? count.reported : wanted);
+    const ServerCount count = count_servers(catalog->js, cluster, config);
+    if (count.reported >= wanted || count.reported <= wanted / 2)
+        return (size_t)wanted;
+    const bool has_enough = jetstream_min_replicas(catalog->js, cluster) >= wanted
+                                ? count.expected >= wanted
+                                : count.members >= wanted && !catalog_expects_servers(catalog);
+    return (size_t)(has_enough ? count.reported : wanted);
 }

@@ -9,7 +9,9 @@
  * minimum where the config, the account's tiers or the number of servers rule that out. */
 void min_replicas_apply(const ApiCall *call, const Asset *existing, StreamConfig *config);
 
-/* How many replicas a new stream begins with. Placement cannot choose a server that has not
- * reported since this one started. With the option a majority is enough then, as clients that ask
- * for one replica must not need all servers. repair.c adds the others. */
-size_t min_replicas_initial_count(const ApiCall *call, const StreamConfig *config);
+/* How many replicas a new or scaled stream begins with, in the cluster of that server. Placement
+ * cannot choose a server that is evacuated, or has not reported since this one started. A majority
+ * is enough then, and a repair adds the others. With the option that also holds for servers that
+ * have yet to join, as clients that ask for one replica must not need all servers. For a member. */
+size_t min_replicas_initial_count(const Catalog *catalog, uint32_t server,
+                                  const StreamConfig *config);

@@ -4,6 +4,7 @@
 #include "jetstream/call/change_log.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/config/assignment_check.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
 void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
@@ -15,6 +16,7 @@ void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
     Proposal *proposal = catalog_new_proposal(catalog, call);
     Buf payload = {0};
 
+    ASSERT(assignment_check(&asset->assignment, next) == NULL);
     proposal_reserve(proposal, config ? config : asset->config, asset->config);
     proposal->replica_bytes = asset->bytes;
     proposal_assign(catalog, proposal, next, &asset->assignment);

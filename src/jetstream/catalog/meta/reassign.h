@@ -1,7 +1,8 @@
 /* How the replicas of a stream change: scaling, moves, replacement and rescue are one mechanism.
  *
  * 1. The meta leader proposes the stream's next Assignment (reassign.c), for a request
- *    (replica_requests.c) or by itself (repair.c). The entry counts only if no other came between.
+ *    (replica_requests.c) or by itself (plan/planner.h). The entry counts only if no other came
+ * between.
  * 2. Each server creates or deletes its replica as the assignment says (reassign.c).
  * 3. While a change is under way each server probes its replica (reconciler.c, replica_probe.c).
  *    One that leads takes the next step (membership_step.h), and reports to the meta leader.
@@ -14,6 +15,7 @@
 
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/census.h"
+#include "jetstream/catalog/plan/catalog_assign.h"
 
 /* reassign.c */
 /* Takes call, which may be NULL. config: of an update that goes with it, or NULL. */
@@ -47,15 +49,14 @@ bool repair_may_propose(const Catalog *catalog, const Asset *asset);
 bool repair_is_due(const Catalog *catalog, const Asset *asset);
 /* And there are servers for one more at least. On any server. */
 bool repair_is_coming(const Catalog *catalog, const Asset *asset);
-void repair_placement(Catalog *catalog, Asset *asset);
+/* Proposes the planner's next move. True: there is one, even if it waits for others to end. */
+bool repair_placement(Catalog *catalog, Planner *planner, Asset *asset);
 void repair_on_report(Catalog *catalog, Slice body);
 
 /* replica_requests.c. What an update to config means for the replicas: *out_next is the asset's
  * own assignment when they stay. */
 ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
                              Assignment *out_next);
-/* A stream that moves to the cluster of a read replica has its data there already. */
-void replicas_keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal);
 /* The stream that a call names; NULL: there is none. */
 Asset *asset_of_call(const ApiCall *call);
 /* Its name, also if there is none; empty: the call names no stream. */

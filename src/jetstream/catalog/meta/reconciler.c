@@ -18,6 +18,8 @@
 #include "jetstream/catalog/meta/restore_log.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/placeholder.h"
+#include "jetstream/catalog/plan/leader_balance.h"
+#include "jetstream/catalog/plan/upkeep.h"
 #include "journal/raft/replica.h"
 
 #define BUSY_NS  ((uint64_t)50 * NS_PER_MS)
@@ -36,6 +38,8 @@ typedef struct Reconciler {
     Timer timer;
     bool is_busy;
     uint64_t swept_ns;
+    Upkeep upkeep;
+    LeaderBalance leaders;
     RestoreLog restore_log;
     JournalRead read;
     VEC(LedStream) led; /* wait for read */
@@ -89,18 +93,21 @@ void reconciler_note_lead(Catalog *catalog, uint32_t group, uint64_t term) {
     confirm_new_leads(catalog->reconciler);
 }
 
-/* False: nothing is left to do for the asset. */
-static bool visit(Reconciler *reconciler, Asset *asset) {
+/* planner: of this tick, or zero until it is needed. False: nothing is left to do for the asset. */
+static bool visit(Reconciler *reconciler, Planner *planner, Asset *asset) {
     Catalog *catalog = reconciler->catalog;
-    bool needs_repair = repair_is_due(catalog, asset);
-    bool needs_read_repair = read_placement_is_due(catalog, asset);
+    const bool needs_repair =
+        repair_is_due(catalog, asset) || read_placement_is_due(catalog, asset);
 
-    if (needs_repair && catalog_is_leading(catalog))
-        repair_placement(catalog, asset);
-    if (needs_read_repair && catalog_is_leading(catalog))
-        read_placement_repair(catalog, asset);
+    if (needs_repair && catalog_is_leading(catalog)) {
+        if (!planner->servers) {
+            *planner = catalog_planner(catalog);
+            catalog_count_incoming(catalog, planner);
+        }
+        (void)repair_placement(catalog, planner, asset);
+    }
     if (asset->assignment.change == CHANGE_NONE)
-        return needs_repair || needs_read_repair;
+        return needs_repair;
     reconciler->is_busy = true;
     if (!catalog_is_here(catalog, asset))
         return true;
@@ -116,6 +123,7 @@ static void visit_some(Reconciler *reconciler) {
     Catalog *catalog = reconciler->catalog;
     const Link *last = catalog->unsettled.prev;
     bool is_confirming = link_is_listed(&reconciler->read.link);
+    Planner planner = {0};
     Link *link = NULL;
 
     if (!is_confirming)
@@ -124,7 +132,7 @@ static void visit_some(Reconciler *reconciler) {
         link = list_pop_front(&catalog->unsettled);
         if (!link)
             break;
-        if (visit(reconciler, CONTAINER_OF(link, Asset, unsettled)))
+        if (visit(reconciler, &planner, CONTAINER_OF(link, Asset, unsettled)))
             list_push_back(&catalog->unsettled, link);
     }
     if (!is_confirming && reconciler->led.len > 0)
@@ -142,14 +150,15 @@ static void on_timer(Timer *timer) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
         reconciler->is_busy |= meta_rescue_tick(catalog);
         membership_update(catalog);
+        reconciler->is_busy |= upkeep_tick(&reconciler->upkeep, catalog);
         visit_some(reconciler);
+        reconciler->is_busy |= leader_balance_tick(&reconciler->leaders, catalog);
         health_tick(catalog);
         restore_log_tick(&reconciler->restore_log, catalog);
         confirm_new_leads(reconciler); /* a replica that was renewed has dropped the read */
         if (home->now_ns - reconciler->swept_ns >= SWEEP_NS) {
             reconciler->swept_ns = home->now_ns;
             replica_probe_damaged(catalog);
-            read_placement_sweep(catalog);
         }
     }
     timer_set(home, timer,
@@ -187,6 +196,7 @@ void reconciler_stop(Catalog *catalog) {
     timer_cancel(catalog->js->home, &reconciler->timer);
     list_remove(&reconciler->read.link);
     list_remove(&reconciler->lead_read.link);
+    leader_balance_done(&reconciler->leaders);
     vec_done(&reconciler->led);
     vec_done(&reconciler->new_leads);
     mem_free(reconciler);

@@ -1,4 +1,4 @@
-/* What the meta leader changes in assignments by itself: it assigns replicas that are missing,
+/* What the meta leader changes in assignments by itself: it starts the planner's moves,
  * notes what stream leaders have done, and rescues streams whose quorum cannot come back. */
 #include <string.h>
 
@@ -9,6 +9,7 @@
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/config/assignment_check.h"
 #include "jetstream/config/sequence_jump.h"
 #include "proto/json_members.h"
 
@@ -33,26 +34,12 @@ static bool ends_with_its_server(const Asset *asset) {
            asset->assignment.count == 1;
 }
 
-static bool may_stay(const Catalog *catalog, const Asset *asset, uint32_t server) {
-    const Member *member = members_find(catalog->members, server);
-    if (member && member->state == MEMBER_REPLACED) /* an only replica waits for its store */
-        return !assignment_is_replicated(&asset->assignment) && !ends_with_its_server(asset);
-    return server != asset->assignment.evacuated && member && member_is_staying(member);
-}
-
-/* Returns how many replicas are wanted; goal keeps the servers of those that may stay. */
-static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
-    uint32_t wanted[ASSIGNED_MAX];
-    size_t count = assignment_wanted(&asset->assignment, wanted);
-
-    *goal = (PlacementGoal){.account = asset_account(asset),
-                            .avoided = asset->assignment.evacuated,
-                            .keeps_all = true,
-                            .cluster_of = assignment_cluster_server(&asset->assignment)};
-    for (size_t i = 0; i < count; i++)
-        if (may_stay(catalog, asset, wanted[i]))
-            goal->kept[goal->kept_count++] = wanted[i];
-    return count;
+/* Its only replica is in a store that was replaced, and that may come back. */
+static bool awaits_its_store(const Catalog *catalog, const Asset *asset) {
+    const Member *member =
+        members_find(catalog->members, replica_server(asset->assignment.replicas[0]));
+    return member && member->state == MEMBER_REPLACED &&
+           !assignment_is_replicated(&asset->assignment) && !ends_with_its_server(asset);
 }
 
 static bool is_in_its_cluster(const Catalog *catalog, const Asset *asset, uint32_t server) {
@@ -63,40 +50,26 @@ static bool is_in_its_cluster(const Catalog *catalog, const Asset *asset, uint32
     return slice_equal(super_cluster_name_of(catalog, server), cluster);
 }
 
-/* A wanted replica is outside the stream's cluster, as after a rescue that has ended a move. */
-static bool is_misplaced(const Catalog *catalog, const Asset *asset) {
-    uint32_t wanted[ASSIGNED_MAX];
-
-    if (!members_have_clusters(catalog->members))
-        return false;
-    for (size_t i = assignment_wanted(&asset->assignment, wanted); i-- > 0;)
-        if (!is_in_its_cluster(catalog, asset, wanted[i]))
-            return true;
-    return false;
-}
-
 bool repair_is_due(const Catalog *catalog, const Asset *asset) {
-    PlacementGoal goal;
-    size_t wanted = keep_wanted(catalog, asset, &goal);
-    return goal.kept_count < wanted || wanted < (size_t)asset->config->num_replicas ||
-           is_misplaced(catalog, asset);
-}
+    uint32_t wanted[ASSIGNED_MAX];
+    const size_t count = assignment_wanted(&asset->assignment, wanted);
 
-static bool has_survivor(const Assignment *assignment) {
-    for (size_t i = 0; i < assignment->count; i++)
-        if (!(assignment->marks[i] & (MARK_LOST | MARK_READ)))
-            return true;
-    return false;
+    for (size_t i = 0; i < count; i++) {
+        const Member *member = members_find(catalog->members, wanted[i]);
+        if (!member || !member_is_staying(member) || wanted[i] == asset->assignment.evacuated ||
+            (members_have_clusters(catalog->members) &&
+             !is_in_its_cluster(catalog, asset, wanted[i])))
+            return asset->config->num_replicas > 1 || !awaits_its_store(catalog, asset);
+    }
+    return count < (size_t)asset->config->num_replicas;
 }
 
 bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
-    uint32_t servers[STREAM_REPLICAS_MAX];
-    PlacementGoal goal;
-
-    (void)keep_wanted(catalog, asset, &goal);
-    goal.count = goal.kept_count + 1;
-    return goal.count <= (size_t)asset->config->num_replicas && has_survivor(&asset->assignment) &&
-           !api_failed(catalog_choose(catalog, asset->config, &goal, servers));
+    if (!repair_is_due(catalog, asset))
+        return false;
+    const Planner planner = catalog_planner(catalog);
+    const PlanStream stream = catalog_plan_stream(catalog, &planner, asset);
+    return planner_can_add_voter(&planner, &stream);
 }
 
 /* True: it has proposed to give up the only replica of a memory stream. */
@@ -109,29 +82,6 @@ static bool give_up_memory(Catalog *catalog, Asset *asset) {
         return false;
     Assignment next = next_of(asset);
     assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | MARK_ABANDONED);
-    reassign_propose(catalog, asset, &next, NULL, NULL);
-    return true;
-}
-
-/* True: it has proposed to move the replicas into the stream's cluster. They stay where they are
- * until all fit there. */
-static bool move_into_cluster(Catalog *catalog, Asset *asset) {
-    uint32_t servers[STREAM_REPLICAS_MAX];
-    PlacementGoal goal;
-
-    const bool may_move = assignment_is_failing_over(&asset->assignment)
-                              ? catalog_is_led(catalog, asset)
-                              : !assignment_changes_voters(&asset->assignment);
-    if (!may_move || !is_misplaced(catalog, asset))
-        return false;
-    (void)keep_wanted(catalog, asset, &goal);
-    replicas_keep_read_replicas(catalog, asset, &goal);
-    goal.keeps_all = false;
-    goal.count = (size_t)asset->config->num_replicas;
-    Assignment next = next_of(asset);
-    if (api_failed(catalog_choose(catalog, asset->config, &goal, servers)) ||
-        !catalog_want(catalog, &next, servers, goal.count))
-        return false;
     reassign_propose(catalog, asset, &next, NULL, NULL);
     return true;
 }
@@ -155,31 +105,20 @@ static bool awaits_lost_server(const Catalog *catalog, const Asset *asset) {
 
 static void consider_rescue(Catalog *catalog, Asset *asset);
 
-void repair_placement(Catalog *catalog, Asset *asset) {
-    uint32_t servers[STREAM_REPLICAS_MAX];
-    PlacementGoal goal;
-
+bool repair_placement(Catalog *catalog, Planner *planner, Asset *asset) {
     if (!repair_may_propose(catalog, asset) || awaits_lost_server(catalog, asset) ||
-        give_up_memory(catalog, asset) || move_into_cluster(catalog, asset))
-        return;
-    if (!has_survivor(&asset->assignment)) {
+        (asset->config->num_replicas == 1 && awaits_its_store(catalog, asset)) ||
+        give_up_memory(catalog, asset))
+        return false;
+    if (!assignment_survivor(&asset->assignment)) {
         consider_rescue(catalog, asset);
-        return;
+        return false;
     }
-    size_t wanted = keep_wanted(catalog, asset, &goal);
-    goal.count = (size_t)asset->config->num_replicas;
-    while (goal.count > 0 && api_failed(catalog_choose(catalog, asset->config, &goal, servers)))
-        goal.count--;
-    if (goal.count == 0 && wanted == 0) /* nowhere to go: what was leaving stays */
-        for (size_t i = 0; i < asset->assignment.count && goal.count == 0; i++)
-            if (!(asset->assignment.marks[i] & (MARK_LOST | MARK_READ)))
-                servers[goal.count++] = replica_server(asset->assignment.replicas[i]);
-    if (goal.count == 0 || goal.count < goal.kept_count ||
-        (goal.count == wanted && goal.kept_count == wanted))
-        return;
-    Assignment next = next_of(asset);
-    if (assignment_want(&next, servers, goal.count))
-        reassign_propose(catalog, asset, &next, NULL, NULL);
+    const PlanStream stream = catalog_plan_stream(catalog, planner, asset);
+    const Move move = planner_next_move(planner, &stream, AIM_UPKEEP);
+    if (move.reason)
+        (void)catalog_start_move(catalog, planner, asset, &stream, &move);
+    return move.reason != MOVE_NONE;
 }
 
 /* ---- rescue ---- */
@@ -255,10 +194,8 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
     term = census->term > term ? census->term : term;
     term = next.rescue_term > term ? next.rescue_term : term;
     if (!census->best) {
-        const PlacementGoal goal = {.account = asset_account(asset),
-                                    .count = 1,
-                                    .cluster_of = assignment_cluster_server(&next)};
-        if (api_failed(catalog_choose(catalog, asset->config, &goal, &server)))
+        const PlacementGoal goal = {.count = 1, .cluster_of = assignment_cluster_server(&next)};
+        if (api_failed(catalog_choose(catalog, asset, asset->config, &goal, &server)))
             return;
         next.count = 0;
         (void)assignment_want(&next, &server, 1);
@@ -340,7 +277,8 @@ void repair_on_report(Catalog *catalog, Slice body) {
     if (report.leads) {
         Assignment next = assignment_next(&asset->assignment, asset->assignment.change, 0);
         assignment_advance(&next, report.removed, report.is_done);
-        if (asset->assignment.change != CHANGE_NONE)
+        if (asset->assignment.change != CHANGE_NONE &&
+            !assignment_check(&asset->assignment, &next)) /* a report may say anything */
             reassign_propose(catalog, asset, &next, NULL, NULL);
         return;
     }

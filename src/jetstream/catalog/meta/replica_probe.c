@@ -50,23 +50,53 @@ static bool is_confirmed(Stream *stream, uint64_t term) {
     return assigned->confirmed_term == term;
 }
 
-static MembershipStep next_step(const StreamAssignment *assigned, const ConsensusProgress *members,
+/* The read replica at that position is being replaced. It stays until the new one in its cluster
+ * has caught up, so that the region always has a copy. */
+static bool awaits_successor(const Stream *stream, size_t at, const MembershipGoal *goal,
+                             const ConsensusProgress *members, size_t count) {
+    const Assignment *assignment = &stream->assigned->assignment;
+    const JetStream *js = stream->js;
+    const Slice cluster = jetstream_cluster_of(js, replica_server(assignment->replicas[at]));
+
+    if (assignment->marks[at] != (MARK_READ | MARK_LEAVING) ||
+        !membership_find(members, count, assignment->replicas[at]) ||
+        !jetstream_has_level(js, INTEGRITY_LEVEL))
+        return false;
+    for (size_t i = 0; i < assignment->count; i++) {
+        const uint64_t replica = assignment->replicas[i];
+        const ConsensusProgress *member = membership_find(members, count, replica);
+        if (assignment->marks[i] == MARK_READ &&
+            slice_equal(jetstream_cluster_of(js, replica_server(replica)), cluster))
+            return !member || !membership_is_current(goal, member);
+    }
+    return false;
+}
+
+static MembershipStep next_step(const Stream *stream, const ConsensusProgress *members,
                                 size_t count) {
+    const StreamAssignment *assigned = stream->assigned;
     const Assignment *assignment = &assigned->assignment;
     ConsensusMember wanted[ASSIGNED_MAX], spared[ASSIGNED_MAX];
     uint32_t voters[ASSIGNED_MAX];
     MembershipGoal goal = {{wanted, 0}, {spared, 0}, assigned->own, assigned->caught_up};
+    bool is_any_waiting = false;
 
     for (size_t i = 0; i < assignment->count; i++) {
         const ConsensusMember member = {assignment->replicas[i], assignment_is_read(assignment, i)};
-        if (!(assignment->marks[i] & MARK_LEAVING))
+        const bool is_waiting = awaits_successor(stream, i, &goal, members, count);
+        is_any_waiting |= is_waiting;
+        if (!(assignment->marks[i] & MARK_LEAVING) || is_waiting)
             wanted[goal.wanted.count++] = member;
         else if (!(assignment->marks[i] & MARK_LOST))
             spared[goal.spared.count++] = member;
     }
     if (assignment_wanted(assignment, voters) == 0) /* the meta leader has yet to choose */
         return (MembershipStep){.action = MEMBERSHIP_CATCH_UP};
-    return membership_step(&goal, members, count);
+    MembershipStep step = membership_step(&goal, members, count);
+    /* A change of voters does not wait for another region. */
+    if (step.action == MEMBERSHIP_DONE && is_any_waiting && !assignment_changes_voters(assignment))
+        step.action = MEMBERSHIP_CATCH_UP;
+    return step;
 }
 
 /* The replicas that go may have the only whole copy of a rotten message. So the leader first
@@ -152,7 +182,7 @@ static void lead_change(Stream *stream, Probe *probe) {
     assigned->is_verifying = false;
     if (count > MEMBERS_MAX || (assignment->rescue && !is_seed_verified(stream)))
         return;
-    MembershipStep step = next_step(assigned, members, count);
+    MembershipStep step = next_step(stream, members, count);
     if (stream->js->home->now_ns - assigned->caught_up_ns >= CAUGHT_UP_NS)
         mark_caught_up(stream);
     assigned->lacks_quorum = step.action == MEMBERSHIP_QUORUM;

@@ -5,6 +5,7 @@
 #include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
@@ -43,10 +44,9 @@ bool call_is_update(const ApiCall *call) {
 static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, uint32_t avoided) {
     uint32_t wanted[ASSIGNED_MAX], leader = leads_server(&catalog->leads, asset->group);
     size_t count = assignment_wanted(&asset->assignment, wanted);
-    PlacementGoal goal = {.account = asset_account(asset),
-                          .count = (size_t)asset->config->num_replicas,
+    PlacementGoal goal = {.count = (size_t)asset->config->num_replicas,
                           .avoided = avoided,
-                          .needed_bytes = asset->bytes,
+                          .needs_room = true,
                           .keeps_all = true,
                           .cluster_of = assignment_cluster_server(&asset->assignment)};
 
@@ -59,10 +59,10 @@ static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, ui
     return goal;
 }
 
-static ApiError assign(const Catalog *catalog, const StreamConfig *config,
+static ApiError assign(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
                        const PlacementGoal *goal, Assignment *next) {
     uint32_t servers[STREAM_REPLICAS_MAX];
-    ApiError error = catalog_choose(catalog, config, goal, servers);
+    ApiError error = catalog_choose(catalog, asset, config, goal, servers);
 
     if (api_failed(error))
         return error;
@@ -86,7 +86,8 @@ static bool has_same_placement(const StreamConfig *a, const StreamConfig *b) {
                             b->placement_tag_count);
 }
 
-void replicas_keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
+/* A stream that moves to the cluster of a read replica has its data there already. */
+static void keep_read_replicas(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
     uint32_t servers[ASSIGNED_MAX];
 
     for (size_t i = assignment_read_servers(&asset->assignment, servers); i-- > 0;)
@@ -120,11 +121,14 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     PlacementGoal goal = goal_to_keep(catalog, asset, 0);
     Assignment next = assignment_next(now, is_move ? CHANGE_MOVE : CHANGE_SCALE, clock_wall_ns());
     goal.count = (size_t)config->num_replicas;
+    const size_t possible = min_replicas_initial_count(catalog, goal.cluster_of, config);
+    if (is_scale && possible >= goal.kept_count)
+        goal.count = possible;
     goal.keeps_all = goal.takes_offline = is_scale;
     goal.may_overflow = is_move;
     if (is_move)
-        replicas_keep_read_replicas(catalog, asset, &goal);
-    ApiError error = assign(catalog, config, &goal, &next);
+        keep_read_replicas(catalog, asset, &goal);
+    ApiError error = assign(catalog, asset, config, &goal, &next);
     if (api_failed(error) || (is_move && assignment_voters(&next) == assignment_voters(now)))
         return error; /* its servers suit */
     *out_next = next;
@@ -249,7 +253,7 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
                                        : asset->config->placement_tags[i - request->tag_count];
     PlacementGoal goal = goal_to_keep(catalog, asset, from);
     goal.may_overflow = true;
-    return assign(catalog, &config, &goal, next);
+    return assign(catalog, asset, &config, &goal, next);
 }
 
 void catalog_on_stream_move(ApiCall *call) {
@@ -285,7 +289,7 @@ void catalog_on_cancel_move(ApiCall *call) {
     config.placement_tags = asset->origin->placement_tags;
     config.placement_tag_count = asset->origin->placement_tag_count;
     memcpy(goal.kept, next.origin, next.origin_count * sizeof *next.origin);
-    conclude(call, assign(call->js->catalog, &config, &goal, &next), &next, &config);
+    conclude(call, assign(call->js->catalog, asset, &config, &goal, &next), &next, &config);
 }
 
 static const JsonField peer_rows[] = {JSON_ROW(MoveRequest, server, "peer", JSON_STRING)};
@@ -353,12 +357,12 @@ static void replace_peer(ApiCall *call, bool gives_up) {
     }
     PlacementGoal goal = goal_to_keep(catalog, asset, server);
     if (!catalog_is_online(catalog, server)) /* a replica on a full server is better than none */
-        goal.needed_bytes = 0;
+        goal.needs_room = false;
     const bool is_lost = has_lost_its_store(catalog, member);
     if (gives_up && !catalog_is_online(catalog, server) &&
         (assignment_voters(&asset->assignment) > 1 || is_lost))
         assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | (is_lost ? MARK_ABANDONED : 0));
-    bool is_assigned = !api_failed(assign(catalog, asset->config, &goal, &next));
+    bool is_assigned = !api_failed(assign(catalog, asset, asset->config, &goal, &next));
     conclude(call, is_assigned ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
 }
 

@@ -51,13 +51,17 @@ static void change_assignments(Catalog *catalog, const Member *member, int64_t n
             change_assignment(catalog, asset, member, now_ns);
 }
 
+static void log_change(const Catalog *catalog, const Member *member, const char *text) {
+    if (catalog->is_started)
+        LOG_INFO("JetStream server changed", "name=%.*s now=%s", SLICE_ARG(member_name(member)),
+                 text);
+}
+
 static void set_state(const Catalog *catalog, Member *member, MemberState state, const char *text) {
     member->state = state;
     member_share_level(member);
     member->seat += state != MEMBER_LEAVING;
-    if (catalog->is_started)
-        LOG_INFO("JetStream server changed", "name=%.*s now=%s", SLICE_ARG(member_name(member)),
-                 text);
+    log_change(catalog, member, text);
 }
 
 /* With the stores that had its name before. */
@@ -95,6 +99,10 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
     switch (change.kind) {
     case SERVER_EVACUATE:
         change_assignments(catalog, member, now_ns);
+        break;
+    case SERVER_SET_EVACUATED:
+        member->is_evacuated = change.value != 0;
+        log_change(catalog, member, change.value ? "evacuated" : "no longer evacuated");
         break;
     case SERVER_LEAVE:
         set_state(catalog, member, MEMBER_LEAVING, "leaving");
@@ -194,6 +202,7 @@ bool server_change_give_up_stores(Catalog *catalog, Slice name) {
 
 typedef struct ServerRequest {
     Slice name, id;
+    bool is_undo;
 } ServerRequest;
 
 static const JsonField request_rows[] = {
@@ -201,6 +210,13 @@ static const JsonField request_rows[] = {
     JSON_ROW(ServerRequest, id, "peer_id", JSON_STRING),
 };
 static const JsonSchema request_schema = JSON_SCHEMA("JSApiMetaServerRemoveRequest", request_rows);
+static const JsonField evacuate_rows[] = {
+    JSON_ROW(ServerRequest, name, "peer", JSON_STRING),
+    JSON_ROW(ServerRequest, id, "peer_id", JSON_STRING),
+    JSON_ROW(ServerRequest, is_undo, "undo", JSON_BOOL),
+};
+static const JsonSchema evacuate_schema =
+    JSON_SCHEMA("JSApiMetaServerRemoveRequest", evacuate_rows);
 
 bool server_change_is_missing(const Catalog *catalog, const Member *member) {
     return member->state == MEMBER_LOST && super_cluster_is_reached(catalog, member) &&
@@ -220,13 +236,12 @@ static const Member *find_removable(const Catalog *catalog, Slice peer) {
 }
 
 /* NULL: the call is answered. */
-static const Member *requested_member(ApiCall *call) {
-    ServerRequest request = {0};
-
-    if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
+static const Member *requested_member(ApiCall *call, const JsonSchema *schema,
+                                      ServerRequest *request) {
+    if (!api_read_body(call, schema, JSON_STRICT, request))
         return NULL;
     const Member *member =
-        find_removable(call->js->catalog, request.id.len ? request.id : request.name);
+        find_removable(call->js->catalog, request->id.len ? request->id : request->name);
     if (!member)
         api_reply_error(call, api_error(JSClusterServerNotMemberErr));
     return member;
@@ -260,7 +275,7 @@ static bool is_lost_with_cluster(const Catalog *catalog, const Member *member) {
 }
 
 void catalog_on_server_remove(ApiCall *call) {
-    const Member *member = requested_member(call);
+    const Member *member = requested_member(call, &request_schema, &(ServerRequest){0});
 
     if (!member)
         return;
@@ -275,8 +290,28 @@ void catalog_on_server_remove(ApiCall *call) {
         request_change(call, member, SERVER_REMOVE);
 }
 
+static void refuse_undo(ApiCall *call) {
+    ApiError error = api_error(JSClusterUnSupportFeatureErr);
+    Buf text = {0};
+
+    buf_append_lit(&text, "servers stay evacuated only with ");
+    jetstream_write_missing_level(call->js, INTEGRITY_LEVEL, &text);
+    error.text = buf_slice(&text);
+    api_reply_error(call, error);
+    buf_done(&text);
+}
+
 void catalog_on_server_evacuate(ApiCall *call) {
-    const Member *member = requested_member(call);
-    if (member)
+    ServerRequest request = {0};
+    const Member *member = requested_member(call, &evacuate_schema, &request);
+
+    if (!member)
+        return;
+    const ServerChange change = {member->server->number, SERVER_SET_EVACUATED, !request.is_undo};
+    if (members_committed_level(call->js->catalog->members) >= INTEGRITY_LEVEL)
+        server_change_propose(call->js->catalog, change, call);
+    else if (request.is_undo)
+        refuse_undo(call);
+    else
         request_change(call, member, SERVER_EVACUATE);
 }
