@@ -22,6 +22,7 @@ foreach name : [
   'index_layout_fuzz',
   'json_fuzz',
   'jwt_fuzz',
+  'key_grants_fuzz',
   'leaf_parser_fuzz',
   'log_recovery_fuzz',
   'lz4_block_fuzz',

@@ -7,24 +7,25 @@
 #include "admin/admin_connect.h"
 #include "io/process.h"
 #include "proto/base64.h"
-#include "proto/bucket_grants.h"
+#include "proto/grants/bucket_grants.h"
+#include "proto/grants/key_grants.h"
 #include "proto/sealed_box.h"
 #include "proto/timefmt_period.h"
 
-enum { EXIT_NOT_DONE = 2 };
+enum { EXIT_NOT_ENFORCED = 1, EXIT_NOT_DONE = 2 };
 enum { CODE_NO_JETSTREAM = 10039, CODE_NEEDS_SYSTEM = 19300 };
 
 typedef struct KeyCommand {
     Admin admin;
-    const char *name, *account, *expires, *json;
+    const char *name, *json;
     const Arguments *arguments;
-    Buf grants;
-    int64_t ttl_ns;
+    json_t *request; /* what the flags say */
 } KeyCommand;
 
 typedef struct Verb {
     const char *word;
-    json_t *(*run)(KeyCommand *command); /* NULL: it failed, and admin.error says why */
+    bool (*read_flags)(KeyCommand *command); /* may be NULL. False: admin.error says why */
+    json_t *(*run)(KeyCommand *command);     /* NULL: it failed, and admin.error says why */
     void (*print)(json_t *result);
 } Verb;
 
@@ -40,23 +41,90 @@ static json_t *call(KeyCommand *command, const char *verb, json_t *body) {
     if (answer)
         json_object_del(answer, "type");
     else if (side->code == CODE_NEEDS_SYSTEM)
-        side_fail(side, "only a user of the system account may manage S3 keys. Use --operator-dir, "
+        side_fail(side, "only a user of the system account may manage keys. Use --operator-dir, "
                         "or set NATS_USER and NATS_PASSWORD. A server without such a user needs: "
                         "accounts { $SYS { users: [{ user: admin, password: PASSWORD }] } }");
     else if (side->code == CODE_NO_JETSTREAM)
-        side_fail(side, "stored S3 keys need cluster level 10: upgrade all servers");
+        side_fail(side, "stored S3 keys need cluster level 10, and key update and key rotate level "
+                        "11: upgrade all servers");
     return answer;
 }
 
-/* ---- create ---- */
+/* ---- flags ---- */
 
-static json_t *buckets_of(Slice grants) {
-    json_t *buckets = json_object();
+static void read_buckets(KeyCommand *command) {
+    Buf *why = &command->admin.error, grants = {0};
+    json_auto_t *buckets = json_object();
+    const char *text;
 
-    for (Slice bucket, access; bucket_grants_cut(&grants, &bucket, &access);)
-        json_object_setn_new(buckets, bucket.ptr, bucket.len, json_stringn(access.ptr, access.len));
-    return buckets;
+    for (size_t i = 0; why->len == 0 && (text = flag_text_at(command->arguments, "bucket", i));
+         i++) {
+        const Slice grant = slice_of_text(text);
+        const size_t colon = slice_find(grant, ':');
+        if (bucket_grants_add(&grants, slice_first(grant, colon), slice_from_at(grant, colon + 1),
+                              why))
+            json_object_setn_new(buckets, text, colon, json_string(text + colon + 1));
+    }
+    if (grants.len)
+        json_object_set(command->request, "buckets", buckets);
+    buf_done(&grants);
 }
+
+/* An empty list is left out, as release 0.3 would refuse it. */
+static void read_grants(KeyCommand *command, KeyGrantKind kind) {
+    Buf *why = &command->admin.error, grants = {0};
+    json_auto_t *list = json_array();
+    const char *word = key_grant_word(kind), *text;
+
+    for (size_t i = 0; why->len == 0 && (text = flag_text_at(command->arguments, word, i)); i++)
+        if (key_grants_add(&grants, kind, slice_of_text(text), why) &&
+            json_array_append_new(list, json_string(text)) != 0)
+            buf_printf(why, "--%s is not valid UTF-8", word);
+    if (grants.len)
+        json_object_set(command->request, word, list);
+    buf_done(&grants);
+}
+
+static bool read_period(KeyCommand *command, const char *flag, const char *member, int64_t min_ns) {
+    const char *text = flag_text(command->arguments, flag);
+    int64_t period_ns;
+
+    if (!text)
+        return true;
+    if (period_parse(slice_of_text(text), &period_ns) != OK || period_ns < min_ns) {
+        buf_printf(&command->admin.error, "--%s needs a time such as 90m, 12h or 30d", flag);
+        return false;
+    }
+    json_object_set_new(command->request, member, json_integer(period_ns));
+    return true;
+}
+
+static bool read_rights(KeyCommand *command, bool needs_grant) {
+    Buf *why = &command->admin.error;
+
+    read_buckets(command);
+    for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
+        read_grants(command, kind);
+    if (why->len == 0 && needs_grant && json_object_size(command->request) == 0)
+        buf_append_lit(
+            why,
+            "a key needs a bucket, stream or subject, such as --kv flags:r or --bucket photos:rw");
+    return why->len == 0 && read_period(command, "expires", "ttl", 1);
+}
+
+static bool read_create_flags(KeyCommand *command) {
+    return read_rights(command, true);
+}
+
+static bool read_update_flags(KeyCommand *command) {
+    return read_rights(command, !flag_is_given(command->arguments, "expires"));
+}
+
+static bool read_rotate_flags(KeyCommand *command) {
+    return read_period(command, "keep", "keep", 0);
+}
+
+/* ---- create ---- */
 
 /* Replaces the sealed secret by the secret. */
 static bool open_secret(json_t *key, const uint8_t own[NKEY_BYTES]) {
@@ -75,19 +143,22 @@ static bool open_secret(json_t *key, const uint8_t own[NKEY_BYTES]) {
     return is_open;
 }
 
-static json_t *create_key(KeyCommand *command) {
+/* Takes fields, and sends them with those of the flags. */
+static json_t *call_with_flags(KeyCommand *command, const char *verb, json_t *fields) {
+    json_object_update(fields, command->request);
+    return call(command, verb, fields);
+}
+
+/* The same for an answer that has a new secret. */
+static json_t *call_for_secret(KeyCommand *command, const char *verb, json_t *fields) {
     uint8_t own[NKEY_BYTES], own_public[NKEY_BYTES];
     char xkey[NKEY_TEXT_LEN + 1];
 
     process_random(own, sizeof own);
     sealed_box_public(own, own_public);
     nkey_write_public(NKEY_CURVE, own_public, xkey);
-    const char *account = command->account ? command->account : command->admin.app_account;
-    json_auto_t *key =
-        call(command, "CREATE",
-             json_pack("{sssssssosI}", "name", command->name, "account", account ? account : "",
-                       "xkey", xkey, "buckets", buckets_of(buf_slice(&command->grants)), "ttl",
-                       (json_int_t)command->ttl_ns));
+    json_object_set_new(command->request, "xkey", json_string(xkey));
+    json_auto_t *key = call_with_flags(command, verb, fields);
     if (key && !open_secret(key, own)) {
         side_fail(&command->admin.side, "the secret cannot be decrypted: revoke the key");
         return NULL;
@@ -95,17 +166,55 @@ static json_t *create_key(KeyCommand *command) {
     return json_incref(key);
 }
 
+static bool is_login(const json_t *key) {
+    return json_is_true(json_object_get(key, "login"));
+}
+
+static bool asks_for_login(const KeyCommand *command) {
+    for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
+        if (json_object_get(command->request, key_grant_word(kind)))
+            return true;
+    return false;
+}
+
+static json_t *create_key(KeyCommand *command) {
+    const char *given = flag_text(command->arguments, "account");
+    const char *account = given ? given : command->admin.app_account;
+    Side *side = &command->admin.side;
+    json_auto_t *key = call_for_secret(
+        command, "CREATE",
+        json_pack("{ssss}", "name", command->name, "account", account ? account : ""));
+
+    /* Release 0.3 refuses the fields, or ignores them if it is not strict. */
+    if (asks_for_login(command) && (key ? !is_login(key) : side->code == CODE_INVALID_JSON)) {
+        side_fail(side,
+                  "--kv, --stream, --pub and --sub need cluster level 11: upgrade all servers%s",
+                  key ? ". The key was created without them: revoke it" : "");
+        return NULL;
+    }
+    return json_incref(key);
+}
+
 /* Standard output can be saved as an environment file. */
+static void print_secret(const json_t *key) {
+    const char *id = text_of(key, "access_key"), *secret = text_of(key, "secret_key");
+
+    printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", id, secret);
+    if (is_login(key))
+        printf("NATS_USER=%s\nNATS_PASSWORD=%s\n", id, secret);
+}
+
 static void print_created(json_t *key) {
     (void)fprintf(stderr, "Created key %s in account %s. Its secret is shown only now.\n",
                   text_of(key, "name"), text_of(key, "account"));
-    printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", text_of(key, "access_key"),
-           text_of(key, "secret_key"));
+    if (!is_login(key))
+        (void)fputs("It works only for S3, as the cluster is below level 11.\n", stderr);
+    print_secret(key);
 }
 
 /* ---- list ---- */
 
-static json_t *list_keys(KeyCommand *command) {
+static json_t *fetch_keys(KeyCommand *command) {
     json_auto_t *keys = json_array();
 
     for (const char *after = "";;) {
@@ -120,14 +229,59 @@ static json_t *list_keys(KeyCommand *command) {
     }
 }
 
-static void print_buckets(json_t *buckets) {
+/* NULL: not known, as below level 11. Any server answers, also without a meta leader. */
+static json_t *fetch_connections(KeyCommand *command) {
+    const Buf before = command->admin.error;
+
+    command->admin.error = (Buf){0};
+    json_t *answer = side_probe(&command->admin.side, "$JS.API.HW.S3KEY.CONNECTIONS");
+    json_object_del(answer, "type");
+    buf_done(&command->admin.error);
+    command->admin.error = before;
+    return answer;
+}
+
+static json_t *list_keys(KeyCommand *command) {
+    json_t *result = fetch_keys(command);
+
+    if (result)
+        json_object_set_new(result, "connected", fetch_connections(command));
+    return result;
+}
+
+/* Appends " n2, n3". */
+static void write_servers(Buf *out, const json_t *servers) {
+    for (size_t i = 0; i < json_array_size(servers); i++)
+        buf_printf(out, "%s %s", i ? "," : "", json_string_value(json_array_get(servers, i)));
+}
+
+/* Quoted for a shell. A grant has no spaces or control characters. */
+static void print_word(const char *word) {
+    const char *quote = strpbrk(word, "!\"#$&'()*;<>?[\\]^`{|}~") ? "'" : "";
+
+    (void)fputs(quote, stdout);
+    for (; *word; word++)
+        printf("%s%c", *word == '\'' ? "'\\'" : "", *word);
+    (void)fputs(quote, stdout);
+}
+
+/* As flags, so that they can be copied to an update. */
+static void print_grants(const json_t *key) {
+    json_t *buckets = json_object_get(key, "buckets");
     const char *name;
     const json_t *access;
 
     json_object_foreach(buckets, name, access) {
-        printf(" %s:%s", name, json_string_value(access));
+        printf(" --bucket %s:%s", name, json_string_value(access));
     }
-    putchar('\n');
+    for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++) {
+        const json_t *list = json_object_get(key, key_grant_word(kind));
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            printf(" --%s ", key_grant_word(kind));
+            print_word(json_string_value(json_array_get(list, i)));
+        }
+    }
+    puts(is_login(key) ? "" : " (only S3)");
 }
 
 static int column_width(const json_t *keys, const char *member) {
@@ -140,89 +294,161 @@ static int column_width(const json_t *keys, const char *member) {
     return (int)width;
 }
 
-static void print_list(json_t *result) {
-#define ROW "%-*s  %-20s  %-*s  %-16.16s "
-    const json_t *keys = json_object_get(result, "keys");
-    const int name = column_width(keys, "name"), account = column_width(keys, "account");
+static long long count_of(const json_t *connected, const json_t *key, const char *member) {
+    const json_t *counts =
+        json_object_get(json_object_get(connected, "keys"), text_of(key, "name"));
+    return json_integer_value(json_object_get(counts, member));
+}
 
-    printf(ROW " BUCKETS\n", name, "NAME", "ACCESS KEY", account, "ACCOUNT", "EXPIRES (UTC)");
+static void print_list(json_t *result) {
+#define ROW "%-*s  %-20s  %-*s  %-16.16s  %9s "
+    const json_t *keys = json_object_get(result, "keys"),
+                 *connected = json_object_get(result, "connected");
+    const int name = column_width(keys, "name"), account = column_width(keys, "account");
+    Buf unreached = {0};
+
+    printf(ROW " GRANTS\n", name, "NAME", "ACCESS KEY", account, "ACCOUNT", "EXPIRES (UTC)",
+           "CONNECTED");
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *key = json_array_get(keys, i);
         const char *expires =
             json_is_true(json_object_get(key, "expired")) ? "expired" : text_of(key, "expires");
+        char count[24];
+        (void)snprintf(count, sizeof count, "%lld", count_of(connected, key, "connections"));
         printf(ROW, name, text_of(key, "name"), text_of(key, "access_key"), account,
-               text_of(key, "account"), expires[0] ? expires : "never");
-        print_buckets(json_object_get(key, "buckets"));
+               text_of(key, "account"), expires[0] ? expires : "never", connected ? count : "?");
+        print_grants(key);
+        if (connected && json_object_get(key, "old_secret_expires"))
+            printf(
+                "  Its old secret works until %.19sZ. Connections with it, other than S3: %lld\n",
+                text_of(key, "old_secret_expires"),
+                count_of(connected, key, "old_secret_connections"));
     }
+    write_servers(&unreached, json_object_get(connected, "unreached"));
+    if (unreached.len)
+        printf("The counts lack the servers that did not answer:%s\n", buf_text(&unreached));
+    buf_done(&unreached);
 #undef ROW
 }
 
-/* ---- revoke ---- */
+/* ---- update, rotate and revoke ---- */
 
-/* The request names the access key, so a repeated one cannot hit a later key of the same name. */
-static json_t *revoke_key(KeyCommand *command) {
-    json_auto_t *all = list_keys(command);
+/* Adds to admin.error after a request has failed. */
+static void explain_failure(KeyCommand *command, const char *consequence) {
+    json_auto_t *connected = fetch_connections(command);
+    const json_t *servers = json_object_get(connected, "unreached");
+
+    if (json_array_size(servers))
+        buf_append_lit(&command->admin.error, ". Servers that cannot be reached:");
+    write_servers(&command->admin.error, servers);
+    buf_printf(&command->admin.error, ". %s", consequence);
+}
+
+/* With the list's warnings. Requests name the access key, so a repeated one cannot hit a later key
+ * of the same name. */
+static json_t *find_key(KeyCommand *command) {
+    json_auto_t *all = fetch_keys(command);
     const json_t *keys = json_object_get(all, "keys");
 
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        const char *name = text_of(json_array_get(keys, i), "name");
-        const char *id = text_of(json_array_get(keys, i), "access_key");
-        if (strcmp(name, command->name) != 0 && strcmp(id, command->name) != 0)
-            continue;
-        json_auto_t *answer = call(command, "REVOKE", json_pack("{ss}", "access_key", id));
-        if (!answer)
-            buf_append_lit(&command->admin.error, ". The key may still work: run this again");
-        return answer ? json_pack("{sssssO*sO*}", "name", name, "access_key", id, "unconfirmed",
-                                  json_object_get(answer, "unconfirmed"), "warnings",
-                                  json_object_get(all, "warnings"))
-                      : NULL;
+        json_t *key = json_array_get(keys, i);
+        if (strcmp(text_of(key, "name"), command->name) == 0 ||
+            strcmp(text_of(key, "access_key"), command->name) == 0) {
+            json_object_set(key, "warnings", json_object_get(all, "warnings"));
+            return json_incref(key);
+        }
     }
     if (all)
         side_fail(&command->admin.side,
                   "there is no stored key \"%s\". To revoke a key of the s3 block, remove it there "
                   "and reload each server",
                   command->name);
+    else
+        explain_failure(command, "The key is unchanged");
     return NULL;
 }
 
-static void print_revoked(json_t *result) {
+static json_t *request_for(const json_t *key) {
+    return json_pack("{ss}", "access_key", text_of(key, "access_key"));
+}
+
+static bool is_enforced(const json_t *result) {
+    return !json_is_false(json_object_get(result, "enforced"));
+}
+
+static void print_unconfirmed(FILE *to, const json_t *result) {
     const json_t *servers = json_object_get(result, "unconfirmed");
 
-    printf("Revoked key %s (%s).\n", text_of(result, "name"), text_of(result, "access_key"));
     for (size_t i = 0; i < json_array_size(servers); i++)
-        printf("Server %s has not confirmed it. If it is running, it refuses all stored keys until "
-               "it has caught up.\n",
-               json_string_value(json_array_get(servers, i)));
+        (void)fprintf(
+            to, "Server %s has not confirmed it. If it is running, it %s until it has caught up.\n",
+            json_string_value(json_array_get(servers, i)),
+            is_enforced(result) ? "refuses all stored keys" : "still accepts the key as it was");
+}
+
+static json_t *update_key(KeyCommand *command) {
+    json_auto_t *key = find_key(command);
+    json_t *result = key ? call_with_flags(command, "UPDATE", request_for(key)) : NULL;
+
+    json_object_set(result, "before", key);
+    return result;
+}
+
+static void print_updated(json_t *key) {
+    printf("Updated key %s (%s).\nBefore:", text_of(key, "name"), text_of(key, "access_key"));
+    print_grants(json_object_get(key, "before"));
+    printf("Now:   ");
+    print_grants(key);
+    if (json_object_get(key, "expires"))
+        printf("It expires at %.19sZ.\n", text_of(key, "expires"));
+    print_unconfirmed(stdout, key);
+}
+
+static json_t *rotate_key(KeyCommand *command) {
+    json_auto_t *key = find_key(command);
+    return key ? call_for_secret(command, "ROTATE", request_for(key)) : NULL;
+}
+
+static void print_rotated(json_t *key) {
+    (void)fprintf(stderr, "Key %s has a new secret, which is shown only now. ",
+                  text_of(key, "name"));
+    if (json_object_get(key, "old_secret_expires"))
+        (void)fprintf(stderr, "The old one works until %.19sZ.\n",
+                      text_of(key, "old_secret_expires"));
+    else
+        (void)fputs("The old one has ended.\n", stderr);
+    print_unconfirmed(stderr, key);
+    print_secret(key);
+}
+
+static json_t *revoke_key(KeyCommand *command) {
+    json_auto_t *key = find_key(command);
+    json_auto_t *answer = key ? call(command, "REVOKE", request_for(key)) : NULL;
+
+    if (key && !answer)
+        explain_failure(command, "The key may still work: run this again");
+    if (!answer)
+        return NULL;
+    return json_pack("{sssssO*sbsO*}", "name", text_of(key, "name"), "access_key",
+                     text_of(key, "access_key"), "unconfirmed",
+                     json_object_get(answer, "unconfirmed"), "enforced", is_enforced(answer),
+                     "warnings", json_object_get(key, "warnings"));
+}
+
+static void print_revoked(json_t *result) {
+    printf("Revoked key %s (%s).\n", text_of(result, "name"), text_of(result, "access_key"));
+    print_unconfirmed(stdout, result);
 }
 
 /* ---- the command line ---- */
 
 static const Verb VERBS[] = {
-    {"create", create_key, print_created},
-    {"list", list_keys, print_list},
-    {"revoke", revoke_key, print_revoked},
+    {"create", read_create_flags, create_key, print_created},
+    {"list", NULL, list_keys, print_list},
+    {"update", read_update_flags, update_key, print_updated},
+    {"rotate", read_rotate_flags, rotate_key, print_rotated},
+    {"revoke", NULL, revoke_key, print_revoked},
 };
-
-/* False: admin.error says what is wrong. */
-static bool read_create_flags(KeyCommand *command) {
-    Buf *why = &command->admin.error;
-    const char *bucket;
-
-    if (!flag_is_given(command->arguments, "bucket"))
-        buf_append_lit(why, "a key needs a bucket, such as --bucket photos:rw");
-    else if (command->expires &&
-             (period_parse(slice_of_text(command->expires), &command->ttl_ns) != OK ||
-              command->ttl_ns == 0))
-        buf_append_lit(why, "--expires needs a time such as 90m, 12h or 30d");
-    for (size_t i = 0; why->len == 0 && (bucket = flag_text_at(command->arguments, "bucket", i));
-         i++) {
-        const Slice grant = slice_of_text(bucket);
-        const size_t colon = slice_find(grant, ':');
-        (void)bucket_grants_add(&command->grants, slice_first(grant, colon),
-                                slice_from_at(grant, colon + 1), why);
-    }
-    return why->len == 0;
-}
 
 static void print_json(const json_t *result) {
     (void)json_dumpf(result, stdout, JSON_COMPACT);
@@ -240,7 +466,7 @@ static int fail(KeyCommand *command) {
 }
 
 static int run_verb(KeyCommand *command, const Verb *verb) {
-    if (verb->run == create_key && !read_create_flags(command))
+    if (verb->read_flags && !verb->read_flags(command))
         return fail(command);
     json_auto_t *result = admin_connect(&command->admin, ADMIN_SYSTEM) ? verb->run(command) : NULL;
     if (!result)
@@ -256,14 +482,13 @@ static int run_verb(KeyCommand *command, const Verb *verb) {
     const json_t *warnings = json_object_get(result, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
         (void)fprintf(stderr, "Warning: %s\n", json_string_value(json_array_get(warnings, i)));
-    return EXIT_SUCCESS;
+    return is_enforced(result) ? EXIT_SUCCESS : EXIT_NOT_ENFORCED;
 }
 
 int key_command_run(const Arguments *arguments) {
     KeyCommand command = {.admin = admin_from_flags(arguments, "holdwater key"),
                           .name = arguments->words.len ? arguments->words.at[0] : NULL,
-                          .account = flag_text(arguments, "account"),
-                          .expires = flag_text(arguments, "expires"),
+                          .request = json_object(),
                           .json = flag_text(arguments, "json"),
                           .arguments = arguments};
     int exit_code = EXIT_NOT_DONE;
@@ -273,6 +498,6 @@ int key_command_run(const Arguments *arguments) {
             exit_code = run_verb(&command, &VERBS[i]);
     admin_close(&command.admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
-    buf_done(&command.grants);
+    json_decref(command.request);
     return exit_code;
 }

@@ -69,7 +69,7 @@ typedef struct AccessKey {
     Slice id, secret;
     Slice user; /* a name or a public key */
     Slice jwt;
-    Slice buckets; /* proto/bucket_grants.h; empty = all that the user may use */
+    Slice buckets; /* proto/grants/bucket_grants.h; empty = all that the user may use */
 } AccessKey;
 
 typedef struct AuthOptions {
@@ -104,6 +104,7 @@ typedef struct AuthUser {
     unsigned connections;     /* AuthConnection; 0 = all */
     Permissions *permissions; /* NULL = everything is permitted */
     JwtUser *token;           /* NULL = of the table; else the connection owns it: auth_release */
+    struct KeyLogin *key;     /* of a client with a stored key, which owns this user; else NULL */
 } AuthUser;
 
 /* Later users of the same name or key replace earlier ones. ERR_NOT_FOUND: no_auth_user is no user,

@@ -30,6 +30,15 @@
 #define NEEDS_SYSTEM_USER "It needs a user of the system account."
 #define STORE_EXIT_CODES "Exit code: 0 done; 1 done, but something is corrupt or missing; 2 not done."
 
+static const FlagGroup GRANTS = {
+    "Grants of a key",
+    FLAGS({"kv", "BUCKET:ACCESS", "A key-value bucket"},
+          {"bucket", "BUCKET:ACCESS", "An object bucket. a or ra writes to a versioned one by S3, but cannot delete versions"},
+          {"stream", "STREAM:ACCESS", "A stream. With r the key uses only its own consumers, with rw all. Publishing needs --pub"},
+          {"pub", "SUBJECT", "Publish, and send requests"},
+          {"sub", "SUBJECT", "Subscribe, and answer requests"}),
+    "Each is repeatable. ACCESS is r, w, rw, or rwo to configure and delete it too."};
+
 static const FlagGroup LOGIN = {
     "Login options",
     FLAGS(OPERATOR_DIR_FLAG, LOGIN_FLAGS("")),

@@ -66,6 +66,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->is_deduplicated = fresh.is_deduplicated;
     js->s3_port = fresh.s3_port;
     js->heal_after_ns = fresh.heal_after_ns;
+    js->keys_without_quorum = fresh.keys_without_quorum;
     js->min_replicas = fresh.min_replicas;
     js->max_cluster_level = fresh.max_cluster_level;
     js->account_is_enabled = fresh.account_is_enabled;

@@ -1,6 +1,7 @@
 #include "server/wiring.h"
 
 #include "base/mem.h"
+#include "front/client/key/key_login.h"
 #include "io/clock.h"
 #include "jetstream/catalog/plan/leader_balance.h"
 #include "proto/subject.h"
@@ -181,6 +182,14 @@ static const Slice *copy_texts(const TextList *list, Arena *arena) {
     return copy;
 }
 
+static void wire_keys(const Options *options, Arena *arena, JetStreamOptions *out) {
+    out->s3_port =
+        (S3PortFacts){options->s3.port != 0, options->s3.is_open, options->s3.keys_digest,
+                      arena_copy(arena, options->s3.public_account)};
+    out->keys_without_quorum = options->jetstream.keys_without_quorum;
+    out->key_users = &CLIENTS_AS_KEY_USERS;
+}
+
 void wiring_jetstream_options(const Options *options, const ServerFacts *facts, Arena *arena,
                               JetStreamOptions *out) {
     const JetStreamServerOptions *js = &options->jetstream;
@@ -248,9 +257,7 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
                       limits->batch.max_msgs, limits->batch.timeout_ns};
     out->max_consumers_default =
         limits->max_consumers_default > 0 ? limits->max_consumers_default : -1;
-    out->s3_port =
-        (S3PortFacts){options->s3.port != 0, options->s3.is_open, options->s3.keys_digest,
-                      arena_copy(arena, options->s3.public_account)};
+    wire_keys(options, arena, out);
     out->account_is_enabled = is_enabled;
     out->account_shares_api = shares_api;
     out->account_limits = account_limits_now;

@@ -22,8 +22,8 @@ def with_s3(context, room="max_file: 1GB"):
 
 
 def create_keys(member, *names):
-    until_level(member)
-    return [key(member, f"create {name} --bucket photos:rw") for name in names]
+    until_level(member, 11)
+    return [key(member, f"create {name} --bucket photos:rw --kv flags:r") for name in names]
 
 
 def take_out_of_cluster(member):

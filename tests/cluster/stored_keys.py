@@ -1,4 +1,4 @@
-"""`holdwater key`, and S3 requests with its keys that need no SDK."""
+"""`holdwater key`, and logins and S3 requests with its keys that need no SDK."""
 
 import base64
 import contextlib
@@ -11,6 +11,7 @@ import urllib.parse
 
 from rig import hold_port
 from server import HANG_S, until
+from wire import Closed
 
 
 def add_s3_port(member):
@@ -33,8 +34,40 @@ def key(member, words, **login):
     return json.loads(done.stdout)
 
 
-def until_level(member):
-    until(lambda: member.get("/jsz").get("meta_cluster", {}).get("hw_level", 10) >= 10, "level 10")
+def until_level(member, level=10):
+    until(lambda: member.get("/jsz").get("meta_cluster", {}).get("hw_level", level) >= level, f"level {level}")
+
+
+def credentials(created):
+    return {"user": created["access_key"], "pass": created["secret_key"]}
+
+
+def try_login(member, created):
+    """A wire, "refused", or None if the server cannot tell."""
+    wire = member.wire(**credentials(created))
+    try:
+        wire.send("PING\r\n")
+        answer = wire.next()
+    except (Closed, ConnectionError):
+        answer = None
+    if answer == "PONG":
+        wire.flush()
+        return wire
+    wire.close()
+    assert answer in (None, "-ERR 'Authorization Violation'"), answer
+    return answer and "refused"
+
+
+def log_in(member, created):
+    return until(lambda: try_login(member, created), "a verdict")
+
+
+def assert_logins(members, valid, refused):
+    for member in members:
+        assert all(log_in(member, created) == "refused" for created in refused), member.name
+        for created in valid:
+            with log_in(member, created) as wire:
+                assert json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]["user"] == created["name"]
 
 
 def presign(created, method, path):
@@ -44,20 +77,21 @@ def presign(created, method, path):
     return f"{path}?{urllib.parse.urlencode(query)}"
 
 
-def try_key(member, created):
-    """Of one ListBuckets: 200, or the code of the error."""
+def try_key(member, created, path="/", method="GET"):
+    """Of one request, by default ListBuckets: 200, or the code of the error."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", member.s3_port, timeout=HANG_S)) as connection:
-        connection.request("GET", presign(created, "GET", "/"))
+        connection.request(method, presign(created, method, path))
         response = connection.getresponse()
         return response.read().partition(b"<Code>")[2].partition(b"<")[0].decode() or response.status
 
 
-def verdict(member, created):
+def verdict(member, created, *request):
     """The first answer that is not a 503."""
-    return until(lambda: (got := try_key(member, created)) not in ("ServiceUnavailable", "SlowDown") and got, "a verdict")
+    return until(lambda: (got := try_key(member, created, *request)) not in ("ServiceUnavailable", "SlowDown") and got, "a verdict")
 
 
 def assert_keys(members, valid, revoked):
     for member in members:
         got = [verdict(member, created) for created in (*revoked, *valid)]
         assert got == ["InvalidAccessKeyId"] * len(revoked) + [200] * len(valid), (member.name, got)
+        assert_logins([member], [each for each in valid if each.get("login")], [each for each in revoked if each.get("login")])

@@ -99,6 +99,7 @@ def use_stored_key(operator):
     for said in operator.follow("key create"), operator.follow("rclone"), operator.run("(. ./web.env; aws s3 ls)"):
         assert said.endswith(" photos\n") and "private" not in said, said
     assert "AccessDenied" in operator.run("! rclone ls hw:private")
+    assert "key web lacks --kv config:rw" in operator.run("(set -a; . ./web.env; ! nats kv put config greeting bye)")
     operator.run("rclone config create old s3 provider=Other endpoint=https://s3.example access_key_id=backup secret_access_key=backup-secret")
     assert operator.run("echo moved | rclone rcat old:backups/note; rclone move old:backups/note hw:photos; rclone cat hw:photos/note").endswith("moved\n")
     operator.run("nats object rm private --force")

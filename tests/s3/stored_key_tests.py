@@ -20,7 +20,8 @@ from programs import ROOT, Programs
 from rig import SYSTEM
 from run import test
 from server import until
-from stored_keys import assert_keys, key, presign, run_key, until_level, verdict
+from stored_keys import assert_keys, assert_logins, credentials, key, presign, run_key, until_level, verdict
+from wire import Wire
 
 DENIED, UNKNOWN = "AccessDenied", "InvalidAccessKeyId"
 GRANTS = {"photos": "rw", "my.logs": "r", "drop_box": "w", "own": "rwo", "absent": "r"}
@@ -121,7 +122,7 @@ def revocation_and_expiry_end_links_forms_and_open_connections(context):
         until(lambda: all(verdict(member, brief) == UNKNOWN for member in servers), "the expiry")
         assert_keys(servers, [other], [web])
         table = run_key(servers[2], "list").stdout
-        assert re.fullmatch(r"NAME.*\nother +HWK\w+ +A +\d{4}-\S+ +b12:rw\nweb +HWK\w+ +A +expired +b12:rw\n", table), table
+        assert re.fullmatch(r"NAME.*\nother +HWK\w+ +A +\d{4}-\S+ +\d+ +--bucket b12:rw\nweb +HWK\w+ +A +expired +\d+ +--bucket b12:rw\n", table), table
 
 
 @test(servers=(3,))
@@ -132,7 +133,7 @@ def only_administrators_manage_keys_and_nobody_else_sees_a_secret(context):
         watcher.flush()
         created = key(servers[0], "create web --bucket b12:rw")
         with servers.wire(1) as wire:
-            for verb in ("CREATE", "LIST", "REVOKE"):
+            for verb in ("CREATE", "LIST", "CONNECTIONS", "UPDATE", "ROTATE", "REVOKE"):
                 assert wire.api(f"HW.S3KEY.{verb}", {"access_key": created["access_key"]})["error"]["err_code"] == 19300
         assert "system account" in run_key(servers[1], "list", NATS_USER=USER, NATS_PASSWORD=PASSWORD).stderr
         assert_keys(servers, [created], [])
@@ -166,6 +167,18 @@ def key_requests_are_checked_repeatable_and_paged(context):
             "create x --bucket b:r --account SYS": 'no account "SYS" with JetStream',
             "create x/y --bucket b:r --account A": "the name of a key",
             "create x": "needs a bucket",
+            f"create {USER} --bucket b:r --account A": "the name of a user",
+            "create x --kv a.b:r": "does not name one bucket",
+            "create x --kv b:ra": "needs the access",
+            "create x --stream KV_b:r": "use --kv",
+            "create x --stream $MQTT_sess:r": "does not name one bucket",
+            "create x --sub >": "covers inboxes",
+            "create x --sub *.*.*": "covers inboxes",
+            "create x --sub _INBOX.>": "covers inboxes",
+            "create x --pub $JS.API.>": "subjects of the server",
+            "create x --pub a..b": "not a subject",
+            "update web": "needs a bucket",
+            "rotate web": "--keep",
             "create x --bucket b": "needs the access",
             "create x --bucket *:rw": "not a bucket name",
             "create x --bucket a.b:r --bucket a_b:rw": "named twice",
@@ -210,6 +223,7 @@ def stored_keys_work_with_an_operator(context):
         assert "public key" in run_key(servers[0], "create web --bucket b12:rw", NATS_CREDS=file).stderr
         for name, public, wanted in (("web", account.public, 200), ("stranger", Key("A").public, DENIED)):
             created = key(servers[0], f"create {name} --bucket b12:rw --account {public}", NATS_CREDS=file)
+            assert_logins(servers, *(([created], []) if wanted == 200 else ([], [created])))
             assert verdict(servers[0], created) == wanted
 
 
@@ -222,6 +236,7 @@ def stored_keys_work_beside_client_tls_and_certificates(context):
             created = key(servers[0], f"create web --bucket b12:r --tlsca {certs['ca.pem']}")
             assert [verdict(servers[0], created), login(servers, USER, PASSWORD)] == [200, DENIED]
             servers[0].stop()
+            servers[0].more = servers[0].more.replace(certs.block(), certs.block(more="verify_and_map: true"))
             servers[0].more = servers[0].more.replace("replicas: 1", f"tls {{ {certs.block(more='verify_and_map: true')} }}")
             servers[0].start()
             servers.until_ready()
@@ -232,6 +247,8 @@ def stored_keys_work_beside_client_tls_and_certificates(context):
                 tls.load_cert_chain(certs[f"{name}.pem"], certs[f"{name}.key"])
                 with Raw(servers[0], tls=tls) as raw:
                     assert outcome(raw.ask(head("GET", presign(created, "GET", path)))) == wanted, (name, path)
+                with Wire(servers[0].client_port, credentials(created) | {"verbose": True}, tls=tls) as wire:
+                    assert wire.next() == ("+OK" if name == "near" else "-ERR 'Authorization Violation'")
 
 
 @test(servers=(1,))
@@ -261,3 +278,37 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
             output = programs.run("bash", "-euc", script, NATS_URL=f"nats://admin:sys@{server.client_url}", CA=certs["ca.pem"])
             assert re.search(r"purr.*AccessDenied.*photos:rw.*Revoked key web", output, re.S), output
             assert "Warning" not in output, output
+
+
+@test(servers=(1,))
+def an_update_or_rotation_ends_only_the_requests_that_lose_by_it(context):
+    with context.start(s3='stall_timeout: "1h", idle_timeout: "1h"') as servers:
+        server, web = servers[0], key(servers[0], "create web --bucket b12:rw")
+        servers.client().create_bucket(Bucket="b12")
+        with begin_put(server, web) as spared, begin_put(server, web) as slow:
+            assert slow.response().status == spared.response().status == 100
+            key(server, "update web --bucket b12:rw --kv more:r")
+            key(server, "rotate web --keep 1h")
+            assert spared.ask(b"xy").status == 200 and content(client_of(servers, web), "b12", "slow") == b"xy"
+            web = key(server, "rotate web --keep 0")
+            assert_is_cut_off(slow)
+        with begin_put(server, web) as slow:
+            assert slow.response().status == 100
+            key(server, "update web --kv b12:rwo")
+            assert_is_cut_off(slow)
+        assert client_of(servers, web).list_buckets()["Buckets"] == []
+        assert error_of(client_of(servers, web).get_object, Bucket="b12", Key="slow") == DENIED
+
+
+@test(servers=(1,))
+def a_key_does_not_get_the_policies_of_a_later_user_with_its_name(context):
+    with context.start() as servers:
+        owner, client = servers.client(), client_of(servers, key(servers[0], "create reports --bucket other:r"))
+        owner.create_bucket(Bucket="b12")
+        owner.put_object(Bucket="b12", Key="k", Body=b"x")
+        statement = {"Effect": "Allow", "Principal": {"AWS": "reports"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::b12/*"}
+        owner.put_bucket_policy(Bucket="b12", Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+        assert content(client, "b12", "k") == b"x"
+        reload(servers[0], f"{{user: {USER},", f"{{user: reports, password: word}}, {{user: {USER},")
+        until(lambda: login(servers, "reports", "word") == 200, "the new user")
+        assert error_of(client.get_object, Bucket="b12", Key="k") == DENIED

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import cluster_store  # noqa: F401 (it puts tests/cluster on the path)
 from rig import ACCOUNTS, Cluster
-from stored_keys import add_s3_port, assert_keys, key
+from stored_keys import add_s3_port, assert_keys, assert_logins, key
 
 
 def prepare(binary):
@@ -49,4 +49,5 @@ def check(binary, fixture, _look, differences):
     with cluster:
         cluster.until_healthy()
         assert_keys(cluster, want["valid"], want["revoked"])
+        assert_logins(cluster, [], want["valid"])
         return differences(want["list"], key(cluster["n1"], "list")["keys"])

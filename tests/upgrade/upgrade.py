@@ -33,6 +33,7 @@ level10-cluster-placeholders (a region of nats-server is yet to be taken over),
 level10-cluster-failover (a forced failover before the checkpoints and one behind them; the lost clusters return),
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
+grants-killed, key-grants-killed (stored keys with grants and old secrets, in the checkpoint and behind it),
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
@@ -50,6 +51,7 @@ import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import deletes_store  # noqa: E402
 import failover_store  # noqa: E402
+import grants_store  # noqa: E402
 import hole_store  # noqa: E402
 import jumped_store  # noqa: E402
 import keys_store  # noqa: E402
@@ -512,6 +514,11 @@ def make_versions(binary, name):
         pack(name, folder, versions_store.make(binary, f"{folder}/store"))
 
 
+def make_grants(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, grants_store.make(binary, name, f"{folder}/store"))
+
+
 def make_deletes(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         pack(name, folder, deletes_store.make(binary, name, f"{folder}/store"))
@@ -644,6 +651,8 @@ def check_fixture(binary, file):
     if "-cluster-" in name:
         stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store, "jumped": jumped_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
+    elif "-grants-" in name:
+        wrong = list(grants_store.check(binary, f"{FIXTURES}/{file}", differences))
     elif "-deletes-" in name:
         wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")
     elif "-hole-" in name:
@@ -662,6 +671,7 @@ def main():
     options = runner.parse(parser, jobs=4)
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
+        maker = make_grants if "-grants-" in options.make else maker
         maker = make_hole if "-hole-" in options.make else maker
         (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_login.h"
 #include "proto/json.h"
 #include "proto/nkey.h"
 
@@ -149,6 +150,8 @@ void client_connect(Client *client, Slice json) {
                        .arena = clients->home->turn};
     if (!remember_proxy(client, args.proxy_sig, &claim))
         client_refuse_for(client, CLOSE_PROXY_NOT_TRUSTED);
+    else if (key_login_is_claimed(clients, claim.user))
+        key_login_connect(client, json, &claim);
     else if (client_map_certificate(client, &claim))
         authenticate(client, json, &claim);
     else
@@ -325,6 +328,8 @@ void client_bind(Client *client, const AuthUser *user) {
         client->is_announced = false;
     }
     client->user = user;
+    if (user->key)
+        user->key->clients++;
     client->is_token = user->name.len == 0 && user->password.len > 0;
     client->account = bus_account(clients->home->bus, user->account);
     clients->by_account[user->account].open++;
@@ -344,6 +349,8 @@ void client_unbind(Client *client) {
     clients->by_account[account_index(client->account)].open--;
     list_remove(&client->account_link);
     clients_post_account(clients, client->cid, account_index(client->account), ACCOUNT_LEAVE);
+    if (client->user->key)
+        client->user->key->clients--;
     auth_release(client->user);
     client->user = NULL;
     client_update_expiry(client);

@@ -1,6 +1,8 @@
 /* Encodes messages into a client's outbox. */
 #include "base/log.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_deliver.h"
+#include "front/client/key/key_login.h"
 
 void client_count_out(Client *client, size_t size) {
     Clients *clients = client->clients;
@@ -121,8 +123,13 @@ static void trace(const Client *client, Slice line, Slice headers, Slice payload
     client_trace_payload(client, "->>", headers, payload);
 }
 
+/* Only its grants let a stored key ack, or write to a bucket. */
+static bool may_answer(const Sub *sub, Slice reply) {
+    return reply.len && (sub->cookie == SUB_OF_USER || reply.ptr[0] != '$');
+}
+
 static void after_delivery(Client *client, Sub *sub, const Message *message) {
-    if (client->responses && message->reply.len)
+    if (client->responses && may_answer(sub, message->reply))
         responses_permit(client->responses, message->reply, client->clients->home->now_ns);
     if (sub->max && sub->delivered >= sub->max)
         client_remove_sub(client, sub);
@@ -195,12 +202,18 @@ static inline void deliver_copy(Client *client, const Message *message, Slice si
 
 static void deliver(Port *port, Sub *sub, const Message *message) {
     Client *client = client_of(port);
-    Slice headers = client->has_headers ? message->headers : (Slice){NULL, 0};
-    const size_t size = headers.len + message->payload.len;
 
     if (__builtin_expect(!client_is_open(client), 0))
         return;
+    if (__builtin_expect(sub->cookie != SUB_OF_USER, 0)) {
+        message = key_deliver_view(client->user->key->rights, message,
+                                   sub->cookie == SUB_OF_MOVED_INBOX, port->home->turn);
+        if (!message)
+            return;
+    }
 
+    Slice headers = client->has_headers ? message->headers : (Slice){NULL, 0};
+    const size_t size = headers.len + message->payload.len;
     Message with_hold;
     const Message *held = message->payload.len >= CLIENT_SHARED_PAYLOAD_BYTES
                               ? message_with_owner(message, &with_hold)
@@ -219,8 +232,10 @@ static void deliver(Port *port, Sub *sub, const Message *message) {
 
 void client_send_no_responders(Client *client, Slice subject, Slice reply) {
     Sub *sub = bus_find_sub(client->account, &client->port, reply);
-    if (!sub)
+    if (!sub || !client_is_open(client))
         return;
+    if (sub->cookie == SUB_OF_MOVED_INBOX)
+        reply = key_rights_restore_inbox(client->user->key->rights, reply, client->port.home->turn);
     const Slice begin = LIT("NATS/1.0 503\r\nNats-Subject: ");
     const size_t header_len = begin.len + subject.len + 4;
     Slice sid = sub_sid(sub);

@@ -4,6 +4,7 @@
 #include "auth/nonce.h"
 #include "auth/responses.h"
 #include "base/vec.h"
+#include "base/wait.h"
 #include "bus/bus.h"
 #include "bus/trace_report.h"
 #include "front/client/client.h"
@@ -35,6 +36,9 @@ enum {
     CLOSED_JWT_BYTES_MAX = 16 * 1024, /* a longer one is left out */
 };
 
+/* Sub.cookie of a client that speaks NATS. For moved inboxes see key/key_rights.h. */
+enum { SUB_OF_USER, SUB_OF_KEY, SUB_OF_MOVED_INBOX };
+
 /* Opaque outside their own files. */
 typedef struct HeldConnect HeldConnect;
 typedef struct ClientExpiry ClientExpiry;
@@ -57,7 +61,7 @@ struct Client {
     Account *account;       /* NULL until authenticated */
     Responses *responses;   /* NULL without allow_responses */
     HashCheck *check;       /* of its password, while it waits for that */
-    HeldConnect *held;      /* its CONNECT, while the resolver looks for its account; else NULL */
+    HeldConnect *held;      /* its CONNECT, while it waits for its account or key; else NULL */
     ClientExpiry *expiry;   /* when its login ends; NULL = never */
     CalloutCall *callout;   /* NULL: no auth callout is in flight */
     ClientCookies *cookies; /* NULL = none */
@@ -137,6 +141,7 @@ struct Clients {
     OwnedOptions *owned;
     const ClientOptions *options; /* in owned */
     Credentials *credentials;
+    struct KeyLogins *key_logins; /* NULL until a client has used a stored key */
     NonceSecret nonce_secret;
     Map64 by_cid;
     Map64 request_clients; /* by cid; not in stats.open */
@@ -257,6 +262,9 @@ void client_finish_callout(Client *client);
 /* Holds the CONNECT until clients_retry, which gives json to client_connect again. False: it was
  * held before, or no resolver can be asked. */
 bool client_hold_for_account(Client *client, Slice json, Slice account);
+/* Holds the CONNECT until the returned wait ends, and then calls done. */
+Wait *client_hold(Client *client, Slice json, void (*done)(Client *client, WaitEnd end));
+void client_retry_held(Client *client);
 void client_forget_held(Client *client);
 
 /* client_callout.c */

@@ -4,6 +4,8 @@
 #include "bus/extensions.h"
 #include "bus/trace.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_login.h"
+#include "front/client/key/key_publish.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
 
@@ -17,6 +19,7 @@ void client_count_in(Client *client, size_t size) {
 static Slice map_subject(const Client *client, Slice subject);
 static bool is_permitted(Client *client, const NatsOp *op, Slice to,
                          const TraceRequest *trace_request);
+static const NatsOp *check_for_key(Client *client, const NatsOp *op, Slice to, NatsOp *room);
 
 static bool is_user_info(Slice subject) {
     const Slice name = LIT("$SYS.REQ.USER.INFO");
@@ -38,7 +41,13 @@ void client_publish(Client *client, const NatsOp *op) {
     TraceRequest trace_request =
         op->header.len ? trace_request_of(client->account, op->header, true) : (TraceRequest){0};
     Slice to = map_subject(client, op->subject);
-    if (!is_permitted(client, op, to, &trace_request))
+    const char *input = op->payload.ptr;
+    NatsOp of_key;
+    if (__builtin_expect(client->user->key != NULL, 0))
+        op = check_for_key(client, op, to, &of_key);
+    else if (!is_permitted(client, op, to, &trace_request))
+        op = NULL;
+    if (!op)
         return;
     if (client->is_verbose)
         client_send_ok(client);
@@ -56,7 +65,7 @@ void client_publish(Client *client, const NatsOp *op) {
     };
     /* Large ones are copied at most once for all receivers that queue them; a stream does not. */
     MessageCopy copy = {0};
-    if (size >= CLIENT_SHARED_PAYLOAD_BYTES) {
+    if (size >= CLIENT_SHARED_PAYLOAD_BYTES && op->payload.ptr == input) {
         message.owner = conn_share_input(&client->conn, op->payload);
         message.copy = &copy;
     }
@@ -64,7 +73,7 @@ void client_publish(Client *client, const NatsOp *op) {
         message.trace = client_trace_message(client, op, to, &trace_request, (Slice){0});
     else if (__builtin_expect(trace_request.is_off, 0))
         message.headers = trace_switch_off(op->header, clients->home->turn);
-    if (__builtin_expect(op->header.len && client->user->permissions, 0))
+    if (__builtin_expect(op->header.len && client->user->permissions, 0) && op != &of_key)
         message.headers = extensions_check_headers(&client->port, to, message.headers);
     size_t receivers = bus_publish(client->account, to, &message, &client->port);
     if (__builtin_expect(message.trace != NULL, 0))
@@ -156,7 +165,8 @@ static bool may_publish(Client *client, Slice subject) {
 
 static void report_violation(Port *port, Slice subject) {
     Client *client = CONTAINER_OF(port, Client, port);
-    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(subject));
+    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"%s", SLICE_ARG(subject),
+               key_login_lack(client, KEY_GRANT_PUB, subject));
     client_send_error(client, "Permissions Violation for Publish to %s",
                       client_quote(client, subject));
 }
@@ -181,8 +191,7 @@ static Grant grant(Port *port, Slice pattern) {
 }
 
 static bool may_subscribe(Port *port, Slice subject) {
-    return permissions_may_subscribe(CONTAINER_OF(port, Client, port)->user->permissions, subject,
-                                     (Slice){0});
+    return client_is_permitted(CONTAINER_OF(port, Client, port), subject, (Slice){0});
 }
 
 const Rights CLIENT_RIGHTS = {.is_unrestricted = is_unrestricted,
@@ -217,4 +226,30 @@ static bool is_permitted(Client *client, const NatsOp *op, Slice to,
     else
         return true;
     return false;
+}
+
+/* The publish as it may go on, in *room. NULL: it is refused. */
+static __attribute__((noinline)) const NatsOp *check_for_key(Client *client, const NatsOp *op,
+                                                             Slice to, NatsOp *room) {
+    KeyPublish publish = {.home = client->port.home,
+                          .rights = client->user->key->rights,
+                          .subject = without_domain(client, to),
+                          .reply = op->reply,
+                          .headers = op->header,
+                          .payload = op->payload};
+    const bool is_listed = key_rights_permit_put(publish.rights, publish.subject) ||
+                           may_publish(client, publish.subject);
+
+    if (key_publish_check(&publish, is_listed)) {
+        *room = *op;
+        room->reply = publish.reply;
+        room->header = publish.headers;
+        room->payload = publish.payload;
+        return room;
+    }
+    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject %s: %s", client_quote(client, to),
+               client_quote(client, publish.error.text));
+    client_send_error(client, "Permissions Violation for Publish to %s", client_quote(client, to));
+    key_publish_answer(&publish, client->account);
+    return NULL;
 }

@@ -2,15 +2,23 @@
 #include "base/log.h"
 #include "bus/denials.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_login.h"
+#include "proto/grants/key_grants.h"
 #include "proto/subject.h"
 
 /* The queue group in which servers answer. */
 static const Slice servers_queue = LIT("_sys_");
 
+static bool is_own_inbox(const Client *client, Slice subject) {
+    return client->user->key && !client->dialect &&
+           key_rights_own_inbox(client->user->key->rights, subject);
+}
+
 bool client_is_permitted(const Client *client, Slice subject, Slice queue) {
     const Permissions *permissions = client->user->permissions;
     return !slice_equal(queue, servers_queue) &&
-           (!permissions || permissions_may_subscribe(permissions, subject, queue));
+           (!permissions || is_own_inbox(client, subject) ||
+            permissions_may_subscribe(permissions, subject, queue));
 }
 
 Shared *client_denials(const Client *client) {
@@ -27,16 +35,17 @@ void client_take_denials(Client *client) {
 }
 
 static void refuse(Client *client, const NatsOp *op) {
+    const char *lack = key_login_lack(client, KEY_GRANT_SUB, op->subject);
     if (op->queue.len) {
         CLIENT_LOG(client, LOG_ERROR,
-                   "Subscription Violation - Subject \"%.*s\", Queue: \"%.*s\", SID %.*s",
-                   SLICE_ARG(op->subject), SLICE_ARG(op->queue), SLICE_ARG(op->sid));
+                   "Subscription Violation - Subject \"%.*s\", Queue: \"%.*s\", SID %.*s%s",
+                   SLICE_ARG(op->subject), SLICE_ARG(op->queue), SLICE_ARG(op->sid), lack);
         client_send_error(client, "Permissions Violation for Subscription to %s using queue %s",
                           client_quote(client, op->subject), client_quote(client, op->queue));
         return;
     }
-    CLIENT_LOG(client, LOG_ERROR, "Subscription Violation - Subject \"%.*s\", SID %.*s",
-               SLICE_ARG(op->subject), SLICE_ARG(op->sid));
+    CLIENT_LOG(client, LOG_ERROR, "Subscription Violation - Subject \"%.*s\", SID %.*s%s",
+               SLICE_ARG(op->subject), SLICE_ARG(op->sid), lack);
     client_send_error(client, "Permissions Violation for Subscription to %s",
                       client_quote(client, op->subject));
 }
@@ -46,9 +55,9 @@ static bool has_too_many_tokens(const Client *client, Slice subject) {
     return max && subject_token_count(subject) > max;
 }
 
-static bool fits(const NatsOp *op) {
-    return op->subject.len <= UINT16_MAX && op->queue.len <= UINT16_MAX &&
-           op->sid.len <= UINT16_MAX && subject_is_valid(op->subject);
+static bool fits(const NatsOp *op, Slice subject) {
+    return subject.len <= UINT16_MAX && op->queue.len <= UINT16_MAX && op->sid.len <= UINT16_MAX &&
+           subject_is_valid(op->subject);
 }
 
 bool client_may_subscribe(const Client *client, Slice subject) {
@@ -74,7 +83,11 @@ void client_subscribe(Client *client, const NatsOp *op) {
                           client_quote(client, op->subject));
         return;
     }
-    if (!client_is_permitted(client, op->subject, op->queue)) {
+    const KeyLogin *key = client->user->key;
+    const Slice subject =
+        key ? key_rights_move_inbox(key->rights, op->subject, client->port.home->turn)
+            : op->subject;
+    if (!client_is_permitted(client, subject, op->queue)) {
         refuse(client, op);
         return;
     }
@@ -84,11 +97,13 @@ void client_subscribe(Client *client, const NatsOp *op) {
         return;
     }
     if (!sub_table_get(&client->subs, op->sid)) {
-        if (!fits(op)) {
+        if (!fits(op, subject)) {
             client_send_error(client, "Invalid Subject");
             return;
         }
-        (void)client_add_sub(client, op->subject, op->queue, op->sid);
+        Sub *sub = client_add_sub(client, subject, op->queue, op->sid);
+        if (key)
+            sub->cookie = subject.ptr == op->subject.ptr ? SUB_OF_KEY : SUB_OF_MOVED_INBOX;
     }
     if (client->is_verbose)
         client_send_ok(client);

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_login.h"
 #include "io/chore.h"
 
 /* A new connection on its way to its worker. */
@@ -88,6 +89,7 @@ void clients_free(Clients *clients) {
     map64_done(&clients->by_cid);
     map64_done(&clients->request_clients);
     client_forget_presences(clients);
+    key_logins_free(clients);
     if (clients->main)
         main_free(clients);
     credentials_free(clients->credentials);

@@ -117,8 +117,9 @@ static void obey_reload(Clients *clients, Order *order) {
         vec_push(&all, client);
     for (size_t i = 0; i < all.len; i++) {
         const AuthUser *was = all.at[i]->user;
-        const AuthUser *user =
-            was ? auth_same_user(clients->credentials, was, client_way(all.at[i]), &why) : NULL;
+        const AuthUser *user = was && !was->key ? auth_same_user(clients->credentials, was,
+                                                                 client_way(all.at[i]), &why)
+                                                : was;
         keep_or_close(all.at[i], user, why, &old_options->options);
     }
     vec_done(&all);

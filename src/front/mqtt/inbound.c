@@ -177,12 +177,17 @@ static bool is_to_be_retained(const MqttPublish *message) {
     return message->is_retained != (sparkplug_kind(message->topic) == SPARKPLUG_BIRTH);
 }
 
+/* The sweeper deletes the messages of names that the configuration lacks. */
+static Slice retained_source(const AuthUser *user) {
+    return user->key ? (Slice){0} : user->name;
+}
+
 static void retain(Receipt *receipt, const MqttPublish *message) {
     Session *session = receipt->session;
     RetainedMessage retained = {.subject = message->topic,
                                 .payload = message->payload,
                                 .origin = broker_origin(session->broker),
-                                .source = client_user(session->client->base)->name,
+                                .source = retained_source(client_user(session->client->base)),
                                 .flags = mqtt_publish_flags(message) | 1};
     if (!message->is_retained) {
         retained.subject = turn_printf(session_worker(session), SPARKPLUG_CERTIFICATES "%.*s",

@@ -4,9 +4,11 @@
 
 #include "base/mem.h"
 #include "base/nuid.h"
+#include "front/client/key/key_login.h"
 #include "front/mqtt/session.h"
 #include "front/mqtt/subscribe.h"
 #include "front/mqtt/subscriptions.h"
+#include "jetstream/client/requests.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
@@ -163,6 +165,14 @@ static Slice make_id(Worker *home, char id[NUID_LEN]) {
     return slice_from(id, NUID_LEN);
 }
 
+/* Whoever has the ID of a session can end it or take its messages, so a stored key has its own. */
+static Slice given_id(Worker *home, const MqttConnect *connect) {
+    return key_login_is_claimed(home->clients, connect->user)
+               ? turn_printf(home, "%.*s-%.*s", SLICE_ARG(connect->user),
+                             SLICE_ARG(connect->client_id))
+               : connect->client_id;
+}
+
 /* Returns what is wrong with the will, or NULL. */
 static const char *remember(MqttClient *client, const MqttConnect *connect, Slice id) {
     const MqttPublish *will = &connect->will;
@@ -185,7 +195,7 @@ static const char *remember(MqttClient *client, const MqttConnect *connect, Slic
 static bool on_connect(MqttClient *client, const MqttConnect *connect) {
     Worker *home = client_conn(client->base)->home;
     char made[NUID_LEN];
-    const Slice id = connect->client_id.len ? connect->client_id : make_id(home, made);
+    const Slice id = connect->client_id.len ? given_id(home, connect) : make_id(home, made);
 
     if (session_home(home, id) != home) {
         client_move(client->base, session_home(home, id));

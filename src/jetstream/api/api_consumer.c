@@ -3,6 +3,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/route/host_route.h"
+#include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/consumer_resume.h"
 #include "jetstream/consumer/hosting.h"
 #include "jetstream/lifecycle/stream.h"
@@ -32,6 +33,12 @@ static Stream *need_stream(ApiCall *call) {
 
 static ConsumerSet *set_of(const Stream *stream, const ApiCall *call) {
     return hosting_set_of(stream, call->consumer);
+}
+
+/* True: it has taken call. */
+static bool is_for_other_owner(const Stream *stream, ApiCall *call) {
+    const Consumer *consumer = consumer_set_find(set_of(stream, call), call->consumer);
+    return consumer && consumer_owner_refuses_call(stream, consumer, call);
 }
 
 /* Create: the three forms of the subject. */
@@ -264,7 +271,7 @@ void api_on_consumer_pause(ApiCall *call) {
         !api_read_body(call, &pause_schema, JSON_STRICT, &request))
         return;
     Stream *stream = need_stream(call);
-    if (stream)
+    if (stream && !is_for_other_owner(stream, call))
         consumer_set_pause(set_of(stream, call), call->consumer, request.until_ns, call);
 }
 
@@ -290,7 +297,7 @@ void api_on_consumer_unpin(ApiCall *call) {
         return;
     }
     Stream *stream = need_stream(call);
-    if (stream)
+    if (stream && !is_for_other_owner(stream, call))
         consumer_set_unpin(set_of(stream, call), call->consumer, request.group, call);
 }
 
@@ -321,5 +328,7 @@ void api_on_consumer_reset(ApiCall *call) {
     }
     if (call->body.len && !api_read_body(call, &reset_schema, JSON_LOOSE, &request))
         return;
-    consumer_set_reset(set_of(stream, call), call->consumer, request.seq, request.is_forced, call);
+    if (!is_for_other_owner(stream, call))
+        consumer_set_reset(set_of(stream, call), call->consumer, request.seq, request.is_forced,
+                           call);
 }

@@ -81,6 +81,13 @@ static const ApiEndpoint endpoints[] = {
     {LIT("HW.S3KEY.LIST"), 0, 0, API_BODY_FREE, API_ANYWHERE,
      API_OF_ACCOUNT | API_BODY_FIRST | API_QUIET | API_READS, LIT("hw_s3key_list_response"),
      NO_FIELDS, key_api_on_list},
+    {LIT("HW.S3KEY.CONNECTIONS"), 0, 0, API_BODY_FREE, API_ANYWHERE,
+     API_OF_ACCOUNT | API_BODY_FIRST | API_QUIET, LIT("hw_s3key_connections_response"), NO_FIELDS,
+     key_api_on_connections},
+    {LIT("HW.S3KEY.UPDATE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
+     LIT("hw_s3key_update_response"), NO_FIELDS, key_api_on_update},
+    {LIT("HW.S3KEY.ROTATE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
+     LIT("hw_s3key_rotate_response"), NO_FIELDS, key_api_on_rotate},
     {LIT("HW.S3KEY.REVOKE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
      LIT("hw_s3key_revoke_response"), NO_FIELDS, key_api_on_revoke},
 

@@ -7,6 +7,7 @@
 #include "jetstream/call/remote_pulls.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
+#include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/hosting.h"
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
@@ -116,8 +117,8 @@ static bool send_to_read_replica(ApiPort *port, const StreamRef *ref, const Mess
 
 /* The consumer when it lives here; else NULL, and the message was forwarded to its home, held or
  * refused. */
-static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, const Message *message,
-                               Way way) {
+static Consumer *locate_consumer(ApiPort *port, Slice stream, Slice consumer,
+                                 const Message *message, Way way) {
     StreamRef *ref = jetstream_find(port->api->js, port->account, stream);
 
     if (!ref) {
@@ -162,6 +163,14 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
     }
     send_unknown(port, message);
     return NULL;
+}
+
+/* The same, and NULL for a consumer that the sender may not use. */
+static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, const Message *message,
+                               Way way) {
+    Consumer *found = locate_consumer(port, stream, consumer, message, way);
+    return found && message->headers.len && consumer_owner_refuses_message(found, message) ? NULL
+                                                                                           : found;
 }
 
 /* Cuts up to max tokens; more than max make max + 1. */
@@ -251,12 +260,13 @@ static void pull_settled(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     Consumer *consumer =
         stream ? consumer_set_find(hosting_set_of(stream, call->consumer), call->consumer) : NULL;
-    Message message = {.subject = call->subject, .reply = call->reply};
+    Message message = {.subject = call->subject, .reply = call->reply, .headers = call->headers};
     PullBody body;
 
     if (!consumer || consumer_is_stub(consumer))
         api_send_no_responders(call->js->api, call->account, &message);
-    else if (consumer_read_pull(consumer, call->reply, call->body, &body))
+    else if (!consumer_owner_refuses_message(consumer, &message) &&
+             consumer_read_pull(consumer, call->reply, call->body, &body))
         consumer_on_pull(consumer, call->reply, &body);
     api_drop(call);
 }

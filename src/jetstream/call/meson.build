@@ -14,6 +14,7 @@ jetstream_sources += files(
   'group_view.c',
   'jetstream_root.c',
   'late_answer.c',
+  'restriction.c',
   'server_id.c',
 )
 jetstream_tests += files(

@@ -6,6 +6,7 @@
 #include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/call/change_log.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -22,6 +23,7 @@
 #include "jetstream/config/versioning.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/usage.h"
+#include "proto/headers.h"
 #include "proto/timefmt.h"
 
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
@@ -285,8 +287,18 @@ static bool refuse_outdated(ApiCall *call) {
            bucket_change_refuse_outdated(call, find_config(call, call->stream));
 }
 
+/* True: it has taken call, whose sender may not create the stream. */
+static bool refuse_creation(ApiCall *call) {
+    Slice why;
+
+    if (!header_get(call->headers, RESTRICT_TO_UNCHANGED, &why) || find_asset(call))
+        return false;
+    restriction_refuse(call, why);
+    return true;
+}
+
 void catalog_on_stream_create(ApiCall *call) {
-    if (refuse_outdated(call))
+    if (refuse_outdated(call) || refuse_creation(call))
         return;
     Catalog *catalog = catalog_of(call);
     StreamConfig *config;
@@ -402,8 +414,24 @@ bool catalog_has_config(ApiCall *call, const Asset *asset) {
     return is_equal;
 }
 
+/* True: it has taken call, whose sender may not change the stream. */
+static bool answer_without_update(ApiCall *call) {
+    Slice why;
+
+    if (!header_get(call->headers, RESTRICT_TO_UNCHANGED, &why))
+        return false;
+    const Asset *asset = find_asset(call);
+    if (!asset)
+        catalog_refuse(call, api_error(JSStreamNotFoundErr));
+    else if (catalog_has_config(call, asset))
+        catalog_tell_shown(catalog_of(call), asset, call);
+    else
+        restriction_refuse(call, why);
+    return true;
+}
+
 void catalog_on_stream_update(ApiCall *call) {
-    if (refuse_outdated(call))
+    if (refuse_outdated(call) || answer_without_update(call))
         return;
     StreamConfig *config;
     bool is_pedantic;

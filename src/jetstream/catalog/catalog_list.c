@@ -4,12 +4,15 @@
 #include "base/limits.h"
 #include "io/clock.h"
 #include "jetstream/call/group_view.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tiers.h"
+#include "proto/headers.h"
 #include "proto/json_members.h"
+#include "proto/subject.h"
 #include "proto/timefmt.h"
 
 typedef struct ListRequest {
@@ -24,6 +27,30 @@ static const JsonField list_rows[] = {
 static const JsonSchema names_schema = JSON_SCHEMA("JSApiStreamNamesRequest", list_rows);
 static const JsonSchema list_schema = JSON_SCHEMA("JSApiStreamListRequest", list_rows);
 
+static bool has_subject(const StreamConfig *config, Slice filter) {
+    for (size_t i = 0; i < config->subject_count; i++)
+        if (subject_overlaps(config->subjects[i], filter))
+            return true;
+    return false;
+}
+
+/* As catalog_page, but of the streams in names, the value of RESTRICT_TO_STREAMS. */
+static void page_of_names(const ApiCall *call, Slice names, Slice filter, size_t limit,
+                          AssetPage *page) {
+    page->assets = arena_alloc(api_arena(call), limit * sizeof *page->assets);
+    page->count = page->total = 0;
+    names = slice_from_at(names, LIT("= ").len);
+    for (Slice name; slice_cut(&names, ' ', &name);) {
+        Asset *asset = name.len && name.len <= LIMIT_NAME_BYTES
+                           ? catalog_find(call->js->catalog, account_name(call->account), name)
+                           : NULL;
+        if (asset && (filter.len == 0 || has_subject(asset->config, filter)) &&
+            page->total++ >= page->offset && page->count < limit)
+            page->assets[page->count++] = asset;
+    }
+    page->offset = page->offset < page->total ? page->offset : page->total;
+}
+
 /* False: call was taken. */
 static bool read_page(ApiCall *call, const JsonSchema *schema, size_t limit, AssetPage *out_page) {
     ListRequest request = {0};
@@ -33,8 +60,12 @@ static bool read_page(ApiCall *call, const JsonSchema *schema, size_t limit, Ass
     if (json_looks_structured(call->body) && !api_read_body(call, schema, JSON_STRICT, &request))
         return false;
     out_page->offset = request.offset > 0 ? (size_t)request.offset : 0;
-    catalog_page(call->js->catalog, account_name(call->account), request.subject, limit,
-                 api_arena(call), out_page);
+    Slice names;
+    if (header_get(call->headers, RESTRICT_TO_STREAMS, &names))
+        page_of_names(call, names, request.subject, limit, out_page);
+    else
+        catalog_page(call->js->catalog, account_name(call->account), request.subject, limit,
+                     api_arena(call), out_page);
     listing_count(call, request.subject.len ? out_page->total * LISTING_COST_OF_MATCH
                                             : out_page->count * LISTING_COST_OF_NAME);
     return true;

@@ -41,6 +41,7 @@ typedef enum CatalogMessageType {
     CATALOG_HISTORY = 42,        /* cluster_history.h */
     CATALOG_ASK_KEYS = 50,       /* revocation.h */
     CATALOG_S3_PORT = 51,        /* s3_ports.h */
+    CATALOG_ASK_KEY_USERS = 52,  /* key_users.h */
     CATALOG_ASK_REPLICAS = 60,   /* replica_survey.h */
     CATALOG_RESCUE = 61,         /* meta_rescue.c */
     CATALOG_ASK_MEMBERSHIP = 62, /* membership.h */

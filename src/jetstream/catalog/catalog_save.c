@@ -83,8 +83,10 @@ static bool has_versioned_bucket(const Catalog *catalog) {
 
 static void save_head(const Catalog *catalog, Buf *out) {
     bytes_append_u32(
-        out, lowest_version(catalog) | (catalog_key_count(catalog) ? STATE_HAS_KEYS : 0) |
-                 (!catalog->members && has_versioned_bucket(catalog) ? STATE_HAS_VERSIONS : 0));
+        out,
+        lowest_version(catalog) | (catalog_key_count(catalog) ? STATE_HAS_KEYS : 0) |
+            (!catalog->members && key_table_needs_level_11(&catalog->keys) ? STATE_HAS_GRANTS : 0) |
+            (!catalog->members && has_versioned_bucket(catalog) ? STATE_HAS_VERSIONS : 0));
     bytes_append_u32(out, catalog->group_last);
     bytes_append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
 }
@@ -277,7 +279,7 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     if (!bytes_cut_u32(&state, &version))
         return ERR_CORRUPT;
     const bool has_keys = version & STATE_HAS_KEYS;
-    version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_VERSIONS);
+    version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_GRANTS | STATE_HAS_VERSIONS);
     if (version == 0 || version > SAVED_VERSION)
         return ERR_VERSION;
     if (!bytes_cut_u32(&state, &group_last) || !bytes_cut_u32(&state, &count))

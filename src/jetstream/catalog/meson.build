@@ -6,7 +6,7 @@
 # route/: Which worker or server answers a request, and how it gets there.
 # health/: What operators are told of the cluster.
 # failover/: Moves all streams of one cluster to another, planned or forced.
-# keys/: The S3 keys that the catalog stores.
+# keys/: The keys that the catalog stores.
 jetstream_sources += files(
   'account_change.c',
   'account_transfer.c',
@@ -51,6 +51,7 @@ jetstream_sources += files(
   'keys/catalog_keys.c',
   'keys/key_api.c',
   'keys/key_cache.c',
+  'keys/key_users.c',
   'keys/revocation.c',
   'keys/s3_ports.c',
   'keys/stored_key.c',

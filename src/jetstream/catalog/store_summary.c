@@ -132,7 +132,7 @@ static void take_state(Reading *reading, Slice state) {
     key_table_done(&reading->summary->s3_keys);
     if (version & STATE_HAS_KEYS && key_table_load(&reading->summary->s3_keys, &state) != OK)
         return;
-    version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_VERSIONS);
+    version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_GRANTS | STATE_HAS_VERSIONS);
     reading->summary->has_integrity_level = version >= INTEGRITY_VERSION;
     if (version >= MEMBERS_VERSION)
         take_members(reading->summary, state);

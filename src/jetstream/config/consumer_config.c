@@ -146,6 +146,15 @@ ApiError consumer_request_parse(Slice text, const ConfigLimits *limits, Arena *a
     return API_OK;
 }
 
+void consumer_request_write(Buf *out, const ConsumerRequest *request) {
+    ConsumerJson json = json_of(request->config);
+
+    json.stream_name = request->stream_name;
+    json.action = request->action;
+    json.is_pedantic = request->is_pedantic;
+    json_write(out, &request_schema, &json);
+}
+
 Status consumer_config_parse_stored(Slice text, ConsumerConfig **out_config) {
     Arena *owned = arena_new();
     ConsumerJson json = {0};

@@ -86,6 +86,7 @@ typedef struct ConsumerRequest {
  * caller. */
 ApiError consumer_request_parse(Slice json, const ConfigLimits *limits, Arena *arena,
                                 ConsumerRequest *out_request);
+void consumer_request_write(Buf *out, const ConsumerRequest *request);
 
 /* Parses a config that this server wrote (log, checkpoint). */
 MUST_CHECK Status consumer_config_parse_stored(Slice json, ConsumerConfig **out_config);

@@ -77,8 +77,10 @@ typedef struct JetStreamOptions {
     ConfigLimits limits;
     BatchLimits batch;
     S3PortFacts s3_port;
-    int64_t max_consumers_default; /* for streams with max_consumers -1; -1 = none (ours) */
-    bool *account_is_enabled;      /* by account index */
+    bool keys_without_quorum;         /* catalog/keys/key_cache.h */
+    const struct KeyUsers *key_users; /* catalog/keys/key_users.h; NULL: there are no listeners */
+    int64_t max_consumers_default;    /* for streams with max_consumers -1; -1 = none (ours) */
+    bool *account_is_enabled;         /* by account index */
     /* By account index: its default_js_domain is empty. NULL = no account's is. */
     const bool *account_shares_api;
     const JetStreamAccountLimits *account_limits; /* by account index; NULL = no account has any */

@@ -6,6 +6,7 @@
 #include "base/nuid.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_tier.h"
 #include "jetstream/consumer/counted_reply.h"
@@ -388,6 +389,10 @@ static void decide(ConsumerSet *set, ConsumerDraft *draft) {
             return;
         }
         existing = consumer_set_find(set, draft_name(draft));
+    }
+    if (consumer_owner_refuses_call(set->stream, existing, draft->call)) {
+        draft_free(draft);
+        return;
     }
     uint32_t host =
         draft->config && !existing ? hosting_choose(set, draft->config, draft->call) : 0;

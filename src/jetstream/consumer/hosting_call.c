@@ -2,6 +2,7 @@
  * it. A ticket is the group (u32), the index (u64) and the name, and travels in
  * RemoteRequest.presence. */
 #include "base/bytes.h"
+#include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "journal/raft/replica_status.h"
@@ -70,6 +71,8 @@ static void take_or_drop(Consumer *stub, HostState state) {
 }
 
 bool hosting_pass_call(Consumer *stub, ApiCall *call) {
+    if (consumer_owner_refuses_call(consumer_stream(stub), stub, call))
+        return true;
     if (!consumer_stream(stub)->is_started) { /* a follower is to create one of that name */
         consumer_discard(stub);
         return false;

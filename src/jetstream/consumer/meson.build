@@ -15,6 +15,7 @@ jetstream_sources += files(
   'consumer_info.c',
   'consumer_limits.c',
   'consumer_options.c',
+  'consumer_owner.c',
   'consumer_pump.c',
   'consumer_put.c',
   'consumer_restored.c',

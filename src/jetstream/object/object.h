@@ -65,9 +65,9 @@ typedef struct ObjectReport {
 typedef struct ObjectAccess {
     struct JetStream *js; /* of the caller's worker */
     Account *account;
-    Port *user;       /* whose Rights apply */
-    Slice grants;     /* of the user's key (proto/bucket_grants.h); empty: it is not limited */
-    Slice bucket;     /* the stream is OBJ_<bucket> */
+    Port *user;   /* whose Rights apply */
+    Slice grants; /* of the user's key (proto/grants/bucket_grants.h); empty: it is not limited */
+    Slice bucket; /* the stream is OBJ_<bucket> */
     uint64_t version; /* the id of the version that is read, tagged or deleted; 0: none is named */
     /* May be empty. Writes with the same id, name, condition and content take effect once. */
     Slice request_id;

@@ -11,7 +11,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
-#include "proto/bucket_grants.h"
+#include "proto/grants/bucket_grants.h"
 
 /* A copy of an ObjectAccess may have gone on to another bucket. */
 static bool has_rules(const ObjectAccess *access) {

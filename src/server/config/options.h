@@ -191,6 +191,7 @@ typedef struct JetStreamServerOptions {
     bool is_key_shared, is_key_before_shared; /* something else has the same bytes */
     bool dedup;                               /* large payloads that are equal are stored once */
     Slice read_replicas;                      /* for accounts without their own */
+    bool keys_without_quorum;                 /* stored keys work without a meta leader */
     int64_t min_replicas;                     /* 0 = not set */
     int64_t max_cluster_level;                /* 0 = any */
     int64_t segment_bytes;                    /* of the log; 0 = the store's default */

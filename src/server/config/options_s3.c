@@ -2,8 +2,8 @@
 #include "auth/claims.h"
 #include "base/hash.h"
 #include "io/clock.h"
-#include "proto/bucket_grants.h"
 #include "proto/conf_password.h"
+#include "proto/grants/bucket_grants.h"
 #include "proto/nkey.h"
 #include "server/config/directive.h"
 

@@ -292,7 +292,7 @@ static Step find_stored_key(S3Login *login, KeyHolder *out_holder) {
 
     switch (key_cache_check(keys, id, login->attempt.began_ns)) {
     case KEY_STATE_UNCONFIRMED:
-        key_cache_confirm(keys, &login->confirmation);
+        key_cache_await(keys, id, &login->confirmation);
         return STEP_WAITS;
     case KEY_STATE_ABSENT:
         return refuse(login, s3_fault(S3_InvalidAccessKeyId, NULL),
@@ -405,16 +405,33 @@ static const SigningKey4 *signing_key(S3Login *login, Slice secret) {
     return &login->signing.key;
 }
 
-static Step check_signature(S3Login *login, Slice secret) {
+static S3Fault try_secret(S3Login *login, Slice secret, SignedTexts *texts) {
+    S3Request *request = login->attempt.request;
+    const Signature *signature = &login->attempt.signature;
+
+    buf_clear(&texts->string_to_sign);
+    buf_clear(&texts->canonical_request);
+    return signature->version == SIGNATURE_V4
+               ? signature_check_v4(request, signature, signing_key(login, secret), texts)
+               : signature_check_v2(request, signature, secret, texts);
+}
+
+/* After a rotation it may set the holder's secret to the old one. */
+static Step check_signature(S3Login *login, KeyHolder *holder) {
     S3Request *request = login->attempt.request;
     const Signature *signature = &login->attempt.signature;
     SignedTexts texts = {0};
     if (signature->version == SIGNATURE_NONE)
         return STEP_DONE; /* the no_auth_user */
-    const S3Fault fault =
-        signature->version == SIGNATURE_V4
-            ? signature_check_v4(request, signature, signing_key(login, secret), &texts)
-            : signature_check_v2(request, signature, secret, &texts);
+    S3Fault fault = try_secret(login, holder->secret, &texts);
+    const Slice old =
+        fault.error && login->stored_key
+            ? stored_key_old_secret(login->stored_key, jetstream_now_ns(request->home->jetstream))
+            : (Slice){0};
+    if (old.len) {
+        holder->secret = old;
+        fault = try_secret(login, old, &texts);
+    }
     if (fault.error && texts.string_to_sign.len)
         s3_add_error_detail(request, "StringToSign", buf_slice(&texts.string_to_sign));
     if (fault.error && texts.canonical_request.len)
@@ -479,10 +496,20 @@ static Step take_user(S3Login *login, const KeyHolder *holder) {
     return step;
 }
 
-/* A configured key that is limited to some buckets does not get what a policy gives to its user. */
+static bool has_configured_namesake(const S3Login *login) {
+    const S3Request *request = login->attempt.request;
+    const AuthUser *user = auth_find(credentials_of(request), login->user->name);
+
+    return user ? user->account == login->user->account
+                : access_key_is_configured(credentials_of(request), login->user->name);
+}
+
+/* What a policy gives to a user goes neither to its configured keys that are limited to some
+ * buckets, nor to a stored key that had the name first. */
 static Principal principal_of(const S3Login *login, const KeyHolder *holder) {
-    return (Principal){.user = login->stored_key || holder->buckets.len == 0 ? login->user->name
-                                                                             : (Slice){0},
+    const bool has_name =
+        login->stored_key ? !has_configured_namesake(login) : holder->buckets.len == 0;
+    return (Principal){.user = has_name ? login->user->name : (Slice){0},
                        .key_id = holder->is_of_s3 ? login->attempt.signature.key_id : (Slice){0}};
 }
 
@@ -512,7 +539,7 @@ static Step join_account(S3Login *login, const KeyHolder *holder) {
         if (holder->buckets.len)
             request->access.grants = arena_copy(request->arena, holder->buckets);
         if (login->stored_key)
-            key_guard_start(&login->guard, request, login->stored_key->id);
+            key_guard_start(&login->guard, request, login->stored_key, holder->secret);
         return fetch_rules(login);
     }
     s3_connection_close_when_idle(request->connection);
@@ -570,7 +597,7 @@ static Step decide(S3Login *login) {
     login->attempt.kind = holder.kind;
     login->attempt.is_unprotected = holder.is_unprotected;
     if (step == STEP_DONE && holder.kind == KEY_SIGNS)
-        step = check_signature(login, holder.secret);
+        step = check_signature(login, &holder);
     if (step == STEP_DONE && holder.is_unprotected)
         step = check_host(login);
     /* Where there are no logins, no room has to be kept for them. */
@@ -611,7 +638,8 @@ static void on_confirmation(Wait *wait, WaitEnd end) {
     }
     s3_fail(request, S3_ServiceUnavailable,
             "The server cannot check the access key, because it has no contact with a majority of "
-            "the cluster. Try again, or use another server.");
+            "the cluster. Try again, or use another server. An operator can restore the majority, "
+            "fail over, or set keys_without_quorum.");
     finish(login);
 }
 

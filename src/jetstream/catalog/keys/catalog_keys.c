@@ -1,10 +1,11 @@
 #include "jetstream/catalog/keys/catalog_keys.h"
 
 #include "base/log.h"
+#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/catalog/keys/key_cache.h"
-#include "jetstream/catalog/keys/revocation.h"
+#include "proto/grants/bucket_grants.h"
 
 size_t catalog_key_count(const Catalog *catalog) {
     return catalog->keys.by_id.len;
@@ -13,6 +14,9 @@ size_t catalog_key_count(const Catalog *catalog) {
 void catalog_propose_key(Catalog *catalog, const StoredKey *key, ApiCall *call) {
     Buf json = {0};
 
+    if (!catalog->members && stored_key_needs_level_11(key)) /* release 0.3 must refuse the log */
+        catalog_append(catalog, catalog_new_proposal(catalog, NULL), RECORD_LEVEL_11, (Slice){0},
+                       (Slice){0});
     stored_key_write(&json, key);
     catalog_append(catalog, catalog_new_proposal(catalog, call), RECORD_S3_KEY, key->id,
                    buf_slice(&json));
@@ -34,11 +38,31 @@ bool catalog_purge_key(Catalog *catalog, ApiCall *call) {
     return false;
 }
 
-static void log_change(const Catalog *catalog, const char *event, const StoredKey *key) {
-    if (catalog->is_started)
-        LOG_INFO(event, "name=%.*s access_key=%.*s account=%.*s buckets=\"%.*s\"",
-                 SLICE_ARG(key->name), SLICE_ARG(key->id), SLICE_ARG(key->account),
-                 SLICE_ARG(key->buckets));
+/* NULL: the entry has changed nothing, as when a single server writes it again. */
+static const char *event_of(const StoredKey *before, const StoredKey *now) {
+    if (!before || !now)
+        return now ? "S3 key created" : before ? "S3 key revoked" : NULL;
+    if (!slice_equal(before->secret, now->secret))
+        return "S3 key rotated";
+    const bool is_same = slice_equal(before->buckets, now->buckets) &&
+                         slice_equal(before->grants, now->grants) &&
+                         before->expires_ns == now->expires_ns && before->is_login == now->is_login;
+    return is_same ? NULL : "S3 key updated";
+}
+
+static void log_change(const char *event, const StoredKey *key, const Record *record,
+                       const ApiCall *call) {
+    const Slice buckets = slice_equal(key->buckets, BUCKET_GRANTS_NONE) ? LIT("") : key->buckets;
+    Buf origin = {0}, grants = {0};
+
+    change_log_write_origin(&origin, record->time_ns, call);
+    json_go_quote(&grants, key->grants);
+    /* The grants come last, as a long line is cut. */
+    LOG_INFO(event, "name=%.*s access_key=%.*s account=%.*s%s buckets=\"%.*s\" grants=%s",
+             SLICE_ARG(key->name), SLICE_ARG(key->id), SLICE_ARG(key->account), buf_text(&origin),
+             SLICE_ARG(buckets), buf_text(&grants));
+    buf_done(&origin);
+    buf_done(&grants);
 }
 
 void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
@@ -52,21 +76,18 @@ void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
         return;
     }
     const StoredKey *key = map_get(&catalog->keys.by_id, id);
-    if (key && !before)
-        log_change(catalog, "S3 key created", key);
-    else if (before && !key)
-        log_change(catalog, "S3 key revoked", before);
+    const char *event = event_of(before, key);
+    if (event && catalog->is_started)
+        log_change(event, key ? key : before, record, call);
     stored_key_unref(before);
     key_cache_broadcast(catalog->js->keys, id, key);
     if (!call)
         return;
     catalog_write_again(catalog, record);
-    if (key)
-        key_api_answer_created(call, key);
-    else if (call->endpoint->run == catalog_on_account_purge)
+    if (call->endpoint->run == catalog_on_account_purge)
         catalog_on_account_purge(call);
     else
-        revocation_finish(call);
+        key_api_answer(call, key);
 }
 
 void catalog_transfer_keys(Catalog *catalog, Slice from, Slice to) {

@@ -8,10 +8,13 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/keys/key_cache.h"
+#include "jetstream/catalog/keys/key_users.h"
+#include "jetstream/catalog/keys/revocation.h"
 #include "jetstream/catalog/keys/s3_ports.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "proto/base64.h"
-#include "proto/bucket_grants.h"
+#include "proto/grants/bucket_grants.h"
+#include "proto/grants/key_grants.h"
 #include "proto/json_members.h"
 #include "proto/sealed_box.h"
 
@@ -21,21 +24,41 @@ typedef struct KeyRequest {
     Slice name, account, xkey;
     JsonPair *buckets;
     size_t bucket_count;
-    int64_t ttl_ns;
+    Slice *grants[KEY_GRANT_KINDS];
+    size_t grant_counts[KEY_GRANT_KINDS];
+    int64_t ttl_ns, keep_ns;
     Slice after, access_key;
 } KeyRequest;
+
+#define GRANT_ROW(kind, word)                                                                      \
+    JSON_LIST_ROW(KeyRequest, grants[kind], grant_counts[kind], word, JSON_STRINGS)
+#define RIGHTS_ROWS                                                                                \
+    JSON_LIST_ROW(KeyRequest, buckets, bucket_count, "buckets", JSON_MAP),                         \
+        GRANT_ROW(KEY_GRANT_KV, "kv"), GRANT_ROW(KEY_GRANT_STREAM, "stream"),                      \
+        GRANT_ROW(KEY_GRANT_PUB, "pub"), GRANT_ROW(KEY_GRANT_SUB, "sub"),                          \
+        JSON_ROW(KeyRequest, ttl_ns, "ttl", JSON_DURATION)
 
 static const JsonField create_rows[] = {
     JSON_ROW(KeyRequest, name, "name", JSON_STRING),
     JSON_ROW(KeyRequest, account, "account", JSON_STRING),
     JSON_ROW(KeyRequest, xkey, "xkey", JSON_STRING),
-    JSON_LIST_ROW(KeyRequest, buckets, bucket_count, "buckets", JSON_MAP),
-    JSON_ROW(KeyRequest, ttl_ns, "ttl", JSON_DURATION),
+    RIGHTS_ROWS,
+};
+static const JsonField update_rows[] = {
+    JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING),
+    RIGHTS_ROWS,
+};
+static const JsonField rotate_rows[] = {
+    JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING),
+    JSON_ROW(KeyRequest, xkey, "xkey", JSON_STRING),
+    JSON_ROW(KeyRequest, keep_ns, "keep", JSON_DURATION),
 };
 static const JsonField list_rows[] = {JSON_ROW(KeyRequest, after, "after", JSON_STRING)};
 static const JsonField revoke_rows[] = {
     JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING)};
 static const JsonSchema create_schema = JSON_SCHEMA("CreateKey", create_rows),
+                        update_schema = JSON_SCHEMA("UpdateKey", update_rows),
+                        rotate_schema = JSON_SCHEMA("RotateKey", rotate_rows),
                         list_schema = JSON_SCHEMA("ListKeys", list_rows),
                         revoke_schema = JSON_SCHEMA("RevokeKey", revoke_rows);
 
@@ -51,27 +74,28 @@ static void refuse(ApiCall *call, unsigned code, Buf *why) {
 /* ---- the way to the meta leader ---- */
 
 /* Not merely silent: an operator has to act. */
-static bool has_older_server(const JetStream *js) {
+static bool has_older_server(const JetStream *js, unsigned needed) {
     uint64_t number;
     void *server;
 
     for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);) {
         const uint64_t level = atomic_count_get(&((const RemoteServer *)server)->level);
-        if (level > 0 && level < RECOVERY_LEVEL)
+        if (level > 0 && level < needed)
             return true;
     }
-    return jetstream_allowed_level(js->options) < RECOVERY_LEVEL;
+    return jetstream_allowed_level(js->options) < needed;
 }
 
 /* False: call is answered. Each server checks, as a leader of an older release would not answer. */
-static bool check_level(ApiCall *call) {
+static bool check_level(ApiCall *call, unsigned level, const char *what) {
     Buf why = {0};
 
-    if (jetstream_has_level(call->js, RECOVERY_LEVEL) || catalog_key_count(call->js->catalog) > 0)
+    if (jetstream_has_level(call->js, level))
         return true;
-    buf_append_lit(&why, "stored S3 keys need ");
-    jetstream_write_missing_level(call->js, RECOVERY_LEVEL, &why);
-    refuse(call, has_older_server(call->js) ? JSClusterUnSupportFeatureErr : JSClusterNotAvailErr,
+    buf_printf(&why, "%s ", what);
+    jetstream_write_missing_level(call->js, level, &why);
+    refuse(call,
+           has_older_server(call->js, level) ? JSClusterUnSupportFeatureErr : JSClusterNotAvailErr,
            &why);
     return false;
 }
@@ -86,26 +110,41 @@ static void on_confirmed(Wait *wait, WaitEnd end) {
         api_run_after_wait(wait, end);
 }
 
-/* True: this is the meta leader, its keys are current, and no change of them is in flight. False:
- * call is taken, to be refused or to run again. */
-static bool may_decide(ApiCall *call) {
-    Catalog *catalog = call->js->catalog;
-
+/* False: call is taken, to be refused or to run again on the catalog's worker. */
+static bool is_accepted(ApiCall *call) {
     if (account_index(call->account) != JETSTREAM_SYSTEM_ACCOUNT) {
         api_reply_error(call, api_error(HWKeyNeedsSystemErr));
         return false;
     }
-    if (!catalog) {
+    if (!call->js->catalog) {
         api_move(call, call->home->all[0]);
         return false;
     }
-    if (!check_level(call) || catalog_route(catalog, call) || catalog_defer(catalog, call))
+    return catalog_key_count(call->js->catalog) > 0 ||
+           check_level(call, RECOVERY_LEVEL, "stored S3 keys need");
+}
+
+/* True: this is the meta leader, its keys are current, and no change of them is in flight. False:
+ * call is taken, to be refused or to run again. */
+static bool may_decide(ApiCall *call) {
+    if (catalog_route(call->js->catalog, call) || catalog_defer(call->js->catalog, call))
         return false;
     if (call->is_lead_confirmed)
         return true;
     call->wait.done = on_confirmed;
     key_cache_confirm(call->js->keys, &call->wait);
     return false;
+}
+
+static void describe_grants(Slice grants, KeyGrantKind kind, Buf *out) {
+    VEC(Slice) texts = {0};
+
+    for (KeyGrant grant; key_grants_cut(&grants, &grant);)
+        if (grant.kind == kind)
+            vec_push(&texts, grant.text);
+    if (texts.len)
+        json_add_list(out, key_grant_word(kind), texts.at, texts.len);
+    vec_done(&texts);
 }
 
 /* Members of a JSON object, without the secret. */
@@ -118,6 +157,11 @@ static void describe_key(const JetStream *js, const StoredKey *key, Buf *out) {
     for (Slice rest = key->buckets, bucket, access; bucket_grants_cut(&rest, &bucket, &access);)
         json_add_text(out, arena_copy(js->home->turn, bucket).ptr, access);
     buf_append_char(out, '}');
+    for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
+        describe_grants(key->grants, kind, out);
+    json_add_true_if(out, "login", key->is_login);
+    if (stored_key_old_secret(key, jetstream_now_ns(js)).len)
+        json_add_time(out, "old_secret_expires", key->old_expires_ns);
     json_add_time(out, "created", key->created_ns);
     if (key->expires_ns)
         json_add_time(out, "expires", key->expires_ns);
@@ -149,14 +193,22 @@ static bool write_sealed_secret(const StoredKey *key, Buf *out) {
     return is_sealed;
 }
 
-void key_api_answer_created(ApiCall *call, const StoredKey *key) {
+void key_api_answer(ApiCall *call, const StoredKey *key) {
     Buf out;
 
-    api_begin(call, &out);
-    describe_key(call->js, key, &out);
-    (void)write_sealed_secret(key, &out); /* check_recipient has tried it */
-    s3_ports_write_warnings(call->js->catalog, &out);
-    api_finish(call, &out);
+    if (key) {
+        api_begin(call, &out);
+        describe_key(call->js, key, &out);
+        if (call->endpoint->run != key_api_on_update)
+            (void)write_sealed_secret(key, &out); /* check_recipient has tried it */
+        s3_ports_write_warnings(call->js->catalog, &out);
+    } else {
+        api_begin_success(call, &out);
+    }
+    if (call->endpoint->run == key_api_on_create)
+        api_finish(call, &out);
+    else
+        revocation_finish(call, out);
 }
 
 static bool check_recipient(const StoredKey *draft, Buf *why) {
@@ -181,6 +233,16 @@ static bool check_name(Slice name, Buf *why) {
         buf_append_lit(why, "the name of a key has up to 64 letters, digits, \".\", \"-\" and "
                             "\"_\", begins with a letter or digit, and is not an access key");
     return is_valid;
+}
+
+/* Policies and histories know a login only by its name. */
+static bool check_name_is_free(const JetStream *js, Slice name, Buf *why) {
+    const KeyUsers *users = js->options->key_users;
+
+    if (nkey_is_public(name, NKEY_USER) || (users && users->has_login(js->home, name)))
+        buf_printf(why, "\"%.*s\" is the name of a user or of a configured key: choose another",
+                   SLICE_ARG(name));
+    return why->len == 0;
 }
 
 /* Empty: there is none, or several. */
@@ -216,22 +278,36 @@ static bool choose_account(const JetStream *js, Slice *account, Buf *why) {
     return why->len == 0;
 }
 
-static bool read_buckets(const KeyRequest *request, Arena *arena, Slice *out_grants, Buf *why) {
-    Buf grants = {0};
+static size_t count_grants(const KeyRequest *request) {
+    size_t count = 0;
 
-    if (request->bucket_count == 0)
-        buf_append_lit(why, "a key needs at least one bucket");
-    for (size_t i = 0; i < request->bucket_count; i++)
-        if (!bucket_grants_add(&grants, request->buckets[i].key, request->buckets[i].value, why))
-            break;
-    *out_grants = arena_copy(arena, buf_slice(&grants));
+    for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
+        count += request->grant_counts[kind];
+    return count;
+}
+
+static bool set_grants(const ApiCall *call, const KeyRequest *request, StoredKey *draft, Buf *why) {
+    Buf buckets = {0}, grants = {0};
+
+    if (request->bucket_count + count_grants(request) == 0)
+        buf_append_lit(why, "a key needs at least one bucket, stream or subject");
+    for (size_t i = 0; i < request->bucket_count && why->len == 0; i++)
+        (void)bucket_grants_add(&buckets, request->buckets[i].key, request->buckets[i].value, why);
+    for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
+        for (size_t i = 0; i < request->grant_counts[kind] && why->len == 0; i++)
+            (void)key_grants_add(&grants, kind, request->grants[kind][i], why);
+    draft->buckets =
+        buckets.len ? arena_copy(api_arena(call), buf_slice(&buckets)) : BUCKET_GRANTS_NONE;
+    draft->grants = arena_copy(api_arena(call), buf_slice(&grants));
+    draft->is_login = jetstream_has_level(call->js, INTEGRITY_LEVEL);
+    buf_done(&buckets);
     buf_done(&grants);
     return why->len == 0;
 }
 
-static bool set_expiry(StoredKey *draft, int64_t ttl_ns, Buf *why) {
-    if (ttl_ns < 0 ||
-        (ttl_ns && __builtin_add_overflow(draft->created_ns, ttl_ns, &draft->expires_ns)))
+/* With ttl_ns 0, *expires_ns stays as it is. */
+static bool set_expiry(int64_t now_ns, int64_t ttl_ns, int64_t *expires_ns, Buf *why) {
+    if (ttl_ns < 0 || (ttl_ns && __builtin_add_overflow(now_ns, ttl_ns, expires_ns)))
         buf_append_lit(why, "the time until the key expires is out of range");
     return why->len == 0;
 }
@@ -247,9 +323,10 @@ static void propose_key(ApiCall *call, const KeyRequest *request) {
                        .account = request->account,
                        .recipient = request->xkey,
                        .created_ns = jetstream_now_ns(call->js)};
-    if (check_name(draft.name, &why) && choose_account(call->js, &draft.account, &why) &&
-        read_buckets(request, api_arena(call), &draft.buckets, &why) &&
-        set_expiry(&draft, request->ttl_ns, &why) && check_recipient(&draft, &why))
+    if (check_name(draft.name, &why) && check_name_is_free(call->js, draft.name, &why) &&
+        choose_account(call->js, &draft.account, &why) && set_grants(call, request, &draft, &why) &&
+        set_expiry(draft.created_ns, request->ttl_ns, &draft.expires_ns, &why) &&
+        check_recipient(&draft, &why))
         catalog_propose_key(call->js->catalog, &draft, call);
     else
         refuse(call, HWKeyInvalidErr, &why);
@@ -258,19 +335,84 @@ static void propose_key(ApiCall *call, const KeyRequest *request) {
 void key_api_on_create(ApiCall *call) {
     KeyRequest request = {0};
 
-    if (!may_decide(call) || !api_read_body(call, &create_schema, JSON_STRICT, &request))
+    if (!is_accepted(call) || !api_read_body(call, &create_schema, JSON_STRICT, &request) ||
+        (count_grants(&request) &&
+         !check_level(call, INTEGRITY_LEVEL, "--kv, --stream, --pub and --sub need")) ||
+        !may_decide(call))
         return;
     const Catalog *catalog = call->js->catalog;
     const StoredKey *known =
         request.name.len ? map_get(&catalog->keys.by_name, request.name) : NULL;
     if (known && slice_equal(known->recipient, request.xkey))
-        key_api_answer_created(call, known);
+        key_api_answer(call, known);
     else if (known)
         api_reply_error(call, api_error_with(api_arena(call), HWKeyExistsF, request.name));
     else if (catalog_key_count(catalog) >= STORED_KEYS_MAX)
         api_reply_error(call, api_error_with_u64(api_arena(call), HWTooManyKeysF, STORED_KEYS_MAX));
     else
         propose_key(call, &request);
+}
+
+/* ---- update and rotate ---- */
+
+/* The key that the request names. NULL: call is taken. */
+static const StoredKey *begin_change(ApiCall *call, const JsonSchema *schema, KeyRequest *request) {
+    Buf why = {0};
+
+    if (!is_accepted(call) ||
+        !check_level(call, INTEGRITY_LEVEL, "key update and key rotate need") ||
+        !may_decide(call) || !api_read_body(call, schema, JSON_STRICT, request))
+        return NULL;
+    const StoredKey *key = stored_key_is_id(request->access_key)
+                               ? map_get(&call->js->catalog->keys.by_id, request->access_key)
+                               : NULL;
+    if (!key) {
+        buf_append_lit(&why, "no stored key has that access_key");
+        refuse(call, HWKeyInvalidErr, &why);
+    }
+    return key;
+}
+
+void key_api_on_update(ApiCall *call) {
+    KeyRequest request = {0};
+    const StoredKey *key = begin_change(call, &update_schema, &request);
+    Buf why = {0};
+
+    if (!key)
+        return;
+    StoredKey draft = *key;
+    const bool keeps_grants = request.ttl_ns && request.bucket_count + count_grants(&request) == 0;
+    if ((keeps_grants || set_grants(call, &request, &draft, &why)) &&
+        (draft.is_login == key->is_login || check_name_is_free(call->js, key->name, &why)) &&
+        set_expiry(jetstream_now_ns(call->js), request.ttl_ns, &draft.expires_ns, &why))
+        catalog_propose_key(call->js->catalog, &draft, call);
+    else
+        refuse(call, HWKeyInvalidErr, &why);
+}
+
+void key_api_on_rotate(ApiCall *call) {
+    KeyRequest request = {0};
+    const StoredKey *key = begin_change(call, &rotate_schema, &request);
+    char unused_id[STORED_KEY_ID_LEN], secret[STORED_KEY_SECRET_LEN];
+    Buf why = {0};
+
+    if (!key)
+        return;
+    if (slice_equal(key->recipient, request.xkey)) {
+        key_api_answer(call, key);
+        return;
+    }
+    stored_key_generate(unused_id, secret);
+    StoredKey draft = *key;
+    draft.secret = slice_from(secret, sizeof secret);
+    draft.recipient = request.xkey;
+    draft.old_secret = request.keep_ns ? key->secret : (Slice){0};
+    draft.old_expires_ns = 0;
+    if (set_expiry(jetstream_now_ns(call->js), request.keep_ns, &draft.old_expires_ns, &why) &&
+        check_recipient(&draft, &why))
+        catalog_propose_key(call->js->catalog, &draft, call);
+    else
+        refuse(call, HWKeyInvalidErr, &why);
 }
 
 /* ---- list and revoke ---- */
@@ -287,7 +429,7 @@ void key_api_on_list(ApiCall *call) {
     size_t shown = 0;
     Buf out;
 
-    if (!may_decide(call) ||
+    if (!is_accepted(call) || !may_decide(call) ||
         (call->body.len && !api_read_body(call, &list_schema, JSON_STRICT, &request)))
         return;
     for (size_t at = 0; (key = key_table_next(&call->js->catalog->keys, &at)) != NULL;)
@@ -308,12 +450,18 @@ void key_api_on_list(ApiCall *call) {
     api_finish(call, &out);
 }
 
+void key_api_on_connections(ApiCall *call) {
+    if (is_accepted(call) && check_level(call, INTEGRITY_LEVEL, "counts of connections need"))
+        key_users_answer(call);
+}
+
 /* An unknown access key is no error: the answer to an earlier attempt may have been lost. */
 void key_api_on_revoke(ApiCall *call) {
     KeyRequest request = {0};
     Buf why = {0};
 
-    if (!may_decide(call) || !api_read_body(call, &revoke_schema, JSON_STRICT, &request))
+    if (!is_accepted(call) || !may_decide(call) ||
+        !api_read_body(call, &revoke_schema, JSON_STRICT, &request))
         return;
     if (stored_key_is_id(request.access_key)) {
         catalog_propose_revocation(call->js->catalog, request.access_key, call);

@@ -1,4 +1,4 @@
-/* $JS.API.HW.S3KEY.CREATE, .LIST and .REVOKE, for users of the system account.
+/* $JS.API.HW.S3KEY.<verb>, for users of the system account.
  *
  * A new secret is encrypted to a one-time xkey of the request, so that no subscriber, advisory or
  * trace has it. A request that is repeated with the same xkey gets the same key. */
@@ -10,7 +10,10 @@
 /* On any worker; each takes call. */
 void key_api_on_create(ApiCall *call);
 void key_api_on_list(ApiCall *call);
+void key_api_on_connections(ApiCall *call);
+void key_api_on_update(ApiCall *call);
+void key_api_on_rotate(ApiCall *call);
 void key_api_on_revoke(ApiCall *call);
 
-/* Takes call, which has created key. */
-void key_api_answer_created(ApiCall *call, const StoredKey *key);
+/* Takes call, whose entry is applied. key: NULL after a revocation. */
+void key_api_answer(ApiCall *call, const StoredKey *key);

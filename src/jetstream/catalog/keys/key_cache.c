@@ -8,12 +8,17 @@
 /* The rest of a lease outlasts the election of a meta leader. */
 #define RENEW_AFTER_NS  ((uint64_t)1 * NS_PER_S)
 #define CONFIRM_WAIT_NS ((uint64_t)4 * NS_PER_S)
+/* With keys_without_quorum. Clients give a login two seconds. */
+#define SHORT_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 struct KeyCache {
     JetStream *js;
     KeyTable table;
     uint64_t confirmed_ns; /* when its last finished read began; 0: there was none */
-    bool is_reading;
+    uint64_t reading_ns;   /* when the read in flight began; 0: there is none */
+    bool knows_server_without_lease;
+    List short_waits; /* Wait; for the read in flight, or SHORT_WAIT_NS */
+    Timer short_timer;
     List confirmations; /* Wait; the mark is when it began */
     Timer timer;        /* for the first of them */
     List watchers;      /* Wait */
@@ -56,6 +61,10 @@ static void on_timer(Timer *timer) {
     pump_confirmations(CONTAINER_OF(timer, KeyCache, timer));
 }
 
+static void on_short_timer(Timer *timer) {
+    waits_end(&CONTAINER_OF(timer, KeyCache, short_timer)->short_waits, WAIT_READY);
+}
+
 KeyCache *key_cache_new(JetStream *js) {
     KeyCache *cache = mem_zalloc(sizeof *cache);
 
@@ -64,12 +73,16 @@ KeyCache *key_cache_new(JetStream *js) {
     list_init(&cache->watchers);
     list_init(&cache->reads);
     timer_init(&cache->timer, on_timer);
+    list_init(&cache->short_waits);
+    timer_init(&cache->short_timer, on_short_timer);
     return cache;
 }
 
 void key_cache_free(KeyCache *cache) {
     waits_end(&cache->confirmations, WAIT_ABANDONED);
     waits_end(&cache->watchers, WAIT_ABANDONED);
+    waits_end(&cache->short_waits, WAIT_ABANDONED);
+    timer_cancel(cache->js->home, &cache->short_timer);
     LIST_FOR_EACH(link, &cache->reads) {
         CatalogRead *read = CONTAINER_OF(link, CatalogRead, link);
         list_remove(&read->read.link);
@@ -84,17 +97,28 @@ const StoredKey *key_cache_find(const KeyCache *cache, Slice id) {
     return map_get(&cache->table.by_id, id);
 }
 
-KeyState key_cache_check(KeyCache *cache, Slice id, uint64_t since_ns) {
-    const StoredKey *key = key_cache_find(cache, id);
+static bool renew_lease(KeyCache *cache) {
     const uint64_t age_ns =
         cache->confirmed_ns ? clock_mono_ns() - cache->confirmed_ns : UINT64_MAX;
 
-    if (!key)
-        return cache->confirmed_ns >= since_ns ? KEY_STATE_ABSENT : KEY_STATE_UNCONFIRMED;
-    if (age_ns >= KEY_LEASE_NS)
-        return KEY_STATE_UNCONFIRMED;
     if (age_ns >= RENEW_AFTER_NS)
         begin_read(cache);
+    return age_ns < KEY_LEASE_NS;
+}
+
+bool key_cache_keeps_connections(KeyCache *cache) {
+    return cache->js->options->keys_without_quorum || !jetstream_is_clustered(cache->js) ||
+           renew_lease(cache);
+}
+
+KeyState key_cache_check(KeyCache *cache, Slice id, uint64_t since_ns) {
+    const StoredKey *key = key_cache_find(cache, id);
+
+    if (!key)
+        return cache->confirmed_ns >= since_ns ? KEY_STATE_ABSENT : KEY_STATE_UNCONFIRMED;
+    if (!renew_lease(cache) && !(cache->js->options->keys_without_quorum &&
+                                 clock_mono_ns() >= cache->reading_ns + SHORT_WAIT_NS))
+        return KEY_STATE_UNCONFIRMED;
     return stored_key_is_expired(key, jetstream_now_ns(cache->js)) ? KEY_STATE_EXPIRED
                                                                    : KEY_STATE_VALID;
 }
@@ -104,6 +128,24 @@ void key_cache_confirm(KeyCache *cache, Wait *wait) {
     if (!timer_is_set(&cache->timer))
         timer_set(cache->js->home, &cache->timer, wait->mark + CONFIRM_WAIT_NS);
     begin_read(cache);
+}
+
+void key_cache_await(KeyCache *cache, Slice id, Wait *wait) {
+    if (!cache->js->options->keys_without_quorum || !key_cache_find(cache, id)) {
+        key_cache_confirm(cache, wait);
+        return;
+    }
+    begin_read(cache);
+    wait_add(&cache->short_waits, wait);
+    timer_set(cache->js->home, &cache->short_timer, cache->reading_ns + SHORT_WAIT_NS);
+}
+
+void key_cache_note_server_without_lease(KeyCache *first) {
+    first->knows_server_without_lease = true;
+}
+
+bool key_cache_leases_hold(const KeyCache *first) {
+    return !first->js->options->keys_without_quorum && !first->knows_server_without_lease;
 }
 
 void key_cache_watch(KeyCache *cache, Wait *wait) {
@@ -117,8 +159,9 @@ static void on_read_back(Worker *here, Mail *mail) {
 
     if (here->jetstream) {
         KeyCache *cache = here->jetstream->keys;
-        cache->is_reading = false;
+        cache->reading_ns = 0;
         cache->confirmed_ns = read->began_ns;
+        waits_end(&cache->short_waits, WAIT_READY);
         waits_reach(&cache->confirmations, read->began_ns);
         pump_confirmations(cache);
     }
@@ -156,7 +199,7 @@ static void on_read_arrived(Worker *here, Mail *mail) {
 static void begin_read(KeyCache *cache) {
     Worker *home = cache->js->home;
 
-    if (cache->is_reading)
+    if (cache->reading_ns)
         return;
     CatalogRead *read = mem_alloc(sizeof *read);
     *read = (CatalogRead){.mail.arrive = on_read_arrived,
@@ -164,7 +207,7 @@ static void begin_read(KeyCache *cache) {
                           .began_ns = clock_mono_ns(),
                           .read.ready = on_read_ready};
     link_init(&read->read.link);
-    cache->is_reading = true;
+    cache->reading_ns = read->began_ns;
     worker_post(home, home->all[0], &read->mail);
 }
 
@@ -183,10 +226,11 @@ static void on_change(Worker *here, Mail *mail) {
     ChangeMail *change = CONTAINER_OF(mail, ChangeMail, mail);
     KeyCache *cache = here->jetstream ? here->jetstream->keys : NULL;
 
-    if (cache && change->key) {
-        key_table_put(&cache->table, change->key);
-    } else if (cache) {
-        key_table_remove(&cache->table, slice_from(change->id, sizeof change->id));
+    if (cache) {
+        if (change->key)
+            key_table_put(&cache->table, change->key);
+        else
+            key_table_remove(&cache->table, slice_from(change->id, sizeof change->id));
         waits_end(&cache->watchers, WAIT_READY);
     }
     stored_key_unref(change->key);

@@ -3,7 +3,10 @@
  * A worker confirms its copy by a linearizable read of the catalog. It accepts a key for
  * KEY_LEASE_NS after it began such a read, so a revocation holds after that time even on a server
  * that is cut off. It calls a key absent only after a read that began later than the request. Reads
- * are made on demand: a cluster that uses no stored keys makes none. */
+ * are made on demand: a cluster that uses no stored keys makes none.
+ *
+ * With keys_without_quorum, a worker whose read takes longer than half a second goes on with the
+ * keys that it has. */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"
@@ -17,7 +20,7 @@ typedef enum KeyState {
     KEY_STATE_VALID,
     KEY_STATE_EXPIRED,
     KEY_STATE_ABSENT,
-    KEY_STATE_UNCONFIRMED, /* ask again after key_cache_confirm */
+    KEY_STATE_UNCONFIRMED, /* ask again after key_cache_await */
 } KeyState;
 
 KeyCache *key_cache_new(JetStream *js);
@@ -31,7 +34,11 @@ const StoredKey *key_cache_find(const KeyCache *cache, Slice id);
 /* Ends wait in a later turn, when the copy has all changes that were committed before this call; or
  * after four seconds with WAIT_TIMED_OUT. */
 void key_cache_confirm(KeyCache *cache, Wait *wait);
-/* Ends wait when any key is removed. */
+/* The same, but it ends as soon as key_cache_check can tell the state of that key. */
+void key_cache_await(KeyCache *cache, Slice id, Wait *wait);
+/* False: the lease has run out, so connections with stored keys must close. Renews the lease. */
+bool key_cache_keeps_connections(KeyCache *cache);
+/* Ends wait when any key is changed or removed. */
 void key_cache_watch(KeyCache *cache, Wait *wait);
 
 /* ---- for the catalog, with the cache of its worker ---- */
@@ -40,3 +47,7 @@ void key_cache_watch(KeyCache *cache, Wait *wait);
 void key_cache_broadcast(KeyCache *first, Slice id, const StoredKey *key);
 /* Each second, in a cluster: repeats the reads that the meta group could not take. */
 void key_cache_tick(KeyCache *first);
+/* Another server has said that it has keys_without_quorum. */
+void key_cache_note_server_without_lease(KeyCache *first);
+/* As far as this server knows, each one that is cut off refuses all keys after its lease. */
+bool key_cache_leases_hold(const KeyCache *first);

@@ -14,6 +14,8 @@ typedef struct Revocation {
     Round round;
     RemoteAsk ask;
     ApiCall *call;
+    Buf answer;
+    bool leases_hold;
 } Revocation;
 
 typedef struct Question {
@@ -33,13 +35,12 @@ static void on_end(RemoteAsk *ask) {
     Revocation *revocation = CONTAINER_OF(ask, Revocation, ask);
     const size_t count = ask->waiting;
     Slice *names = arena_alloc(api_arena(revocation->call), (count + 1) * sizeof *names);
-    Buf out;
 
     for (size_t i = 0; i < count; i++)
         names[i] = remote_server_name(ask->servers.at[i]);
-    api_begin_success(revocation->call, &out);
-    json_add_list(&out, "unconfirmed", names, count);
-    api_finish(revocation->call, &out);
+    json_add_list(&revocation->answer, "unconfirmed", names, count);
+    json_add_bool(&revocation->answer, "enforced", count == 0 || revocation->leases_hold);
+    api_finish(revocation->call, &revocation->answer);
     mem_free(revocation);
 }
 
@@ -66,10 +67,13 @@ static void ask_members(Round *round) {
                              slice_from(&id, sizeof id));
 }
 
-void revocation_finish(ApiCall *call) {
+void revocation_finish(ApiCall *call, Buf answer) {
     Revocation *revocation = mem_alloc(sizeof *revocation);
 
-    *revocation = (Revocation){.ask = {.answer = on_answer, .end = on_end}, .call = call};
+    *revocation = (Revocation){.ask = {.answer = on_answer, .end = on_end},
+                               .call = call,
+                               .answer = answer,
+                               .leases_hold = key_cache_leases_hold(call->js->keys)};
     round_begin(&revocation->round, call->home, ask_members);
 }
 

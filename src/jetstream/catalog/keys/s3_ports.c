@@ -4,10 +4,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/keys/key_cache.h"
 #include "proto/json_members.h"
 
 enum { MESSAGE_BYTES = sizeof(uint64_t) + 1 };
-enum { FLAG_OPEN = 1, FLAG_NO_PORT = 2, FLAG_ENCRYPTED = 4 };
+enum { FLAG_OPEN = 1, FLAG_NO_PORT = 2, FLAG_ENCRYPTED = 4, FLAG_KEYS_WITHOUT_QUORUM = 8 };
 /* Servers are reloaded one after the other, so a short difference is not logged. */
 enum { DIFFERENT_MESSAGES_MIN = 5 };
 
@@ -74,12 +75,14 @@ void s3_ports_tick(Catalog *catalog) {
     char head[MESSAGE_BYTES];
     Buf body = {0};
 
-    if ((!port->exists && catalog->s3_ports.len == 0) || !jetstream_has_level(js, RECOVERY_LEVEL))
+    if ((!port->exists && catalog->s3_ports.len == 0 && !js->options->keys_without_quorum) ||
+        !jetstream_has_level(js, RECOVERY_LEVEL))
         return;
     bytes_put_u64(head, port->keys_digest);
     head[sizeof(uint64_t)] =
         (char)((port->is_open ? FLAG_OPEN : 0) | (port->exists ? 0 : FLAG_NO_PORT) |
-               (is_store_encrypted(js) ? FLAG_ENCRYPTED : 0));
+               (is_store_encrypted(js) ? FLAG_ENCRYPTED : 0) |
+               (js->options->keys_without_quorum ? FLAG_KEYS_WITHOUT_QUORUM : 0));
     buf_append_bytes(&body, head, sizeof head);
     write_encrypted_members(catalog, &body);
     js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_S3_PORT, buf_slice(&body));
@@ -96,6 +99,8 @@ void s3_ports_on_message(Catalog *catalog, Slice server, Slice body) {
     atomic_count_set(&member->server->encryption,
                      flags & FLAG_ENCRYPTED ? ENCRYPTION_ON : ENCRYPTION_OFF);
     note_encrypted_members(catalog, slice_from_at(body, MESSAGE_BYTES));
+    if (flags & FLAG_KEYS_WITHOUT_QUORUM)
+        key_cache_note_server_without_lease(js->keys);
     if (flags & FLAG_NO_PORT)
         return;
     HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);

@@ -22,6 +22,10 @@ static const JsonField key_rows[] = {
     JSON_ROW(StoredKey, recipient, "xkey", JSON_STRING),
     JSON_ROW(StoredKey, created_ns, "created", JSON_INT),
     JSON_ROW(StoredKey, expires_ns, "expires", JSON_INT),
+    JSON_ROW(StoredKey, is_login, "login", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(StoredKey, grants, "grants", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(StoredKey, old_secret, "old_secret", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(StoredKey, old_expires_ns, "old_expires", JSON_INT, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema key_schema = JSON_SCHEMA("StoredKey", key_rows);
 
@@ -50,8 +54,8 @@ void stored_key_write(Buf *out, const StoredKey *key) {
 }
 
 static const StoredKey *share(StoredKey draft) {
-    Slice *const texts[] = {&draft.id,      &draft.secret,  &draft.name,
-                            &draft.account, &draft.buckets, &draft.recipient};
+    Slice *const texts[] = {&draft.id,      &draft.secret,    &draft.name,   &draft.account,
+                            &draft.buckets, &draft.recipient, &draft.grants, &draft.old_secret};
     enum { TEXTS = sizeof texts / sizeof texts[0] };
     size_t len = sizeof draft;
 
@@ -132,6 +136,15 @@ bool key_table_has_account(const KeyTable *table, Slice account) {
 
     for (size_t at = 0; (key = key_table_next(table, &at)) != NULL;)
         if (slice_equal(key->account, account))
+            return true;
+    return false;
+}
+
+bool key_table_needs_level_11(const KeyTable *table) {
+    const StoredKey *key;
+
+    for (size_t at = 0; (key = key_table_next(table, &at)) != NULL;)
+        if (stored_key_needs_level_11(key))
             return true;
     return false;
 }

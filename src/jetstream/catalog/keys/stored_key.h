@@ -1,4 +1,4 @@
-/* StoredKey: an S3 key that the catalog holds. It is immutable and counted, so workers share it.
+/* StoredKey: a login that the catalog holds. It is immutable and counted, so workers share it.
  * KeyTable: a set of them. */
 #pragma once
 
@@ -10,12 +10,18 @@ enum { STORED_KEYS_MAX = 10000, STORED_KEY_ID_LEN = 20, STORED_KEY_SECRET_LEN = 
 
 /* Set in the version of the catalog's state if that has keys. */
 enum { STATE_HAS_KEYS = 0x100 };
+/* Set by a single server with keys that release 0.3 would misread. A cluster has level 11. */
+enum { STATE_HAS_GRANTS = 0x400 };
 
 typedef struct StoredKey {
     Slice id, secret;
     Slice name, account;
-    Slice buckets;   /* proto/bucket_grants.h; never empty */
-    Slice recipient; /* the public xkey of the request that created it */
+    Slice buckets;    /* proto/grants/bucket_grants.h; never empty */
+    Slice grants;     /* proto/grants/key_grants.h */
+    bool is_login;    /* on all ports. False: only for S3, as all keys from below level 11 */
+    Slice recipient;  /* the public xkey of the request that made the secret */
+    Slice old_secret; /* the one before the last rotation; may be empty */
+    int64_t old_expires_ns;
     int64_t created_ns;
     int64_t expires_ns; /* 0: never */
     Shared *owner;      /* has this struct and its texts; NULL in a draft */
@@ -27,6 +33,16 @@ void stored_key_generate(char out_id[STORED_KEY_ID_LEN], char out_secret[STORED_
 
 static inline bool stored_key_is_expired(const StoredKey *key, int64_t now_ns) {
     return key->expires_ns && key->expires_ns <= now_ns;
+}
+
+/* Empty: it has none that still works. */
+static inline Slice stored_key_old_secret(const StoredKey *key, int64_t now_ns) {
+    return now_ns < key->old_expires_ns ? key->old_secret : (Slice){0};
+}
+
+/* Release 0.3 reads any other key, as one for S3. */
+static inline bool stored_key_needs_level_11(const StoredKey *key) {
+    return key->grants.len || key->old_secret.len;
 }
 
 /* The payload of RECORD_S3_KEY. It has the secret. */
@@ -49,6 +65,7 @@ void key_table_remove(KeyTable *table, Slice id);
 /* for (size_t at = 0; (key = key_table_next(table, &at));) */
 const StoredKey *key_table_next(const KeyTable *table, size_t *at);
 bool key_table_has_account(const KeyTable *table, Slice account);
+bool key_table_needs_level_11(const KeyTable *table);
 /* Gives the keys of one account to another. */
 void key_table_transfer(KeyTable *table, Slice from, Slice to);
 /* Applies a RECORD_S3_KEY. ERR_CORRUPT. */

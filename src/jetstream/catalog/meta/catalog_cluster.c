@@ -10,6 +10,7 @@
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/catalog/keys/key_cache.h"
+#include "jetstream/catalog/keys/key_users.h"
 #include "jetstream/catalog/keys/revocation.h"
 #include "jetstream/catalog/keys/s3_ports.h"
 #include "jetstream/catalog/meta/cluster_history.h"
@@ -157,6 +158,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         settled_check_on_question(catalog, server, body);
     else if (kind == CATALOG_ASK_KEYS)
         revocation_on_question(catalog, server, body);
+    else if (kind == CATALOG_ASK_KEY_USERS)
+        key_users_on_question(catalog, server, body);
     else if (kind == CATALOG_S3_PORT)
         s3_ports_on_message(catalog, server, body);
     else if (kind == CATALOG_ASK)

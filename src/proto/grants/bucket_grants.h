@@ -14,6 +14,12 @@ typedef enum BucketAccess {
     BUCKET_ACCESS_APPEND = 8, /* a: only writes that keep all versions */
 } BucketAccess;
 
+/* Names no bucket. Empty grants would stand for a key that is not limited to buckets. */
+#define BUCKET_GRANTS_NONE LIT(":")
+
+/* Bits of BucketAccess; 0: text is no access. */
+unsigned bucket_access_parse(Slice text);
+
 /* access: "r", "a", "ra", "w", "rw" or "rwo". False: grants is unchanged, and the reason is
  * appended to out_why. */
 bool bucket_grants_add(Buf *grants, Slice bucket, Slice access, Buf *out_why);

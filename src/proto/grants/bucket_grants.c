@@ -1,11 +1,11 @@
-#include "proto/bucket_grants.h"
+#include "proto/grants/bucket_grants.h"
 
 #include "base/ascii.h"
 #include "base/limits.h"
 #include "proto/bucket.h"
 #include "proto/json.h"
 
-static unsigned parse_access(Slice text) {
+unsigned bucket_access_parse(Slice text) {
     static const struct {
         Slice text;
         unsigned access;
@@ -49,7 +49,7 @@ static bool is_same_bucket(Slice a, Slice b) {
 static const char *fault_of(Slice grants, Slice bucket, Slice access) {
     if (!is_bucket_name(bucket))
         return "is not a bucket name: use letters, digits, \".\", \"-\" and \"_\"";
-    if (!parse_access(access))
+    if (!bucket_access_parse(access))
         return "needs the access r, a, ra, w, rw or rwo";
     if (bucket_grants_find(grants, bucket))
         return "is named twice";
@@ -72,12 +72,12 @@ bool bucket_grants_add(Buf *grants, Slice bucket, Slice access, Buf *out_why) {
 
 bool bucket_grants_cut(Slice *grants, Slice *out_bucket, Slice *out_access) {
     return grants->len && slice_cut(grants, ' ', out_access) &&
-           slice_cut(out_access, ':', out_bucket);
+           slice_cut(out_access, ':', out_bucket) && out_bucket->len;
 }
 
 unsigned bucket_grants_find(Slice grants, Slice bucket) {
     for (Slice name, access; bucket_grants_cut(&grants, &name, &access);)
         if (is_same_bucket(name, bucket))
-            return parse_access(access);
+            return bucket_access_parse(access);
     return 0;
 }

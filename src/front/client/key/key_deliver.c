@@ -1,0 +1,50 @@
+#include "front/client/key/key_deliver.h"
+
+#include "proto/grants/bucket_grants.h"
+
+/* A stored message has headers or a reply subject, whatever its payload is. */
+static bool describes_consumers(const Message *message) {
+    return message->headers.len == 0 && message->reply.len == 0 &&
+           slice_starts_with(message->payload,
+                             LIT("{\"type\":\"io.nats.jetstream.api.v1.consumer_"));
+}
+
+/* nats.js knows flow control only under the deliver subject that it has asked for, but subscribes
+ * to the one in the answer. */
+static Slice restore_deliver_subjects(const KeyRights *rights, Slice json, Arena *arena) {
+    const Slice member = LIT("\"deliver_subject\":\"");
+    Buf text = {0};
+
+    while (json.len) {
+        const size_t value_at = slice_find_slice(json, member) + member.len;
+        buf_append(&text, slice_first(json, value_at));
+        json = slice_from_at(json, value_at);
+        if (key_rights_own_inbox(rights, json)) {
+            buf_append(&text, KEY_INBOX_PREFIX);
+            json = slice_from_at(json, rights->inbox.len);
+        }
+    }
+    const Slice restored = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+    return restored;
+}
+
+const Message *key_deliver_view(const KeyRights *rights, const Message *message,
+                                bool is_inbox_moved, Arena *arena) {
+    const Slice stream = key_stream_of_ack(message->reply);
+
+    if (stream.len) /* its consumer may be older than the key's grants */
+        return key_rights_have(rights, stream, BUCKET_ACCESS_READ) ? message : NULL;
+    if (!is_inbox_moved)
+        return message;
+    Message *view = arena_alloc(arena, sizeof *view);
+    *view = *message;
+    view->subject = key_rights_restore_inbox(rights, message->subject, arena);
+    view->broadcast_id = 0;
+    if (describes_consumers(message)) {
+        view->payload = restore_deliver_subjects(rights, message->payload, arena);
+        view->owner = NULL;
+        view->copy = NULL;
+    }
+    return view;
+}

@@ -1,0 +1,85 @@
+#include "front/client/key/key_publish.h"
+
+#include "jetstream/client/requests.h"
+#include "proto/grants/key_grants.h"
+#include "proto/headers.h"
+
+static bool refuse(KeyPublish *publish, Slice why) {
+    publish->error = restriction_error(why);
+    return false;
+}
+
+bool key_forbid(KeyPublish *publish, const char *what, Slice name) {
+    return refuse(publish, turn_printf(publish->home, "key %.*s: no grant allows %s %.*s",
+                                       SLICE_ARG(publish->rights->name), what, SLICE_ARG(name)));
+}
+
+bool key_need_access(KeyPublish *publish, Slice stream, unsigned access) {
+    return key_rights_have(publish->rights, stream, access) ||
+           refuse(publish, restriction_lack(publish->home, publish->rights->name, stream, access));
+}
+
+static bool refuse_subject(KeyPublish *publish, KeyGrantKind kind, Slice subject) {
+    return refuse(publish, key_rights_lack(publish->rights, publish->home, kind, subject));
+}
+
+bool key_need_publish(KeyPublish *publish, Slice subject) {
+    return permissions_may_publish(publish->rights->subjects, subject) ||
+           refuse_subject(publish, KEY_GRANT_PUB, subject);
+}
+
+bool key_need_subscribe(KeyPublish *publish, Slice subject) {
+    return permissions_may_subscribe(publish->rights->subjects, subject, (Slice){0}) ||
+           refuse_subject(publish, KEY_GRANT_SUB, subject);
+}
+
+/* JetStream's answers and deliveries have stored headers and subjects, which would act in a stream
+ * that took them. So they go only to inboxes, perhaps with a prefix such as "_INBOX_shop". */
+bool key_need_destination(KeyPublish *publish, Slice *subject) {
+    *subject = key_rights_move_inbox(publish->rights, *subject, publish->home->turn);
+    if (subject->len == 0 || key_rights_own_inbox(publish->rights, *subject))
+        return true;
+    if (slice_starts_with(publish->subject, LIT("$JS.")) &&
+        !slice_starts_with(*subject, LIT("_INBOX")))
+        return key_forbid(publish, "JetStream to send outside _INBOX, to", *subject);
+    return key_need_publish(publish, *subject) && key_need_subscribe(publish, *subject);
+}
+
+bool key_publish_check(KeyPublish *publish, bool is_permitted) {
+    const KeyTarget *target = &publish->target;
+
+    if (!key_need_destination(publish, &publish->reply)) {
+        publish->reply = (Slice){0};
+        return false;
+    }
+    if (is_permitted && !publish->headers.len && !slice_starts_with(publish->subject, LIT("$JS.")))
+        return true;
+    publish->target = key_target_of(publish->subject, publish->home->turn);
+    if (is_permitted)
+        return key_check_headers(publish) && key_check_request(publish);
+    if (target->stream.len && !key_need_access(publish, target->stream, target->access))
+        return false;
+    return refuse_subject(publish, KEY_GRANT_PUB, publish->subject);
+}
+
+void key_publish_answer(const KeyPublish *publish, Account *account) {
+    Message answer = {.subject = publish->reply};
+    Buf text = {0};
+
+    if (publish->reply.len == 0 || publish->target.error_form == ERROR_UNANSWERED)
+        return;
+    if (publish->target.error_form == ERROR_AS_STATUS) {
+        header_begin(&text, LIT("403 Forbidden"));
+        header_end(&text);
+        answer.headers = buf_slice(&text);
+    } else {
+        buf_printf(&text,
+                   "{\"error\":{\"code\":%u,\"err_code\":%u,\"description\":", publish->error.http,
+                   publish->error.code);
+        json_write_string(&text, publish->error.text);
+        buf_append_lit(&text, "}}");
+        answer.payload = buf_slice(&text);
+    }
+    (void)bus_publish(account, answer.subject, &answer, NULL);
+    buf_done(&text);
+}

@@ -1,0 +1,39 @@
+/* Checks what a publish with a stored key asks for beyond its subject. It runs on the client's
+ * worker, the only one that knows the key. What depends on a stream's state becomes a header of
+ * jetstream/call/restriction.h. */
+#pragma once
+
+#include "front/client/key/key_rights.h"
+#include "jetstream/call/restriction.h"
+
+/* A check may replace reply, headers and payload by copies that live for the turn. */
+typedef struct KeyPublish {
+    Worker *home;
+    const KeyRights *rights;
+    Slice subject; /* without a domain */
+    Slice reply, headers, payload;
+    KeyTarget target;
+    ApiError error; /* of a refusal; it names the missing grant */
+} KeyPublish;
+
+/* is_permitted: the verdict of the permissions on the subject. False: it is refused, and reply is
+ * empty unless the key may be answered there. */
+bool key_publish_check(KeyPublish *publish, bool is_permitted);
+/* Answers a refused request, so that its client does not wait for a timeout. */
+void key_publish_answer(const KeyPublish *publish, Account *account);
+
+/* ---- for key_headers.c and key_request.c. False: refused, and error is set ---- */
+
+bool key_need_access(KeyPublish *publish, Slice stream, unsigned access);
+bool key_need_publish(KeyPublish *publish, Slice subject);
+bool key_need_subscribe(KeyPublish *publish, Slice subject);
+/* Of a subject to which the server will send for the key. Moves an inbox. */
+bool key_need_destination(KeyPublish *publish, Slice *subject);
+/* No grant allows it. what: "the header", or the like. */
+bool key_forbid(KeyPublish *publish, const char *what, Slice name);
+
+bool key_check_headers(KeyPublish *publish);
+/* stream: where the message will be stored; empty: not known. */
+bool key_check_header(KeyPublish *publish, Slice stream, Slice name, Slice value);
+void key_set_header(KeyPublish *publish, Slice name, Slice value);
+bool key_check_request(KeyPublish *publish);

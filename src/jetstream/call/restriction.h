@@ -1,0 +1,27 @@
+/* Restrictions of a stored key that depend on a stream's or consumer's state. The client's server
+ * adds one of these headers to the request, and the server that has the state obeys it. They grant
+ * nothing, so a client that sets one only restricts itself. */
+#pragma once
+
+#include "jetstream/call/call.h"
+
+/* Value: the key's name. The request may concern only a consumer of that key. */
+#define RESTRICT_TO_OWNER LIT("HW-Only-Owner")
+/* Value: the refusal. A create or update succeeds only if the stream exists as asked. */
+#define RESTRICT_TO_UNCHANGED LIT("HW-Only-Unchanged")
+/* Value: "=" and sorted names, each behind a space. A list has only these streams. */
+#define RESTRICT_TO_STREAMS LIT("HW-Only-Streams")
+
+/* In a consumer's metadata: the name of the key that owns it. */
+#define CONSUMER_OWNER_KEY LIT("holdwater.key")
+
+/* "key shop lacks --kv flags:rw", for the turn. access: bits of BucketAccess. */
+Slice restriction_lack(Worker *home, Slice key, Slice stream, unsigned access);
+/* The access that gives a key all consumers of that stream. */
+unsigned restriction_consumer_access(Slice stream);
+
+/* Error 19120. It borrows why. */
+ApiError restriction_error(Slice why);
+void restriction_log(const Account *account, Slice subject, Slice why);
+/* Logs and answers. Takes call. */
+void restriction_refuse(ApiCall *call, Slice why);

@@ -1,0 +1,239 @@
+"""Stored keys as logins: their ports, their end, outages, and the clients of each language."""
+
+import contextlib
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from failover_tests import fail_over, until_unreachable
+from mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
+from regions import SuperCluster
+from rig import ask, healthy_cluster, store
+from run import test
+from server import HANG_S, until
+from stored_key_tests import with_s3
+from stored_keys import add_s3_port, assert_keys, assert_logins, credentials, key, log_in, run_key, try_login, until_level, verdict
+from web_wire import WebWire, web_port
+
+ROOT = Path(__file__).resolve().parents[2]
+WITHOUT_QUORUM = "max_file: 1GB, keys_without_quorum: true"
+REVOKED, EXPIRED = "-ERR 'User Authentication Revoked'", "-ERR 'User Authentication Expired'"
+
+
+@test(only_ours=True)
+def rotation_expiry_and_revocation_close_connections(context):
+    with with_s3(context, WITHOUT_QUORUM) as cluster, contextlib.ExitStack() as stack:
+        n1, n2, n3 = cluster
+        cluster.until_healthy()
+        until_level(n1, 11)
+
+        def connect(created):
+            return [stack.enter_context(log_in(member, created)) for member in cluster]
+
+        def assert_closed(wires, error):
+            assert [wire.until_closed()[-1] for wire in wires] == [error] * 3
+
+        first, other = key(n1, "create shop --kv flags:r"), key(n1, "create other --sub a")
+        of_first, of_other = connect(first), connect(other)
+        second = key(n2, "rotate shop --keep 1h")
+        of_second = connect(second)
+        counts = until(lambda: (got := key(n3, "list")["connected"])["unreached"] == [] and got["keys"])
+        assert counts["shop"] == {"connections": 6, "old_secret_connections": 3} and counts["other"]["connections"] == 3
+        assert_keys(cluster, [first, second], [])
+        assert_logins([n1], [], [first | {"secret_key": secret} for secret in ("", other["secret_key"])])
+        third = key(n3, "rotate shop --keep 1s")
+        assert_closed(of_first, EXPIRED)
+        assert_closed(of_second, EXPIRED)
+        assert_logins(cluster, [third], [first, second])
+        assert verdict(n2, second) == "SignatureDoesNotMatch"
+        of_third = connect(third)
+        key(n1, "revoke shop")
+        assert_closed(of_third, REVOKED)
+        assert key(n1, "update other --expires 1s")["sub"] == ["a"]
+        assert_closed(of_other, EXPIRED)
+        assert_logins(cluster, [], [third, other])
+        logs = "".join(member.log_text() for member in cluster)
+        assert all(f"key {event}" in logs for event in ("rotated", "updated", "revoked")) and third["secret_key"] not in logs
+
+
+@test(only_ours=True)
+def a_server_without_a_quorum_closes_the_connections_of_keys(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1, n2, n3 = cluster
+        until_level(n1, 11)
+        shop = key(n1, "create shop --sub a")
+        with log_in(n3, shop) as wire:
+            n1.kill()
+            n2.kill()
+            assert not any("-ERR" in op for op in wire.until_closed())
+        assert try_login(n3, shop) is None and "set keys_without_quorum" in n3.log_text()
+        cluster.room = WITHOUT_QUORUM
+        n3.reload()
+        assert_logins([n3], [shop], [])
+
+
+@test(only_ours=True)
+def with_keys_without_quorum_a_region_goes_on_alone(context):
+    regions = SuperCluster(context, {"east": 2, "west": 1}, jetstream=True, rtt_s=0.002, room=WITHOUT_QUORUM)
+    for server in regions:
+        add_s3_port(server)
+    with regions:
+        east, west = regions.server("east-1"), regions.server("west-1")
+        until_level(west, 11)
+        kept, early, late = (key(west, f"create {name} --kv flags:rw --bucket photos:rw") for name in ("kept", "early", "late"))
+        key(east, "revoke early")
+        assert verdict(west, kept, "/photos", "PUT") == 200
+        flags = {"name": "KV_flags", "subjects": ["$KV.flags.>"]}
+        with log_in(west, kept) as wire:
+            ask(wire, "STREAM.CREATE.KV_flags", flags)
+            regions.cut("west")
+            done = run_key(east, "revoke late")
+            assert done.returncode == 1 and "west-1 has not confirmed it. If it is running, it still accepts" in done.stdout, done
+            ask(wire, "STREAM.CREATE.KV_flags", flags)
+            store(wire, "$KV.flags.k", "in the cut")
+        assert verdict(west, kept, "/photos/cat", "PUT") == 200
+        west.kill()
+        assert_logins([west.start()], [kept], [])
+        assert verdict(west, kept, "/photos/cat") == 200
+        assert try_login(west, early) is None
+        with log_in(west, late) as wire:
+            regions.heal()
+            assert wire.until_closed()[-1] == REVOKED
+        assert_keys(regions, [kept], [early, late])
+
+
+@test(only_ours=True)
+def keys_and_their_connections_outlast_a_forced_failover(context):
+    with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True, rtt_s=0, room=WITHOUT_QUORUM) as regions:
+        east, west = regions
+        regions.until_healthy()
+        until_level(east, 11)
+        shop = key(east, "create shop --kv flags:rw")
+        with log_in(west, shop) as wire:
+            east.kill()
+            until_unreachable(west, "east")
+            done = run_key(west, "revoke shop")
+            assert done.returncode == 2 and "cannot be reached: east-1. The key is unchanged" in done.stderr, done
+            fail_over(west, "east", "west", answer="yes\n")
+            ask(wire, "STREAM.CREATE.KV_flags", {"name": "KV_flags", "subjects": ["$KV.flags.>"]})
+            assert_logins([west], [shop], [])
+            run_key(west, "revoke shop")
+            assert wire.until_closed()[-1] == REVOKED
+
+
+@test(only_ours=True)
+def keys_from_below_level_11_gain_no_rights(context):
+    with with_s3(context, "max_file: 1GB, max_cluster_level: 10") as cluster:
+        n1 = cluster["n1"]
+        cluster.until_healthy()
+        until_level(n1)
+        old = key(n1, "create old --bucket photos:rw")
+        for words, name in (("create new --kv flags:r", "--kv"), ("update old --bucket b:r", "key update"), ("rotate old --keep 0", "key rotate")):
+            done = run_key(n1, words)
+            assert done.returncode == 2 and name in done.stderr and "level 11" in done.stderr, done
+        assert "?  --bucket photos:rw (only S3)" in run_key(n1, "list").stdout
+        cluster.room = "max_file: 1GB"
+        for member in cluster:
+            member.reload()
+        until_level(n1, 11)
+        rotated = key(n1, "rotate old --keep 1h")
+        key(n1, "update old --expires 1d")
+        assert_logins(cluster, [], [old, rotated])
+        key(n1, "update old --bucket photos:r")
+        assert_logins(cluster, [old, rotated], [])
+
+
+@test(only_ours=True)
+def a_key_logs_in_by_websocket_and_mqtt(context):
+    ports = mqtt_block() + 'websocket { listen: "127.0.0.1:-1", no_tls: true }\n'
+    with healthy_cluster(context.binary, conf=ports, room=WITHOUT_QUORUM) as cluster:
+        n1 = cluster["n1"]
+        until_level(n1, 11)
+        created = key(n1, "create sensor --kv flags:rwo --pub heat.* --sub heat.*")
+        login = {"user": created["access_key"], "password": created["secret_key"]}
+        with WebWire(web_port(n1), credentials(created)) as browser:
+            ask(browser, "STREAM.CREATE.KV_flags", {"name": "KV_flags", "subjects": ["$KV.flags.>"]})
+            assert MqttWire(mqtt_port(n1)).connect("same", **login | {"password": "wrong"}) == (0, 5)
+            other = device(n1, "same", clean=False)
+            other.subscribe(("#", 1))
+            sensor = device(n1, "same", clean=False, **login)
+            assert sensor.subscribe(("heat/+", 1), ("#", 0), ("_INBOX/~sensor~x", 0)) == [1, 128, 128]
+            for topic in ("cold", "$KV/flags/k", "$JS/API/STREAM/DELETE/KV_flags"):
+                sensor.publish(topic)
+            other.unsubscribe("#")
+            assert all(message.topic != "cold" for message in other.flush())
+            sensor.publish("heat/a", b"20", qos=1, retain=True)
+            assert sensor.receive().payload == b"20" and ask(browser, "STREAM.INFO.KV_flags")["state"]["messages"] == 0
+            n1.until_logged("key sensor lacks --pub cold")
+            key(n1, "revoke sensor")
+            sensor.until_closed()
+            assert browser.until_closed()[-1] == REVOKED
+
+
+def run_application(context, application):
+    """application(run, role) creates its buckets and uses them: first as the writer, then as a reader."""
+    with healthy_cluster(context.binary, room=WITHOUT_QUORUM + ", min_replicas: 3") as cluster, tempfile.TemporaryDirectory() as folder:
+        n1, n2, n3 = cluster
+        until_level(n1, 11)
+        with n1.wire() as admin:
+            ask(admin, "STREAM.CREATE.ORDERS", {"name": "ORDERS", "subjects": ["orders.>"]})
+        Path(folder, "node_modules").symlink_to(ROOT / "examples/javascript/node_modules")
+        Path(folder, "cat").write_bytes(bytes(3 << 20))
+        for member, role, access, more in ((n2, "writer", "rw", "--pub orders.>"), (n3, "reader", "r", "")):
+            printed = run_key(n1, f"create {role} --kv flags:{access} --bucket photos:{access} --stream ORDERS:{access} {more}").stdout
+            env = os.environ | dict(line.split("=") for line in printed.split()) | {"NATS_URL": member.url, "XDG_CONFIG_HOME": folder}
+
+            def run(*words, env=env, cwd=folder):
+                done = subprocess.run(words, env=env, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S)
+                assert done.returncode == 0, done
+                return done.stdout
+
+            application(run, role)
+            with n1.wire() as admin:
+                info = ask(admin, f"CONSUMER.INFO.ORDERS.{role}", wanted=lambda info: info.get("num_ack_pending") == 0)
+                assert info["ack_floor"]["stream_seq"] == 1
+                assert info["config"]["metadata"].get("holdwater.key") == (role if role == "reader" else None)
+        assert [line for member in cluster for line in member.log_text().splitlines() if "Violation" in line] == []
+
+
+PROGRAMS = Path(__file__).with_name("watchers") / "with_key"
+
+
+@test(only_ours=True)
+def the_go_client_works_with_a_key(context):
+    run_application(context, lambda run, role: run("go", "run", ".", role, cwd=PROGRAMS))
+
+
+@test(only_ours=True)
+def the_javascript_client_works_with_a_key(context):
+    run_application(context, lambda run, role: run("node", "--input-type=module", "-e", (PROGRAMS / "app.mjs").read_text(), role))
+
+
+@test(only_ours=True)
+def the_python_client_works_with_a_key(context):
+    run_application(context, lambda run, role: run(sys.executable, PROGRAMS / "app.py", role))
+
+
+@test(only_ours=True)
+def the_java_client_works_with_a_key(context):
+    java = ("java", "-ea", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", ROOT / ".deps/*")
+    run_application(context, lambda run, role: run(*java, PROGRAMS / "App.java", role))
+
+
+@test(only_ours=True)
+def the_nats_tool_works_with_a_key(context):
+    def application(run, role):
+        creates = ["kv add flags --history 5", "object add photos"]
+        writes = ["kv put flags dark first", "kv put flags dark second", "kv put flags gone x", "kv purge flags gone -f", "kv compact flags -f",
+                  "object put photos cat", "object put photos cat -f", "pub -J orders.new order",
+                  "consumer add ORDERS push --target _INBOX.old --defaults", "consumer edit ORDERS push --target _INBOX.push -f"]
+        reads = {"kv ls": "flags", "kv ls flags": "dark", "kv get flags dark": "second", "kv history flags dark": "first", "kv info flags": "flags",
+                 "object ls": "photos", "object ls photos": "cat", "object get photos cat -f": "3.0 MiB", "stream ls": "ORDERS",
+                 "stream info ORDERS": "orders.>", "stream get ORDERS 1": "order", "sub --stream ORDERS --all --count 1": "order",
+                 f"consumer add ORDERS {role} --pull --defaults": role, f"consumer next ORDERS {role}": "order", "account info": role}
+        for words, shown in (dict.fromkeys(creates + writes * (role == "writer"), "") | reads).items():
+            assert shown in run(ROOT / ".deps/nats", *words.split()), words
+
+    run_application(context, application)
