@@ -1,8 +1,34 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { freePort } from "./server.js";
 
 export default {
+  async "a stored key signs in, and sees only its bucket"({ start }) {
+    const conf = `console: on, authorization { timeout: 600 }
+accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { users: [{ user: admin, password: secret }] } }`;
+    const { server, user } = await start({ conf, login: { user: "app", pass: "x" } });
+    const flags = await server.kvm.create("flags");
+    await flags.put("dark", "on");
+    await server.kvm.create("vault");
+    const env = { NATS_URL: `nats://admin:secret@127.0.0.1:${server.port}` };
+    const words = ["key", "create", "viewer", "--kv", "flags:r", "--json"];
+    const key = JSON.parse(execFileSync(server.binary, words, { env }));
+    await user.visit("buckets");
+    await user.press("Sign in");
+    await user.fill("User", key.access_key);
+    await user.fill("Password", key.secret_key);
+    await user.confirm("Sign in");
+    await user.sees("flags");
+    await user.seesNo("vault");
+    await user.follow("flags");
+    await user.follow("dark");
+    await user.seesValue("on");
+    await flags.put("dark", "off");
+    await user.seesValue("off");
+    assert.doesNotMatch(server.log, /Publish Violation/);
+  },
+
   async "an administrator creates an S3 key, sees its secret once and revokes it"({ start }) {
     const port = await freePort();
     const conf = `console: on, s3 { listen: "127.0.0.1:${port}" }, authorization { timeout: 600 }, no_auth_user: app

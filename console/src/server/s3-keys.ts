@@ -11,6 +11,10 @@ export interface S3Key {
   access_key: string;
   account: string;
   buckets: Record<string, string>;
+  kv?: string[];
+  stream?: string[];
+  pub?: string[];
+  sub?: string[];
   expires?: string;
   expired: boolean;
 }
@@ -44,7 +48,13 @@ export async function createS3Key(
   return { ...key, secret: lossyText(secret) };
 }
 
-/** Returns the servers that have not confirmed it. */
-export async function revokeS3Key({ access_key }: S3Key): Promise<string[]> {
-  return (await api<{ unconfirmed: string[] }>("HW.S3KEY.REVOKE", { access_key })).unconfirmed;
+export interface Revocation {
+  /** The servers that have not confirmed it. */
+  unconfirmed: string[];
+  /** False: they may still accept the key. */
+  enforced?: boolean;
+}
+
+export function revokeS3Key({ access_key }: S3Key): Promise<Revocation> {
+  return api<Revocation>("HW.S3KEY.REVOKE", { access_key });
 }

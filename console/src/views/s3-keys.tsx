@@ -3,7 +3,14 @@ import { useState } from "preact/hooks";
 import { useCell } from "../lib/cell";
 import { useLoad } from "../lib/load";
 import { parseAmount, TIME } from "../lib/units";
-import { createS3Key, listS3Keys, type NewS3Key, revokeS3Key, type S3Key } from "../server/s3-keys";
+import {
+  createS3Key,
+  listS3Keys,
+  type NewS3Key,
+  type Revocation,
+  revokeS3Key,
+  type S3Key,
+} from "../server/s3-keys";
 import { session } from "../server/session";
 import { Dialog, type Fields, show } from "../ui/dialog";
 import { Field } from "../ui/inputs";
@@ -52,14 +59,14 @@ function Create({ onCreated }: { onCreated: (key: NewS3Key) => void }) {
   );
 }
 
-function Revoke({ of, onRevoked }: { of: S3Key; onRevoked: (unconfirmed: string[]) => void }) {
+function Revoke({ of, onRevoked }: { of: S3Key; onRevoked: (result: Revocation) => void }) {
   async function submit() {
     onRevoked(await revokeS3Key(of));
     return `Revoked ${of.name}.`;
   }
   return (
     <Dialog title={`Revoke ${of.name}?`} action="Revoke" isDangerous onSubmit={submit}>
-      <p>The key and its presigned links stop working. This cannot be undone.</p>
+      <p>The key, its connections and its presigned links stop working. This cannot be undone.</p>
     </Dialog>
   );
 }
@@ -69,23 +76,26 @@ function expiryOf({ expires, expired }: S3Key) {
   return expires ? <Time of={expires} /> : "never";
 }
 
-const bucketsOf = ({ buckets }: S3Key) =>
-  Object.entries(buckets)
-    .map((grant) => grant.join(":"))
-    .join(" ");
+const grantsOf = (key: S3Key) =>
+  [
+    ...Object.entries(key.buckets).map((grant) => grant.join(":")),
+    ...(["kv", "stream", "pub", "sub"] as const).flatMap((kind) =>
+      (key[kind] ?? []).map((grant) => `--${kind} ${grant}`),
+    ),
+  ].join(" ");
 
 const COLUMNS: Column<S3Key>[] = [
   textColumn("Name", (key) => key.name, "grow wrap"),
   textColumn("Access key", (key) => key.access_key, "wider muted"),
   textColumn("Account", (key) => key.account, "wider"),
-  textColumn("Buckets", bucketsOf, "grow wrap"),
+  textColumn("Grants", grantsOf, "grow wrap"),
   ["Expires", expiryOf, "wider muted", (key) => key.expires ?? "never"],
 ];
 
 function KeyList() {
   const list = useLoad(listS3Keys, [], { everyMs: REFRESH_MS });
   const [created, setCreated] = useState<NewS3Key>();
-  const [unconfirmed, setUnconfirmed] = useState<string[]>([]);
+  const [revocation, setRevocation] = useState<Revocation>();
   const create = (
     <button class="primary" onClick={() => show(<Create onCreated={setCreated} />)}>
       New key
@@ -94,7 +104,7 @@ function KeyList() {
   const revoke = (key: S3Key) => (
     <button
       aria-label={`Revoke ${key.name}`}
-      onClick={() => show(<Revoke of={key} onRevoked={setUnconfirmed} />)}
+      onClick={() => show(<Revoke of={key} onRevoked={setRevocation} />)}
     >
       Revoke
     </button>
@@ -102,15 +112,16 @@ function KeyList() {
   return (
     <>
       <Heading title="S3 keys" actions={list.data && create}>
-        Each key reaches only its buckets, through any server
+        Each key reaches only what it is granted, through any server
       </Heading>
       {list.data?.warnings.map((text) => (
         <p class="notice warn">{text}</p>
       ))}
-      {unconfirmed.map((server) => (
+      {revocation?.unconfirmed.map((server) => (
         <p class="notice warn" role="alert">
-          Server {server} has not confirmed the revocation. If it is running, it refuses all stored
-          keys until it has caught up.
+          Server {server} has not confirmed the revocation. If it is running, it{" "}
+          {revocation.enforced === false ? "still accepts the key" : "refuses all stored keys"}{" "}
+          until it has caught up.
         </p>
       ))}
       {created && (
