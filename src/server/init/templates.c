@@ -78,6 +78,9 @@ static void write_jetstream(Buf *out, const InitSettings *settings, size_t host_
         template_write_regions(out, settings);
         buf_append_lit(out, "\"\n");
     }
+    if (settings->has_keys_without_quorum)
+        buf_append_lit(out, "  # Applications can log in while the cluster has no meta leader.\n"
+                            "  keys_without_quorum: true\n");
     buf_printf(out, "%s}\n", settings->host_count > 1 ? "  min_replicas: 3\n" : "");
 }
 
