@@ -3,3 +3,6 @@
 jetstream_sources += files(
   'jetstream.c',
 )
+world_tests += files(
+  'power_cut_test.c',
+)

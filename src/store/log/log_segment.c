@@ -46,12 +46,21 @@ Status log_open_head(Log *log, DiskFile **out_file) {
     return open_segment(log, log_head_segment(log)->number, out_file);
 }
 
+/* Cleaning counts on the room, so a power cut must not take it back. Only for a file without
+ * unsynced records, where a failure loses nothing else. */
+static void sync_cut(const Log *log, DiskFile *file) {
+    if (log_is_tight(log) && disk_sync(file) != OK)
+        LOG_DEBUG("size of a log file not synced", "dir=%s", log->dir);
+}
+
 void log_cut_head(Log *log, uint64_t bytes) {
     Segment *head = log_head_segment(log);
     if (bytes >= head->bytes || disk_cut(log->file, bytes) != OK)
         return;
     head->bytes = bytes;
     atomic_count_set(atomic_count_table_find(log->sizes, head->number - log->base), bytes);
+    if (log->options.sync_interval_ns == 0)
+        sync_cut(log, log->file);
 }
 
 /* Index of the smallest spare that has room for bytes, or -1. */
@@ -156,6 +165,7 @@ void log_cut_spare(Log *log, Segment *spare, uint64_t bytes) {
         return;
     if (disk_cut(file, bytes) == OK)
         spare->bytes = bytes;
+    sync_cut(log, file);
     disk_close(file);
     count_spares(log);
 }

@@ -30,16 +30,17 @@ static Segment *find_shortenable(Log *log, uint64_t number) {
     return NULL;
 }
 
-/* The successor must not come back after a power cut. The truncation itself may be undone. Other
+/* The successor must not come back after a power cut, nor the end once its room is used. Other
  * threads learn the size first, so that they do not take the short file for damage. */
 static Status truncate_at(Log *log, Segment *segment, DiskFile *file, uint64_t end) {
-    const Status status = disk_sync_dir(log->log_dir);
+    Status status = disk_sync_dir(log->log_dir);
     if (status != OK)
         return status;
     atomic_count_set(atomic_count_table_find(log->sizes, segment->number - log->base), end);
     log->closed_bytes -= segment->bytes - end;
     segment->bytes = end;
-    return disk_cut(file, end);
+    status = disk_cut(file, end);
+    return status == OK ? disk_sync(file) : status;
 }
 
 static Status shorten(Log *log, Segment *segment, LogPosition last) {
