@@ -9,7 +9,7 @@ from replicated import call, create, lead
 from rig import ACCOUNTS, Cluster
 from run import Skip, test
 from server import until
-from volume import MIB, OUT_OF_SPACE, Bucket, volume
+from volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, volume
 
 SIZE, VALUE = 96 * MIB, 100_000
 NO_LIMIT = "max_file_store: 10GB"
@@ -71,6 +71,16 @@ def replicas_are_overwritten_without_a_refusal_also_while_one_is_away(context):
         put_all(wire, bucket, bucket.random_keys(count // 2))
         cluster["n3"].start()
         put_all(wire, bucket, bucket.random_keys(count // 2))
+        check_replicas(cluster, bucket)
+
+
+@test(only_ours=True)
+def transactions_wait_for_the_cleaning_of_replicas(context):
+    with on_volumes(context) as cluster, cluster["n2"].wire() as wire:
+        bucket, count = TransactionBucket("b", VALUE), SIZE * 70 // 100 // VALUE
+        create(cluster, **bucket.config())
+        put_all(wire, bucket, range(count))
+        put_all(wire, bucket, bucket.random_keys(count))
         check_replicas(cluster, bucket)
 
 

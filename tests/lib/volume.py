@@ -1,4 +1,5 @@
 """A small volume for a store, and a bucket that fills it."""
+import base64
 import contextlib
 import json
 import os
@@ -45,11 +46,14 @@ class Bucket:
         for at in range(0, len(keys), at_once):
             sent = [(key, os.urandom(16), wire.new_inbox()) for key in keys[at:at + at_once]]
             for key, mark, inbox in sent:
-                wire.pub(f"$KV.{self.name}.{key}", mark + self.filler, inbox)
+                self.send(wire, key, mark + self.filler, inbox)
             errors = [self.take_ack(wire, *one, timeout) for one in sent]
             if any(errors):
                 return next(filter(None, errors))
         return None
+
+    def send(self, wire: Any, key: int, value: bytes, inbox: str) -> None:
+        wire.pub(f"$KV.{self.name}.{key}", value, inbox)
 
     def take_ack(self, wire: Any, key: int, mark: bytes, inbox: str, timeout: float | None) -> dict[str, Any] | None:
         answer = wire.take(lambda op: getattr(op, "subject", None) == inbox, timeout)
@@ -64,3 +68,11 @@ class Bucket:
     def check(self, wire: Any) -> None:
         for key, mark in self.values.items():
             assert wire.request(f"$JS.API.DIRECT.GET.KV_{self.name}.$KV.{self.name}.{key}").data == mark + self.filler, key
+
+
+class TransactionBucket(Bucket):
+    """Each put is a transaction."""
+
+    def send(self, wire: Any, key: int, value: bytes, inbox: str) -> None:
+        operation = {"bucket": self.name, "key": str(key), "value": base64.b64encode(value).decode()}
+        wire.pub("$JS.API.HW.TXN", json.dumps({"ops": [operation]}), inbox)

@@ -10,6 +10,8 @@
 #include "clock_sim.h"
 #include "index_sim.h"
 #include "io/clock.h"
+#include "jetstream/catalog/catalog.h"
+#include "jetstream/extension/txn.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
 #include "jetstream/stream/publish_queue.h"
@@ -242,14 +244,14 @@ bool sim_is_erasing(void) {
     return journal_store_is_erasing(sim->store);
 }
 
-static bool has_waiting_publishes(void) {
+static bool has_waiting_writes(void) {
     uint64_t group;
     void *stream;
     for (unsigned i = 0; i < sim->workers; i++)
         for (size_t at = 0; map64_next(&sim->all[i]->jetstream->streams, &at, &group, &stream);)
             if (!publish_queue_is_empty(((Stream *)stream)->parts->intake.queue))
                 return true;
-    return false;
+    return txns_wait_for_room(catalog_txns(sim->all[0]->jetstream->catalog));
 }
 
 /* An answer may wait for them, unlike for a checkpoint. */
@@ -279,7 +281,7 @@ static void run(bool is_to_the_end) {
         quiet = sim->got.len + sim->watched.len == before && log_head(log) == head && !has_run
                     ? quiet + 1
                     : 0;
-        if (quiet == TURNS_QUIET && has_waiting_publishes()) { /* for the cleaner */
+        if (quiet == TURNS_QUIET && has_waiting_writes()) { /* for the cleaner */
             clock_sim_move_mono((uint64_t)SPACE_POLL_MS * NS_PER_MS);
             is_to_the_end = true;
             quiet = 0;

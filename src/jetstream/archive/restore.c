@@ -10,6 +10,7 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/consumer/consumer_restored.h"
 #include "jetstream/stream/stream_write.h"
+#include "journal/store_space.h"
 #include "proto/timefmt.h"
 
 static const uint64_t IDLE_NS = 5ull * 1000000000;
@@ -111,6 +112,16 @@ static Status next_item(Restore *restore, ArchiveItem *item) {
     return archive_reader_next(restore->reader, item);
 }
 
+/* The client gets no answer meanwhile, so it sends no more. on_idle goes on. */
+static bool waits_for_room(Restore *restore) {
+    Worker *home = restore->stream->group.home;
+
+    if ((!restore->replies.len && !restore->end_call) || !stream_waits_for_room(restore->stream))
+        return false;
+    timer_set(home, &restore->idle, home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+    return true;
+}
+
 /* Takes what the reader has. True when it has no more. */
 static bool take_items(Restore *restore) {
     ArchiveItem item;
@@ -125,6 +136,8 @@ static bool take_items(Restore *restore) {
         }
         if (stream_in_flight_bytes(restore->stream) > RESTORE_IN_FLIGHT_BYTES_MAX)
             return false; /* restore_completed goes on */
+        if (waits_for_room(restore))
+            return false;
         Status status = taken > RESTORE_BYTES_PER_TURN ? ERR_BUSY : next_item(restore, &item);
         if (status == ERR_BUSY) {
             worker_run_next_turn(restore->stream->group.home, &restore->task);
@@ -204,6 +217,7 @@ static void on_idle(Timer *timer) {
     if (restore->stream->group.in_flight > 0 || restore->replies.len) { /* not theirs to hurry */
         timer_set(restore->stream->group.home, timer,
                   restore->stream->group.home->now_ns + IDLE_NS);
+        run(&restore->task);
         return;
     }
     LOG_WARNING("restore abandoned: the client stopped sending",

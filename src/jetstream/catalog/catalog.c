@@ -93,7 +93,7 @@ Catalog *catalog_new(JetStream *js) {
     catalog->group = (JournalGroup){.home = js->home, .ops = &group_ops, .id = 0};
     link_init(&catalog->group.link);
     catalog->js = js;
-    catalog->txns = txns_new();
+    catalog->txns = txns_new(js);
     list_init(&catalog->proposals);
     stream_buckets_init(&catalog->proposals_by_name);
     list_init(&catalog->deferred);

@@ -13,6 +13,7 @@
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
 #include "journal/outcomes.h"
+#include "journal/store_space.h"
 
 struct Txn {
     Link link; /* in Txns.waiting */
@@ -38,6 +39,8 @@ struct Txns {
     List waiting;
     size_t waiting_count;
     Txn *running;
+    Timer timer; /* while room is short */
+    JetStream *js;
 };
 
 static void start_next(JetStream *js);
@@ -311,17 +314,31 @@ static void on_catalog_held(JournalGroup *group, void *cookie) {
 
 static void start_next(JetStream *js) {
     Txns *txns = catalog_txns(js->catalog);
-    Link *link = txns->running ? NULL : list_pop_front(&txns->waiting);
-    if (!link)
+    if (txns->running || list_is_empty(&txns->waiting) || txns_wait_for_room(txns))
         return;
+    if (journal_delays_messages(js->journal, catalog_group(js->catalog), 0)) {
+        timer_set(js->home, &txns->timer, js->home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+        return;
+    }
+    Link *link = list_pop_front(&txns->waiting);
     txns->waiting_count--;
     txns->running = CONTAINER_OF(link, Txn, link);
     journal_pause(js->journal, catalog_group(js->catalog), on_catalog_held, txns->running);
 }
 
-Txns *txns_new(void) {
+bool txns_wait_for_room(const Txns *txns) {
+    return timer_is_set(&txns->timer);
+}
+
+static void on_timer(Timer *timer) {
+    start_next(CONTAINER_OF(timer, Txns, timer)->js);
+}
+
+Txns *txns_new(JetStream *js) {
     Txns *txns = mem_zalloc(sizeof *txns);
+    txns->js = js;
     list_init(&txns->waiting);
+    timer_init(&txns->timer, on_timer);
     return txns;
 }
 
@@ -388,6 +405,7 @@ void txn_on_request(ApiCall *call) {
 }
 
 void txns_free(Txns *txns) {
+    timer_cancel(txns->js->home, &txns->timer);
     if (txns->running) {
         api_drop(txns->running->call);
         txn_free(txns->running);

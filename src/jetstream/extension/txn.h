@@ -31,7 +31,9 @@ void txn_replay(JetStream *js, const Record *record, LogPosition place, Shared *
 void txn_lost(JetStream *js, const Record *record, LogPosition place);
 
 /* The running transaction and those that wait. The catalog owns them. */
-Txns *txns_new(void);
+Txns *txns_new(JetStream *js);
+/* The next one waits until cleaning has made room. */
+bool txns_wait_for_room(const Txns *txns);
 void txns_free(Txns *txns);
 
 /* txn_request.c: the operations of a body; false: answered. */

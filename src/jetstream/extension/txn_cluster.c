@@ -10,6 +10,7 @@
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_decide.h"
 #include "jetstream/stream/batch/txn_state.h"
+#include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/purge/delete_marker.h"
 #include "journal/raft/replica.h"
 #include "proto/json_members.h"
@@ -408,6 +409,20 @@ static void propose_operations(Stream *stream, ApiCall *call, TxnStep *step) {
     buf_done(&messages);
 }
 
+static void on_stream_stopped(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+    (call->js->api ? api_retry : api_drop)(call);
+}
+
+static void propose_with_room(Stream *stream, ApiCall *call, TxnStep *step) {
+    call->wait.done = on_stream_stopped;
+    const Status status = publish_queue_admit_call(stream, call);
+    if (status == OK)
+        propose_operations(stream, call, step);
+    else if (status == ERR_FULL)
+        give_up(call, step, api_error(JSStreamTooManyRequests));
+}
+
 /* Of a question too, whose outcome is TXN_OPEN. */
 static void propose_outcome(Stream *stream, ApiCall *call, const TxnStep *step) {
     Buf chain = {0};
@@ -446,7 +461,7 @@ static void on_stream(ApiCall *call) {
     else if (!stream || stream->group.id != group)
         give_up(call, &step, api_error(JSClusterNotAvailErr));
     else if (step.phase == PHASE_WRITE)
-        propose_operations(stream, call, &step);
+        propose_with_room(stream, call, &step);
     else if (step.phase == PHASE_FINISH && !txn_state_is_held_by(stream, id))
         pass_finished(stream, call, &step);
     else if (step.phase == PHASE_ASK &&

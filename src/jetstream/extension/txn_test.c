@@ -249,6 +249,18 @@ static void on_a_full_disk_nothing_is_stored(void **state) {
                            "results"));
 }
 
+static void a_transaction_waits_while_cleaning_makes_room(void **state) {
+    (void)state;
+    const char *got = "results";
+    disk_sim_set_capacity(12 * 1024 * 1024);
+    world.holds_jobs = true; /* no checkpoint ends, so no segment is freed */
+    while (strstr(got, "results"))
+        got = world_ask(TXN, "{\"ops\":[{\"bucket\":\"a\",\"key\":\"t\",\"text\":\"1\"}]}");
+    assert_string_equal(got, "silence");
+    world.holds_jobs = false;
+    assert_non_null(strstr(world_next(), "results"));
+}
+
 static void streams_that_drain_together_all_agree(void **state) {
     (void)state;
     for (int i = 0; i < 20; i++) {
@@ -318,6 +330,7 @@ int main(void) {
         TEST(other_accounts_have_other_streams),
         TEST(one_on_its_way_ends_with_the_server),
         TEST(on_a_full_disk_nothing_is_stored),
+        TEST(a_transaction_waits_while_cleaning_makes_room),
         TEST(a_subject_that_becomes_too_long_is_refused),
         TEST(the_accounts_limit_holds),
         TEST(the_accounts_limit_holds_for_the_sum),

@@ -2,6 +2,8 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/call/call.h"
+#include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/held_message.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/store_space.h"
@@ -13,6 +15,9 @@ struct PublishQueue {
     Stream *stream;
     List held;
     HeldTotals totals;
+    List calls;
+    size_t call_count;
+    const ApiCall *released; /* runs again, and has had its wait */
     Task task;
     Timer timer; /* while room is short */
 };
@@ -27,8 +32,31 @@ static bool may_take(const Stream *stream) {
     return !worker_is_spent(stream->group.home) && !stream_waits_for_room(stream);
 }
 
+static void poll_later(PublishQueue *queue) {
+    Worker *home = queue->stream->group.home;
+    timer_set(home, &queue->timer, home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+}
+
+static ApiCall *pop_call(PublishQueue *queue) {
+    queue->call_count--;
+    return CONTAINER_OF(list_pop_front(&queue->calls), ApiCall, wait.link);
+}
+
+static void run_calls(PublishQueue *queue) {
+    while (queue->call_count && !stream_waits_for_room(queue->stream)) {
+        ApiCall *call = pop_call(queue);
+        queue->released = call;
+        call->endpoint->run(call);
+        queue->released = NULL;
+    }
+}
+
 static void on_timer(Timer *timer) {
-    stream_end_congestion(CONTAINER_OF(timer, PublishQueue, timer)->stream);
+    PublishQueue *queue = CONTAINER_OF(timer, PublishQueue, timer);
+    run_calls(queue);
+    if (queue->call_count)
+        poll_later(queue);
+    stream_end_congestion(queue->stream);
 }
 
 /* The first one goes in each turn, whatever others have left of the budget. */
@@ -37,9 +65,10 @@ static void on_turn(Task *task) {
     Stream *stream = queue->stream;
     Worker *home = stream->group.home;
     if (stream_waits_for_room(stream)) {
-        timer_set(home, &queue->timer, home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+        poll_later(queue);
         return;
     }
+    run_calls(queue);
     do {
         HeldMessage *first = held_message_first(&queue->held);
         stream_take_publish(stream, &first->message);
@@ -57,6 +86,7 @@ void publish_queue_open(Stream *stream) {
     PublishQueue *queue = intake->queue = mem_zalloc(sizeof *queue);
     queue->stream = stream;
     list_init(&queue->held);
+    list_init(&queue->calls);
     task_init(&queue->task, on_turn);
     timer_init(&queue->timer, on_timer);
 }
@@ -70,6 +100,7 @@ void publish_queue_close(Stream *stream) {
     timer_cancel(stream->group.home, &queue->timer);
     while (!list_is_empty(&queue->held))
         held_message_free(&queue->totals, held_message_first(&queue->held));
+    waits_end(&queue->calls, WAIT_ABANDONED);
     mem_free(queue);
 }
 
@@ -83,6 +114,22 @@ void publish_queue_take(Stream *stream, const Message *message) {
     held_message_add(stream, &queue->totals, &queue->held, message);
     if (is_first)
         wait_for_turn(stream);
+}
+
+Status publish_queue_admit_call(Stream *stream, ApiCall *call) {
+    PublishQueue *queue = stream->parts->intake.queue;
+    if (queue && queue->released == call)
+        return OK;
+    if (!(queue && queue->call_count) && !stream_waits_for_room(stream))
+        return OK;
+    publish_queue_open(stream);
+    queue = stream->parts->intake.queue;
+    if (queue->call_count == TXN_WAITING_MAX)
+        return ERR_FULL;
+    wait_add(&queue->calls, &call->wait);
+    if (queue->call_count++ == 0)
+        poll_later(queue);
+    return ERR_AGAIN;
 }
 
 bool publish_queue_is_empty(const PublishQueue *queue) {

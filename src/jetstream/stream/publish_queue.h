@@ -15,6 +15,10 @@ void publish_queue_close(Stream *stream);
 
 /* The stream has a queue, and takes message now or after what waits there. */
 void publish_queue_take(Stream *stream, const Message *message);
+/* For a transaction. OK: it may write now. ERR_FULL: too many wait. ERR_AGAIN: the queue takes
+ * call, and runs it again when there is room; call->wait.done runs only if the queue is closed
+ * first. */
+MUST_CHECK Status publish_queue_admit_call(Stream *stream, ApiCall *call);
 /* NULL-safe. */
 bool publish_queue_is_empty(const PublishQueue *queue);
 /* It is not empty: the next turn takes as much of it as its budget allows. */
