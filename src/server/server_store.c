@@ -14,11 +14,13 @@
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "io/thread.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/catalog/catalog.h"
 #include "server/server_duplicate.h"
 #include "server/server_private.h"
 #include "server/store_dir.h"
 #include "store/format/server_file.h"
+#include "store/index_file/index_link.h"
 #include "store/log/log_space.h"
 
 static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
@@ -69,6 +71,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->keys_without_quorum = fresh.keys_without_quorum;
     js->min_replicas = fresh.min_replicas;
     js->max_cluster_level = fresh.max_cluster_level;
+    index_links_keep_compatible(jetstream_allowed_level(js) < INTEGRITY_LEVEL);
     js->account_is_enabled = fresh.account_is_enabled;
     js->account_shares_api = fresh.account_shares_api;
     js->account_limits = fresh.account_limits;

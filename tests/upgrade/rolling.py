@@ -16,6 +16,7 @@ from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from rig import ask, healthy_cluster, store  # isort: skip
+import archive
 import runner
 from dedup_tests import blobs_of
 from failover_tests import IN_WEST, WEST, fail_over, until_copied, until_unreachable
@@ -31,6 +32,7 @@ TRANSACTION_LEVEL = 8  # and deduplication
 FAILOVER_LEVEL = 10  # and read replicas, and versions
 KEY = "key: secret, "
 LARGE, SUBJECTS = 12_000, 3000  # several pages of an index file
+FAR_SEQ, GAP_SUBJECTS = 1 << 47, 300
 FLOOD = 5000  # more entries than lie between two digests
 
 
@@ -244,6 +246,45 @@ def upgrade_regions(options):
             assert messages_of(wire, "EARLY") == early
 
 
+def restore_with_gap(wire, name):
+    """Each subject has a message on both sides of the gap."""
+    messages = [(base + n, f"{name}.{n}", b"v") for base in (1, FAR_SEQ) for n in range(GAP_SUBJECTS)]
+    state = {"messages": len(messages), "first_seq": 1, "last_seq": messages[-1][0]}
+    config = {"name": name, "subjects": [f"{name}.*"], "num_replicas": 3, "max_msgs_per_subject": 2}
+    assert "error" not in archive.restore(wire, name, archive.v2(state, messages), config, state)
+
+
+def check_gap(member, name, n):
+    """A third message of subject n removes its first, whose link leads over the gap."""
+    with member.wire() as wire:
+        lead_from(wire, name, member.name)
+        assert b"error" not in wire.request(f"{name}.{n}", "third").data
+        assert wire.api(f"STREAM.MSG.GET.{name}", {"seq": 1, "next_by_subj": f"{name}.{n}"})["message"]["seq"] == FAR_SEQ + n
+
+
+def upgrade_large_sequences(options):
+    """Each release follows the links in the index files of the other."""
+    small = "checkpoint_bytes: 1MB, "
+    with healthy_cluster(options.earlier, room=small) as cluster:
+        with cluster["n1"].wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            configure(wire, "CREATE", "HIGH", 3, subjects=["HIGH.*"], first_seq=FAR_SEQ - GAP_SUBJECTS, max_msgs_per_subject=2)
+            for n in range(2 * GAP_SUBJECTS):
+                wire.request(f"HIGH.{n % GAP_SUBJECTS}", "v")
+        names, subjects = ["HIGH"], iter(range(GAP_SUBJECTS))
+        for binary, level in (options.binary, options.level), (options.earlier, None), (options.binary, None):
+            names.append(f"GAP{len(names)}")
+            with cluster["n1"].wire() as wire:
+                restore_with_gap(wire, names[-1])
+            cluster.until_healthy()
+            for member in cluster:
+                restart(cluster, member, binary, level, messages, small)
+                assert glob.glob(f"{member.dir}/store/**/idx/*", recursive=True)
+                for name in names:
+                    check_gap(member, name, next(subjects))
+        check_logs(cluster)
+
+
 def add_tests(release):
     def add(name, test):
         runner.add(f"{name} (level {release.level})", lambda _: test(release))
@@ -253,6 +294,8 @@ def add_tests(release):
     add("two regions are upgraded, and an old stream fails over", upgrade_regions)
     if release.level < FAILOVER_LEVEL:
         add("the earlier release refuses a store with a versioned bucket", lambda _: check_refusal(release.binary, release.earlier))
+    else:
+        add("streams with large sequences and gaps are upgraded, and go back", upgrade_large_sequences)
 
 
 def main():

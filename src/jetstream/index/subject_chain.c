@@ -1,11 +1,11 @@
 #include "jetstream/index/subject_chain.h"
 
 #include "base/assert.h"
+#include "store/index_file/index_link.h"
 
 /* next_seq 0: seq is the last. */
 static void set_next(MsgIndex *index, uint64_t seq, uint64_t next_seq) {
-    msg_index_edit(index, seq)->next =
-        (next_seq ? index_file_next(seq, next_seq) : 0) & MSG_NEXT_FAR;
+    msg_index_edit(index, seq)->next = (next_seq ? index_link(seq, next_seq) : 0) & MSG_NEXT_FAR;
 }
 
 void subject_chain_add(MsgIndex *index, const SubjectIndex *subjects, SubjectId id, uint64_t seq,

@@ -36,6 +36,7 @@
 #include "journal/raft/replica.h"
 #include "journal/retire.h"
 #include "store/format/jump_file.h"
+#include "store/index_file/index_link.h"
 #include "store/log/blob_table.h"
 
 /* What recovery needs to know again. */
@@ -233,6 +234,7 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
     JournalStore *store = NULL;
 
     ASSERT(options->is_enabled);
+    index_links_keep_compatible(jetstream_allowed_level(options) < INTEGRITY_LEVEL);
     journal_progress_forget(options->journal.progress);
     BatchCounts *counts = batch_counts_new();
     PrefixFilter *subjects = prefix_filter_new();

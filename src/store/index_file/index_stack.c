@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "store/format/path.h"
 #include "store/index_file/index_file_format.h"
+#include "store/index_file/index_link.h"
 #include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
 
@@ -338,7 +339,7 @@ void index_stack_message(const IndexStack *stack, IndexLookup *lookup, size_t pa
     out_message->subject = successor->current;
     if (out_message->next == 0 && successor->link) {
         const uint64_t seq = index_stack_page(stack, page)->number * INDEX_FILE_PAGE_SLOTS + i;
-        out_message->next = index_file_next(seq, successor->link);
+        out_message->next = index_link(seq, successor->link);
     }
 }
 

@@ -11,6 +11,7 @@ store_sources += files(
   'index_handle.c',
   'index_inspect.c',
   'index_layout.c',
+  'index_link.c',
   'index_name_sort.c',
   'index_parity.c',
   'index_patch.c',
