@@ -229,7 +229,9 @@ static bool look(StoreSpace *space, uint64_t now_ns) {
         was_full ? room < resume_level(&budget) : room < budget.publish && !is_reclaiming;
 
     atomic_count_set(&space->is_reclaiming, is_reclaiming);
-    if (was_full || (waits && !is_reclaiming))
+    if (was_full && !lacks_room) /* a merge may free more, if publishes do not take its room */
+        set_headroom(space, atomic_count_get(&space->merge_bytes));
+    else if (was_full || (waits && !is_reclaiming))
         set_headroom(space, 0);
     set_full(space, lacks_room);
     return is_cleaning;

@@ -42,6 +42,7 @@ typedef struct Healthz {
     bool has_stream, has_consumer;
     Status journal;
     uint64_t damaged_bytes; /* that the scrubber knows of */
+    Buf offline;            /* with a full store: the streams that keep it so */
     bool needs_repair, has_losses;
     bool is_over_limit[2]; /* by Storage; only in a cluster */
     int64_t clock_skew_ns;
@@ -76,6 +77,8 @@ static void visit(Gather *gather, Worker *here) {
         all->dir = log_dir(journal_log(js->journal));
         all->failure = log_failure_text(journal_log(js->journal));
     }
+    if (status == ERR_FULL)
+        health_write_offline(js, &all->offline);
     all->has_losses |= js->losses > 0;
     if (here->index == 0) {
         ScrubStatus scrub;
@@ -231,9 +234,7 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
                    "writes: see the log",
                    warning.len ? "; " : "");
     if (all && all->needs_repair)
-        buf_printf(&warning,
-                   "%sJetStream store lacks a checkpoint or has an offline stream, and frees no "
-                   "space: see the log",
+        buf_printf(&warning, "%sJetStream store frees no space while streams are offline",
                    warning.len ? "; " : "");
     if (all && clock_skew_is_large(all->clock_skew_ns))
         buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",
@@ -255,6 +256,7 @@ static void healthz_free(Healthz *all) {
     buf_done(&all->stream);
     buf_done(&all->consumer);
     buf_done(&all->waiting);
+    buf_done(&all->offline);
     health_done(&all->health);
     buf_done(&all->settled.reason);
     buf_done(&all->diagnosis);
@@ -287,6 +289,13 @@ static bool has_store_trouble(const Healthz *all) {
     return all->journal == ERR_IO || (all->journal != OK && all->probe != PROBE_LIVENESS);
 }
 
+/* Deleting data would free nothing while a stream is offline. */
+static void write_out_of_space(Healthz *all, Buf *text) {
+    buf_append_lit(text, "JetStream store is out of space");
+    if (all->offline.len)
+        buf_printf(text, ", and frees none because %s", buf_text(&all->offline));
+}
+
 static void finish(Gather *gather) {
     Healthz *all = CONTAINER_OF(gather, Healthz, gather);
     Buf text = {0};
@@ -294,7 +303,7 @@ static void finish(Gather *gather) {
           consumer = buf_slice(&all->consumer);
     if (has_store_trouble(all)) {
         if (all->journal == ERR_FULL)
-            buf_append_lit(&text, "JetStream store is out of space");
+            write_out_of_space(all, &text);
         else
             buf_printf(&text,
                        "JetStream log in %s failed (%s): streams and consumers refuse writes until "

@@ -6,7 +6,9 @@ import json
 import os
 import shutil
 import subprocess
+import urllib.error
 
+from archive import restore, snapshot
 from run import test
 from scrub_tests import SYSTEM, scrub
 from server import Server, until
@@ -70,6 +72,40 @@ def large_values_within_the_default_limit_are_overwritten_without_a_refusal(cont
 @test()
 def encrypted_values_with_index_files_are_overwritten_without_a_refusal(context):
     check_overwrites(context, 8000, 'key: "secret"\n')
+
+
+@test()
+def a_restore_waits_for_cleaning(context):
+    with on_a_volume(context) as server, Wire(server.port) as wire:
+        saved, other = create(wire, "saved", 20_000), create(wire, "other", 20_000)
+        assert not saved.put(wire, range(1800), 50)
+        archive = snapshot(wire, "KV_saved")[1]
+        assert wire.api("STREAM.DELETE.KV_saved")["success"]
+        assert not other.put(wire, range(2900), 50)
+        assert not other.put(wire, other.random_keys(2900), 50)
+        assert "error" not in restore(wire, "KV_saved", archive, saved.config())
+        saved.check(wire)
+
+
+def put_tiny(wire, keys, headers=None):
+    """Returns the error of the last one."""
+    for key in keys[:-1]:
+        wire.pub(f"$KV.b.{key}", b"", None, headers)
+    return json.loads(wire.request(f"$KV.b.{keys[-1]}", b"", headers=headers).data).get("error")
+
+
+@test()
+def a_volume_that_tiny_messages_have_filled_is_freed_by_deletes(context):
+    with on_a_volume(context, size=32 * MIB) as server, Wire(server.port) as wire:
+        create(wire, "b", 16)
+        count = 0
+        while not (error := put_tiny(wire, range(count, count + 2000))):
+            count += 2000
+        assert error["err_code"] == OUT_OF_SPACE
+        assert not put_tiny(wire, range(100), {"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
+        assert wire.api("STREAM.PURGE.KV_b", {"keep": count // 2})["success"]
+        for at in range(0, count // 4, 2000):
+            until(lambda at=at: not put_tiny(wire, range(at, at + 2000)), lambda: server.get("/jsz")["hw_store"])
 
 
 def check_room_returns(context, remove):
@@ -139,6 +175,55 @@ def stop_and_leave_free(server, free):
     for spare in glob.glob(f"{store}/**/spare.*", recursive=True):
         os.remove(spare)
     subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(store).used + free}", store], check=True)
+
+
+def index_files(server):
+    return set(glob.glob(f"{server.dir}/store/**/idx/*.run", recursive=True))
+
+
+@test()
+def a_rebuild_on_a_full_volume_takes_the_room_of_the_old_index_files(context):
+    with on_a_volume(context, f"{NO_LIMIT}checkpoint_bytes: 2MB\n") as server:
+        with Wire(server.port) as wire:
+            create(wire, "keys", 16)
+            put_long_keys(wire, 14_000)
+        stop_and_leave_free(server, 4 * MIB)
+        old = index_files(server)
+        for path in old:
+            with open(path, "r+b") as file:
+                file.write(bytes(os.path.getsize(path)))
+        server.start()
+        assert sum(map(os.path.getsize, index_files(server) - old)) > 13_000 * 1000
+        server.kill()
+        with Wire(server.start().port) as wire:
+            state = wire.api("STREAM.INFO.KV_keys")["state"]
+            assert state["num_subjects"] == 14_000 and "lost" not in state
+
+
+@test()
+def a_volume_that_fills_beside_an_offline_stream_is_freed_as_healthz_says(context):
+    with on_a_volume(context, "checkpoint_bytes: 2MB\n", 64 * MIB) as server:
+        with Wire(server.port) as wire:
+            create(wire, "keys", 16)
+            bucket = create(wire, "b", 200_000)
+            assert not bucket.put(wire, [0] * 50)
+            put_long_keys(wire, 1000)
+            assert not bucket.put(wire, [0] * 100)
+        server.until_at_rest()
+        server.stop()
+        for path in *index_files(server), *glob.glob(f"{server.dir}/store/jetstream/positions.*"):
+            if os.path.basename(path).startswith(("1.", "positions.1.")):
+                os.remove(path)
+        with Wire(server.start().port) as wire:
+            assert bucket.put(wire, [0] * 1000)["err_code"] == OUT_OF_SPACE
+            try:
+                raise AssertionError(server.get("/healthz"))
+            except urllib.error.HTTPError as error:
+                text = json.load(error)["error"]
+            assert "KV_keys" in text and "ACCEPT_LOSS" in text
+            assert wire.api("STREAM.ACCEPT_LOSS.KV_keys")["success"]
+            refill(server, wire, bucket, 150)
+            bucket.check(wire)
 
 
 @test()

@@ -420,7 +420,7 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
     Rebuild rebuild = begin_rebuild(stream, part);
     uint64_t lost = 0; /* UINT64_MAX: not known */
 
-    rebuild.index = index_rebuild_begin(stream);
+    rebuild.index = index_rebuild_begin(stream, &layout->files);
     for (size_t l = 0; l < layout->files.len; l++)
         if (__builtin_add_overflow(
                 lost, index_stack_read_places(folder, layout, l, rebuild_one, &rebuild), &lost))

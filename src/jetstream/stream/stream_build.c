@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/atomic_count.h"
 #include "io/clock.h"
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
@@ -131,19 +132,31 @@ static uint64_t first_to_replace(const Stream *stream) {
 }
 
 /* No file can be written without a merge, and that has not fitted. The changes then stay in the
- * checkpoint, which frees the room. */
-static bool awaits_room(const Stream *stream) {
-    return stream->group.merge_bytes > journal_index_room(stream->js->journal).bytes &&
+ * checkpoint, which frees the room. A failed checkpoint's file would have to be merged too. */
+static bool awaits_room(const Stream *stream, uint64_t generation) {
+    const uint64_t merge_bytes = stream->group.merge_bytes;
+
+    if (merge_bytes && index_stack_has_file(stream->index->base->stack, generation))
+        return true;
+    return merge_bytes > journal_index_room(stream->js->journal).bytes &&
            first_to_replace(stream) != UINT64_MAX;
 }
 
-static bool needs_index_file(const Stream *stream, uint64_t cut) {
+/* After a large removal the merge frees much, so it must come before publishes take its room. */
+static bool has_room_for_merge(const Stream *stream) {
+    return stream->group.merge_bytes &&
+           stream->group.merge_bytes <= journal_index_room(stream->js->journal).bytes;
+}
+
+static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t cut) {
     const MsgIndex *index = stream->index;
     const MsgBase *base = index->base;
     uint64_t end = msg_index_base_end(index);
-    if (base ? awaits_room(stream) : cut <= end)
+    if (base ? awaits_room(stream, generation) : cut <= end)
         return false;
     if (stream->group.wants_index_file || (base && index_stack_failing(base->stack)))
+        return true;
+    if (base && has_room_for_merge(stream))
         return true;
     if (base && base->stack->len > 1 && !jetstream_has_level(stream->js, INDEX_STACK_LEVEL))
         return true; /* a single server's level was pinned: an earlier release needs one file */
@@ -212,7 +225,7 @@ static void begin_index_file(StreamBuild *build, uint64_t cut) {
 bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *saver) {
     StreamParts *parts = stream->parts;
     uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
-    bool wants_index_file = !stream->unseen && needs_index_file(stream, cut);
+    bool wants_index_file = !stream->unseen && needs_index_file(stream, freeze->generation, cut);
     if (!stream->index->base)
         stream->group.merge_bytes = 0;
     if (parts->build ||
@@ -460,7 +473,8 @@ static void take_back(StreamBuild *build) {
 /* ---- all in one step ---- */
 
 void stream_build_now(Stream *stream, uint64_t generation, uint64_t cut) {
-    StreamBuild build = {.stream = stream};
+    AtomicCount claimed = {0};
+    StreamBuild build = {.stream = stream, .room = {.bytes = UINT64_MAX, .claimed = &claimed}};
 
     plan_index_file(&build, generation, cut);
     build.merge_from = UINT64_MAX; /* a checkpoint makes one file of them if its level needs that */

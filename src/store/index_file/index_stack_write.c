@@ -99,6 +99,13 @@ static uint64_t estimate_level(const IndexInput *in, size_t level, uint64_t remo
     return bytes + bytes / 4;
 }
 
+/* Of these bytes, what the file's entries for subjects of older files take. */
+static uint64_t estimate_replacements(const IndexFile *file, uint64_t bytes) {
+    const uint64_t messages = index_file_message_count(file),
+                   subjects = index_file_subject_count(file);
+    return subjects > messages ? bytes / (subjects + messages) * (subjects - messages) : 0;
+}
+
 static uint64_t room_for_merge(const IndexInput *in) {
     uint64_t free_bytes, total;
     if (!in->room || disk_free_bytes(in->folder.dir, &free_bytes, &total) != OK)
@@ -124,7 +131,7 @@ static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
     const uint64_t merge_from = in->merge_from < in->generation ? in->merge_from : in->generation;
     uint64_t later = weigh_new(in), all_changed = 0;
     const uint64_t room = room_for_merge(in);
-    uint64_t bytes = estimate_new(in, later), fit_bytes = 0, unfit_bytes = 0;
+    uint64_t bytes = estimate_new(in, later), fit_bytes = 0, unfit_bytes = 0, replacements = 0;
     size_t kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1;
 
     for (size_t l = base->len; l-- > 0;) {
@@ -140,7 +147,11 @@ static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
         const bool is_due =
             is_full(in, file) ? all_changed >= later + weight - removed : later + changed >= weight;
         const bool is_forced = base->layout.files.at[l] >= merge_from;
-        bytes += estimate_level(in, l, removed);
+        const uint64_t own = estimate_level(in, l, removed);
+        bytes += own;
+        if (l == 0) /* a merge of all files has each subject once, or not at all */
+            bytes -= replacements;
+        replacements += estimate_replacements(file, own);
         if (is_forced || (is_due && bytes <= room))
             kept = l;
         if ((is_forced || is_due) && bytes > room)

@@ -1,20 +1,59 @@
 #include "jetstream/stream/loss/index_rebuild.h"
 
+#include "base/log.h"
 #include "io/disk.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/stream_parts.h"
 #include "store/format/path.h"
+#include "store/index_file/index_parity.h"
+#include "store/index_file/index_positions.h"
 
 /* Times journal_inline_max: a quarter of the messages that may come between two checkpoints. */
 enum { HEAP_FACTOR = 32 };
 
-IndexRebuild index_rebuild_begin(Stream *stream) {
+/* The next checkpoints remove what stays. */
+static void remove_file(IndexFolder folder, uint64_t generation) {
+    CLEANUP(path_free) char *path = index_folder_path(folder, generation);
+    CLEANUP(path_free) char *parity = index_parity_path(folder, generation);
+
+    if (disk_remove(path) != OK || disk_remove(parity) != OK)
+        LOG_DEBUG("index file or its parity not removed", "path=%s", path);
+}
+
+/* Several small files take more than one large one, and each has its parity. */
+static bool has_room_beside(IndexFolder folder, const IndexFileList *old) {
+    uint64_t old_bytes = 0, bytes, free_bytes, total;
+
+    for (size_t i = 0; i < old->len; i++) {
+        CLEANUP(path_free) char *path = index_folder_path(folder, old->at[i]);
+        old_bytes += path_file_bytes(path, &bytes) == OK ? bytes : 0;
+    }
+    return disk_free_bytes(folder.dir, &free_bytes, &total) != OK || free_bytes / 2 >= old_bytes;
+}
+
+static void ignore_position(void *cookie, uint64_t seq, LogPosition place) {
+}
+
+/* Only the positions of the old files are needed, also by the next start after a crash. */
+static void make_room(IndexFolder folder, const IndexFileList *old) {
+    for (size_t i = 0; i < old->len; i++) {
+        CLEANUP(path_free) char *positions = index_positions_path(folder, old->at[i]);
+        if (index_file_read_copied_places(positions, ignore_position, NULL) == 0)
+            remove_file(folder, old->at[i]);
+    }
+}
+
+IndexRebuild index_rebuild_begin(Stream *stream, const IndexFileList *old) {
+    const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
+
+    if (!has_room_beside(folder, old) && disk_sync_dir(folder.store_dir) == OK)
+        make_room(folder, old);
     return (IndexRebuild){.stream = stream,
                           .log = journal_begin_rebuild(stream->js->journal, &stream->group),
                           .last_time_ns = stream->created_ns};
 }
 
-/* If that fails, as on a full disk, the messages stay on the heap until the next attempt. */
+/* If that fails, the messages stay on the heap until the next attempt. */
 static void write_file(IndexRebuild *rebuild) {
     Stream *stream = rebuild->stream;
     const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
@@ -24,12 +63,9 @@ static void write_file(IndexRebuild *rebuild) {
     rebuild->in_heap = 0;
     stream_build_now(stream, stream->group.rebuilt_end++,
                      rebuild->last_seq / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS);
-    for (size_t i = 0; i < before.len; i++) {
-        CLEANUP(path_free) char *path = index_folder_path(folder, before.at[i]);
-        if (!index_stack_has_file(stream->index->base->stack, before.at[i]) &&
-            disk_remove(path) != OK)
-            return; /* the next checkpoint removes the merged files */
-    }
+    for (size_t i = 0; i < before.len; i++)
+        if (!index_stack_has_file(stream->index->base->stack, before.at[i]))
+            remove_file(folder, before.at[i]);
 }
 
 static Status read_record(IndexRebuild *rebuild, uint64_t seq, LogPosition place, Record *out) {

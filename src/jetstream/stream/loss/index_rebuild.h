@@ -17,8 +17,9 @@ typedef struct IndexRebuild {
     Frame frame;          /* empty if that is damaged */
 } IndexRebuild;
 
-/* The stream has no messages yet. */
-IndexRebuild index_rebuild_begin(Stream *stream);
+/* The stream has no messages yet. If the volume has no room beside its old index files, this
+ * removes those whose positions files are whole. */
+IndexRebuild index_rebuild_begin(Stream *stream, const IndexFileList *old);
 /* In the order of sequences. A message without a readable record is added as damaged. */
 void index_rebuild_add(IndexRebuild *rebuild, uint64_t seq, LogPosition place);
 /* Fails if the log could not be read for a reason other than damage. */
