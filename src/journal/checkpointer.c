@@ -140,6 +140,11 @@ void checkpointer_disable(Checkpointer *checkpointer) {
     checkpointer->phase = PHASE_DISABLED;
 }
 
+void checkpointer_enable(Checkpointer *checkpointer) {
+    ASSERT(checkpointer->phase == PHASE_DISABLED);
+    checkpointer->phase = PHASE_IDLE;
+}
+
 void checkpointer_request(Checkpointer *checkpointer, unsigned count) {
     if (count > checkpointer->requested)
         checkpointer->requested = count;
@@ -303,6 +308,8 @@ static void begin(Checkpointer *checkpointer) {
     atomic_count_publish(&store->filled_begun, atomic_count_get(&store->filled));
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
+    if (store->keeps_floor)
+        checkpointer->floor = store->recovered_floor;
     vec_clear(&checkpointer->index_files);
     kept_states_done(&checkpointer->kept);
     checkpointer->kept = (KeptStates){0};

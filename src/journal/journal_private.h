@@ -160,6 +160,13 @@ struct JournalStore {
     uint64_t loaded_generation; /* recovery: of the checkpoint */
     struct LogLookup *lookup;   /* while that is loaded; NULL: no index was rebuilt */
     bool lacks_checkpoint;      /* and the log is not complete */
+    /* For offline.h. The maps are sets of group ids, and change only in recovery. */
+    AtomicCount catalog_loss;
+    Map64 unknown_groups, open_ends;
+    Map64 unknown_replicas; /* those of the unknown groups that have replicated entries */
+    int64_t recovered_ns;
+    LogPosition recovered_floor;
+    bool keeps_floor; /* on all[0] */
     /* For outcomes.h. They change only in recovery. */
     bool is_past_damage;
     OutcomeRuns outcomes;
@@ -185,6 +192,7 @@ void checkpointer_keep_index_files(Checkpointer *checkpointer, const JournalGrou
                                    Slice state);
 /* No more checkpoints in this run. */
 void checkpointer_disable(Checkpointer *checkpointer);
+void checkpointer_enable(Checkpointer *checkpointer);
 void checkpointer_consider(Checkpointer *checkpointer);
 /* How far the log may grow before it is to be considered again. */
 uint64_t checkpointer_step(const Checkpointer *checkpointer);

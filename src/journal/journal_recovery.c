@@ -283,6 +283,15 @@ static JournalGroup *group_of(Replay *replay, const Record *record) {
     return replay->last_group;
 }
 
+static void note_unknown_group(const Replay *replay, const Record *record) {
+    JournalStore *store = replay->store;
+    if ((!replay->has_damage && !store->lacks_checkpoint) || record->group >= OUTCOME_GROUP)
+        return;
+    map64_put(&store->unknown_groups, record->group, store);
+    if (record->term || !record->index || record->type == RECORD_REPLICA)
+        map64_put(&store->unknown_replicas, record->group, store);
+}
+
 static void on_soon(void *cookie, const Record *record, unsigned step) {
     JournalGroup *group = group_of(cookie, record);
     if (group && !group->is_memory && group->ops->soon && record->index > group->index_loaded)
@@ -306,6 +315,8 @@ static void on_record_of_replica(Replay *replay, JournalGroup *group, const Reco
     if (replay->has_damage && record->term && group->replica)
         replica_list_lost(group->replica, record, replay->first_damage,
                           replay->store->damaged_bytes / RECORD_HEADER_BYTES);
+    if (record->term && !is_own)
+        group->damages_seen = replay->damages;
     if (!is_old && replica_replay(group->home->journal, group, record, at, at < replay->floor))
         return;
     bool is_note = record->term == 0 && record->index == 0;
@@ -343,6 +354,8 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     JournalGroup *group = group_of(replay, record);
     if (record->group == CATALOG_GROUP)
         replay->last_group = NULL;
+    if (group == NULL)
+        note_unknown_group(replay, record);
     if (group == NULL || group->is_memory)
         return;
     if (!record_type_is_known((uint8_t)record->type) || !replica_record_is_good(record) ||
@@ -447,8 +460,9 @@ static Status load_checkpoint(Replay *replay) {
         LOG_ERR("no whole checkpoint: log segments are kept until the store is repaired", "dir=%s",
                 store->dir);
         store->lacks_checkpoint = true;
-        log_keep_all(store->log);
-        checkpointer_disable(store->checkpointer);
+        journal_note_catalog_loss(&store->journals[0], CATALOG_LACKS_CHECKPOINT);
+        if (!is_absent) /* the next start needs what is left of it too */
+            checkpoint_put_back(store->dir, generation);
     }
     if (!is_absent && is_whole) {
         replay->floor = floor;
@@ -550,8 +564,11 @@ static bool settle_losses(Replay *replay, Journal *journal) {
             journal_end_offline(journal, group);
             continue;
         }
+        const bool is_stream = group->ops->appended && !group->is_memory;
+        if (is_stream && replay->has_damage && group->damages_seen != replay->damages)
+            map64_put(&replay->store->open_ends, group->id, replay->store);
         report_end_lost(replay, group);
-        if (group->is_index_file_lost)
+        if (group->is_index_file_lost || (is_stream && replay->store->lacks_checkpoint))
             journal_take_offline(journal, group);
         if (group->replica && group->ops->appended &&
             (group->replica->first_lost || group->offline || group->has_guessed))
@@ -604,6 +621,8 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     }
     replay.has_damage |= replay.is_in_gap;
     store->has_damage = replay.has_damage;
+    store->recovered_floor = replay.floor ? replay.floor : log_position_of(1, 0);
+    store->recovered_ns = clock_wall_ns();
     if (status == OK && replay.is_newer)
         status = ERR_VERSION;
     if (status == OK && !replay.is_misled)

@@ -125,6 +125,9 @@ void journal_store_close(JournalStore *store) {
     store_space_free(store->space);
     checkpointer_free(store->checkpointer);
     vec_done(&store->outcomes);
+    map64_done(&store->unknown_groups);
+    map64_done(&store->unknown_replicas);
+    map64_done(&store->open_ends);
     witness_free(store->witness);
     log_close(store->log);
     mem_free(store->journals);

@@ -11,7 +11,7 @@ static void set_offline(Journal *journal, JournalGroup *group, OfflineCause caus
 }
 
 void journal_take_offline(Journal *journal, JournalGroup *group) {
-    if (!group->offline && !journal->store->lacks_checkpoint)
+    if (!group->offline)
         set_offline(journal, group,
                     group->is_index_file_lost ? OFFLINE_INDEX_LOST : OFFLINE_LOG_DAMAGED);
 }
@@ -60,4 +60,45 @@ void journal_end_offline(Journal *journal, JournalGroup *group) {
 
 const Map64 *journal_offline_groups(const Journal *journal) {
     return &journal->offline;
+}
+
+int64_t journal_open_end_ns(const Journal *journal, const JournalGroup *group) {
+    return map64_get(&journal->store->open_ends, group->id) ? journal->store->recovered_ns : 0;
+}
+
+/* ---- the catalog ---- */
+
+CatalogLoss journal_catalog_loss(const Journal *journal) {
+    return (CatalogLoss)atomic_count_get(&journal->store->catalog_loss);
+}
+
+const Map64 *journal_unknown_groups(const Journal *journal) {
+    return &journal->store->unknown_groups;
+}
+
+bool journal_has_skipped(const Journal *journal, uint64_t group) {
+    return map64_get(&journal->store->unknown_groups, group) &&
+           !map64_get(&journal->store->unknown_replicas, group);
+}
+
+void journal_keep_floor(Journal *journal, bool is_kept) {
+    journal->store->keeps_floor = is_kept;
+}
+
+void journal_note_catalog_loss(Journal *journal, CatalogLoss loss) {
+    if (journal_catalog_loss(journal))
+        return;
+    atomic_count_set(&journal->store->catalog_loss, loss);
+    log_keep_all(journal->store->log);
+    checkpointer_disable(journal->store->checkpointer);
+}
+
+void journal_accept_catalog_loss(Journal *journal) {
+    checkpointer_enable(journal->store->checkpointer);
+}
+
+void journal_end_catalog_loss(Journal *journal) {
+    atomic_count_set(&journal->store->catalog_loss, CATALOG_WHOLE);
+    log_end_keeping(journal->store->log);
+    (void)journal_want_checkpoint(journal); /* so that both kept ones have the loss */
 }

@@ -9,8 +9,6 @@
 #include "base/map.h"
 #include "journal/journal.h"
 
-/* Does nothing in a store without a usable checkpoint, which keeps its log
- * anyway and could not save an accepted loss. */
 void journal_take_offline(Journal *journal, JournalGroup *group);
 /* OFFLINE_INDEX_UNREADABLE, with any number of replicas. If there is another voter, this replica
  * gives up the entry that it is applying, and asks for a whole snapshot. */
@@ -22,3 +20,31 @@ void journal_end_offline(Journal *journal, JournalGroup *group);
 
 /* Group id -> JournalGroup, of this worker. */
 const Map64 *journal_offline_groups(const Journal *journal);
+
+/* The time of the start, if that found a hole after the group's last entry: further entries may be
+ * lost without a trace. Otherwise 0. */
+int64_t journal_open_end_ns(const Journal *journal, const JournalGroup *group);
+
+/* ---- the catalog ----
+ * A store that has lost a part of its only catalog cannot tell whose records it holds. It makes no
+ * checkpoint and keeps all segments until the loss is accepted. */
+
+typedef enum CatalogLoss {
+    CATALOG_WHOLE,
+    CATALOG_LACKS_CREATION,
+    CATALOG_LACKS_CHECKPOINT
+} CatalogLoss;
+
+/* Any worker. */
+CatalogLoss journal_catalog_loss(const Journal *journal);
+/* The ids of groups that replay did not know, and of which it has met records after damage. */
+const Map64 *journal_unknown_groups(const Journal *journal);
+/* It is one of them, and no other server has its entries. */
+bool journal_has_skipped(const Journal *journal, uint64_t group);
+/* On all[0]: meanwhile checkpoints keep the floor of this start, so the next reads those again. */
+void journal_keep_floor(Journal *journal, bool is_kept);
+/* Before the store is started. The first cause stays. */
+void journal_note_catalog_loss(Journal *journal, CatalogLoss loss);
+/* On all[0]: checkpoints are made again; one of them is durable. */
+void journal_accept_catalog_loss(Journal *journal);
+void journal_end_catalog_loss(Journal *journal);

@@ -14,6 +14,8 @@ from wire import Wire
 PAGE = 4096
 OFFLINE = 10194
 BUCKET = {"name": "S", "subjects": ["S.>"], "max_msgs_per_subject": 1, "discard": "new", "allow_direct": True, "allow_atomic": True}
+JUMPING = BUCKET | {"metadata": {"holdwater.sequence_jump": "true"}}
+ACCOUNTS = "accounts { APP { jetstream: on, users: [{user: app, password: p}] }, $SYS { users: [{user: sys, password: p}] } }\n"
 
 
 def expect(seq):
@@ -143,14 +145,14 @@ def the_sequences_of_a_lost_end_are_not_used_again(context):
 
 
 @contextlib.contextmanager
-def uncertain(context):
+def uncertain(context, config=BUCKET):
     """The last write repeats a message id that is lost. Yields the server, all messages, and the hole with its bytes."""
     with Server(context.binary, jetstream=" segment_bytes: 1MB, checkpoint_bytes: 512KB\n", monitor=True) as server:
         with Wire(server.port) as wire:
             wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
-            wire.api("STREAM.CREATE.S", BUCKET)
+            wire.api("STREAM.CREATE.S", config)
             put(wire, "old", bytes(50_000))
-            wire.api("STREAM.UPDATE.S", BUCKET | {"max_msg_size": 45_000})
+            wire.api("STREAM.UPDATE.S", config | {"max_msg_size": 45_000})
             begin, end, hit = write_what_gets_lost(server, wire)
             repeats(wire, hit)
             before = messages(wire, 1)
@@ -229,18 +231,148 @@ def deleting_an_offline_stream_frees_the_log(context):
 
 
 @test()
-def a_new_stream_inherits_nothing_from_one_whose_creation_is_lost(context):
-    with Server(context.binary, jetstream=" segment_bytes: 1MB\n") as server:
+def a_bucket_jumps_once_if_nothing_tells_where_it_ended(context):
+    with Server(context.binary, args=["--workers", "1"], jetstream=" segment_bytes: 1MB\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", JUMPING)
+            wire.api("STREAM.CREATE.KV_other", {"name": "KV_other"})
+            put(wire, "kept")
+            begin, _, hit = write_what_gets_lost(server, wire)
+            wire.request("KV_other")
+            end = log_end(server)
+            wire.request("KV_other")
+        server.kill()
+        overwrite(server, begin, bytes(end - begin))
+        seqs = []
+        for other_seq, stop in enumerate((server.kill, server.stop, server.stop), 3):
+            with Wire(server.start().port) as wire:
+                seqs.append(put(wire, "hit", headers=expect(seqs[-1] if seqs else 0)))
+                assert json.loads(wire.request("KV_other").data)["seq"] == other_seq
+            stop()
+        assert seqs[0] > hit and seqs == [seqs[0] + n for n in range(3)]
+
+
+@test()
+def a_bucket_jumps_when_its_loss_is_accepted(context):
+    with uncertain(context, JUMPING) as (server, _, _):
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.ACCEPT_LOSS.S")["success"]
+        server.kill()
+        with Wire(server.start().port) as wire:
+            assert put(wire, "next") > 1 << 32
+
+
+@contextlib.contextmanager
+def lost_creation(context):
+    """Yields the server, the messages of S, and the hole with its bytes."""
+    with Server(context.binary, jetstream=" segment_bytes: 1MB, checkpoint_bytes: 512KB\n", monitor=True) as server:
         with Wire(server.port) as wire:
             wire.api("STREAM.CREATE.S", BUCKET)
             put(wire, "first")
             end = write_what_gets_lost(server, wire)[0]
+            wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+            before = messages(wire, 1)
         server.kill()
-        overwrite(server, 0, bytes(end))
-        for seq in 1, 2:
+        saved = overwrite(server, 0, bytes(end))
+        yield server.start(), before, (0, saved)
+
+
+def check_creations_refused(server):
+    assert "SERVER.ACCEPT_LOSS" in server.get("/healthz?js-server-only=true").get("warning", "")
+    try:
+        raise AssertionError(server.get("/healthz"))
+    except urllib.error.HTTPError as error:
+        assert error.code == 503 and b"SERVER.ACCEPT_LOSS" in error.read()
+    with Wire(server.port) as wire:
+        assert wire.api("STREAM.CREATE.NEW", {"name": "NEW"})["error"]["err_code"] == OFFLINE
+
+
+@test()
+def a_stream_whose_creation_is_lost_returns_when_the_log_is_put_back(context):
+    with lost_creation(context) as (server, before, hole):
+        for stop in server.stop, server.kill:
+            check_creations_refused(server)
+            pad(server)
+            stop()
             server.start()
-            assert seq > 1 or "creation is lost" in server.log_text()
+        server.stop()
+        overwrite(server, *hole)
+        with Wire(server.start().port) as wire:
+            assert messages(wire, 1) == before
+            assert wire.api("STREAM.INFO.PAD")["state"]["last_seq"] == 200
+        assert server.get("/healthz") == {"status": "ok"}
+
+
+@test()
+def a_new_stream_inherits_nothing_from_one_whose_creation_is_lost(context):
+    with lost_creation(context) as (server, _, _):
+        assert "creation is lost" in server.log_text()
+        with Wire(server.port) as wire:
+            assert wire.api("SERVER.ACCEPT_LOSS")["success"]
+        for seq in 1, 2:
             with Wire(server.port) as wire:
                 wire.api("STREAM.CREATE.S", BUCKET)
                 assert put(wire, "again") == seq
             server.kill()
+            server.start()
+        assert server.get("/healthz") == {"status": "ok"}
+
+
+@test()
+def only_the_system_account_accepts_the_loss_of_a_server_with_accounts(context):
+    with lost_creation(context) as (server, _, _):
+        for user in "app", "sys":
+            server.stop()
+            server.conf = f"no_auth_user: {user}\n{ACCOUNTS}"
+            with Wire(server.start().port) as wire:
+                assert ("error" in wire.api("SERVER.ACCEPT_LOSS")) == (user == "app")
+            assert ("ACCEPT_LOSS" in str(server.get("/healthz?js-server-only=true"))) == (user == "app")
+
+
+def damage_end(path):
+    path.write_bytes(path.read_bytes()[:-8] + b"damaged!")
+
+
+def check_lost_checkpoints(context, damage, options=""):
+    with Server(context.binary, jetstream=f" segment_bytes: 1MB, checkpoint_bytes: 512KB\n{options}", monitor=True) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+            pad(server)
+            until(lambda: not log_file(server).exists(), "recycling")
+            wire.api("STREAM.CREATE.S", JUMPING)
+            put(wire, "kept", b"value")
+        server.stop()
+        for path in Path(server.dir).glob("store/jetstream/checkpoint.[0-9]*"):
+            damage(path)
+        names = []
+        for _ in range(2):
+            server.stop()
+            check_creations_refused(server.start())
+            with Wire(server.port) as wire:
+                names.append(wire.api("STREAM.NAMES")["streams"])
+                for verb in "STREAM.INFO.S", "STREAM.ACCEPT_LOSS.S":
+                    assert wire.api(verb)["error"]["err_code"] == OFFLINE
+        assert names[0] == names[1]
+        with Wire(server.port) as wire:
+            assert wire.api("SERVER.ACCEPT_LOSS")["success"]
+            seq = put(wire, "next")
+            assert seq > 1 << 32
+            assert "error" not in wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+        segments = list(log_file(server).parent.glob("*.log"))
+        pad(server)
+        until(lambda: not all(map(Path.exists, segments)), "recycling")
+        server.kill()
+        with Wire(server.start().port) as wire:
+            assert wire.request("$JS.API.DIRECT.GET.S.S.kept").data == b"value"
+            assert put(wire, "next", headers=expect(seq)) == seq + 1
+        assert server.get("/healthz") == {"status": "ok"}
+
+
+@test()
+def without_checkpoints_all_streams_are_offline_until_the_loss_is_accepted(context):
+    check_lost_checkpoints(context, Path.unlink, " key: secret\n")
+
+
+@test()
+def what_is_left_of_the_last_checkpoint_survives_a_restart(context):
+    check_lost_checkpoints(context, damage_end)

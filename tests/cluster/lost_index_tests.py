@@ -1,10 +1,12 @@
-"""A member of a cluster loses an index file and its positions file."""
+"""A member of a cluster loses an index file and its positions file, or the creation of a stream."""
 
 from replicated import call, contents, create, outrun_logs, publish_many, store_of, three
+from rig import healthy_cluster
 from run import test
 from server import until
 
 CONFIG = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
+PAGE = 4096
 WARNING = "STREAM.ACCEPT_LOSS"
 
 
@@ -104,3 +106,20 @@ def scaling_such_a_stream_up_waits_until_the_loss_is_accepted(context):
             assert 300 <= len(left) < 1300 and all(contents(member, "S")[1] == left for member in cluster)
             restart(cluster, owner)
             assert contents(owner, "S")[1] == left and WARNING not in str(owner.health())
+
+
+@test(only_ours=True)
+def a_stream_with_one_replica_survives_a_hole_over_its_creation(context):
+    with healthy_cluster(context.binary) as cluster:
+        owner = create_single(cluster, 1)
+        log = store_of(owner) / "log/1.log"
+        publish_numbers(owner, "S", 0, 100)
+        owner.kill()
+        data = log.read_bytes()
+        begin = data.index(b'"name":"S"') // PAGE * PAGE
+        log.write_bytes(data[:begin] + bytes(PAGE) + data[begin + PAGE:])
+        restart_offline(cluster, owner)
+        assert "Restart this server" in owner.log_text()
+        owner.stop()
+        restart(cluster, owner)
+        assert [int(data.rstrip(b"\0")) for _, data in contents(owner, "S")[1]] == list(range(100))

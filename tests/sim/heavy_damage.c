@@ -186,6 +186,13 @@ static void live(void) {
     }
 }
 
+static void accept_loss(void) {
+    sim_tell("$JS.API.SERVER.ACCEPT_LOSS", "_INBOX.loss", "", "");
+    sim_run();
+    clock_sim_move(NS_PER_S);
+    sim_run();
+}
+
 static void lose_bookkeeping(const char *path) {
     if (strstr(path, "/SUPER") || strstr(path, "/checkpoint."))
         file_lose(path);
@@ -220,6 +227,10 @@ static void check_that_the_log_is_kept(SimOptions *options) {
         if (first_segment() != first)
             seed_fail("segment %u is given up without a checkpoint that knows it", first);
     }
+    accept_loss();
+    live();
+    (void)restart(options, NULL);
+    live();
 }
 
 void heavy_damage_check(SimOptions *options) {
@@ -235,6 +246,8 @@ void heavy_damage_check(SimOptions *options) {
             break;
         if (pick(4) == 0)
             files_back_up();
+        if (pick(4))
+            accept_loss();
         live();
     }
     files_forget_backup();

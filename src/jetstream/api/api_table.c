@@ -4,6 +4,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/catalog/plan/balance_request.h"
 #include "jetstream/extension/hw_api.h"
@@ -115,6 +116,8 @@ static const ApiEndpoint endpoints[] = {
      LIT("hw_balance_plan_response"), NO_FIELDS, catalog_on_balance_plan},
     {LIT("META.BALANCE.MOVE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_SYSTEM | API_QUIET,
      LIT("hw_balance_move_response"), NO_FIELDS, catalog_on_balance_move},
+    {LIT("SERVER.ACCEPT_LOSS"), 0, 0, API_BODY_EMPTY, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
+     LIT("hw_accept_loss_response"), NO_FIELDS, catalog_on_accept_loss},
     {LIT("SERVER.REMOVE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_CLUSTER | API_SYSTEM,
      LIT("meta_server_remove_response"), NO_FIELDS, catalog_on_server_remove},
     {LIT("SERVER.EVACUATE"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_CLUSTER | API_SYSTEM,

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -127,6 +128,7 @@ void catalog_free(Catalog *catalog) {
     catalog_drop_held(catalog);
     catalog_leave_cluster(catalog);
     tombstones_free(catalog);
+    catalog_loss_free(catalog);
     key_table_done(&catalog->keys);
     map64_done_with_values(&catalog->s3_ports);
     txns_free(catalog->txns);

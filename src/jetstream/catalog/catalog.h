@@ -22,9 +22,6 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out);
 /* The cluster went on without this server, which therefore serves no streams. */
 bool catalog_is_shut_out(const Catalog *catalog);
 StoreRole catalog_store_role(const Catalog *catalog);
-/* After recovery: the log names that group. If a single server has lost its creation, this reports
- * it, and keeps new streams from inheriting the id and what the log says about it. */
-void catalog_on_group_in_log(Catalog *catalog, uint32_t group);
 /* The number of a stream's group; 0: there is no such stream. */
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
 

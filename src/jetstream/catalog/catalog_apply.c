@@ -7,6 +7,7 @@
 #include "jetstream/call/change_log.h"
 #include "jetstream/catalog/account_transfer.h"
 #include "jetstream/catalog/bucket_settings.h"
+#include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
@@ -144,6 +145,8 @@ static void apply_put(const Applied *applied) {
         refuse(applied, JSStreamInvalidErr);
     } else {
         Asset *asset = map_get(&applied->catalog->assets, applied->record->subject);
+        catalog_loss_note_group(applied->catalog,
+                                facts.is_update || facts.is_reveal ? 0 : (uint32_t)facts.group);
         /* The id of a refused stream is not used again either. */
         if (facts.group > applied->catalog->group_last)
             applied->catalog->group_last = (uint32_t)facts.group;
@@ -187,6 +190,7 @@ static void apply_delete(const Applied *applied) {
 
     if (applied->record->payload.len == DELETE_BYTES)
         memcpy(&group, applied->record->payload.ptr, sizeof group);
+    catalog_loss_note_group(catalog, group);
     if (group == 0) {
         tombstones_apply_release(catalog, applied->record->subject);
         if (applied->call)

@@ -12,6 +12,7 @@
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "journal/raft/replica.h"
@@ -360,7 +361,8 @@ static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
             api_advise_stream(js, account, name, LIT("create"));
         return;
     }
-    stream_subscribe_in_steps(stream);
+    if (!stream_offline_if_skipped(stream))
+        stream_subscribe_in_steps(stream);
     stream_start(stream);
     answer_create(broadcast->call, stream, CREATED_NOW);
 }

@@ -9,6 +9,7 @@
 #include "jetstream/call/restriction.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/bucket_settings.h"
+#include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/min_replicas.h"
@@ -110,6 +111,8 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
     Taken account = {0};
     ApiError error = tiers_check(call, config, old);
 
+    if (!old && !api_failed(error))
+        error = catalog_loss_error(call);
     if (api_failed(error))
         return error;
     if (!old && call->js->catalog->group_last >= group_max(call->js->catalog))

@@ -138,6 +138,7 @@ struct Catalog {
     List unsettled;          /* Asset: its replicas change, or should */
     struct Reconciler *reconciler; /* with cluster */
     struct StartWait *start_wait;  /* likewise */
+    struct LossState *loss;        /* catalog_loss.c; usually NULL */
     struct Tombstones *tombstones; /* NULL before the first */
     MetaSeat seat;
     bool has_seen_repairs_end; /* since it started, or lost a replica (health.h) */

@@ -116,15 +116,6 @@ static void make_hidden_streams(const Catalog *catalog) {
             stream_hide(catalog_make_empty_stream(catalog, asset));
 }
 
-void catalog_on_group_in_log(Catalog *catalog, uint32_t group) {
-    if (catalog->members || group <= catalog->group_last)
-        return;
-    LOG_ERR("a stream's creation is lost, and its messages with it",
-            "group=%u next=\"restore a backup, or create the stream again\"", group);
-    catalog->group_last = group;
-    catalog->js->losses++;
-}
-
 void catalog_start(Catalog *catalog) {
     Slice key;
     void *value;

@@ -21,6 +21,7 @@ jetstream_sources += files(
   'catalog_change.c',
   'catalog_forget.c',
   'catalog_list.c',
+  'catalog_loss.c',
   'catalog_restore.c',
   'catalog_save.c',
   'catalog_settle.c',

@@ -157,6 +157,7 @@ void stream_start(Stream *stream) {
     stream->is_started = true;
     txn_state_start(stream);
     stream_jump_propose(stream, rolled_back_ns(stream));
+    stream_jump_after_hole(stream);
     restored_stream_check(stream);
     log_first_config(stream);
     stream_expire_overdue(stream);

@@ -11,15 +11,16 @@
 #include "jetstream/message/stream_index.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/purge/purge_walk.h"
+#include "jetstream/stream/stream_jump.h"
 #include "journal/offline.h"
-
-#define POLL_NS ((uint64_t)20 * NS_PER_MS)
-/* A checkpoint that fails is not repeated by itself. */
-enum { POLLS_PER_CHECKPOINT = 100 };
 
 #define NEXT_STEP                                                                                  \
     "Put the file back and restart, or continue with what is left by a request to "                \
     "$JS.API.STREAM.ACCEPT_LOSS.<stream>"
+
+#define NEXT_STEP_OF_SERVER                                                                        \
+    "Put the files back and restart, restore a backup, or continue with what is left by a "        \
+    "request to $JS.API.SERVER.ACCEPT_LOSS"
 
 typedef struct Acceptance {
     Stream *stream;
@@ -28,25 +29,51 @@ typedef struct Acceptance {
     List calls;
 } Acceptance;
 
-const char *stream_offline_text(OfflineCause cause) {
-    if (cause == OFFLINE_INDEX_UNREADABLE)
+const char *catalog_loss_text(const JetStream *js) {
+    static const char *const texts[] = {
+        [CATALOG_LACKS_CREATION] =
+            "a log file is damaged, and a stream's name and config are lost. " NEXT_STEP_OF_SERVER,
+        [CATALOG_LACKS_CHECKPOINT] = "all checkpoints are damaged or lost, so streams and messages "
+                                     "may be missing. " NEXT_STEP_OF_SERVER,
+    };
+    return texts[journal_catalog_loss(js->journal)];
+}
+
+const char *stream_offline_text(const Stream *stream) {
+    const char *of_catalog = catalog_loss_text(stream->js);
+    if (stream->group.offline == OFFLINE_INDEX_UNREADABLE)
         return "an index file is corrupt beyond its parity. Check the disk. Unless other replicas "
                "repair the stream, restart this server: it then rebuilds the file from the log";
-    return cause == OFFLINE_INDEX_LOST
+    if (of_catalog)
+        return of_catalog;
+    if (journal_has_skipped(stream->js->journal, stream->group.id))
+        return "a log file is damaged, and the start did not know this stream. Restart this "
+               "server, which then reads its messages";
+    return stream->group.offline == OFFLINE_INDEX_LOST
                ? "an index file and its positions file are lost. " NEXT_STEP
                : "a log file is damaged, and the outcome of later writes is unknown. " NEXT_STEP;
 }
 
 ApiError stream_offline_error(const Stream *stream) {
     return api_error_with(stream->group.home->turn, JSStreamOfflineReasonErrF,
-                          slice_of_text(stream_offline_text(stream->group.offline)));
+                          slice_of_text(stream_offline_text(stream)));
 }
 
 void stream_offline_log(const Stream *stream) {
     LOG_ERR("stream is offline", "account=%.*s stream=%.*s messages_left=%llu next=\"%s\"",
             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
             (unsigned long long)(stream->state.messages - stream->state.damaged),
-            stream_offline_text(stream->group.offline));
+            stream_offline_text(stream));
+}
+
+bool stream_offline_if_skipped(Stream *stream) {
+    Journal *journal = stream->js->journal;
+
+    if (stream->group.is_memory || !journal_has_skipped(journal, stream->group.id))
+        return false;
+    journal_take_offline(journal, &stream->group);
+    (void)journal_want_checkpoint(journal); /* so that the next start knows the stream */
+    return true;
 }
 
 static void end_acceptance(Stream *stream, WaitEnd end) {
@@ -77,17 +104,9 @@ void stream_stop_unreadable(Stream *stream) {
     snapshot_end_all(stream, LIT("500 stream is offline"));
 }
 
-static void on_timer(Timer *timer) {
-    Acceptance *acceptance = CONTAINER_OF(timer, Acceptance, timer);
-    Stream *stream = acceptance->stream;
+static void go_online(Stream *stream) {
     JetStream *js = stream->js;
 
-    if (!journal_has_checkpoint(js->journal, acceptance->checkpoint)) {
-        if (++acceptance->polls % POLLS_PER_CHECKPOINT == 0)
-            (void)journal_want_checkpoint(js->journal);
-        timer_set(js->home, timer, js->home->now_ns + POLL_NS);
-        return;
-    }
     LOG_WARNING("loss accepted: the stream continues with what is left",
                 "account=%.*s stream=%.*s next=\"older values may be current again; check them\"",
                 SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
@@ -97,16 +116,32 @@ static void on_timer(Timer *timer) {
     end_acceptance(stream, WAIT_READY);
 }
 
+static void on_timer(Timer *timer) {
+    Acceptance *acceptance = CONTAINER_OF(timer, Acceptance, timer);
+    Stream *stream = acceptance->stream;
+    JetStream *js = stream->js;
+
+    if (!journal_has_checkpoint(js->journal, acceptance->checkpoint)) {
+        if (++acceptance->polls % ACCEPTANCE_POLLS_PER_CHECKPOINT == 0)
+            (void)journal_want_checkpoint(js->journal);
+        timer_set(js->home, timer, js->home->now_ns + ACCEPTANCE_POLL_NS);
+        return;
+    }
+    go_online(stream);
+}
+
 static void begin_acceptance(Stream *stream) {
     Acceptance *acceptance = stream->acceptance = mem_zalloc(sizeof *acceptance);
     JetStream *js = stream->js;
 
+    if (stream->group.offline == OFFLINE_LOG_DAMAGED || journal_has_damage(js->journal))
+        stream_jump_at_once(stream);
     journal_accept_loss(&stream->group);
     acceptance->stream = stream;
     acceptance->checkpoint = journal_want_checkpoint(js->journal);
     list_init(&acceptance->calls);
     timer_init(&acceptance->timer, on_timer);
-    timer_set(js->home, &acceptance->timer, js->home->now_ns + POLL_NS);
+    timer_set(js->home, &acceptance->timer, js->home->now_ns + ACCEPTANCE_POLL_NS);
 }
 
 static void answer(Wait *wait, WaitEnd end) {
@@ -124,7 +159,8 @@ void api_on_stream_accept_loss(ApiCall *call) {
         api_reply_success(call);
         return;
     }
-    if (stream_index_is_lost(stream)) { /* nothing is lost that could be accepted */
+    /* Nothing is lost that could be accepted, or only for the whole server. */
+    if (stream_index_is_lost(stream) || journal_catalog_loss(stream->js->journal)) {
         api_reply_error(call, stream_offline_error(stream));
         return;
     }
@@ -132,4 +168,25 @@ void api_on_stream_accept_loss(ApiCall *call) {
         begin_acceptance(stream);
     call->wait.done = answer;
     wait_add(&stream->acceptance->calls, &call->wait);
+}
+
+void streams_begin_acceptance(JetStream *js) {
+    uint64_t id;
+    void *stream;
+
+    for (size_t at = 0; map64_next(journal_offline_groups(js->journal), &at, &id, &stream);)
+        if (!((Stream *)stream)->acceptance && !stream_index_is_lost(stream))
+            begin_acceptance(stream);
+}
+
+void streams_end_acceptance(JetStream *js) {
+    uint64_t id;
+    void *value;
+
+    for (size_t at = 0; map64_next(&js->streams, &at, &id, &value);) {
+        Stream *stream = value;
+        if (stream->acceptance &&
+            journal_has_checkpoint(js->journal, stream->acceptance->checkpoint))
+            go_online(stream);
+    }
 }

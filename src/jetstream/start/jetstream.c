@@ -13,6 +13,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/meta/step_down.h"
@@ -216,10 +217,11 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalR
         status = read_jump_file(options, all);
     if (status == OK)
         blob_table_set_key(blobs, log_store_id(journal_log(all[0]->journal)));
+    if (status == OK)
+        catalog_loss_check(all[0]->jetstream->catalog, callbacks->group_max);
     if (status == OK && !options->is_stepped)
         status = journal_store_start(store);
     if (status == OK) {
-        catalog_on_group_in_log(all[0]->jetstream->catalog, callbacks->group_max);
         catalog_start(all[0]->jetstream->catalog);
         mark_lost(&recovery);
         log_report(options, all, &report);

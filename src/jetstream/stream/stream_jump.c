@@ -5,9 +5,11 @@
 
 #include "base/log.h"
 #include "io/clock.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/config/sequence_jump.h"
 #include "jetstream/consumer/consumer_resume.h"
 #include "jetstream/message/messages.h"
+#include "journal/offline.h"
 #include "proto/json_members.h"
 
 #define AT_END       UINT64_MAX
@@ -77,6 +79,22 @@ static void apply_new(Stream *stream, Jump jump) {
                  "account=%.*s stream=%.*s last_seq=%llu next_seq=%llu",
                  SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                  (unsigned long long)stream->state.last_seq, (unsigned long long)jump.to + 1);
+}
+
+static bool jumps_after_damage(const Stream *stream) {
+    return sequence_jump_is_wanted(stream->config) &&
+           jetstream_has_level(stream->js, INTEGRITY_LEVEL);
+}
+
+void stream_jump_after_hole(Stream *stream) {
+    const int64_t event_ns = journal_open_end_ns(stream->js->journal, &stream->group);
+    if (event_ns && !stream->group.offline && jumps_after_damage(stream))
+        stream_jump_propose(stream, event_ns);
+}
+
+void stream_jump_at_once(Stream *stream) {
+    if (jumps_after_damage(stream))
+        apply_new(stream, stream_jump_draft(stream, jetstream_now_ns(stream->js)));
 }
 
 /* Another program may have edited the archive. */

@@ -9,6 +9,10 @@
 void stream_jump_propose(Stream *stream, int64_t event_ns);
 /* Proposes a refused jump again. False: none was refused. */
 bool stream_jump_retry(Stream *stream);
+/* At its start: jumps if a hole in the log may have taken its last writes. */
+void stream_jump_after_hole(Stream *stream);
+/* Jumps without an entry. For an offline stream, which serves only once a checkpoint has that. */
+void stream_jump_at_once(Stream *stream);
 /* For an entry that makes the stream jump now, if its config wants that. */
 Jump stream_jump_draft(const Stream *stream, int64_t event_ns);
 

@@ -409,6 +409,13 @@ void checkpoint_set_aside(const char *dir, uint64_t generation) {
     LOG_WARNING("damaged checkpoint set aside", "path=%s", to);
 }
 
+void checkpoint_put_back(const char *dir, uint64_t generation) {
+    CLEANUP(path_free) char *from = path_numbered(dir, "bad/checkpoint.", generation, "");
+    CLEANUP(path_free) char *to = path_numbered(dir, "checkpoint.", generation, "");
+    if (disk_rename(from, to) == OK)
+        LOG_WARNING("damaged checkpoint put back, as there is no other", "path=%s", to);
+}
+
 /* Keeps the newest whole one; without one, the newest of which entries can be read. */
 static Status consider(const char *dir, uint64_t generation, const Cipher *cipher, Content *best) {
     CLEANUP(path_free) char *path = path_numbered(dir, "checkpoint.", generation, "");

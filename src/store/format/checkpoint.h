@@ -64,3 +64,5 @@ enum { CHECKPOINT_HEAD_BYTES = 56 };
 MUST_CHECK Status checkpoint_check_head(Slice head, uint64_t file_bytes, uint64_t *out_checksum);
 /* Moves a damaged one to <dir>/bad. */
 void checkpoint_set_aside(const char *dir, uint64_t generation);
+/* Undoes that. */
+void checkpoint_put_back(const char *dir, uint64_t generation);

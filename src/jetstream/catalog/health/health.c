@@ -223,7 +223,9 @@ static void check_catalog(Health *health, Catalog *catalog) {
     uint64_t group;
     void *asset;
 
-    health->meta_trouble = find_meta_trouble(catalog, health->scope);
+    const char *loss = health->scope == HEALTH_META ? NULL : catalog_loss_text(catalog->js);
+    health->meta_trouble =
+        loss ? slice_to_text(slice_of_text(loss)) : find_meta_trouble(catalog, health->scope);
     if (health->scope == HEALTH_META || !catalog->members)
         return;
     health_tick(catalog); /* a change that begins after a probe has passed is not awaited */
@@ -268,14 +270,18 @@ static void check_offline(Health *health, const JetStream *js) {
             health->arena = arena_new();
         add_unhealthy(health, (UnhealthyStream){arena_copy(health->arena, account),
                                                 arena_copy(health->arena, stream_name(stream)),
-                                                stream_offline_text(stream->group.offline)});
+                                                stream_offline_text(stream)});
     }
 }
 
 void health_write_offline(const JetStream *js, Buf *warning) {
+    const char *loss = catalog_loss_text(js);
     Health health = {0};
 
-    check_offline(&health, js);
+    if (!loss)
+        check_offline(&health, js);
+    else if (js->catalog)
+        buf_printf(warning, "%s%s", warning->len ? "; " : "", loss);
     for (size_t i = 0; i < health.stream_count && i < HEALTH_STREAMS_MAX; i++)
         buf_printf(warning, "%sstream '%.*s > %.*s' is offline: %s", warning->len ? "; " : "",
                    SLICE_ARG(health.streams[i].account), SLICE_ARG(health.streams[i].stream),
