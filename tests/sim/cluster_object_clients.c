@@ -37,8 +37,9 @@ struct ObjectRequest {
     Progress state;
     ObjectStatus status;
     unsigned via, key;
-    HistoryOp *op;     /* NULL: it concerns the bucket */
-    uint64_t last_seq; /* of the bucket's newest replica, at its answer */
+    HistoryOp *op;         /* NULL: it concerns the bucket */
+    uint64_t last_seq;     /* of the bucket's newest replica, at its answer */
+    uint64_t unsure_since; /* its answer, while a start may still find its entry; else 0 */
     bool is_read, is_write, may_be_stale;
     ObjectAccess access;
     Arena *arena;
@@ -204,6 +205,15 @@ static void note_version(ObjectRequest *request, ObjectResult result, const Obje
     request->version_id = report->version_id;
 }
 
+/* The log has taken a later write, so it has recovered or was replayed. */
+static void settle_unsure_writes(const HistoryOp *later) {
+    for (ObjectRequest *request = requests; request < requests + request_count; request++)
+        if (request->unsure_since && request->unsure_since < later->begin) {
+            request->unsure_since = 0;
+            request->op->end = later->end;
+        }
+}
+
 static void end_write(ObjectRequest *request, ObjectResult result) {
     HistoryOp *op = request->op;
 
@@ -211,10 +221,14 @@ static void end_write(ObjectRequest *request, ObjectResult result) {
         return;
     if (result.status == OBJECT_OUTCOME_UNKNOWN) {
         /* An only replica serves reads after a failed sync, whose entry the next start may find. */
-        if (world.has_failed_log && bucket_book && bucket_book->replicas == 1)
+        if (world.has_failed_log && bucket_book && bucket_book->replicas == 1) {
+            request->unsure_since = op->end;
             op->end = NEVER_ANSWERED;
+        }
         return;
     }
+    if (result.status == OBJECT_OK && op->written != NO_OBJECT)
+        settle_unsure_writes(op);
     op->effect = WRITES_NOTHING;
     if (result.status == OBJECT_OK)
         op->effect = WRITES;
