@@ -72,7 +72,7 @@ typedef struct PeerDistance {
     uint64_t session;
     uint64_t name_hash;
     uint64_t rtt_ns;
-    bool is_far; /* cluster_is_far */
+    bool has_raft_lanes;
 } PeerDistance;
 
 struct Cluster {

@@ -171,3 +171,4 @@ uint64_t cluster_rtt_ns(const Cluster *cluster, Slice name);
 uint64_t cluster_rtt_max_ns(const Cluster *cluster);
 /* The server of that name is far, and has the Raft lanes. */
 bool cluster_is_far(const Cluster *cluster, Slice name);
+bool cluster_has_raft_lanes(const Cluster *cluster, Slice name);

@@ -37,7 +37,7 @@ static void announce(const PeerLink *control, uint64_t rtt_ns) {
         .session = control->peer->session,
         .name_hash = hash_slice(control->peer->name),
         .rtt_ns = rtt_ns,
-        .is_far = rtt_ns >= LINK_FAR_NS && control->setup->takes_raft_lanes,
+        .has_raft_lanes = control->setup->takes_raft_lanes,
     };
     take(main, &distance);
     for (unsigned i = 0; i < main->home->count && !main->is_ending; i++) {
@@ -90,5 +90,10 @@ uint64_t cluster_rtt_max_ns(const Cluster *cluster) {
 
 bool cluster_is_far(const Cluster *cluster, Slice name) {
     const PeerDistance *distance = cluster->rtt_max_ns >= LINK_FAR_NS ? find(cluster, name) : NULL;
-    return distance && distance->is_far;
+    return distance && distance->has_raft_lanes && distance->rtt_ns >= LINK_FAR_NS;
+}
+
+bool cluster_has_raft_lanes(const Cluster *cluster, Slice name) {
+    const PeerDistance *distance = find(cluster, name);
+    return distance && distance->has_raft_lanes;
 }

@@ -151,6 +151,14 @@ static bool is_far(void *cookie, uint32_t number) {
     return server && cluster_is_far(replicas->cluster, remote_server_name(server));
 }
 
+static bool has_bulk_lane(void *cookie, uint32_t number, bool only_if_far) {
+    const ReplicaLink *replicas = cookie;
+    if (only_if_far)
+        return is_far(cookie, number);
+    const RemoteServer *server = jetstream_server(replicas->home->jetstream, number);
+    return server && cluster_has_raft_lanes(replicas->cluster, remote_server_name(server));
+}
+
 static void relay_notice(const Worker *here, uint32_t group, const ConsensusMessage *notice) {
     const Stream *stream = map64_get(&here->jetstream->streams, group);
 
@@ -404,12 +412,12 @@ ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *puls
                            .down = return_untaken,
                            .never_keeps = true};
 
-    *replicas =
-        (ReplicaLink){.cluster = cluster,
-                      .home = home,
-                      .pulses = pulses,
-                      .wire = {replicas, send, epoch, count_down, name, rtt_ns, is_far, send_bulk},
-                      .dials.is_connecting = true};
+    *replicas = (ReplicaLink){
+        .cluster = cluster,
+        .home = home,
+        .pulses = pulses,
+        .wire = {replicas, send, epoch, count_down, name, rtt_ns, has_bulk_lane, send_bulk},
+        .dials.is_connecting = true};
     cluster_handle(cluster, FRAME_LOG_FIRST, FRAME_LOG_LAST, &handler);
     return replicas;
 }

@@ -23,7 +23,9 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/disk_dry_run.h"
+#include "io/disk_share.h"
 #include "io/file_limit.h"
 #include "io/file_owner.h"
 #include "io/io_memory.h"
@@ -156,13 +158,17 @@ static bool leave_direct(DiskFile *file) {
 Status disk_read(DiskFile *file, void *to, size_t len, uint64_t offset) {
     ASSERT(!file->is_direct || is_aligned(to, len, offset));
     for (char *at = to; len > 0;) {
-        ssize_t n = pread(file->fd, at, len, (off_t)offset);
+        const uint64_t began_ns = bulk_job_is_paced(BULK_READS) ? clock_mono_ns() : 0;
+        ssize_t n = pread(file->fd, at, began_ns && len > BULK_PIECE_BYTES ? BULK_PIECE_BYTES : len,
+                          (off_t)offset);
         if (n < 0 && (errno == EINTR || leave_direct(file)))
             continue;
         if (n < 0)
             return ERR_IO;
         if (n == 0)
             return ERR_RANGE;
+        if (began_ns)
+            bulk_job_pay((size_t)n, began_ns);
         at += n;
         len -= (size_t)n;
         offset += (uint64_t)n;
@@ -241,8 +247,44 @@ static Status write_all(DiskFile *file, const struct iovec *parts, int part_coun
     return OK;
 }
 
+static bool is_refusal(int why) {
+    return why == EOPNOTSUPP || why == EINVAL || why == ENOSYS;
+}
+
+/* Else the next sync would send all pieces at once. This call takes the report of a failure that
+ * the sync would have got. */
+static Status write_back(const DiskFile *file, size_t len, uint64_t offset) {
+    if (sync_file_range(file->fd, (off_t)offset, (off_t)len,
+                        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+                            SYNC_FILE_RANGE_WAIT_AFTER) == 0 ||
+        is_refusal(errno) || errno == EPERM)
+        return OK;
+    return status_of_errno() == ERR_FULL ? ERR_FULL : ERR_IO;
+}
+
+static Status write_paced(DiskFile *file, struct iovec part, uint64_t offset) {
+    Status status = OK;
+    for (size_t at = 0; at < part.iov_len && status == OK; at += BULK_PIECE_BYTES) {
+        const size_t len =
+            part.iov_len - at < BULK_PIECE_BYTES ? part.iov_len - at : BULK_PIECE_BYTES;
+        const uint64_t began_ns = clock_mono_ns();
+        status =
+            write_all(file, &(struct iovec){(char *)part.iov_base + at, len}, 1, offset + at, 0);
+        if (status == OK && len > DISK_ALIGN)
+            status = write_back(file, len, offset + at);
+        if (status == OK && len > DISK_ALIGN)
+            bulk_job_pay(len, began_ns);
+    }
+    return status;
+}
+
 Status disk_write(DiskFile *file, const struct iovec *parts, int part_count, uint64_t offset) {
-    return write_all(file, parts, part_count, offset, 0);
+    if (!bulk_job_is_paced(BULK_WRITES))
+        return write_all(file, parts, part_count, offset, 0);
+    Status status = OK;
+    for (int i = 0; i < part_count && status == OK; offset += parts[i++].iov_len)
+        status = write_paced(file, parts[i], offset);
+    return status;
 }
 
 Status disk_sync(DiskFile *file) {
@@ -257,10 +299,6 @@ static bool keeps_flag(int fd) {
     struct statfs info;
     return fstatfs(fd, &info) == 0 &&
            (info.f_type == EXT4_SUPER_MAGIC || info.f_type == XFS_SUPER_MAGIC);
-}
-
-static bool is_refusal(int why) {
-    return why == EOPNOTSUPP || why == EINVAL || why == ENOSYS;
 }
 
 /* OK, or the write's failure. By what will be known afterwards. */
@@ -347,11 +385,14 @@ static Status sync_parent(const char *path) {
     return status;
 }
 
+/* A BulkJob that is hurried only allocates the rest. */
 static Status write_zeros(DiskFile *file, uint64_t bytes) {
     char *zeros = io_memory_new(ZEROS_AT_ONCE);
     Status status = OK;
     for (uint64_t at = 0; at < bytes && status == OK;) {
         uint64_t rest = bytes - at;
+        if (bulk_job_is_hurried() && fallocate(file->fd, 0, (off_t)at, (off_t)rest) == 0)
+            break;
         struct iovec part = {zeros, rest < ZEROS_AT_ONCE ? (size_t)rest : ZEROS_AT_ONCE};
         status = disk_write(file, &part, 1, at);
         at += part.iov_len;

@@ -1,10 +1,13 @@
 #include "io/thread.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -62,6 +65,16 @@ void thread_sleep(uint64_t ns) {
     struct timespec left = {.tv_sec = (time_t)(ns / NS_PER_S), .tv_nsec = (long)(ns % NS_PER_S)};
     while (nanosleep(&left, &left) != 0 && errno == EINTR)
         continue;
+}
+
+uint64_t thread_cpu_wait_ns(void) {
+    char text[96] = "";
+    const int fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    const char *second = read(fd, text, sizeof text - 1) > 0 ? strchr(text, ' ') : NULL;
+    (void)close(fd);
+    return second ? strtoull(second, NULL, 10) : 0;
 }
 
 void thread_give_way(void) {

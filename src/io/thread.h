@@ -20,5 +20,8 @@ void thread_sleep(uint64_t ns);
 /* The calling thread, for good: it gets the CPU when others leave it. Not the main thread. */
 void thread_give_way(void);
 
+/* How long the calling thread has been ready to run without a CPU. 0: the system does not say. */
+uint64_t thread_cpu_wait_ns(void);
+
 /* CPUs this process may use: affinity mask and cgroup quota, at least 1. */
 unsigned thread_cpu_count(void);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "io/disk_share.h"
 #include "journal/index_dir.h"
 #include "journal/journal_private.h"
 #include "journal/kept_state.h"
@@ -535,10 +536,13 @@ static void write_checkpoint(OffloadJob *job) {
     write->status = log_sync_from(write->checkpointer->store->log, write->from);
     if (write->saved != OK)
         write->status = write->saved;
+    const JournalStore *store = write->checkpointer->store;
+    bulk_job_begin((BulkJob){log_disk_share(store->log), BULK_WRITES, &store->is_hurried});
     if (write->status == OK)
         write->status = checkpoint_finish(write->writer, write->floor, &write->older_floor);
     else
         checkpoint_abandon(write->writer);
+    bulk_job_end();
     if (write->status == OK)
         write->index_bytes =
             index_dir_sweep(write->checkpointer->store->dir, write->index_dir, &write->needed);

@@ -1,4 +1,6 @@
 /* When checkpoints are made and what they free; the pace of the work beside them. */
+#include "io/clock.h"
+#include "journal/group_share.h"
 #include "journal/journal_rig.h"
 #include "store/log/log_space.h"
 
@@ -167,21 +169,21 @@ static void append_moved(Tally *tally, GroupMove *move) {
     turns_until_applied(tally);
 }
 
+static void share_for_long(Journal *journal) {
+    disk_share_note_small(journal_disk_share(journal), clock_mono_ns() + UINT64_C(3600) * NS_PER_S);
+}
+
 static void a_move_goes_on_in_small_pieces_with_pauses_once_clients_write(void **state) {
     (void)state;
     offload = offload_new(1);
     open_store(4 * 1024 * 1024);
-    Tally *one = tally_new(1, 0, false);
-    Tally *of_clients = tally_new(2, 1, false);
-    start();
     Journal *journal = all[0]->journal;
-    GroupMove move = {.entry_bytes = 500000, .piece_bytes = 20000};
-    append_moved(one, &move);
-    (void)journal_move_pause_ns(journal, &move);
+    start();
+    GroupMove move = {.entry_bytes = 500000, .piece_bytes = 20000, .bytes = MIB};
+    assert_int_equal(journal_move_pause_ns(journal, &move), 0);
     assert_int_equal(move.piece_bytes, 500000); /* nobody is there */
-    append(of_clients, 1);
-    turns_until_applied(of_clients);
-    append_moved(one, &move);
+    share_for_long(journal);
+    move.bytes += MIB;
     assert_true(journal_move_pause_ns(journal, &move) > 0);
     assert_true(move.piece_bytes < 100000);
     assert_int_equal(journal_move_pause_ns(journal, &move), 0); /* nothing was written since */
@@ -199,15 +201,20 @@ static void a_move_keeps_up_with_clients_when_the_log_needs_space(void **state) 
     Journal *journal = all[0]->journal;
     log_set_size_goal(journal_log(journal), 64 * MIB);
     GroupMove move = {.kind = MOVE_OUT, .entry_bytes = 500000, .piece_bytes = 20000};
-    for (unsigned mib = 1; mib <= 40; mib++) {
+    share_for_long(journal);
+    log_keep_all(journal_log(journal));
+    for (unsigned mib = 1; mib <= 100; mib++) {
         append_bytes(one, 1, MIB);
         turns_until_applied(one); /* the log's head may lag by the last block */
         append_moved(one, &move);
         uint64_t pause_ns = journal_move_pause_ns(journal, &move);
         if (mib == 20)
-            assert_true(pause_ns > 0 && move.piece_bytes < 100000);
+            assert_true(disk_share_is_shared(journal_disk_share(journal), clock_mono_ns()));
         if (mib == 40)
-            assert_true(pause_ns == 0 && move.piece_bytes > MIB / 4);
+            assert_true(move.piece_bytes > MIB / 4);
+        if (mib == 100)
+            assert_true(pause_ns == 0 &&
+                        !disk_share_is_shared(journal_disk_share(journal), clock_mono_ns()));
     }
     offload_stop(offload);
     offload = NULL;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "journal/group_share.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/index_watch.h"
 #include "journal/raft/replica_private.h"
@@ -261,6 +262,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
         if (why == OK && !is_small && replica_majority_is_full(group->replica))
             why = ERR_FULL;
         if (why == OK && replica_takes(group->replica)) {
+            group_share_note(journal, group, draft);
             replica_append(group->replica, draft, context);
             tell_appended(group, draft);
         } else {
@@ -276,6 +278,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
     record.group = group->id;
     record.term = 0;
     record.index = ++group->index_last;
+    group_share_note(journal, group, draft);
     write_record(journal, group, &record, context, group->is_memory ? BATCH_MEMORY : BATCH_LOG, OK);
     tell_appended(group, draft);
 }

@@ -74,7 +74,7 @@ struct GroupMove {
     void (*done)(GroupMove *move); /* on home */
     /* Private: what journal_move_pause_ns knew last. */
     LogPosition head;
-    uint64_t bytes_seen, others_seen, completed_ns, pause_ns, busy_ns;
+    uint64_t bytes_seen;
 };
 
 typedef struct GroupOps {
@@ -176,7 +176,8 @@ struct JournalGroup {
     bool awaits_disk;    /* set by the group: no entry is applied until journal_wake */
     uint64_t index_last; /* given to the newest entry appended */
     uint64_t index_applied;
-    uint64_t in_flight;      /* appended, not yet applied or refused */
+    uint64_t in_flight; /* appended, not yet applied or refused */
+    uint64_t turn_ns;   /* its next turn at the disk (group_share.h); 0: it has had no bulk work */
     uint64_t index_loaded;   /* recovery: entries up to here are in the loaded checkpoint */
     uint64_t index_read;     /* recovery: of the newest entry that was read, loaded or not */
     uint64_t damages_seen;   /* recovery: pieces of damage before its newest entry */
@@ -381,8 +382,8 @@ uint64_t journal_inline_max(const Journal *journal);
 /* NULL in tests. */
 Offload *journal_offload(const Journal *journal);
 
-/* After an entry of a move became durable: how long to wait until the next one, so that clients
- * keep most of the disk; 0 = go on. */
+/* After an entry of a move became durable: how long to wait for its next turn at the disk;
+ * 0 = go on. */
 uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move);
 
 /* A group wants its old records compressed (MOVE_PACK). has_old: it did not before. Any thread. */

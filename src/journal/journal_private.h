@@ -245,7 +245,6 @@ typedef struct CleanOrder {
     uint64_t from_segment, to_segment, floor_segment; /* else */
     uint64_t bytes_max;                               /* of log that it may take */
     bool uses_reserve;
-    bool is_busy; /* clients have just written */
 } CleanOrder;
 /* done: move says what was done; borrowed. */
 CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,

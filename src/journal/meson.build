@@ -2,6 +2,7 @@
 # maintenance/: Reclaims, compresses, erases and scrubs the log.
 journal_sources = files(
   'checkpointer.c',
+  'group_share.c',
   'index_dir.c',
   'index_read.c',
   'journal.c',
@@ -36,6 +37,7 @@ journal_sources = files(
   'raft/replica_fill_receive.c',
   'raft/replica_fill_send.c',
   'raft/replica_greet.c',
+  'raft/replica_hold.c',
   'raft/replica_log.c',
   'raft/replica_lost.c',
   'raft/replica_notice.c',

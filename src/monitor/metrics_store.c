@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "io/block_cache.h"
+#include "journal/group_share.h"
 #include "monitor/metrics_text.h"
 #include "store/index_file/index_file.h"
 #include "store/log/blob_table.h"
@@ -12,6 +13,7 @@ void store_stats_take(const JetStream *js, StoreStats *out_stats) {
     journal_store_space(js->store, &out_stats->space);
     journal_scrub_status(js->store, &out_stats->scrub);
     log_stats(journal_log(js->journal), &out_stats->log);
+    out_stats->share = disk_share_stats(journal_disk_share(js->journal));
     out_stats->blobs = blobs.blobs;
     out_stats->blob_bytes = blobs.bytes;
     out_stats->blobs_damaged = blobs.damaged;
@@ -49,6 +51,10 @@ static void write_space(const StoreStats *stats, Slice labels, Buf *out) {
          space->moved_records},
         {"holdwater_clean_moved_bytes_total", METRIC_COUNTER, "Bytes moved by cleaning",
          space->moved_bytes},
+        {"holdwater_bulk_limit_bytes_per_second", METRIC_GAUGE,
+         "Rate that bulk work may have beside small writes; 0: no limit", stats->share.bytes_per_s},
+        {"holdwater_bulk_paced_bytes_total", METRIC_COUNTER, "Bytes of bulk work under that limit",
+         stats->share.paced_bytes},
         {"holdwater_chunks", METRIC_GAUGE, "Payloads that are stored once", stats->blobs},
         {"holdwater_chunk_stored_bytes", METRIC_GAUGE, "Bytes of payloads that are stored once",
          stats->blob_bytes},

@@ -1,6 +1,7 @@
 /* The stats of the store on /metrics: holdwater_*. */
 #pragma once
 
+#include "io/disk_share.h"
 #include "jetstream/start/jetstream.h"
 #include "journal/maintenance/scrubber.h"
 #include "store/log/log_stats.h"
@@ -8,6 +9,7 @@
 typedef struct StoreStats {
     JournalSpace space;
     LogStats log;
+    DiskShareStats share;
     ScrubStatus scrub;
     uint64_t blobs, blob_bytes, blobs_damaged;
 } StoreStats;

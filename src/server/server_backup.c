@@ -199,8 +199,8 @@ static void begin_backup(ServerBackup *backup) {
 
     if (log_hold_is_broken(log)) /* the gap ends with this backup */
         backup->hold_from = log_position_segment(log_head(log));
-    backup->running = backup_thread_start(server->options, server->store_dir, log_cipher(log),
-                                          backup->identity, &backup->status);
+    backup->running = backup_thread_start(server->options, server->store_dir, log_disk_share(log),
+                                          log_cipher(log), backup->identity, &backup->status);
 }
 
 static void on_visited(Gather *visit) {

@@ -1,5 +1,6 @@
 /* Uploads and elections over links that are long and slow. */
 #include "cluster_stage.h"
+#include "journal/group_share.h"
 
 enum { RTT_MS = 80, BYTES_PER_MS = 100, UPLOAD_PUBLISHES = 120 };
 
@@ -89,6 +90,62 @@ static void small_appends_overtake_an_upload(void) {
     cluster_finish();
 }
 
+static DiskShare *share_of(unsigned n) {
+    return journal_disk_share(world.servers[n].all[0]->journal);
+}
+
+/* A leads both streams, and n has a disk for which an upload is seconds of work. */
+static Book *begin_with_flags(const unsigned *n) {
+    begin_with_large_payloads();
+    Book *uploaded = book, *flags = book = cluster_make_book(BOOK_LOG, 3);
+    give_lead_to(a);
+    book = uploaded;
+    for (unsigned i = 0; i < world.count; i++)
+        disk_share_set_scale(share_of(i), n && i == *n ? 256 : 1);
+    for (unsigned i = 0; i < world.servers[a].all[0]->count; i++)
+        world.servers[a].all[i]->journal->bulk.lag_bytes = 0;
+    return flags;
+}
+
+/* The flags reach n while the upload does not, and the upload ends though they go on. */
+static void flags_overtake_on(unsigned n, Book *flags) {
+    enum { ROUNDS_MAX = 300 };
+    const uint64_t end = applied_on(a, book) + UPLOAD_PUBLISHES;
+    unsigned overtaken = 0;
+
+    for (unsigned round = 0; applied_on(n, book) < end; round++) {
+        world.has_large_payloads = false;
+        publish(a, flags, 1);
+        disk_share_note_small(share_of(n), world.servers[n].all[0]->now_ns); /* at any scale */
+        world.has_large_payloads = true;
+        if (round == 0)
+            (void)upload();
+        world_run(RTT_MS);
+        overtaken += applied_on(n, flags) == applied_on(a, flags);
+        if (round == ROUNDS_MAX)
+            seed_fail("flags starve an upload on n%u", n);
+    }
+    if (overtaken < 5)
+        seed_fail("only %u flags overtake an upload on n%u", overtaken, n);
+    cluster_finish();
+}
+
+static void upload_yields_the_leaders_disk(void) {
+    Book *flags = begin_with_flags(&a);
+    flags_overtake_on(a, flags);
+}
+
+static void upload_yields_a_followers_disk(void) {
+    Book *flags = begin_with_flags(&c);
+    flags_overtake_on(c, flags);
+}
+
+static void upload_yields_a_near_link(void) {
+    Book *flags = begin_with_flags(NULL);
+    link_sim_set_path(a, c, (LinkPath){1, BYTES_PER_MS, 4});
+    flags_overtake_on(c, flags);
+}
+
 /* No entry follows the upload, so only the leader's own checks can show a gap at its end. */
 static void bulk_lane_breaks(void) {
     begin_with_large_payloads();
@@ -165,11 +222,9 @@ static void two_voters_stand_at_once(void) {
 }
 
 const ClusterScenario cluster_wide_scenarios[] = {
-    SCENARIO(upload_causes_no_election),
-    SCENARIO(small_appends_overtake_an_upload),
-    SCENARIO(bulk_lane_breaks),
-    SCENARIO(pacing_ends_with_the_term),
-    SCENARIO(snapshot_and_upload_share_a_link),
-    SCENARIO(two_voters_stand_at_once),
-    {0},
+    SCENARIO(upload_causes_no_election),      SCENARIO(small_appends_overtake_an_upload),
+    SCENARIO(upload_yields_the_leaders_disk), SCENARIO(upload_yields_a_followers_disk),
+    SCENARIO(upload_yields_a_near_link),      SCENARIO(bulk_lane_breaks),
+    SCENARIO(pacing_ends_with_the_term),      SCENARIO(snapshot_and_upload_share_a_link),
+    SCENARIO(two_voters_stand_at_once),       {0},
 };

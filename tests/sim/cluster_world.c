@@ -23,6 +23,7 @@
 #include "io/loop.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/start/jetstream.h"
+#include "journal/group_share.h"
 #include "journal/journal_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
@@ -137,6 +138,8 @@ void server_start(unsigned n) {
         all[i]->journal->ticks.window = 1;
         all[i]->journal->bulk.lag_bytes = 512; /* and small entries as uploads do */
     }
+    if (is_crowded)
+        disk_share_set_scale(journal_disk_share(all[0]->journal), 128);
     server->port = (Port){.ops = &port_ops, .home = all[pick(workers)], .id = 1};
     server->watch_port = (Port){.ops = &watch_ops, .home = server->port.home, .id = 2};
     (void)snprintf(inbox, sizeof inbox, "r.%u.>", n);

@@ -573,3 +573,7 @@ uint64_t cluster_rtt_max_ns(const Cluster *cluster) {
 bool cluster_is_far(const Cluster *cluster, Slice name) {
     return cluster_rtt_ns(cluster, name) >= LINK_FAR_NS;
 }
+
+bool cluster_has_raft_lanes(const Cluster *cluster, Slice name) {
+    return true;
+}

@@ -7,6 +7,7 @@
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/stream/stream_group.h"
+#include "journal/group_share.h"
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
                       retry_soon_ns = 20ull * NS_PER_MS, answer_ns = 5000ull * NS_PER_MS,
@@ -20,7 +21,22 @@ static void on_deliver(Port *port, Sub *sub, const Message *message) {
         source_on_message(source, message);
 }
 
-static const PortOps port_ops = {.kind = PORT_CONSUMER, .deliver = on_deliver};
+/* The origin's consumer waits until the stream has its next turn at the disk. */
+static bool is_congested(Port *port) {
+    SourceOrigin *source = CONTAINER_OF(port, SourceOrigin, port);
+    const JournalGroup *group = &source_stream(source)->group;
+    if (source->state != SOURCE_RUNNING || !group_share_waits(group))
+        return false;
+    timer_set(port->home, &source->turn_timer, group->turn_ns);
+    return true;
+}
+
+static void on_turn(Timer *timer) {
+    bus_port_drained(&CONTAINER_OF(timer, SourceOrigin, turn_timer)->port);
+}
+
+static const PortOps port_ops = {
+    .kind = PORT_CONSUMER, .deliver = on_deliver, .is_congested = is_congested};
 
 static bool is_near(const SourceOrigin *source) {
     return jetstream_is_clustered(source_stream(source)->js) && source_origin_account(source) &&
@@ -191,6 +207,7 @@ SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, Sl
                           &source->transforms[source->transform_count]) == OK)
             source->transform_count++;
     timer_init(&source->timer, on_timer);
+    timer_init(&source->turn_timer, on_turn);
     link_init(&source->counter_wait.link);
     link_init(&source->lead_wait.link);
     source->lead_wait.done = on_origin_led;
@@ -198,6 +215,7 @@ SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, Sl
 }
 
 void source_origin_cancel(SourceOrigin *source) {
+    timer_cancel(source_home(source), &source->turn_timer);
     timer_cancel(source_home(source), &source->timer);
     wait_cancel(&source->counter_wait);
     wait_cancel(&source->lead_wait);

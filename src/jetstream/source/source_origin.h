@@ -75,7 +75,7 @@ struct SourceOrigin {
     SourceState state;
     SourceLevel level; /* of the last request */
     SourceHistory history;
-    Timer timer;
+    Timer timer, turn_timer;
     Sub *reply_sub, *deliver_sub;
     Buf consumer; /* as the origin has named it; given up with the next try, as that is no moment
                      in which it may be sending */

@@ -1,7 +1,7 @@
-/* PublishQueue: publishes that wait, in order, for room on the volume or for the budget of a later
- * turn. A short increment of a long counter makes much work. A connection of the stream's worker
- * yields then, but mail cannot. To the stream it is as if they had arrived later, so requests may
- * pass them. */
+/* PublishQueue: publishes that wait, in order, for room on the volume, for the disk, or for the
+ * budget of a later turn. A short increment of a long counter makes much work. A connection of the
+ * stream's worker yields then, but mail cannot. To the stream it is as if they had arrived later,
+ * so requests may pass them. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -13,6 +13,7 @@
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_build_private.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/group_share.h"
 #include "journal/store_space.h"
 
 enum {
@@ -260,6 +261,7 @@ static void begin_writing(StreamBuild *build) {
     build->is_ordered = build->stream->subjects.order != NULL;
     build->job = (OffloadJob){.run = stream_build_write, .done = on_written, .home = home};
     if (offload) {
+        build->share = journal_disk_share(build->stream->js->journal);
         offload_submit(offload, &build->job);
         return;
     }

@@ -20,6 +20,7 @@ struct StreamBuild {
     Task task;
     IndexFolder folder;
     uint64_t generation, merge_from, full_count, merge_bytes; /* as in IndexInput */
+    struct DiskShare *share; /* NULL: it is not written on an offload thread */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
     IndexRoom room;

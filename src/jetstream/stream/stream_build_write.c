@@ -1,5 +1,6 @@
 /* The part of a StreamBuild that runs on an offload thread: it reads only the snapshot. */
 #include "base/mem.h"
+#include "io/disk_share.h"
 #include "jetstream/index/subject_order.h"
 #include "jetstream/stream/stream_build_private.h"
 
@@ -89,7 +90,9 @@ void stream_build_write(OffloadJob *job) {
                               .due_count = build->dues.len,
                               .cipher = build->cipher,
                               .is_hurried = build->is_hurried};
+    bulk_job_begin((BulkJob){build->share, BULK_WRITES, build->is_hurried});
     build->status = index_stack_write(&input, &stack);
+    bulk_job_end();
     vec_done(&build->names);
     index_patch_done(&build->changes);
     if (build->status != OK)

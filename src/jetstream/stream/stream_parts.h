@@ -30,13 +30,6 @@ enum {
     STREAM_IN_FLIGHT_BYTES_MAX = 128 * 1024 * 1024,
     /* From a quarter of them on publishers are read no further, until half of that is stored. */
     STREAM_CONGESTED_SHARE = 4,
-    /* All streams share the log, and a small put waits for whatever was submitted before it. While
-     * that is more than the first, the publishers of a stream with the second in flight wait. */
-    STREAM_LOG_QUEUE_BYTES_MAX = 2 * 1024 * 1024,
-    STREAM_BULK_BYTES = 256 * 1024,
-    /* For a while after a small put has found this much in the log's queue, it replaces both limits
-     * for streams of large messages. */
-    STREAM_YIELD_BYTES = 128 * 1024,
     STREAM_UNDER_WAY_FACTOR = 4, /* see stream_is_crowded */
 
     /* What one timer tick removes; the rest goes in the next turn. */

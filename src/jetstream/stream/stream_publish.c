@@ -15,6 +15,7 @@
 #include "jetstream/stream/sub_set.h"
 #include "jetstream/stream/update_race.h"
 #include "jetstream/stream/usage.h"
+#include "journal/group_share.h"
 #include "journal/store_space.h"
 
 enum { NS_PER_SECOND = 1000000000 };
@@ -92,30 +93,17 @@ static bool has_in_flight(const Stream *stream, uint64_t share) {
            intake->bytes >= intake->bytes_max / share;
 }
 
-/* Descriptions of objects do not count: their writers wait for the uploads anyway. */
-static void note_small_put(Stream *stream, const Record *draft) {
-    if (stream->group.in_flight || draft->payload.len >= LIMIT_LARGE_MESSAGE_BYTES ||
-        !stream_is_file(stream))
-        return;
-    Log *log = journal_log(stream->js->journal);
-    if (log_submitted_bytes(log) >= STREAM_YIELD_BYTES && !stream_is_object_store(stream))
-        log_note_small_wait(log, stream->group.home->now_ns);
-}
-
-static bool yields_to_small_puts(const Stream *stream, const Log *log) {
-    return log_has_small_waits(log, stream->group.home->now_ns) &&
-           stream->parts->intake.bytes >=
-               (uint64_t)stream->group.in_flight * LIMIT_LARGE_MESSAGE_BYTES;
-}
-
+/* All streams share the log, and a small put waits for whatever was submitted before it. */
 static bool holds_up_log(const Stream *stream) {
     const uint64_t bytes = stream->parts->intake.bytes;
-    if (bytes < STREAM_YIELD_BYTES || !stream_is_file(stream))
+    if (bytes < DISK_QUEUE_BYTES_MIN || !stream_is_file(stream))
         return false;
     const Log *log = journal_log(stream->js->journal);
-    if (yields_to_small_puts(stream, log))
-        return log_submitted_bytes(log) >= STREAM_YIELD_BYTES;
-    return bytes >= STREAM_BULK_BYTES && log_submitted_bytes(log) >= STREAM_LOG_QUEUE_BYTES_MAX;
+    if (bytes < stream->group.in_flight * LIMIT_LARGE_MESSAGE_BYTES)
+        return bytes >= 2 * DISK_QUEUE_BYTES_MIN &&
+               log_submitted_bytes(log) >= DISK_QUEUE_BYTES_MAX;
+    return log_submitted_bytes(log) >=
+           disk_share_queue_bytes(log_disk_share(log), stream->group.home->now_ns);
 }
 
 /* Where the options set a limit, a publish beyond it is refused: that is what it is for. */
@@ -125,7 +113,8 @@ static bool pauses_publishers(const Stream *stream) {
 }
 
 bool stream_waits_for_room(const Stream *stream) {
-    return journal_delays_messages(stream->js->journal, &stream->group,
+    return group_share_waits(&stream->group) ||
+           journal_delays_messages(stream->js->journal, &stream->group,
                                    stream->parts->intake.bytes);
 }
 
@@ -189,7 +178,6 @@ Record stream_draft(Stream *stream, const Message *message, const PubHeaders *as
 void stream_submit(Stream *stream, const Record *draft, const ProposalContext *context) {
     uint64_t index_before = stream->group.index_last;
     const bool is_delete = record_is_delete(draft);
-    note_small_put(stream, draft);
     stream_note_flight(stream, draft);
     if (is_delete || !stream_may_blob(stream, draft->payload.len) ||
         !stream_blob_submit(stream, draft, context))

@@ -40,7 +40,7 @@ void stream_take_publish(Stream *stream, const Message *message);
 bool stream_is_crowded(const Stream *stream);
 /* More is on its way to the log than shall be. */
 bool stream_is_congested(Stream *stream);
-/* See journal_delays_messages. */
+/* On the volume (journal_delays_messages), or in the disk's queue (group_share_waits). */
 bool stream_waits_for_room(const Stream *stream);
 /* The entry as it would be stored; its bytes may lie in the turn's arena. */
 Record stream_draft(Stream *stream, const Message *message, const PubHeaders *ask);

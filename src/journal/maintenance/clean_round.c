@@ -1,8 +1,10 @@
 /* CleanRound: has every group move its records out of some segments: one worker after the other,
  * there one group after the other. */
+#include "base/arith.h"
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/clock.h"
+#include "journal/group_share.h"
 #include "journal/journal_private.h"
 #include "store/log/log_space.h"
 
@@ -10,17 +12,8 @@ enum {
     /* Of a turn: groups that have nothing there are passed quickly. */
     ROUND_SLICE_NS = 100 * 1000,
     ROUND_ENTRY_BYTES = 256 * 1024,
-    /* While clients write, and a second longer: small pieces, since a put may wait for one to be
-     * read, to be written and to be applied. With what stands around it the smallest fills four
-     * pages. Where all takes longer, since the disk does, they are larger. */
-    ROUND_BUSY_PIECE_BYTES_MIN = 14 * 1024,
-    ROUND_BUSY_PIECE_BYTES_MAX = 62 * 1024,
-    /* So many bytes a second then, or half of what clients make the log grow by, if that is more.
-     * But as long as a piece took, nothing is done after it. */
-    ROUND_BUSY_BYTES_PER_S = 10 * 1024 * 1024,
-    /* A log that needs space gets that half in any case: in pieces of up to so many entries. */
+    /* A log that needs space is cleaned in pieces of up to so many entries. */
     ROUND_PIECE_ENTRIES_MAX = 4,
-    ROUND_PAUSE_NS_MAX = 50 * 1000 * 1000,
 };
 
 struct CleanRound {
@@ -78,23 +71,10 @@ static uint64_t clamp(uint64_t value, uint64_t min, uint64_t max) {
     return value < min ? min : value > max ? max : value;
 }
 
-/* Records in the log that are not of the move. */
-static uint64_t count_others(const JournalStore *store, const GroupMove *move) {
-    return log_records(store->log) - move->entries;
-}
-
-/* Space now counts for more than the latency of clients. */
-static bool is_urgent(const Log *log) {
-    return log_is_tight(log) || log_bytes_used(log) / 3 * 2 > log_size_goal(log);
-}
-
-static void begin_pace(const JournalStore *store, GroupMove *move, bool is_busy) {
-    uint64_t max = is_busy && !is_urgent(store->log) ? ROUND_BUSY_PIECE_BYTES_MIN : UINT64_MAX;
-    move->piece_bytes = clamp(max, 0, move->entry_bytes);
-    move->others_seen = count_others(store, move);
-    move->head = log_head(store->log);
-    move->completed_ns = clock_mono_ns();
-    move->busy_ns = is_busy ? move->completed_ns : 0;
+/* A put may wait for a piece to be read, written and applied, so it is a part of the queue. */
+static uint64_t usual_piece_bytes(const JournalStore *store, const GroupMove *move) {
+    return clamp(disk_share_queue_bytes(log_disk_share(store->log), clock_mono_ns()) / 4, 0,
+                 move->entry_bytes);
 }
 
 CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
@@ -118,7 +98,8 @@ CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
                     .entry_bytes = entry_bytes_max(store),
                     .done = on_moved};
     timer_init(&round->timer, on_timer);
-    begin_pace(store, &round->move, order->is_busy);
+    round->move.piece_bytes = usual_piece_bytes(store, &round->move);
+    round->move.head = log_head(store->log);
     ask(round);
     return round;
 }
@@ -195,65 +176,37 @@ static void run_some(Task *task) {
 
 /* --- pace --- */
 
-/* What the last piece was: bytes, how long it took without the pause before it, and with it. */
-typedef struct Piece {
-    uint64_t bytes, worked_ns, passed_ns;
-    uint64_t share; /* half of what clients have written meanwhile */
-} Piece;
-
+/* Half of what clients have written during a piece of so many bytes. */
 static uint64_t share_of_growth(const JournalStore *store, const GroupMove *move, uint64_t bytes) {
     uint64_t grown = log_bytes_after(store->log, move->head);
     uint64_t own = bytes + 2 * 4096; /* with its block */
     return grown > own ? (grown - own) / 2 : 0;
 }
 
-static uint64_t busy_pause_ns(Piece piece) {
-    uint64_t step_ns = piece.bytes * NS_PER_S / ROUND_BUSY_BYTES_PER_S;
-    if (piece.share && piece.bytes * piece.passed_ns / piece.share < step_ns)
-        step_ns = piece.bytes * piece.passed_ns / piece.share;
-    return step_ns > 2 * piece.worked_ns ? step_ns - piece.worked_ns : piece.worked_ns;
-}
+static uint64_t next_piece_bytes(const JournalStore *store, const GroupMove *move, uint64_t last) {
+    const uint64_t usual = usual_piece_bytes(store, move);
+    const uint64_t max = ROUND_PIECE_ENTRIES_MAX * move->entry_bytes;
 
-/* What keeps the rate when half of the time is pause. */
-static uint64_t busy_piece_bytes(const GroupMove *move, Piece piece) {
-    uint64_t ns = clamp(2 * piece.worked_ns, 0, NS_PER_S);
-    uint64_t bytes = clamp(ns * ROUND_BUSY_BYTES_PER_S / NS_PER_S, 0, 2 * move->piece_bytes);
-    return clamp(bytes, ROUND_BUSY_PIECE_BYTES_MIN, ROUND_BUSY_PIECE_BYTES_MAX);
+    if (move->kind != MOVE_OUT)
+        return usual;
+    if (store_space_is_low(store->space))
+        return max;
+    return log_needs_space(store->log) ? clamp(share_of_growth(store, move, last), usual, max)
+                                       : usual;
 }
 
 uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move) {
     const JournalStore *store = journal->store;
-    Piece piece = {.bytes = move->bytes - move->bytes_seen};
+    const uint64_t bytes = move->bytes - move->bytes_seen;
     if (log_room(store->log) < move->room_min)
         move->bytes_left = 0;
-    if (store->offload == NULL || piece.bytes == 0)
+    if (store->offload == NULL || bytes == 0)
         return 0; /* stepped; or nothing was written */
-    uint64_t now_ns = clock_mono_ns(), others = count_others(store, move);
-    piece.passed_ns = now_ns - move->completed_ns;
-    piece.worked_ns = piece.passed_ns - clamp(move->pause_ns, 0, piece.passed_ns);
-    piece.share = share_of_growth(store, move, piece.bytes);
-    if (others != move->others_seen)
-        move->busy_ns = now_ns;
-    bool is_busy = move->busy_ns && now_ns - move->busy_ns < NS_PER_S;
-    uint64_t pause_ns = is_busy ? busy_pause_ns(piece) : piece.worked_ns / 4;
-    uint64_t bytes = is_busy ? busy_piece_bytes(move, piece) : UINT64_MAX;
-    if (is_urgent(store->log)) {
-        pause_ns = 0;
-        bytes = UINT64_MAX;
-    }
-    move->piece_bytes = clamp(bytes, 0, move->entry_bytes);
-    if (move->kind == MOVE_OUT && piece.share > move->piece_bytes && log_needs_space(store->log)) {
-        pause_ns = 0;
-        move->piece_bytes = clamp(piece.share, 0, ROUND_PIECE_ENTRIES_MAX * move->entry_bytes);
-    }
-    if (move->kind == MOVE_OUT && store_space_is_low(store->space))
-        move->piece_bytes = ROUND_PIECE_ENTRIES_MAX * move->entry_bytes;
-    move->pause_ns = clamp(pause_ns, 0, ROUND_PAUSE_NS_MAX);
+    const uint64_t now_ns = clock_mono_ns();
+    move->piece_bytes = next_piece_bytes(store, move, bytes);
     move->head = log_head(store->log);
     move->bytes_seen = move->bytes;
-    move->others_seen = others;
-    move->completed_ns = now_ns;
-    return move->pause_ns;
+    return minus_or_zero(disk_share_charge(journal_disk_share(journal), now_ns, bytes), now_ns);
 }
 
 void journal_ask_pack(Journal *journal, bool has_old) {

@@ -291,7 +291,6 @@ static void on_round_done(void *cookie, const GroupMove *move) {
 bool cleaner_begin_round(Cleaner *cleaner) {
     if (cleaner->order.kind == MOVE_OUT && cleaner->order.count == 0)
         return false;
-    cleaner->order.is_busy = cleaner->has_news;
     cleaner->round = clean_round_begin(cleaner->store, &cleaner->order, on_round_done, cleaner);
     return true;
 }

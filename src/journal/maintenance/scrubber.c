@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "io/disk_share.h"
 #include "io/process.h"
 #include "journal/journal_private.h"
 
@@ -141,6 +142,9 @@ static void wait_for_turn(Scrubber *scrubber, uint64_t bytes) {
     if (scrubber->next_read_ns < now_ns)
         scrubber->next_read_ns = now_ns;
     scrubber->next_read_ns += cost_ns;
+    const uint64_t turn_ns = disk_share_charge(log_disk_share(scrubber->store->log), now_ns, bytes);
+    if (scrubber->next_read_ns < turn_ns)
+        scrubber->next_read_ns = turn_ns;
     timer_set(scrubber->home, &scrubber->timer, scrubber->next_read_ns);
 }
 

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "journal/raft/replica_hold.h"
 #include "journal/raft/replica_private.h"
 
 /* --- life --- */
@@ -54,6 +55,7 @@ static void replica_free(Replica *replica) {
     consensus_close(replica->engine);
     replica_quiet_done(replica);
     replica_pace_end(replica);
+    replica_hold_end(replica);
     for (size_t i = 0; i < replica->entries.len; i++) {
         shared_unref(replica->entries.at[i].owner);
         mem_free(replica->entries.at[i].proposal);
@@ -113,6 +115,7 @@ void replica_leave(JournalGroup *group) {
     replica_drop_fetch(&replica->reappend_fetch);
     replica_forget_messages(replica, false);
     replica_pace_end(replica);
+    replica_hold_end(replica);
     replica_quiet_done(replica);
     if (replica_is_restarting(replica))
         witness_count_restarting(journal->store->witness, -1);
@@ -373,7 +376,12 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     ASSERT_HOME(journal);
     log_skip_wake(&journal->source, false); /* a commit may now lack only this server's sync */
     Replica *replica = map64_get(&journal->replicas_by_group, group);
-    if (!replica || message->to != replica->id || !replica_accepts(replica, message) ||
+    if (replica && !replica_hold(replica, message, records))
+        replica_take_message(replica, message, records);
+}
+
+void replica_take_message(Replica *replica, const ConsensusMessage *message, Slice records) {
+    if (message->to != replica->id || !replica_accepts(replica, message) ||
         replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
     replica_greet_back(replica, message);
@@ -400,6 +408,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     }
     if (replica_lacks_room(replica, records.len))
         return;
+    if (message->count)
+        replica_hold_note(replica, message, records);
     replica_take_notice(replica, &whole);
     whole.entries = replica->received_entries.at;
     if (replica_is_contradicted(replica, &whole))

@@ -132,8 +132,8 @@ typedef struct ReplicaWire {
     Slice (*name)(void *cookie, uint32_t server);
     /* The round trip to a server; with 0, to the furthest. 0: it is not known. May be NULL. */
     uint64_t (*rtt_ns)(void *cookie, uint32_t server);
-    /* The server is far, and send_bulk reaches it. NULL: none is. */
-    bool (*is_far)(void *cookie, uint32_t server);
+    /* Whether send_bulk reaches the server. NULL: it reaches none. */
+    bool (*has_bulk_lane)(void *cookie, uint32_t server, bool only_if_far);
     /* As send, by a way that holds no other message up. Returns a size, which the wire later gives
      * to journal_on_bulk_taken: when that way has room for more, or the message is lost. */
     size_t (*send_bulk)(void *cookie, uint32_t group, const ConsensusMessage *message,

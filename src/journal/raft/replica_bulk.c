@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "journal/group_share.h"
 #include "journal/raft/replica_private.h"
 
 enum {
@@ -29,9 +30,14 @@ static uint32_t server_of(uint64_t member) {
 
 /* --- distances --- */
 
-bool replica_is_far(const Replica *replica, uint64_t member) {
-    const ReplicaWire *wire = replica->journal->wire;
-    return wire && wire->is_far && wire->is_far(wire->cookie, server_of(member));
+/* The lane costs a copy, and often a hop between workers. */
+bool replica_has_bulk_lane(const Replica *replica, uint64_t member, bool is_bulk) {
+    const Journal *journal = replica->journal;
+    const ReplicaWire *wire = journal->wire;
+    const bool is_in_the_way =
+        is_bulk && disk_share_is_shared(journal_disk_share(journal), journal->home->now_ns);
+    return wire && wire->has_bulk_lane &&
+           wire->has_bulk_lane(wire->cookie, server_of(member), !is_in_the_way);
 }
 
 static uint64_t rtt_to(const Journal *journal, uint32_t server) {

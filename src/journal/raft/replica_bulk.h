@@ -1,4 +1,4 @@
-/* Bulk for servers that are far: snapshots, and the appends for a follower that lags. It takes a
+/* Bulk for other servers: snapshots, and the appends for a follower that lags. It takes a
  * lane of its own, and only as fast as that lane drains. So heartbeats and small appends never wait
  * behind it, and no link overflows.
  *
@@ -18,6 +18,7 @@ typedef struct Replica Replica;
 typedef struct JournalBulk {
     VEC(struct BulkQueue *) queues; /* one for each server that has got bulk */
     size_t lag_bytes;               /* 0: PACE_LAG_BYTES; the simulation sets less */
+    size_t held_bytes;              /* replica_hold.c */
 } JournalBulk;
 
 /* A sender that may have to wait. list_remove(&wait->link) before it is freed. */
@@ -29,7 +30,8 @@ struct BulkWait {
 };
 
 /* replica_bulk.c */
-bool replica_is_far(const Replica *replica, uint64_t member);
+/* A far member always has it. A near one has it for bulk work, while there are small writes. */
+bool replica_has_bulk_lane(const Replica *replica, uint64_t member, bool is_bulk);
 /* The round trip to that member's server; 0: it is not known. */
 uint64_t replica_rtt_ns(const Replica *replica, uint64_t member);
 /* True: the caller may send one message to that member now. Else wait->wake follows. */

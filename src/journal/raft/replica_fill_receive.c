@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "journal/group_share.h"
 #include "journal/maintenance/erase.h"
 #include "journal/raft/replica_private.h"
 
@@ -40,7 +41,7 @@ typedef struct FillReceiver {
     Replica *replica;
     Link link;
     Task task;
-    Timer timer;
+    Timer timer, turn_timer;
     Phase phase;
     unsigned silent_ticks;
     uint64_t offer_index, offer_term;
@@ -62,6 +63,7 @@ typedef struct FillReceiver {
 
 static void on_task(Task *task);
 static void on_tick(Timer *timer);
+static void on_turn(Timer *timer);
 
 static bool needs_fill(const Replica *replica) {
     return replica_is_damaged(replica) || replica->group->fill_index != 0;
@@ -86,6 +88,7 @@ void fill_receiver_want(Replica *replica) {
     receiver->replica = replica;
     task_init(&receiver->task, on_task);
     timer_init(&receiver->timer, on_tick);
+    timer_init(&receiver->turn_timer, on_turn);
     list_push_back(&replica->journal->fills.waiting, &receiver->link);
 }
 
@@ -98,6 +101,7 @@ void fill_receiver_free(Replica *replica) {
     list_remove(&receiver->link);
     task_cancel(&receiver->task);
     timer_cancel(replica->journal->home, &receiver->timer);
+    timer_cancel(replica->journal->home, &receiver->turn_timer);
     for (uint64_t n = receiver->written; n < receiver->received; n++)
         shared_unref(receiver->chunks[n % FILL_WINDOW_CHUNKS_MAX]);
     vec_done(&receiver->members);
@@ -133,6 +137,10 @@ void fill_receiver_wake(Replica *replica) {
     FillReceiver *receiver = replica->fills.receiver;
     if (receiver->phase == PHASE_RECEIVING || receiver->phase == PHASE_INSTALLING)
         worker_run_next_turn(replica->journal->home, &receiver->task);
+}
+
+static void on_turn(Timer *timer) {
+    fill_receiver_wake(CONTAINER_OF(timer, FillReceiver, turn_timer)->replica);
 }
 
 static void set_timer(FillReceiver *receiver) {
@@ -355,6 +363,10 @@ static bool must_wait(const Replica *replica, const Record *chunk) {
 static Status write_chunk(FillReceiver *receiver) {
     JournalGroup *group = receiver->replica->group;
     Shared *raw = receiver->chunks[receiver->written % FILL_WINDOW_CHUNKS_MAX];
+    if (group_share_waits(group)) {
+        timer_set(group->home, &receiver->turn_timer, group->turn_ns);
+        return ERR_BUSY;
+    }
     Record chunk;
     Status status =
         record_parse_trusted(slice_from(shared_bytes(raw), shared_len(raw)), &chunk, &(size_t){0});
@@ -367,6 +379,8 @@ static Status write_chunk(FillReceiver *receiver) {
         status = group->ops->fill ? group->ops->fill->write(group, &chunk) : ERR_CORRUPT;
     if (status != OK)
         return status;
+    if (chunk.type != RECORD_FILL)
+        group_share_charge(receiver->replica->journal, group, shared_len(raw));
     shared_unref(raw);
     receiver->written++;
     return OK;

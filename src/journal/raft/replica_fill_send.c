@@ -144,7 +144,7 @@ static Status make_chunk(FillSender *sender) {
 }
 
 static bool may_send(FillSender *sender) {
-    return !replica_is_far(sender->replica, sender->to) ||
+    return !replica_has_bulk_lane(sender->replica, sender->to, true) ||
            bulk_may_send(sender->replica->journal, sender->to, &sender->wait);
 }
 

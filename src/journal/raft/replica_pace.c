@@ -1,10 +1,12 @@
-/* A far follower that lags is paced: the engine makes an append for it only when the bulk lane has
+/* A follower that lags is paced: the engine makes an append for it only when the bulk lane has
  * room. All its appends take that lane then, so they keep their order.
  *
  * When a follower changes lanes, its next append may overtake earlier ones. It would reject that,
  * and all that follow it for a round trip. So that append repeats what is not acknowledged, which
  * is little at either change. */
 #include "base/mem.h"
+#include "io/clock.h"
+#include "journal/group_share.h"
 #include "journal/raft/replica_private.h"
 
 enum {
@@ -14,6 +16,9 @@ enum {
     PACE_END_DIVISOR = 4,
     /* While the lane is full, the entries of a probe are repeated after so many ticks. */
     REPEAT_TICKS = 30,
+    /* It may have so much unacknowledged, and as much again for each WINDOW_RTT_NS of distance. */
+    WINDOW_BYTES = 4 * 1024 * 1024,
+    WINDOW_RTT_NS = 16 * NS_PER_MS,
 };
 
 typedef struct PacedFollower {
@@ -22,6 +27,7 @@ typedef struct PacedFollower {
     uint64_t to;
     uint64_t last_index; /* ConsensusMessage.index of the last append with entries, */
     unsigned ticks;      /* and the ticks since */
+    uint64_t sent;       /* where the last append has ended */
     bool is_check_due;   /* of whether appends were lost */
 } PacedFollower;
 
@@ -126,12 +132,16 @@ static bool is_ready(const Replica *replica) {
 }
 
 bool replica_pace_append(Replica *replica, ConsensusMessage *append) {
-    if (!replica_is_far(replica, append->to))
-        return false;
     size_t at = find(replica, append->to), lag_bytes = lag_bytes_of(replica->journal);
     bool is_paced = at < replica->paced.len;
     uint64_t acknowledged, last = replica_tail_last(&replica->tail);
+    const bool is_bulk = is_paced || group_share_is_bulk(replica->group) ||
+                         append->index + append->count < replica->committed;
 
+    if (!replica_has_bulk_lane(replica, append->to, is_bulk))
+        return false;
+    if (is_paced)
+        replica->paced.at[at]->sent = append->index + append->count;
     if (append->count == 0 || append->index + append->count > last || !is_ready(replica) ||
         append->term != replica->term || !find_acknowledged(replica, append->to, &acknowledged))
         return is_paced;
@@ -155,14 +165,26 @@ bool replica_pace_append(Replica *replica, ConsensusMessage *append) {
 
 static bool needs_pace(const Replica *replica, uint64_t to) {
     uint64_t acknowledged;
-    return replica_is_far(replica, to) && find_acknowledged(replica, to, &acknowledged) &&
+    return replica_has_bulk_lane(replica, to, true) &&
+           find_acknowledged(replica, to, &acknowledged) &&
            acknowledged < replica_tail_last(&replica->tail);
+}
+
+/* The follower keeps in memory what has to wait for its disk. */
+static bool is_window_full(const Replica *replica, const PacedFollower *follower) {
+    const size_t bytes = WINDOW_BYTES * (1 + replica_rtt_ns(replica, follower->to) / WINDOW_RTT_NS);
+    uint64_t acknowledged;
+    return follower->sent <= replica_tail_last(&replica->tail) &&
+           find_acknowledged(replica, follower->to, &acknowledged) &&
+           acknowledged < follower->sent && reach(replica, acknowledged, follower->sent, bytes);
 }
 
 /* False: the replica has lost its lead, and follower is freed. */
 static bool send_appends(Replica *replica, PacedFollower *follower) {
     bool has_entries = true;
-    while (has_entries && bulk_may_send(replica->journal, follower->to, &follower->wait)) {
+    const bool is_full = is_window_full(replica, follower);
+    while (has_entries && (!is_full || follower->is_check_due) &&
+           bulk_may_send(replica->journal, follower->to, &follower->wait)) {
         bool may_be_empty = follower->is_check_due;
         follower->is_check_due = false;
         if (!replica_called(replica, consensus_send_append(replica->engine, follower->to,

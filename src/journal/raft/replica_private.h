@@ -12,7 +12,8 @@
  * replica_ticks.c    when ticks come, and who waits for its turn
  * replica_quiet.c    the groups that need no ticks
  * replica_send.c     messages to the others, with records
- * replica_bulk.h     those that are large, and for a server that is far
+ * replica_bulk.h     those that are large
+ * replica_hold.h     appends that wait for their turn at the disk
  * replica_urgency.c  which of these can wait
  * replica_slow_disk.c  a disk that is slow, or hangs
  * replica_room.c     a disk that is full
@@ -224,6 +225,7 @@ typedef struct Replica {
     uint64_t state_index;    /* of the last one that was written: older notes do not stand for it */
     MemberList given;        /* of the snapshot that the engine was told of */
     VEC(Filling) filling;
+    struct ReplicaHold *hold;          /* NULL: no append waits for the disk */
     VEC(struct PacedFollower *) paced; /* replica_pace.c */
 
     /* The message that is being received. */

@@ -204,7 +204,7 @@ static bool is_bulk(struct Outbox *outbox, size_t at) {
     if (out->message.type == CONSENSUS_APPEND)
         return replica_pace_append(out->replica, &out->message);
     return (int)out->message.type == MESSAGE_FILL_CHUNK &&
-           replica_is_far(out->replica, out->message.to);
+           replica_has_bulk_lane(out->replica, out->message.to, true);
 }
 
 void replicas_send(Journal *journal) {

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "io/disk_share.h"
 #include "io/path_check.h"
 #include "io/thread.h"
 #include "proto/json_members.h"
@@ -18,6 +19,7 @@
 enum { END_WAIT_MS = 3000, END_POLL_MS = 5 };
 
 struct BackupThread {
+    DiskShare *share; /* a reference: the thread may outlive the store */
     Thread *thread;
     Arena *arena;
     BackupJob job; /* target.to is empty for backup_dir */
@@ -135,16 +137,18 @@ static void back_up_to_dir(BackupThread *thread) {
 static void run(void *cookie) {
     BackupThread *thread = cookie;
 
+    bulk_job_begin((BulkJob){thread->share, BULK_READS, &thread->is_stopped});
     if (thread->job.target.to.len)
         back_up_to_block(thread);
     else
         back_up_to_dir(thread);
+    bulk_job_end();
     if (!atomic_count_get(&thread->is_stopped))
         thread->outcome.saved = backup_status_save(&thread->outcome.status, thread->job.dir);
     atomic_count_publish(&thread->is_over, true);
 }
 
-BackupThread *backup_thread_start(const Options *options, const char *store_dir,
+BackupThread *backup_thread_start(const Options *options, const char *store_dir, DiskShare *share,
                                   const Cipher *cipher, BackupIdentity identity,
                                   const BackupStatus *status) {
     const BackupBlock *block = &options->backup;
@@ -153,6 +157,7 @@ BackupThread *backup_thread_start(const Options *options, const char *store_dir,
 
     thread->identity = identity;
     thread->identity.members = arena_copy(arena, identity.members);
+    thread->share = disk_share_ref(share);
     thread->cipher = cipher_copy(cipher);
     thread->job =
         (BackupJob){.dir = arena_copy(arena, slice_of_text(store_dir)).ptr,
@@ -202,6 +207,7 @@ bool backup_thread_free(BackupThread *thread) {
     buf_done(&thread->outcome.report);
     buf_done(&thread->outcome.previous_target);
     backup_status_done(&thread->outcome.status);
+    disk_share_unref(thread->share);
     cipher_free(thread->cipher);
     arena_free(thread->arena);
     mem_free(thread);

@@ -2,6 +2,7 @@
  * neither logs nor sends mail. So the server can leave it behind if it hangs on a dead mount. */
 #pragma once
 
+#include "io/disk_share.h"
 #include "server/backup/backup_job.h"
 #include "server/backup/backup_status.h"
 #include "server/config/options.h"
@@ -21,7 +22,7 @@ typedef struct BackupOutcome {
 void backup_thread_write_target(Buf *out, const Options *options);
 
 /* If the system has no thread to give, the backup is over at once and has failed. */
-BackupThread *backup_thread_start(const Options *options, const char *store_dir,
+BackupThread *backup_thread_start(const Options *options, const char *store_dir, DiskShare *share,
                                   const Cipher *cipher, BackupIdentity identity,
                                   const BackupStatus *status);
 /* NULL while it runs. Borrowed. */

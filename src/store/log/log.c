@@ -30,6 +30,7 @@ Status log_open_dir(const LogOptions *options, Log **out_log) {
     log->options.dir = log->dir;
     log->log_dir = path_join(log->dir, "log");
     log->bad_dir = path_join(log->dir, "bad");
+    log->share = disk_share_new();
     log->try_lock = try_lock_new();
     log->live = atomic_count_table_new();
     log->dead = atomic_count_table_new();
@@ -107,6 +108,7 @@ void log_close(Log *log) {
     if (log->box)
         mailbox_close(log->box);
     log_cipher_close(log);
+    disk_share_unref(log->share);
     try_lock_free(log->try_lock);
     vec_done(&log->segments);
     vec_done(&log->spares);
@@ -186,13 +188,8 @@ uint64_t log_submitted_bytes(const Log *log) {
     return atomic_count_get(&log->submitted_bytes);
 }
 
-void log_note_small_wait(Log *log, uint64_t now_ns) {
-    atomic_count_set(&log->small_wait_ns, now_ns);
-}
-
-bool log_has_small_waits(const Log *log, uint64_t now_ns) {
-    uint64_t waited_ns = atomic_count_get(&log->small_wait_ns);
-    return waited_ns && now_ns < waited_ns + (uint64_t)LOG_SMALL_WAIT_MS * NS_PER_MS;
+DiskShare *log_disk_share(const Log *log) {
+    return log->share;
 }
 
 bool log_is_full(const Log *log) {

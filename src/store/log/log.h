@@ -114,11 +114,8 @@ struct WriteBatch {
 void log_submit(Log *log, WriteBatch *batch);
 /* Any thread, relaxed: a batch that is submitted now waits until so many bytes are written. */
 uint64_t log_submitted_bytes(const Log *log);
-/* Any thread: a small write has had to wait behind large ones at that time (clock_mono_ns). */
-void log_note_small_wait(Log *log, uint64_t now_ns);
-/* Any thread: whether that was within LOG_SMALL_WAIT_MS. Large writes then yield. */
-enum { LOG_SMALL_WAIT_MS = 2000 };
-bool log_has_small_waits(const Log *log, uint64_t now_ns);
+/* Any thread. The log tells it how long each commit takes (io/disk_share.h). */
+struct DiskShare *log_disk_share(const Log *log);
 
 /* With sync_interval, instead of log_submit: writes batch on the calling worker, which saves both
  * hand-overs. Place and status are set then, done is not called. False, and nothing has happened,

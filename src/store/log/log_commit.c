@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "store/log/log_private.h"
+#include "store/log/log_space.h"
 
 /* Batches taken for one block. */
 typedef struct Commit {
@@ -150,7 +151,7 @@ static void mark_unsure(const Commit *commit) {
 
 static void give_back(Log *log, Commit *commit, Status status) {
     Mail *mail = commit->first;
-    log_count_return(log);
+    log_count_return(log, commit->body_len);
     while (mail) {
         Mail *next = mail->next;
         WriteBatch *batch = (WriteBatch *)mail;
@@ -286,6 +287,8 @@ uint64_t log_last_block(const Log *log) {
 /* After the batches went home: whoever reads this position and then mails a worker finds them
  * applied there. */
 void log_publish_head(Log *log) {
+    disk_share_suspend(log->share,
+                       log_is_tight(log) || log_bytes_used(log) / 3 * 2 > log_size_goal(log));
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
     atomic_count_publish(&log->head, log_position_of(log_head_segment(log)->number, log->offset));
 }

@@ -95,7 +95,13 @@ static void on_job(Worker *here, Mail *mail) {
     (void)here;
     HelperJob *job = (HelperJob *)mail;
     Log *log = job->log;
+    /* With sync_interval the log's syncs would wait behind a paced job. */
+    if (!log->options.sync_interval_ns && (job->kind == JOB_MAKE || job->kind == JOB_WIPE))
+        bulk_job_begin(
+            (BulkJob){log->share, BULK_WRITES,
+                      job->kind == JOB_MAKE ? &log->zeros.is_hurried : &log->is_helper_awaited});
     job_run(job);
+    bulk_job_end();
     job->mail.arrive = job_done;
     mailbox_post(log->box, &job->mail);
 }
@@ -136,7 +142,13 @@ static void drop_jobs(Log *log) {
     }
 }
 
+void log_hurry_helper(Log *log, bool is_hurried) {
+    atomic_count_set(&log->is_helper_awaited, is_hurried);
+    atomic_count_set(&log->zeros.is_hurried, is_hurried);
+}
+
 void log_helper_stop(Log *log) {
+    log_hurry_helper(log, true);
     if (log->helper != NULL) {
         HelperJob *job = mem_zalloc(sizeof *job);
         job->kind = JOB_STOP;
@@ -187,6 +199,7 @@ void log_submit_make(Log *log, Segment spare, DiskZeros zeros) {
     job->kind = JOB_MAKE;
     job->spare = spare;
     job->zeros = zeros;
+    log_hurry_helper(log, false);
     job->path = path_numbered(log->log_dir, "spare.", spare.number, "");
     job_submit(log, job);
 }
@@ -205,5 +218,6 @@ void log_submit_remove(Log *log, Segment spare) {
 }
 
 void log_submit_wipe(Log *log, Segment spare) {
+    log_hurry_helper(log, false);
     submit_clearing(log, JOB_WIPE, spare);
 }

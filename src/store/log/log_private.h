@@ -10,6 +10,7 @@
 #include "base/vec.h"
 #include "io/atomic_count.h"
 #include "io/disk.h"
+#include "io/disk_share.h"
 #include "io/io_memory.h"
 #include "io/thread.h"
 #include "io/try_lock.h"
@@ -149,7 +150,8 @@ struct Log {
     AtomicCount size_goal;       /* 0: none */
     AtomicCount wasteful_bytes;  /* a log of this size is mostly dead; 0: not known */
     AtomicCount submitted_bytes; /* of batches that are not given back yet */
-    AtomicCount small_wait_ns;
+    DiskShare *share;
+    AtomicCount is_helper_awaited; /* commits wait for its job, or the log stops */
     LogCounts counts;
     LogTraces *traces;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
@@ -165,7 +167,7 @@ MUST_CHECK Status log_write_durably(Log *log, const struct iovec *part);
 void log_count_commit(Log *log, const BlockHead *head, uint64_t bytes);
 /* Before submitted_bytes rises, and before it falls. */
 void log_count_submit(Log *log);
-void log_count_return(Log *log);
+void log_count_return(Log *log, uint64_t bytes);
 
 /* Where a new block may go: rolls to the next segment when need does not fit. ERR_FULL: no space
  * for one; ERR_IO: the log has failed. */
@@ -216,6 +218,8 @@ size_t log_hold_count_due(const Log *log);
 
 /* log_helper.c */
 void log_helper_run(void *cookie);
+/* The spare that is coming no longer yields the disk to small writes. */
+void log_hurry_helper(Log *log, bool is_hurried);
 void log_helper_stop(Log *log);
 void log_submit_make(Log *log, Segment spare, DiskZeros zeros);
 void log_submit_remove(Log *log, Segment spare);

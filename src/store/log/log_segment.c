@@ -185,6 +185,7 @@ static int wait_for_spare(Log *log, uint64_t need) {
         if (!log->is_spare_coming && may_try_to_make(log))
             log_ask_for_spare(log, need);
         while (log->is_spare_coming) {
+            log_hurry_helper(log, log->segments.len > 0);
             mailbox_wait(log->box, 0);
             log_take_mail(log);
         }

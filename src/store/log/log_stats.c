@@ -27,9 +27,12 @@ void log_count_submit(Log *log) {
         atomic_count_set(&log->counts.busy_since_ns, clock_mono_ns());
 }
 
-void log_count_return(Log *log) {
-    const uint64_t now_ns = clock_mono_ns();
-    (void)atomic_count_add(&log->counts.busy_ns, busy_for_ns(log, now_ns));
+void log_count_return(Log *log, uint64_t bytes) {
+    const uint64_t now_ns = clock_mono_ns(), took_ns = busy_for_ns(log, now_ns);
+    if (log->is_threaded)
+        disk_share_watch_cpu(log->share, now_ns);
+    disk_share_observe(log->share, now_ns, bytes, took_ns);
+    (void)atomic_count_add(&log->counts.busy_ns, took_ns);
     atomic_count_set(&log->counts.busy_since_ns, now_ns);
 }
 

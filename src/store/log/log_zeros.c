@@ -37,6 +37,8 @@ static void measure_pace(Log *log, uint64_t bytes) {
         return;
     const uint64_t now_ns = clock_mono_ns();
     zeros->was_lap_fast = now_ns - zeros->lap_began_ns < (uint64_t)FAST_LAP_MS * NS_PER_MS;
+    if (zeros->was_lap_fast)
+        atomic_count_set(&zeros->is_hurried, true);
     zeros->lap_began_ns = now_ns;
     zeros->lap_bytes = 0;
 }

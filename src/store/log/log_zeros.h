@@ -13,6 +13,7 @@
 typedef struct LogZeros {
     uint64_t lap_bytes, lap_began_ns; /* the log measures its pace in laps of equal length */
     bool was_lap_fast;
+    AtomicCount is_hurried;     /* any thread: the spare that is being made needs no more zeros */
     uint64_t written_to;        /* in the head: the rest is only allocated */
     unsigned small_until_zeros; /* blocks, since the last large one */
 } LogZeros;

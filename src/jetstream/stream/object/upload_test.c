@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
+#include "io/disk_share.h"
 #include "jetstream/stream/stream_parts.h"
 #include "rig/world.h"
 
@@ -61,7 +62,7 @@ static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
         world_step(STEPS);
         assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1, uploads * PIECE_BYTES);
         world_step(STEPS);
-        world.mono_ns += (uint64_t)LOG_SMALL_WAIT_MS * NS_PER_MS;
+        world.mono_ns += (uint64_t)DISK_SHARED_MS * NS_PER_MS;
     }
 }
 

@@ -1,0 +1,137 @@
+#include "io/bulk_rate.h"
+
+#include "base/arith.h"
+#include "io/clock.h"
+
+enum {
+    FIRST_BYTES_PER_S = 32 << 20,
+    BYTES_PER_S_MIN = 2 << 20,
+    TOLERANCE_NS_MIN = 10 * NS_PER_MS,
+    TOLERANCE_NS_MAX = 500 * NS_PER_MS,
+    /* No job waits longer for its turn, however many there are. */
+    WAIT_NS_MAX = NS_PER_S,
+    /* Less than this is too little to delay anybody, in a request or in a period. */
+    LITTLE_BYTES = 64 * 1024,
+    /* The nth rise in a row adds n parts: slow near a known limit, and fast beyond it. */
+    RISE_PARTS = 512,
+    RISES_MAX = 64,
+    FIRST_RISES = 24,
+    /* A disk that stalls for so long in most periods, and misses the rate, has become slower. */
+    STALL_NS = 50 * NS_PER_MS,
+    SATURATED_PERIODS = 6,
+};
+
+static uint64_t larger(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+BulkRate bulk_rate_initial(void) {
+    return (BulkRate){.bytes_per_s = FIRST_BYTES_PER_S,
+                      .good_bytes_per_s = FIRST_BYTES_PER_S,
+                      .tolerance_ns = TOLERANCE_NS_MIN,
+                      .rises = FIRST_RISES};
+}
+
+/* What a request may take without any bulk work. */
+static uint64_t usual_ns(const BulkRate *rate) {
+    return 2 * rate->base_ns + rate->cpu_wait_ns;
+}
+
+static void on_late(BulkRate *rate) {
+    const uint64_t good = rate->good_bytes_per_s, floor = larger(good / 2, BYTES_PER_S_MIN);
+
+    if (rate->bytes_per_s > floor) {
+        rate->bytes_per_s = larger(rate->bytes_per_s - rate->bytes_per_s / 8, floor);
+        rate->rises = 0;
+    } else {
+        rate->tolerance_ns = smaller(rate->period.slowest_ns, 4 * rate->tolerance_ns);
+        rate->tolerance_ns = smaller(rate->tolerance_ns + rate->tolerance_ns / 2, TOLERANCE_NS_MAX);
+        rate->rises = RISES_MAX;
+    }
+}
+
+static void on_prompt(BulkRate *rate, uint64_t reached) {
+    const uint64_t good = rate->good_bytes_per_s;
+
+    if (!rate->period.has_waited || reached < rate->bytes_per_s / 4)
+        return; /* the rate has not been tried */
+    rate->good_bytes_per_s = larger(good - good / 1024, rate->bytes_per_s);
+    rate->rises += rate->rises < RISES_MAX;
+    rate->bytes_per_s += rate->bytes_per_s / RISE_PARTS * rate->rises;
+}
+
+static void on_slower_disk(BulkRate *rate) {
+    rate->bytes_per_s = larger(rate->bytes_per_s / 4 * 3, BYTES_PER_S_MIN);
+    rate->good_bytes_per_s = rate->bytes_per_s;
+    rate->tolerance_ns = larger(rate->tolerance_ns / 2, TOLERANCE_NS_MIN);
+}
+
+static void decide(BulkRate *rate, uint64_t passed_ns) {
+    const BulkPeriod *period = &rate->period;
+    const uint64_t reached = period->bytes * 1000 / (passed_ns / NS_PER_MS);
+
+    if (period->is_shared && period->slowest_ns > usual_ns(rate) + STALL_NS)
+        rate->saturated += rate->saturated < SATURATED_PERIODS;
+    else
+        rate->saturated -= rate->saturated > 0;
+    if (!period->is_shared) /* a throttle may allow twice its rate for a moment */
+        rate->bytes_per_s = larger(rate->bytes_per_s, reached / 3);
+    else if (rate->saturated == SATURATED_PERIODS && reached < rate->bytes_per_s)
+        on_slower_disk(rate);
+    else if (period->slowest_ns > usual_ns(rate) + rate->tolerance_ns)
+        on_late(rate);
+    else
+        on_prompt(rate, reached);
+}
+
+static void end_period_if_due(BulkRate *rate, uint64_t now_ns) {
+    const BulkPeriod *period = &rate->period;
+    const uint64_t passed_ns = minus_or_zero(now_ns, period->began_ns);
+
+    if (passed_ns < BULK_PERIOD_NS)
+        return;
+    if (period->fastest_ns)
+        rate->base_ns = least_nonzero(period->fastest_ns, rate->base_ns + rate->base_ns / 8);
+    if (period->bytes >= LITTLE_BYTES)
+        decide(rate, passed_ns);
+    rate->tolerance_ns = larger(rate->tolerance_ns - rate->tolerance_ns / 128, TOLERANCE_NS_MIN);
+    rate->cpu_wait_ns = rate->cpu_wait_ns / 8 * 7;
+    rate->period = (BulkPeriod){.began_ns = now_ns};
+}
+
+void bulk_rate_observe(BulkRate *rate, uint64_t now_ns, uint64_t bytes, uint64_t took_ns) {
+    rate->period.slowest_ns = larger(rate->period.slowest_ns, took_ns);
+    if (bytes < LITTLE_BYTES)
+        rate->period.fastest_ns = least_nonzero(rate->period.fastest_ns, took_ns);
+    end_period_if_due(rate, now_ns);
+}
+
+/* A smaller sum consists of short waits, which make no request late. */
+void bulk_rate_observe_cpu(BulkRate *rate, uint64_t waited_ns, uint64_t passed_ns) {
+    if (waited_ns > passed_ns / 3)
+        rate->cpu_wait_ns = larger(rate->cpu_wait_ns, smaller(waited_ns, TOLERANCE_NS_MAX));
+}
+
+uint64_t bulk_rate_charge(BulkRate *rate, uint64_t now_ns, uint64_t bytes, bool is_shared) {
+    end_period_if_due(rate, now_ns);
+    rate->period.bytes += bytes;
+    if (!is_shared)
+        return 0;
+    /* A job that wakes late may make up for it, as far as that delays nobody too much. */
+    const uint64_t from_ns =
+        larger(rate->paid_ns, minus_or_zero(now_ns, usual_ns(rate) + rate->tolerance_ns));
+    rate->paid_ns = smaller(from_ns + bytes * NS_PER_S / rate->bytes_per_s, now_ns + WAIT_NS_MAX);
+    rate->period.is_shared = true;
+    if (rate->paid_ns <= now_ns)
+        return 0;
+    rate->period.has_waited = true;
+    return rate->paid_ns;
+}
+
+uint64_t bulk_rate_queue_bytes(const BulkRate *rate) {
+    return rate->bytes_per_s / 1000 * (2 * usual_ns(rate) / NS_PER_US) / 1000;
+}
