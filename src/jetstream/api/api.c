@@ -121,6 +121,7 @@ void api_free(Api *api) {
     extensions_set_domain(api->js->home->bus, (Slice){0});
     buf_done(&api->domain);
     buf_done(&api->headers);
+    vec_done(&api->account_calls);
     mem_free(ports->at);
     mem_free(ports);
 }
@@ -316,7 +317,9 @@ static void tell_dropped(Api *api) {
 static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Slice presence) {
     size_t len = message->subject.len + message->reply.len + message->headers.len +
                  message->payload.len + client.len + presence.len;
-    ApiCall *call = port->api->calls < API_CALLS_MAX ? mem_try_alloc(sizeof *call + len) : NULL;
+    ApiCall *call = api_has_room(port->api, port->account, API_CALLS_MAX)
+                        ? mem_try_alloc(sizeof *call + len)
+                        : NULL;
 
     if (call) {
         *call = (ApiCall){.home = port->port.home,
@@ -324,7 +327,7 @@ static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Sl
                           .account = port->account,
                           .origin = port->api->relay_origin};
         set_call_bytes(call, message, client, presence);
-        port->api->calls++;
+        api_count_call(port->api, port->account, 1);
     } else {
         port->api->dropped++;
     }

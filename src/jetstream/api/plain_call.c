@@ -27,7 +27,9 @@ static bool is_from_leaf(const Message *message) {
 }
 
 static ApiCall *copy_to_call(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
-    ApiCall *call = port->api->calls < API_CALLS_MAX / 2 ? api_call_new(port, message) : NULL;
+    ApiCall *call = api_has_room(port->api, port->account, API_CALLS_MAX / 2)
+                        ? api_call_new(port, message)
+                        : NULL;
 
     if (call) {
         call->endpoint = endpoint;

@@ -11,13 +11,32 @@
 
 /* The receivers of so long an answer share its memory. Each copy of it would take new pages. */
 enum { SHARED_ANSWER_BYTES_MIN = 64 * 1024 };
+/* Of each account. Calls that other workers hand over can take a worker beyond any limit. */
+enum { CALLS_ASSURED = 64 };
+
+void api_count_call(Api *api, const Account *account, int change) {
+    api->calls += (size_t)change;
+    if (!account)
+        return;
+    while (api->account_calls.len <= account_index(account))
+        vec_push(&api->account_calls, 0);
+    api->account_calls.at[account_index(account)] += (size_t)change;
+}
+
+bool api_has_room(const Api *api, const Account *account, size_t max) {
+    if (api->calls < max)
+        return true;
+    const size_t index = account_index(account);
+    const size_t own = index < api->account_calls.len ? api->account_calls.at[index] : 0;
+    return own < CALLS_ASSURED || api->calls + own * 4 * API_CALLS_MAX / max < 2 * API_CALLS_MAX;
+}
 
 static void free_call(ApiCall *call) {
     ASSERT_HOME(call);
     if (call->endpoint && call->endpoint->on_end)
         call->endpoint->on_end(call);
     if (call->js->api) /* not while closing */
-        call->js->api->calls--;
+        api_count_call(call->js->api, call->account, -1);
     mem_free(call);
 }
 
@@ -137,20 +156,20 @@ ApiCall *api_call_make(Api *api, Account *account, const ApiEndpoint *endpoint, 
         *to[i] = slice_from(at, from[i].len);
         at += from[i].len;
     }
-    api->calls++;
+    api_count_call(api, account, 1);
     return call;
 }
 
 void api_detach(ApiCall *call) {
     ASSERT_HOME(call);
-    call->js->api->calls--;
+    api_count_call(call->js->api, call->account, -1);
 }
 
 void api_attach(ApiCall *call, Worker *here) {
     call->home = here;
     call->js = here->jetstream;
     call->account = bus_account(here->bus, account_index(call->account));
-    call->js->api->calls++;
+    api_count_call(call->js->api, call->account, 1);
 }
 
 /* A request with a config takes 10 to 20 µs, others take a few. */

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "base/vec.h"
 #include "base/wait.h"
 #include "bus/bus.h"
 #include "jetstream/call/api_error.h"
@@ -16,8 +17,8 @@
 #include "proto/json.h"
 
 enum {
-    /* Requests that one worker has taken and not answered: over it, the next ones are dropped, as
-     * nats-server drops them when its queue is full; an advisory tells of it. */
+    /* Requests that one worker has taken and not answered: over it, some are dropped
+     * (api_has_room), as nats-server drops them when its queue is full; an advisory tells of it. */
     API_CALLS_MAX = 10000,
 };
 
@@ -26,6 +27,7 @@ typedef struct Api Api;
 struct Api {
     JetStream *js;
     size_t calls;              /* taken here and not answered */
+    VEC(size_t) account_calls; /* the same by the index of their account */
     uint64_t dropped;          /* beyond API_CALLS_MAX, since the last advisory */
     uint64_t next_advisory_ns; /* mono: none before */
     bool is_closing;           /* nothing is sent any more */
@@ -37,6 +39,11 @@ struct Api {
      * or empty. */
     void (*direct_get)(Api *api, Stream *stream, Slice rest, const Message *message);
 };
+
+void api_count_call(Api *api, const Account *account, int change);
+/* Whether a limit of max calls allows the account another one. Beyond max an account may have a
+ * share of what is left to twice API_CALLS_MAX, so those with the most calls are refused first. */
+bool api_has_room(const Api *api, const Account *account, size_t max);
 
 /* How far a change of a stream has come: the meta leader and the stream's leader may be two
  * servers. On the wire: the values stay. */

@@ -287,14 +287,25 @@ static void a_flood_of_lists_leaves_room_for_other_requests(void **state) {
     assert_non_null(strstr(world_ask("$JS.API.STREAM.NAMES", ""), "\"err_code\":10008"));
 }
 
+static void another_accounts_requests_leave_room(void **state) {
+    JetStream *js = world.all[0]->jetstream;
+    const Account *quiet = bus_account(js->home->bus, 0);
+    assert_ptr_not_equal(quiet, js->system);
+    api_count_call(js->api, js->system, API_CALLS_MAX);
+    assert_false(api_has_room(js->api, js->system, API_CALLS_MAX));
+    assert_true(api_has_room(js->api, quiet, API_CALLS_MAX / 2));
+    assert_non_null(strstr(world_ask("$JS.API.INFO", ""), "account_info_response"));
+    api_count_call(js->api, js->system, -API_CALLS_MAX);
+}
+
 static void requests_beyond_the_limit_are_told_of(void **state) {
     static const char subject[] = "$JS.EVENT.ADVISORY.API.LIMIT_REACHED";
     JetStream *js = world.all[0]->jetstream;
     (void)sub_add(js->system, &world.port, slice_of_text(subject), (Slice){0}, (Slice){0}, false);
-    js->api->calls += API_CALLS_MAX;
+    api_count_call(js->api, bus_account(js->home->bus, 0), API_CALLS_MAX);
     for (unsigned i = 0; i < 3; i++)
         world_tell("$JS.API.INFO", "_INBOX.x", "");
-    js->api->calls -= API_CALLS_MAX;
+    api_count_call(js->api, bus_account(js->home->bus, 0), -API_CALLS_MAX);
     assert_non_null(strstr(world_next(), "\"dropped\":1"));
     world_step(1000);
     world_tell("$JS.API.INFO", "", "");
@@ -314,6 +325,7 @@ int main(void) {
         TEST(a_turn_creates_or_deletes_few_streams),
         TEST(a_turn_answers_few_gets_that_scan),
         TEST(requests_beyond_the_limit_are_told_of),
+        TEST(another_accounts_requests_leave_room),
         TEST(many_narrow_filters_take_no_search),
         TEST(each_kind_of_list_leaves_room_for_others),
         TEST(a_flood_of_lists_leaves_room_for_other_requests),

@@ -127,7 +127,8 @@ void catalog_hold(Catalog *catalog, ApiCall *call) {
     link_init(&held->read.link);
     catalog_limit_wait(catalog, call);
     /* Pulls and gets of all workers gather here, and must leave room for other requests. */
-    if (call->endpoint->flags & API_NO_JSON && catalog->js->api->calls > API_CALLS_MAX / 2)
+    if (call->endpoint->flags & API_NO_JSON &&
+        !api_has_room(catalog->js->api, call->account, API_CALLS_MAX / 2))
         call->held_until_ns = catalog->js->home->now_ns;
     list_push_back(&catalog->held, &held->link);
     list_push_back(stream_bucket(&catalog->held_by_name, call_stream_name(call)), &held->by_name);
