@@ -28,7 +28,8 @@ static void deliver_arrived(Arrival *arrival, Sub *sub) {
     Port *port = sub->port;
     if (port->ops->has_congested_stream && port->ops->has_congested_stream(port, arrival->to)) {
         congestion_report(arrival->account, arrival->from, arrival->to, sub, true);
-    } else if (port->ops->is_congested && port->ops->is_congested(port)) {
+    } else if ((port->ops->is_congested && port->ops->is_congested(port)) ||
+               port_has_slow_receiver(port, arrival->to)) {
         congestion_report(arrival->account, arrival->from, arrival->to, sub,
                           port->ops->kind == PORT_STREAM);
     } else if ((sub->flags & SUB_IMPORT) && service_is_congested(sub, arrival->to, false)) {

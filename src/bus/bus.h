@@ -99,6 +99,8 @@ typedef struct PortOps {
     /* May be NULL: never. The server behind the port has said that a stream of that subject is
      * congested. bus_port_drained tells the end. */
     bool (*has_congested_stream)(Port *port, Slice subject);
+    /* The same for another receiver, which senders treat as is_congested. */
+    bool (*has_slow_receiver)(Port *port, Slice subject);
     /* Optional. Describes the port in traces: members of a JSON object, a comma in front of
      * each. */
     void (*describe)(Port *port, Buf *out);
@@ -293,6 +295,8 @@ bool bus_has_named_interest(Account *account, Slice literal);
 /* Whether one of the local receivers of `literal`, or one that another worker has reported, is
  * congested. */
 bool bus_is_congested(Account *account, Slice literal);
+/* The same without the other servers, on the worker of the account's routes. */
+bool bus_has_slow_receiver_here(Account *account, Slice literal);
 /* The same for streams, here or on another server, and for workers that are behind with their mail.
  * These catch up soon, so a publisher can wait for the end (bus_wait_for_drain). */
 bool bus_is_stream_congested(Account *account, Slice literal);

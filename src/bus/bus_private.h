@@ -132,3 +132,7 @@ static inline bool worker_set_meets(const WorkerSet *a, const WorkerSet *b) {
             return true;
     return false;
 }
+
+static inline bool port_has_slow_receiver(Port *port, Slice subject) {
+    return port->ops->has_slow_receiver && port->ops->has_slow_receiver(port, subject);
+}

@@ -112,7 +112,13 @@ static void forget(Bus *bus, const Port *port, const Sub *only) {
         Sub *sub = map64_get(&report->receivers, (uintptr_t)port);
         if (sub == NULL || (only && sub != only))
             continue;
-        sub->flags &= (uint8_t)~SUB_REPORTED;
+        /* A server drains subject by subject, so its subscription may stay in other reports. */
+        if (!port->ops->has_slow_receiver)
+            sub->flags &= (uint8_t)~SUB_REPORTED;
+        else if (!only && !report->of_stream &&
+                 port_has_slow_receiver(sub->port,
+                                        slice_from(report->key + KEY_HEAD, report->to_len)))
+            continue;
         (void)map64_remove(&report->receivers, (uintptr_t)port);
         if (report->receivers.len > 0)
             continue;

@@ -62,7 +62,11 @@ bool bus_has_other_interest(Account *account, Slice literal, const Port *port) {
     return has_any;
 }
 
-static bool is_sub_congested(const Sub *sub, Slice literal) {
+static bool is_sub_congested(const Sub *sub, Slice literal, bool goes_on) {
+    if (!goes_on && sub->port->ops->kind == PORT_PEER)
+        return false;
+    if (port_has_slow_receiver(sub->port, literal))
+        return true;
     if (sub->port->ops->is_congested)
         return sub->port->ops->is_congested(sub->port);
     return (sub->flags & SUB_IMPORT) && service_is_congested(sub, literal, false);
@@ -70,35 +74,35 @@ static bool is_sub_congested(const Sub *sub, Slice literal) {
 
 /* A group is congested when none of its members can take more, of plain subscriptions one that
  * cannot is enough. Members of a group on other workers are thought to take more. */
-static bool are_congested(const Receivers *receivers, Slice literal) {
+static bool are_congested(const Receivers *receivers, Slice literal, bool goes_on) {
     bool is_group = receivers->queue.len > 0;
     if (is_group && receivers->remote_len)
         return false;
     for (uint32_t i = 0; i < receivers->own_len; i++) {
         const Sub *sub = receivers->own[i];
-        if (sub && is_sub_congested(sub, literal) != is_group)
+        if (sub && is_sub_congested(sub, literal, goes_on) != is_group)
             return !is_group;
     }
     return is_group;
 }
 
 /* Own receivers; adds the workers of the others. */
-static bool is_ref_congested(Ref ref, Slice literal, WorkerSet *workers) {
+static bool is_ref_congested(Ref ref, Slice literal, bool goes_on, WorkerSet *workers) {
     if (ref_kind(ref) == REF_SUB) {
         const Sub *sub = ref_ptr(ref);
-        return !(sub->flags & SUB_GONE) && is_sub_congested(sub, literal);
+        return !(sub->flags & SUB_GONE) && is_sub_congested(sub, literal, goes_on);
     }
     Receivers receivers;
     for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);) {
         for (uint32_t k = 0; k < receivers.remote_len; k++)
             worker_set_add(workers, receivers.remote[k].worker);
-        if (are_congested(&receivers, literal))
+        if (are_congested(&receivers, literal, goes_on))
             return true;
     }
     return false;
 }
 
-bool bus_is_congested(Account *account, Slice literal) {
+static bool is_any_congested(Account *account, Slice literal, bool goes_on) {
     Bus *bus = account->bus;
     ASSERT_HOME(bus);
     WorkerSet workers = {0};
@@ -106,7 +110,7 @@ bool bus_is_congested(Account *account, Slice literal) {
     bool is_congested = false;
     interest_match(&account->interest, literal, &matched);
     for (size_t i = 0; i < matched.len && !is_congested; i++)
-        is_congested = is_ref_congested(matched.at[i], literal, &workers);
+        is_congested = is_ref_congested(matched.at[i], literal, goes_on, &workers);
     matched_done(&matched);
     if (is_congested || worker_set_is_empty(&workers))
         return is_congested;
@@ -115,6 +119,14 @@ bool bus_is_congested(Account *account, Slice literal) {
             return true;
     return congestion_is_known(account, literal, false, &workers) ||
            congestion_is_known(account, literal, true, &workers);
+}
+
+bool bus_is_congested(Account *account, Slice literal) {
+    return is_any_congested(account, literal, true);
+}
+
+bool bus_has_slow_receiver_here(Account *account, Slice literal) {
+    return is_any_congested(account, literal, false);
 }
 
 static bool leads_to_congested_stream(const Sub *sub, Slice literal) {
@@ -133,7 +145,8 @@ static bool has_congested_stream(Ref ref, Slice literal, bool goes_on, WorkerSet
             const Sub *sub = receivers.own[k];
             if (sub && goes_on && leads_to_congested_stream(sub, literal))
                 return true;
-            if (sub && sub->port->ops->kind == PORT_STREAM && is_sub_congested(sub, literal))
+            if (sub && sub->port->ops->kind == PORT_STREAM &&
+                is_sub_congested(sub, literal, goes_on))
                 return true;
         }
     }

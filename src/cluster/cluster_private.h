@@ -126,6 +126,7 @@ typedef struct LinkSetup {
     Slice via;          /* as in Hello */
     uint64_t peer_jetstream_id;
     uint16_t port;
+    bool takes_slow_receivers;
     bool takes_congestion, takes_reroutes, takes_withdrawals, takes_generations, takes_raft_lanes;
     bool takes_authors;
     bool is_dialled;

@@ -24,6 +24,7 @@ static const JsonField hello_fields[] = {
     FLAG(generations),
     FLAG(authors),
     FLAG(raft_lanes),
+    FLAG(slow_receivers),
     FLAG(checks_extensions),
     TEXT(compression),
     FIELD(jetstream_id, JSON_UINT),

@@ -35,6 +35,7 @@ typedef struct Hello {
     bool withdrawals;       /* and FRAME_WITHDRAWAL */
     bool generations;       /* and FRAME_GENERATION, FRAME_SYNC and FRAME_SYNCED */
     bool authors;           /* and FRAME_AUTHOR, and the author of a FRAME_CALL */
+    bool slow_receivers;    /* and FRAME_SLOW_RECEIVER */
     bool raft_lanes;        /* it accepts LANE_RAFT and LANE_BULK */
     bool checks_extensions; /* by the permissions of its clients (bus/extensions.h) */
     Slice compression;      /* its mode for lanes; empty: it cannot compress */

@@ -41,6 +41,10 @@ bool link_is_control(const PeerLink *link) {
     return link->setup->lane == LANE_CONTROL;
 }
 
+bool link_takes_slow_receivers(const PeerLink *link) {
+    return link->setup->takes_slow_receivers;
+}
+
 bool link_takes_congestion(const PeerLink *link) {
     return link->setup->takes_congestion;
 }

@@ -135,6 +135,7 @@ bool link_is_control(const PeerLink *link);
 unsigned link_lane(const PeerLink *link);
 /* The other server understands FRAME_CONGESTION; older releases do not. */
 bool link_takes_congestion(const PeerLink *link);
+bool link_takes_slow_receivers(const PeerLink *link); /* FRAME_SLOW_RECEIVER */
 /* The same for FRAME_REROUTED. */
 bool link_takes_reroutes(const PeerLink *link);
 /* The same for FRAME_WITHDRAWAL. */

@@ -6,6 +6,8 @@
  *
  * They also wait for the lane to a far server, or an upload would fill it at the speed of its
  * client.
+ *
+ * Consumers wait for a slow receiver in the same way, by a second list.
  */
 #include "cluster/peer_private.h"
 #include "jetstream/call/jetstream_root.h"
@@ -20,6 +22,12 @@ static size_t find(const PeerSubjects *subjects, Slice subject) {
 
 static bool covers(const PeerSubjects *subjects, Slice subject) {
     return subjects->len == PEER_CONGESTED_SUBJECTS_MAX || find(subjects, subject) < subjects->len;
+}
+
+static bool may_add(const PeerSubjects *subjects, FrameType type, Slice subject) {
+    const size_t max =
+        type == FRAME_CONGESTION ? PEER_CONGESTED_SUBJECTS_MAX : PEER_SLOW_SUBJECTS_MAX;
+    return subjects->len < max && find(subjects, subject) == subjects->len;
 }
 
 static void add(PeerSubjects *subjects, Slice subject) {
@@ -41,49 +49,69 @@ void peer_congestion_done(PeerPort *peer) {
     bus_cancel_wait(&peer->stream_wait);
     clear(&peer->congested_here);
     clear(&peer->congested_there);
+    clear(&peer->slow_here);
+    clear(&peer->slow_there);
 }
 
 /* ---- as the server of the stream ---- */
 
-static void tell(const PeerPort *peer, Slice subject, bool is_congested) {
+static void tell(const PeerPort *peer, FrameType type, Slice subject, bool is_congested) {
     const CongestionFrame frame = {peer->number, is_congested, subject};
     PeerLink *link = peer->lane->link;
-    char *to = link_reserve(link, FRAME_CONGESTION, congestion_frame_room(&frame));
+    char *to = link_reserve(link, type, congestion_frame_room(&frame));
     link_commit(link, (size_t)(congestion_frame_write(to, &frame) - to));
+}
+
+static void tell_drained(PeerPort *peer, FrameType type, PeerSubjects *subjects,
+                         bool (*is_congested)(Account *account, Slice subject)) {
+    for (size_t i = subjects->len; i-- > 0;) {
+        if (is_congested(peer->account->account, subjects->at[i]))
+            continue;
+        tell(peer, type, subjects->at[i], false);
+        remove_at(subjects, i);
+    }
+    if (subjects->len)
+        bus_wait_for_drain(peer->port.home->bus, &peer->stream_wait);
 }
 
 static void on_drained(DrainWait *wait) {
     PeerPort *peer = CONTAINER_OF(wait, PeerPort, stream_wait);
-    PeerSubjects *subjects = &peer->congested_here;
-    for (size_t i = subjects->len; i-- > 0;) {
-        if (bus_is_stream_congested(peer->account->account, subjects->at[i]))
-            continue;
-        tell(peer, subjects->at[i], false);
-        remove_at(subjects, i);
-    }
-    if (subjects->len)
-        bus_wait_for_drain(peer->port.home->bus, wait);
+    tell_drained(peer, FRAME_CONGESTION, &peer->congested_here, bus_is_stream_congested);
+    tell_drained(peer, FRAME_SLOW_RECEIVER, &peer->slow_here, bus_has_slow_receiver_here);
+}
+
+static void tell_congested(PeerPort *peer, FrameType type, PeerSubjects *subjects, Slice subject) {
+    add(subjects, subject);
+    tell(peer, type, subject, true);
+    peer->stream_wait.drained = on_drained;
+    bus_wait_for_drain(peer->port.home->bus, &peer->stream_wait);
 }
 
 /* A link mixes publishers: a fixed stride could always hit those of other subjects. */
-void peer_check_congestion(PeerPort *peer, Slice subject) {
-    Worker *home = peer->port.home;
-    peer->lane->unchecked_bytes = rand_below(&home->rand, PEER_BYTES_PER_CHECK / 2);
-    if (!link_takes_congestion(peer->lane->link) || covers(&peer->congested_here, subject) ||
-        !bus_is_congested_here(peer->account->account, subject))
-        return;
-    add(&peer->congested_here, subject);
-    tell(peer, subject, true);
-    peer->stream_wait.drained = on_drained;
-    bus_wait_for_drain(home->bus, &peer->stream_wait);
+void peer_check_congestion(PeerPort *peer, Slice subject, Slice reply) {
+    Account *account = peer->account->account;
+    const PeerLink *link = peer->lane->link;
+    peer->lane->unchecked_bytes = rand_below(&peer->port.home->rand, PEER_BYTES_PER_CHECK / 2);
+    if (link_takes_congestion(link) && may_add(&peer->congested_here, FRAME_CONGESTION, subject) &&
+        bus_is_congested_here(account, subject))
+        tell_congested(peer, FRAME_CONGESTION, &peer->congested_here, subject);
+    if (link_takes_slow_receivers(link) && slice_starts_with(reply, LIT("$JS.ACK.")) &&
+        may_add(&peer->slow_here, FRAME_SLOW_RECEIVER, subject) &&
+        bus_has_slow_receiver_here(account, subject))
+        tell_congested(peer, FRAME_SLOW_RECEIVER, &peer->slow_here, subject);
 }
 
 /* ---- as the server of the publishers ---- */
 
-void peer_on_congestion(PeerPort *peer, const CongestionFrame *frame) {
-    PeerSubjects *subjects = &peer->congested_there;
+bool peer_has_slow_receiver(Port *port, Slice subject) {
+    const PeerSubjects *subjects = &CONTAINER_OF(port, PeerPort, port)->slow_there;
+    return find(subjects, subject) < subjects->len;
+}
+
+void peer_on_congestion(PeerPort *peer, FrameType type, const CongestionFrame *frame) {
+    PeerSubjects *subjects = type == FRAME_CONGESTION ? &peer->congested_there : &peer->slow_there;
     size_t at = find(subjects, frame->subject);
-    if (frame->is_congested && !covers(subjects, frame->subject)) {
+    if (frame->is_congested && may_add(subjects, type, frame->subject)) {
         add(subjects, frame->subject);
     } else if (!frame->is_congested && at < subjects->len) {
         remove_at(subjects, at);

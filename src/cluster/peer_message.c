@@ -36,8 +36,9 @@ static const Rights rights = {.is_unrestricted = is_unrestricted, .is_unchecked 
 #define OPS_OF(gateway_)                                                                           \
     {                                                                                              \
         .kind = PORT_PEER, .is_congested = is_congested,                                           \
-        .has_congested_stream = peer_has_congested_stream, .describe = describe,                   \
-        .identify = identify, .forward = forward, .objection = objection, .origin = origin_of,     \
+        .has_congested_stream = peer_has_congested_stream,                                         \
+        .has_slow_receiver = peer_has_slow_receiver, .describe = describe, .identify = identify,   \
+        .forward = forward, .objection = objection, .origin = origin_of,                           \
         .ring_distance = ring_distance, .rights = &rights, .gateway = (gateway_)                   \
     }
 const PortOps PEER_PORT_OPS[LINK_KINDS] = {
@@ -314,7 +315,7 @@ static bool take_message(PeerLane *lane, Slice body, Shared *owner, unsigned rer
         publish(peer, &frame, owner, reroutes);
     lane->unchecked_bytes += body.len + PEER_CHECK_BYTES_PER_MESSAGE;
     if (__builtin_expect(lane->unchecked_bytes >= PEER_BYTES_PER_CHECK, 0))
-        peer_check_congestion(peer, frame.to);
+        peer_check_congestion(peer, frame.to, frame.reply);
     return true;
 }
 

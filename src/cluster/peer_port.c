@@ -329,12 +329,12 @@ static bool take_interest(PeerLane *lane, FrameType type, Slice body) {
     return peer != NULL;
 }
 
-static bool take_congestion(const PeerLane *lane, Slice body) {
+static bool take_congestion(const PeerLane *lane, FrameType type, Slice body) {
     CongestionFrame frame;
     PeerPort *peer =
         congestion_frame_read(body, &frame) == OK ? port_at(lane, frame.account) : NULL;
     if (peer)
-        peer_on_congestion(peer, &frame);
+        peer_on_congestion(peer, type, &frame);
     return peer != NULL;
 }
 
@@ -357,7 +357,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         is_good = take_interest(lane, type, body);
         break;
     case FRAME_CONGESTION:
-        is_good = take_congestion(lane, body);
+    case FRAME_SLOW_RECEIVER:
+        is_good = take_congestion(lane, type, body);
         break;
     case FRAME_GENERATION:
     case FRAME_SYNC:

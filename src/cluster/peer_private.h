@@ -17,10 +17,11 @@ enum {
     FRAME_REROUTED,   /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
     FRAME_WITHDRAWAL, /* as FRAME_INTEREST, without members: peer_withdrawal.c */
     /* Each has one u64, a generation (peer_generation.c): */
-    FRAME_GENERATION, /* that of the messages that follow */
-    FRAME_SYNC,       /* the receiver raises its workers to it */
-    FRAME_SYNCED,     /* the answer, in order: the highest of its workers */
-    FRAME_AUTHOR,     /* of the messages that follow: u8 AuthorKind | name */
+    FRAME_GENERATION,    /* that of the messages that follow */
+    FRAME_SYNC,          /* the receiver raises its workers to it */
+    FRAME_SYNCED,        /* the answer, in order: the highest of its workers */
+    FRAME_AUTHOR,        /* of the messages that follow: u8 AuthorKind | name */
+    FRAME_SLOW_RECEIVER, /* as FRAME_CONGESTION, for the deliveries of consumers */
 };
 
 enum {
@@ -37,6 +38,8 @@ enum {
     PEER_CHECK_BYTES_PER_MESSAGE = 1024,
     /* With so many congested subjects of an account, all publishers to that server wait. */
     PEER_CONGESTED_SUBJECTS_MAX = 64,
+    /* Consumers do not wait for further slow receivers of an account. */
+    PEER_SLOW_SUBJECTS_MAX = 256,
 };
 
 typedef struct PeerLane PeerLane;
@@ -55,7 +58,8 @@ typedef struct PeerPort {
     uint32_t walk_at;
     VEC(Sub *) left; /* once its link is down: the subscriptions to remove */
     PeerSubjects congested_here, congested_there; /* see peer_congestion.c */
-    DrainWait stream_wait;                        /* for the end of congested_here */
+    PeerSubjects slow_here, slow_there;
+    DrainWait stream_wait; /* for the end of congested_here and slow_here */
 } PeerPort;
 
 /* Zeroed, it is the server. */
@@ -123,8 +127,9 @@ bool peer_on_author(PeerLane *lane, Slice body);
 
 /* peer_congestion.c */
 /* After a message from peer: tells it to pause its publishers if subject is congested here. */
-void peer_check_congestion(PeerPort *peer, Slice subject);
-void peer_on_congestion(PeerPort *peer, const CongestionFrame *frame);
+void peer_check_congestion(PeerPort *peer, Slice subject, Slice reply);
+void peer_on_congestion(PeerPort *peer, FrameType type, const CongestionFrame *frame);
+bool peer_has_slow_receiver(Port *port, Slice subject);
 bool peer_has_congested_stream(Port *port, Slice subject);
 /* Forgets the congested subjects of both sides. Idempotent. */
 void peer_congestion_done(PeerPort *peer);

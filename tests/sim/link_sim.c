@@ -469,6 +469,10 @@ bool link_is_control(const PeerLink *link) {
     return link->lane == CONTROL;
 }
 
+bool link_takes_slow_receivers(const PeerLink *link) {
+    return link_takes_congestion(link);
+}
+
 bool link_takes_congestion(const PeerLink *link) {
     return true;
 }
