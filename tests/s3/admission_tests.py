@@ -13,6 +13,7 @@ import shlex
 import signal
 import socket
 import ssl
+import subprocess
 import tempfile
 import time
 from collections import Counter
@@ -21,6 +22,7 @@ from pathlib import Path
 from certs import Certs
 from deployments import ACCOUNTS, MIB, USER, Response, Skip, running
 from http_tests import Raw, head
+from policy_tests import PUBLIC, fill
 from port_tests import text_of
 from run import test
 from server import HANG_S, until
@@ -261,3 +263,36 @@ def memory_streams_leave_less_room_for_transfers(context):
             assert b"error" not in wire.request("M", NOISE).data
         assert servers.request("PUT", "/b12").status == 200
         assert metric(servers[0], "reservable_bytes") <= before - 10 * len(NOISE)
+
+
+def statuses_of_a_crowd(servers, send, target, at):
+    """The server finds all requests at once."""
+    servers[at].signal(signal.SIGSTOP)
+    links = [send(head("GET", target), at) for _ in range(250)]
+    servers[at].signal(signal.SIGCONT)
+    return Counter(response_of(link).status for link in links)
+
+
+def bytes_received(member):
+    sockets = subprocess.run(["ss", "-tinpOH"], capture_output=True, text=True, check=True).stdout
+    return sum(map(int, re.findall(rf"pid={member.process.pid},.* bytes_received:(\d+)", sockets)))
+
+
+@test()
+def a_crowd_of_visitors_costs_little(context):
+    with capped(context) as (servers, send):
+        s3 = fill(servers, "b12")
+        rule = {"Status": "Enabled", "Expiration": {"Days": 9}}
+        rules = [rule | {"ID": random.randbytes(16).hex(), "Filter": {"Prefix": f"{n}/"}} for n in range(1000)]
+        s3.put_bucket_lifecycle_configuration(Bucket="b12", LifecycleConfiguration={"Rules": rules})
+        at = servers.leader("b12") + 1
+        before = bytes_received(servers[at])
+        assert statuses_of_a_crowd(servers, send, "/b12/pub/a", at) == {403: 250}
+        for _ in range(50):
+            assert servers.request("GET", "/b12/pub/a", at=at, key=None).status == 403
+        assert bytes_received(servers[at]) - before < MIB
+
+        s3.put_bucket_policy(Bucket="b12", Policy=PUBLIC)
+        assert statuses_of_a_crowd(servers, send, "/b12/pub/a", at) == {200: 250}
+        s3.put_object(Bucket="b12", Key="pub/large", Body=NOISE)
+        assert servers.request("GET", "/b12/pub/large", at=at, key=None).body == NOISE

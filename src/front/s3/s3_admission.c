@@ -197,7 +197,10 @@ static bool reserve_for_head(S3Request *request) {
         slice_starts_with(slice_of_text(request->operation->name), LIT("List")))
         return try_reserve(connection, LISTING_BYTES, SHARE_ALL);
     if (request->method == S3_GET)
-        return try_reserve(connection, OBJECT_NARROW_BYTES, SHARE_ALL);
+        return try_reserve(connection,
+                           request->access.is_anonymous ? OBJECT_ANONYMOUS_OPEN_BYTES
+                                                        : OBJECT_NARROW_BYTES,
+                           SHARE_ALL);
     if (s3_header(request, LIT("x-amz-copy-source")))
         return try_reserve(connection, COPY_BYTES, SHARE_UPLOAD);
     if (request->method == S3_POST && s3_parameter(request, LIT("uploadId")))

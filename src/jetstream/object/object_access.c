@@ -8,8 +8,6 @@
 #include "jetstream/client/requests.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/versioning.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
 
@@ -185,18 +183,11 @@ bool object_needs_rules(const ObjectAccess *access, ObjectRight right, Slice nam
     return !has_rules(access) && !object_would_be_permitted(access, right, name);
 }
 
-static ObjectResult read_rules(ObjectAccess *access, Slice body, Arena *arena) {
-    int64_t created_ns;
-    StreamConfig *config;
-
-    if (!packed_read_i64(&body, &created_ns) || stream_config_parse_stored(body, &config) != OK)
-        return (ObjectResult){OBJECT_CORRUPT, LIT("The bucket's config is not understood.")};
+static void read_rules(ObjectAccess *access, const StreamConfig *config, Arena *arena) {
     access->rules.allows_direct = config->allow_direct;
     access->rules.keeps_versions = versioning_of(config) == VERSIONING_ENABLED;
     access->rules.policy = bucket_policy_load(s3_metadata_get(config, S3_POLICY_KEY),
                                               account_name(access->account), access->bucket, arena);
-    stream_config_free(config);
-    return (ObjectResult){OBJECT_OK};
 }
 
 /* Such a user is told what is wrong with the bucket, like any other reader. */
@@ -207,12 +198,12 @@ static bool needs_only_allow_direct(const RulesFetch *fetch) {
     return object_would_be_permitted(&access, fetch->right, (Slice){0});
 }
 
-static void on_config(ObjectCall *call, ObjectResult result, const ObjectMessage *answer) {
-    RulesFetch *fetch = CONTAINER_OF(call, RulesFetch, call);
+static void on_config(RulesWait *wait, ObjectResult result, const StreamConfig *config) {
+    RulesFetch *fetch = CONTAINER_OF(wait, RulesFetch, wait);
 
     fetch->access.rules = (BucketRules){.bucket = fetch->access.bucket};
     if (result.status == OBJECT_OK)
-        result = read_rules(&fetch->access, answer->body, fetch->arena);
+        read_rules(&fetch->access, config, fetch->arena);
     else if ((result.status == OBJECT_NO_BUCKET || result.status == OBJECT_UNSUPPORTED) &&
              !needs_only_allow_direct(fetch))
         result = (ObjectResult){OBJECT_OK};
@@ -224,6 +215,6 @@ void object_fetch_rules(RulesFetch *fetch, const ObjectAccess *access, ObjectRig
     fetch->access = *access;
     fetch->right = right;
     fetch->arena = arena;
-    fetch->call.done = on_config;
-    object_call_send(&fetch->call, access, &BUCKET_VERB, &(ObjectMessage){0});
+    fetch->wait.done = on_config;
+    rules_wait_begin(&fetch->wait, access);
 }

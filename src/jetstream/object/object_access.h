@@ -2,18 +2,18 @@
  * leader for each request, so a change holds from the next request on. */
 #pragma once
 
-#include "jetstream/object/object_call.h"
+#include "jetstream/object/bucket/rules_call.h"
 
 /* The user's own rights are not enough, and access lacks the rules of its bucket. */
 bool object_needs_rules(const ObjectAccess *access, ObjectRight right, Slice name);
 
-/* Embedded in its owner, who sets done, and cancels call to end it early. */
+/* Embedded in its owner, who sets done, and cancels wait to end it early. */
 typedef struct RulesFetch RulesFetch;
 struct RulesFetch {
     /* With OBJECT_OK, access.rules is the result. A missing bucket has rules that allow nothing, so
      * a user without rights does not learn which buckets exist. */
     void (*done)(RulesFetch *fetch, ObjectResult result);
-    ObjectCall call;
+    RulesWait wait;
     ObjectAccess access;
     ObjectRight right;
     Arena *arena;

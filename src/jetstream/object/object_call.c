@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/object/bucket/rules_call.h"
 #include "jetstream/object/call_admission.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_memory.h"
@@ -375,6 +376,7 @@ void object_service_done(JetStream *js) {
 
     if (!calls)
         return;
+    rules_calls_done(&calls->rules);
     js->objects = NULL;
     object_remote_done(calls);
     for (Link *link;

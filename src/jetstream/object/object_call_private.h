@@ -70,6 +70,7 @@ typedef struct ObjectCalls {
     List due, pausing; /* OpenCall: those to be tried in this turn, and after a pause */
     Task task;
     Timer pause_timer;
+    Map rules; /* bucket/rules_call.c */
     /* object_remote.c */
     List lanes;
     Map64 passed; /* Attempt.id -> OpenCall */

@@ -8,6 +8,8 @@
 #include <stdint.h>
 
 enum { OBJECT_NARROW_BYTES = 256 * 1024 };
+/* A reader without a login asks for no more before it knows the size, so that many fit. */
+enum { OBJECT_ANONYMOUS_OPEN_BYTES = 16 * 1024 };
 
 /* Each is short from its size on. They are separate so that stalled readers slow no writer. */
 typedef enum ObjectPool {

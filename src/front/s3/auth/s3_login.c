@@ -556,6 +556,7 @@ static Step admit_anonymous(S3Login *login) {
     Buf why = {0};
     Step step = STEP_REFUSED;
 
+    request->access.is_anonymous = true;
     if (access_key_admit_account(credentials_of(request), account_name(account), &why) !=
         AUTH_GRANTED) {
         step = refuse(login, s3_fault(S3_AccessDenied, NULL), buf_text(&why));
@@ -564,7 +565,6 @@ static Step admit_anonymous(S3Login *login) {
         login->user =
             copy_user(login, &(AuthUser){.name = LIT(""), .account = account_index(account)});
         login->attempt.is_unprotected = false;
-        request->access.is_anonymous = true;
         request->access.rules = login->rules.access.rules;
         step = join_account(login, &(KeyHolder){0});
     }
@@ -680,7 +680,7 @@ void s3_login_check_form(S3Request *request, ObjectPairs fields, S3LoginDone *do
 
 void s3_login_resume(S3Connection *connection) {
     if (connection->login && connection->login->attempt.request &&
-        !connection->login->rules.call.open)
+        !rules_wait_is_open(&connection->login->rules.wait))
         pump(connection->login, S3_NO_FAULT);
 }
 
@@ -688,7 +688,7 @@ void s3_login_end(S3Login *login) {
     if (!login)
         return;
     wait_cancel(&login->confirmation);
-    object_call_cancel(&login->rules.call);
+    rules_wait_cancel(&login->rules.wait);
     key_guard_stop(&login->guard);
     login->attempt = (Attempt){0};
 }

@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/stream_list.h"
+#include "jetstream/config/s3_metadata.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/object/bucket/bucket_info.h"
@@ -20,10 +21,16 @@ static void answer_and_free(ApiCall *call, Buf *body) {
 
 static void run_bucket(ApiCall *call, Stream *stream, const ObjectMessage *request) {
     Buf body = {0};
+    StreamConfig config = *stream->config;
+    MetaPair rules[] = {{S3_POLICY_KEY, s3_metadata_get(&config, S3_POLICY_KEY)},
+                        {S3_VERSIONING_KEY, s3_metadata_get(&config, S3_VERSIONING_KEY)}};
 
-    (void)request;
+    if (slice_equal(request->body, BUCKET_ONLY_RULES)) {
+        config.metadata = rules;
+        config.metadata_count = sizeof rules / sizeof *rules;
+    }
     packed_write_i64(&body, stream->created_ns);
-    stream_config_write(&body, stream->config, false);
+    stream_config_write(&body, &config, false);
     answer_and_free(call, &body);
 }
 

@@ -10,6 +10,8 @@
 #include "jetstream/object/object_call.h"
 
 extern const ObjectVerb BUCKET_VERB;
+/* As its request: of the metadata only the policy and versioning. Older leaders send it all. */
+#define BUCKET_ONLY_RULES LIT("rules")
 /* The account's buckets behind that one, by name. */
 extern const ObjectVerb BUCKETS_VERB;
 /* Of the meta leader, for the deadline of a request. Needs RECOVERY_LEVEL. */

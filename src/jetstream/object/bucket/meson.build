@@ -4,6 +4,7 @@ jetstream_sources += files(
   'bucket_verbs.c',
   'description_order.c',
   'list_walk.c',
+  'rules_call.c',
   'name_view.c',
   'object_list.c',
   'stream_request.c',

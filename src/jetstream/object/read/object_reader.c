@@ -296,8 +296,10 @@ static void run_task(Task *task) {
 static uint64_t wanted_with_open(const ObjectReader *reader) {
     JetStream *js = reader->access.js;
     const Slice stream = bucket_object_stream(reader->home->turn, reader->access.bucket);
-    const uint64_t wanted = reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length;
+    uint64_t wanted = reader->range.kind == RANGE_PART ? UINT64_MAX : reader->range.length;
 
+    if (reader->access.is_anonymous && wanted > OBJECT_ANONYMOUS_OPEN_BYTES)
+        wanted = OBJECT_ANONYMOUS_OPEN_BYTES;
     return wanted && read_route_is_open(js, jetstream_find(js, reader->access.account, stream))
                ? 1
                : wanted;
@@ -468,7 +470,7 @@ void object_reader_free(ObjectReader *reader) {
     const bool may_have_pin =
         reader->state == READER_FETCHING || (reader->call.open && reader->range.kind != RANGE_NONE);
     object_call_cancel(&reader->call);
-    object_call_cancel(&reader->rules.call);
+    rules_wait_cancel(&reader->rules.wait);
     task_cancel(&reader->task);
     if (may_have_pin)
         stop_fetching(reader, (ObjectResult){0});
