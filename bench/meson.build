@@ -8,7 +8,9 @@ executable(
     'load/options.c', 'load/pubsub.c', 'load/requests.c', 'load/scale.c', 'load/scan.c', 'load/store.c',
     'load/watch.c',
   ),
+  dependencies: openssl,
   c_args: '-Wno-conversion', # its statistics mix counts and doubles throughout
   build_by_default: false,
   install: false,
 )
+shared_library('slow_disk', 'slow_disk.c', gnu_symbol_visibility: 'default', build_by_default: false, install: false)

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
+
+#include <openssl/ssl.h>
 
 #include "measure.h"
 #include "options.h"
@@ -42,17 +45,49 @@ void conn_close(Conn *c) {
 }
 
 void conn_free(Conn *c) {
+    SSL_free(c->tls);
     free(c->in);
     free(c->out);
     free(c->batch);
     free(c);
 }
 
+/* The handshake blocks. */
+static void start_tls(Conn *c) {
+    static SSL_CTX *context;
+    if (!context)
+        context = SSL_CTX_new(TLS_client_method());
+    c->tls = SSL_new(context);
+    fcntl(c->fd, F_SETFL, 0);
+    if (!c->tls || !SSL_set_fd(c->tls, c->fd) || SSL_connect(c->tls) != 1)
+        die("the TLS handshake of connection %d has failed", c->idx);
+    fcntl(c->fd, F_SETFL, O_NONBLOCK);
+    SSL_set_mode(c->tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+}
+
+/* Makes it look like the result of a system call. */
+static ssize_t tls_result(const Conn *c, int result) {
+    if (result > 0)
+        return result;
+    const int why = SSL_get_error(c->tls, result);
+    errno = why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE ? EAGAIN : ECONNRESET;
+    return -1;
+}
+
+static ssize_t send_some(Conn *c, const char *from, uint32_t len) {
+    return c->tls ? tls_result(c, SSL_write(c->tls, from, len))
+                  : send(c->fd, from, len, MSG_NOSIGNAL);
+}
+
+static ssize_t receive_some(Conn *c, char *to, uint32_t len) {
+    return c->tls ? tls_result(c, SSL_read(c->tls, to, len)) : recv(c->fd, to, len, 0);
+}
+
 static void conn_flush(Conn *c) {
     if (c->state == CLOSED || c->state == CONNECTING)
         return;
     while (c->out_start < c->out_end) {
-        ssize_t r = send(c->fd, c->out + c->out_start, c->out_end - c->out_start, MSG_NOSIGNAL);
+        ssize_t r = send_some(c, c->out + c->out_start, c->out_end - c->out_start);
         if (r < 0) {
             if (errno == EAGAIN) {
                 arm(c, true);
@@ -68,8 +103,7 @@ static void conn_flush(Conn *c) {
     }
     c->out_start = c->out_end = 0;
     while (c->batch_start < c->batch_end) {
-        ssize_t r =
-            send(c->fd, c->batch + c->batch_start, c->batch_end - c->batch_start, MSG_NOSIGNAL);
+        ssize_t r = send_some(c, c->batch + c->batch_start, c->batch_end - c->batch_start);
         if (r < 0) {
             if (errno == EAGAIN) {
                 arm(c, true);
@@ -234,6 +268,20 @@ static bool parse_message(Conn *c, char *p, char *nl, char *end) {
     return true;
 }
 
+static void log_in(Conn *c) {
+    char login[512] = "";
+    if (options.tls)
+        start_tls(c);
+    if (options.user && options.password)
+        snprintf(login, sizeof login, ",\"user\":\"%s\",\"pass\":\"%s\"", options.user,
+                 options.password);
+    conn_write_text(c, "CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"c\","
+                       "\"version\":\"1.0.0\",\"protocol\":1,\"echo\":true,\"headers\":true,"
+                       "\"no_responders\":true");
+    conn_write_text(c, login);
+    conn_write_text(c, "}\r\nPING\r\n");
+}
+
 static void parse(Conn *c) {
     while (c->in_start < c->in_end) {
         char *p = c->in + c->in_start, *end = c->in + c->in_end, *nl = memchr(p, '\n', end - p);
@@ -260,10 +308,7 @@ static void parse(Conn *c) {
         else if (!memcmp(p, "INFO", 4)) {
             if (c->state <= AWAITS_INFO) {
                 c->state = AWAITS_PONG;
-                conn_write_text(c, "CONNECT "
-                                   "{\"verbose\":false,\"pedantic\":false,\"lang\":\"c\","
-                                   "\"version\":\"1.0.0\",\"protocol\":1,\"echo\":true,\"headers\":"
-                                   "true,\"no_responders\":true}\r\nPING\r\n");
+                log_in(c);
             }
         } else if (p[0] != '+')
             fail("unknown %.*s", (int)(nl - p), p);
@@ -291,7 +336,7 @@ static void conn_read(Conn *c) {
         } else
             c->in = realloc(c->in, c->in_capacity *= 2);
     }
-    ssize_t r = recv(c->fd, c->in + c->in_end, c->in_capacity - c->in_end, 0);
+    ssize_t r = receive_some(c, c->in + c->in_end, c->in_capacity - c->in_end);
     if (r < 0) {
         if (errno != EAGAIN && errno != EINTR) {
             fail("recv: %s", strerror(errno));
@@ -333,6 +378,8 @@ void loop_ns(int64_t ns) {
             arm(c, false);
         }
         if (ev[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))
+            conn_read(c);
+        while (c->state != CLOSED && c->tls && SSL_pending(c->tls))
             conn_read(c);
         if (c->state != CLOSED && (ev[i].events & EPOLLOUT))
             conn_mark_dirty(c);

@@ -8,6 +8,7 @@
 
 typedef struct Conn {
     int fd, idx;
+    struct ssl_st *tls; // NULL: none
     enum { CONNECTING, AWAITS_INFO, AWAITS_PONG, UP, CLOSED } state;
     bool want, dirty;
     int pongs;

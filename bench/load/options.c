@@ -94,6 +94,9 @@ static const Option table[] = {
     {"--core", .flag = &options.core},
     {"--seqkeys", .flag = &options.seqkeys},
     {"--reuse", .flag = &options.reuse},
+    {"--tls", .flag = &options.tls},
+    {"--user", .text = &options.user},
+    {"--password", .text = &options.password},
     {"--spin", .flag = &options.spin},
 };
 

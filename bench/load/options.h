@@ -29,6 +29,8 @@ typedef struct Options {
     bool seqkeys; /* keys in order instead of at random */
     bool reuse;   /* the stream and its data exist */
     bool spin;    /* poll without sleeping */
+    bool tls;     /* the certificate is not verified */
+    const char *user, *password;
 } Options;
 
 extern Options options;
