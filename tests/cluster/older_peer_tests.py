@@ -10,7 +10,7 @@ from rig import Cluster, hold_port
 from run import test
 from server import until
 
-NEWER_FIELDS = ("raft_lanes", "compression", "checks_extensions", "authors")
+NEWER_FIELDS = ("raft_lanes", "compression", "checks_extensions", "authors", "slow_receivers")
 OLDER_LANES = 8
 OLDER_FRAME_TYPES = {*range(1, 5), *range(32, 38), 96, 144, 145}
 FRAME_HEAD = struct.Struct("<IB")
