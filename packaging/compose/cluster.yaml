@@ -9,6 +9,10 @@ x-server: &server
     SYS_PASSWORD: ${SYS_PASSWORD:?set it in .env}
     ROUTE_PASSWORD: ${ROUTE_PASSWORD:?set it in .env}
     MONITOR_TOKEN: ${MONITOR_TOKEN:?set it in .env}
+    # Created if they are missing: see "Buckets" in docs/reference/configuration.md.
+    HOLDWATER_BUCKETS: |
+      { name: uploads, kind: objects }
+      { name: settings, kind: kv, history: 5 }
     # For backups that leave this machine: s3://bucket/prefix, and the four AWS variables.
     BACKUP_TO: ${BACKUP_TO:-/backup}
     AWS_ENDPOINT_URL:

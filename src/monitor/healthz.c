@@ -213,6 +213,9 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
         facts->write_warning(facts->cookie, &warning);
     if (all && all->facts->write_backup_warning)
         all->facts->write_backup_warning(all->facts->cookie, &warning);
+    if (all && all->facts->bucket_warning.len)
+        buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
+                   SLICE_ARG(all->facts->bucket_warning));
     if (all && all->journal == ERR_FULL)
         buf_printf(&warning, "%sJetStream store is out of space", warning.len ? "; " : "");
     for (Storage storage = 0; all && storage < sizeof all->is_over_limit; storage++)
@@ -323,6 +326,10 @@ static void finish(Gather *gather) {
     } else if (all->settled.reason.len) {
         buf_printf(&text, "Take no server away: %s", buf_text(&all->settled.reason));
         write_trouble(all, 503, "JETSTREAM", "unavailable", buf_slice(&text));
+    } else if (all->facts->awaits_buckets && all->probe != PROBE_LIVENESS) {
+        const Slice why = all->facts->bucket_warning;
+        write_trouble(all, 503, "JETSTREAM", "unavailable",
+                      why.len ? why : LIT("the declared buckets are not created yet"));
     } else if (account.len && bus_account_by_name(all->page->home->all[0]->bus, account) == NULL) {
         buf_printf(&text, "JetStream account \"%.*s\" not found", SLICE_ARG(account));
         write_trouble(all, 404, "ACCOUNT", "unavailable", buf_slice(&text));

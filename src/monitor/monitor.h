@@ -11,6 +11,8 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
     const JetStreamOptions *jetstream; /* NULL when off */
     uint64_t sync_interval_ns;
     bool is_lame_duck;                /* for the main worker */
+    bool awaits_buckets;              /* declared ones; likewise */
+    Slice bucket_warning;             /* likewise */
     int64_t config_load_ns;           /* wall; for the main worker */
     struct JournalProgress *recovery; /* of the start */
     /* What /healthz?details warns of besides; on the main worker. NULL: nothing. */

@@ -203,6 +203,7 @@ void server_on_store(Server *server) {
     service_manager_tell("READY=1\nSTATUS=Serving clients");
     server_start_cluster(server);
     server_configure_backup(server);
+    server_start_buckets(server);
     server_write_files(server);
     server_resume_reload(server);
 }
@@ -214,6 +215,7 @@ static void stop(Server *server) {
     server_end_store(server);
     if (server->workers_run)
         workers_join(server->all);
+    server_stop_buckets(server);
     s3_port_close(server->s3);
     dial_give_up_lookups();
     offload_stop(server->lookups);
@@ -264,6 +266,7 @@ static void stop(Server *server) {
     services_free(server->services);
     if (server->recovery.try_lock)
         journal_progress_done(&server->recovery);
+    server_end_buckets(server);
     server_end_backup(server);
     server_remove_files(server);
     if (server->store_fate != STORE_IN_USE)

@@ -5,10 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/health/server_summary.h"
-#include "jetstream/catalog/meta/cluster_history.h"
-#include "jetstream/catalog/meta/members.h"
 #include "proto/json_members.h"
 #include "server/backup/backup_thread.h"
 #include "server/backup/membership.h"
@@ -181,15 +178,7 @@ static void visit_catalog(Gather *visit, Worker *here) {
 
     if (!catalog)
         return;
-    const Members *members = catalog_members(catalog);
-    buf_clear(&backup->members);
-    membership_write(&backup->members, members);
-    backup->identity = (BackupIdentity){
-        .cluster_id = members ? members_cluster(members) : 0,
-        .has_streams = catalog_stream_count(catalog) > 0,
-        .members = buf_slice(&backup->members),
-        .history = cluster_history_of(catalog),
-        .may_downgrade = members && members_committed_level(members) < INTEGRITY_LEVEL};
+    backup->identity = membership_identity(catalog, &backup->members);
     server_summary_set_backup(buf_slice(&backup->shared));
 }
 

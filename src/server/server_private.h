@@ -75,9 +75,10 @@ struct Server {
     ClientOptions client_options;
     JetStreamOptions jetstream_options;
     JournalStore *store;
-    char *store_dir;             /* owned */
-    const char *nats_dir;        /* where nats-server would have its store */
-    struct ServerBackup *backup; /* NULL until monitoring is opened */
+    char *store_dir;               /* owned */
+    const char *nats_dir;          /* where nats-server would have its store */
+    struct ServerBackup *backup;   /* NULL until monitoring is opened */
+    struct ServerBuckets *buckets; /* NULL until one is declared */
     TakeoverFindings takeover_findings;
     ClusterTakeover *takeover; /* NULL without a cluster */
     JournalProgress recovery;
@@ -195,6 +196,13 @@ void server_write_backup(void *cookie, Buf *out);
 /* Asks a backup that runs to end. server_end_backup waits for it, when no mail is under way. */
 void server_stop_backup(Server *server);
 void server_end_backup(Server *server);
+
+/* server_buckets.c. After a start, unlike a reload, /healthz waits for the declared buckets. */
+void server_start_buckets(Server *server);
+void server_configure_buckets(Server *server);
+/* When the workers have ended; and then, when no mail is under way. */
+void server_stop_buckets(Server *server);
+void server_end_buckets(Server *server);
 
 /* server_tls.c: the doors of the main worker take the certificates of options. Monitoring
  * reads the files again; when that fails, no door has changed. */

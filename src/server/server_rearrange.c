@@ -98,6 +98,7 @@ void server_on_late_store(Server *server) {
     if (server->store_status != OK)
         server_tell_clients(server);
     server_configure_backup(server);
+    server_configure_buckets(server);
     if (server->is_stopping) {
         server->is_stopping = false;
         server_shut_down(server);

@@ -266,6 +266,7 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
         options_free(now);
     } else {
         server_configure_backup(server);
+        server_configure_buckets(server);
         server_send_accounts(server);
         server_reload_protocols(server,
                                 &(Reloaded){.has_new_route_permissions = has_new_permissions});

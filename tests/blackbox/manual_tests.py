@@ -24,6 +24,7 @@ SECTIONS = {
     "compression": ["Leafnodes"],
     "leafnodes": ["Leafnodes"],
     "backup": ["Backup"],
+    "buckets": ["Buckets"],
     "gateway": ["Gateway"],
     "logins.login_rows": ["WebSocket", "MQTT"],
     "logins": ["Server"],

@@ -196,6 +196,7 @@ def compose(name):
     start_and_use(list(checks))
     for container, check in checks.items():
         until(lambda: container.run(*check).returncode == 0, check)
+    assert [container.get(f"/healthz?account=APP&stream={stream}", Authorization=f"Bearer {SECRETS['MONITOR_TOKEN']}")[0] for stream in ("OBJ_uploads", "KV_settings", "KV_other")] == [200, 200, 404]
     line = re.search(rf"-f {name}.yaml run --rm (\S+) ([^`\n]*)", (ROOT / "docs/operations/backup.md").read_text())
     assert line[1] in ("$name", host)
     lose_and_restore({container: [line[2].replace("$name", container.root.name).split()] for container in checks})

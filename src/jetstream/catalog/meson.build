@@ -8,6 +8,7 @@
 # failover/: Moves all streams of one cluster to another, planned or forced.
 # keys/: The keys that the catalog stores.
 jetstream_sources += files(
+  'absence.c',
   'account_change.c',
   'account_transfer.c',
   'alternates.c',

@@ -127,6 +127,16 @@ bool bucket_policy_is_public(const BucketPolicy *policy) {
     return false;
 }
 
+bool bucket_policy_publishes_only(const BucketPolicy *policy, Slice keys) {
+    for (size_t i = 0; policy && i < policy->count; i++) {
+        const Statement *one = &policy->statements[i];
+        if (one->is_public && (one->rights != 1u << MAY_GET || one->keys.len != 1 ||
+                               !slice_equal(one->keys.at[0], keys)))
+            return false;
+    }
+    return true;
+}
+
 /* ---- JSON. A function that returns false has set the parser's verdict ---- */
 
 typedef struct Parser {

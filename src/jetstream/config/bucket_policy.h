@@ -37,3 +37,5 @@ bool bucket_policy_allows(const BucketPolicy *policy, const PolicyRequest *reque
 bool bucket_policy_is_empty(const BucketPolicy *policy);
 /* A statement has the principal "*". */
 bool bucket_policy_is_public(const BucketPolicy *policy);
+/* Each such statement only allows getting the objects of exactly that pattern. NULL-safe. */
+bool bucket_policy_publishes_only(const BucketPolicy *policy, Slice keys);

@@ -1,6 +1,5 @@
 #include "server/backup/backup_job.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -12,6 +11,7 @@
 #include "jetstream/catalog/store_summary.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/earlier_data.h"
 #include "server/backup/membership.h"
 #include "server/backup/repository_index.h"
 #include "server/backup/retention.h"
@@ -254,33 +254,10 @@ static Buf *begin_problem(BackupResult *result) {
     return &result->error;
 }
 
-/* The last backup with data of another cluster or store, before this one had any. */
-static const BackupName *find_earlier_origin(const Run *run) {
-    const BackupNames *all = &run->repository.backups;
-    const BackupName *found = NULL;
-    for (size_t i = 0; i < all->len && !run->identity.history.id; i++) {
-        if (!backup_has_data(&all->at[i]))
-            continue;
-        if (all->at[i].root == run->origin)
-            break;
-        found = &all->at[i];
-    }
-    return found;
-}
-
 static void report_earlier_origin(Run *run) {
-    const BackupName *earlier = find_earlier_origin(run);
-    if (!earlier)
-        return;
-    Buf *out = begin_problem(run->result);
-    buf_append_lit(out, "this server began without the data in its backups up to ");
-    time_write(out, earlier->time_ns);
-    buf_printf(
-        out,
-        ", which are kept. To get that data back, stop all servers, move their stores away and run "
-        "`holdwater restore`. To go on without it, set backup { to } to a new folder or prefix, or "
-        "delete it with `holdwater backup --remove-history %016" PRIx64 "`",
-        earlier->owner);
+    const BackupName *earlier = earlier_data_find(&run->repository.backups, run->origin);
+    if (earlier && !run->identity.history.id)
+        earlier_data_write(begin_problem(run->result), earlier);
 }
 
 /* An index may have vanished with the backups, but the server remembers its last one. */

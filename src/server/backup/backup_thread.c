@@ -11,6 +11,7 @@
 #include "io/thread.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/earlier_data.h"
 #include "server/backup/plain_backup.h"
 #include "server/backup/repository.h"
 #include "server/command/check_command.h"
@@ -148,17 +149,22 @@ static void run(void *cookie) {
     atomic_count_publish(&thread->is_over, true);
 }
 
-BackupThread *backup_thread_start(const Options *options, const char *store_dir, DiskShare *share,
-                                  const Cipher *cipher, BackupIdentity identity,
-                                  const BackupStatus *status) {
+static void search(void *cookie) {
+    BackupThread *thread = cookie;
+    BackupStatus *status = &thread->outcome.status;
+
+    earlier_data_search(&thread->job, buf_text(&status->target), &status->last_error);
+    atomic_count_publish(&thread->is_over, true);
+}
+
+static BackupThread *backup_thread_new(const Options *options, const char *store_dir,
+                                       BackupIdentity identity) {
     const BackupBlock *block = &options->backup;
     BackupThread *thread = mem_zalloc(sizeof *thread);
     Arena *arena = thread->arena = arena_new_small();
 
     thread->identity = identity;
     thread->identity.members = arena_copy(arena, identity.members);
-    thread->share = disk_share_ref(share);
-    thread->cipher = cipher_copy(cipher);
     thread->job =
         (BackupJob){.dir = arena_copy(arena, slice_of_text(store_dir)).ptr,
                     .target = {.to = arena_copy(arena, block->to),
@@ -173,17 +179,38 @@ BackupThread *backup_thread_start(const Options *options, const char *store_dir,
                     .keep_ns = block->keep_ns,
                     .every_ns = block->every_ns,
                     .identity = &thread->identity,
-                    .cipher = thread->cipher,
-                    .is_stopped = &thread->is_stopped,
-                    .last = status->last_name};
-    backup_status_copy(&thread->outcome.status, status);
-    thread->outcome.status.last_attempt_ns = clock_wall_ns();
-    buf_clear(&thread->outcome.status.last_error);
-    if (thread_start("backup", run, thread, &thread->thread) != OK) {
+                    .is_stopped = &thread->is_stopped};
+    return thread;
+}
+
+static BackupThread *launch(BackupThread *thread, void (*work)(void *cookie)) {
+    if (thread_start("backup", work, thread, &thread->thread) != OK) {
         fail(thread, LIT("the system gives the server no further thread"));
         atomic_count_publish(&thread->is_over, true);
     }
     return thread;
+}
+
+BackupThread *backup_thread_start(const Options *options, const char *store_dir, DiskShare *share,
+                                  const Cipher *cipher, BackupIdentity identity,
+                                  const BackupStatus *status) {
+    BackupThread *thread = backup_thread_new(options, store_dir, identity);
+
+    thread->share = disk_share_ref(share);
+    thread->job.cipher = thread->cipher = cipher_copy(cipher);
+    thread->job.last = status->last_name;
+    backup_status_copy(&thread->outcome.status, status);
+    thread->outcome.status.last_attempt_ns = clock_wall_ns();
+    buf_clear(&thread->outcome.status.last_error);
+    return launch(thread, run);
+}
+
+BackupThread *backup_thread_search(const Options *options, const char *store_dir,
+                                   BackupIdentity identity) {
+    BackupThread *thread = backup_thread_new(options, store_dir, identity);
+
+    backup_thread_write_target(&thread->outcome.status.target, options);
+    return launch(thread, search);
 }
 
 const BackupOutcome *backup_thread_outcome(const BackupThread *thread) {
@@ -207,7 +234,8 @@ bool backup_thread_free(BackupThread *thread) {
     buf_done(&thread->outcome.report);
     buf_done(&thread->outcome.previous_target);
     backup_status_done(&thread->outcome.status);
-    disk_share_unref(thread->share);
+    if (thread->share) /* a search has none */
+        disk_share_unref(thread->share);
     cipher_free(thread->cipher);
     arena_free(thread->arena);
     mem_free(thread);

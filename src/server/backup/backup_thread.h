@@ -25,6 +25,9 @@ void backup_thread_write_target(Buf *out, const Options *options);
 BackupThread *backup_thread_start(const Options *options, const char *store_dir, DiskShare *share,
                                   const Cipher *cipher, BackupIdentity identity,
                                   const BackupStatus *status);
+/* Runs earlier_data_search instead of a backup. Its text is the outcome's status.last_error. */
+BackupThread *backup_thread_search(const Options *options, const char *store_dir,
+                                   BackupIdentity identity);
 /* NULL while it runs. Borrowed. */
 const BackupOutcome *backup_thread_outcome(const BackupThread *thread);
 /* Asks it to end soon, without saving its status. NULL-safe. */

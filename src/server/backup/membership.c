@@ -1,6 +1,8 @@
 #include "server/backup/membership.h"
 
 #include "base/sort.h"
+#include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/members.h"
 
 static bool cut_name(Slice *list, Slice *out_name) {
@@ -28,6 +30,18 @@ void membership_write(Buf *out, const Members *members) {
             (!members_have_clusters(members) ||
              (own && slice_equal(member_cluster(member), member_cluster(own)))))
             add_server(out, member_name(member));
+}
+
+BackupIdentity membership_identity(const Catalog *catalog, Buf *list) {
+    const Members *members = catalog_members(catalog);
+    buf_clear(list);
+    membership_write(list, members);
+    return (BackupIdentity){.cluster_id = members ? members_cluster(members) : 0,
+                            .has_streams = catalog_stream_count(catalog) > 0,
+                            .members = buf_slice(list),
+                            .history = cluster_history_of(catalog),
+                            .may_downgrade =
+                                members && members_committed_level(members) < INTEGRITY_LEVEL};
 }
 
 /* Of the newest manifest that is intact. */

@@ -3,12 +3,16 @@
  * space. */
 #pragma once
 
+#include "server/backup/backup_job.h"
 #include "server/backup/repository.h"
 
+typedef struct Catalog Catalog;
 typedef struct Members Members;
 
 /* Lists those of this server's region: another region may have another target. NULL-safe. */
 void membership_write(Buf *out, const Members *members);
+/* On the catalog's worker. It fills list anew, and the result borrows that. */
+BackupIdentity membership_identity(const Catalog *catalog, Buf *list);
 /* False for a folder in which no other member was ever seen, as each host may have its own. */
 MUST_CHECK Status membership_shares_target(Repository *own, Slice members, bool *out_shares);
 /* Lists the servers that have no backup in these repositories, although they have a folder there,

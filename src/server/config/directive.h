@@ -143,6 +143,10 @@ void options_resolve_s3(Options *options);
 /* When all users are known. */
 void options_note_s3_logins(Options *options);
 
+/* Of options_buckets.c, when the accounts are resolved. source has the environment.
+ * ERR_SYNTAX: text in errors. */
+MUST_CHECK Status options_read_buckets(OptionsReader *reader, const ConfSource *source);
+
 /* Of options_backup.c. */
 DirectiveHandler read_backup;
 void options_note_odd_backup(Options *options);

@@ -21,6 +21,7 @@ static const struct {
     {"mqtt", BLOCK, "{ port: 1883 }"},
     {"s3", BLOCK, "{ port: 9000 }"},
     {"backup", BLOCK, "{ to: \"/var/backups/holdwater\" }"},
+    {"buckets", LIST, "[photos, { name: config, kind: kv }]"},
     {"monitor_auth", BLOCK, "{ token: $MONITOR_TOKEN }"},
     {"remotes", LIST, "[{ url: \"nats://hub:7422\" }]"},
     {"users", LIST, "[{ user: app, password: $APP_PASSWORD }]"},

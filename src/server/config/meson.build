@@ -14,6 +14,7 @@ options_sources = files(
   'options.c',
   'options_accounts.c',
   'options_backup.c',
+  'options_buckets.c',
   'options_callout.c',
   'options_cluster.c',
   'options_compare.c',

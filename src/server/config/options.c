@@ -376,6 +376,11 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
     resolve(options);
     options_map_domains(options);
     options_hide_keys(options);
+    ConfSource of_process = {&of_process, read_file, environment};
+    if (options_read_buckets(&reader, source ? source : &of_process) != OK) {
+        options_free(options);
+        return ERR_SYNTAX;
+    }
     *out_options = options;
     return OK;
 }

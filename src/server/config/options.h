@@ -303,6 +303,8 @@ typedef struct Options {
 
     JetStreamServerOptions jetstream;
     BackupBlock backup;
+    struct DeclaredBucket *buckets;
+    size_t bucket_count;
     WebSocketServerOptions websocket;
     MqttOptions mqtt;
     S3Options s3;

@@ -102,6 +102,7 @@ static const Directive top_rows[] = {
     READ("jetstream", read_jetstream, jetstream),
     READ_FIXED("store_dir|storedir", read_store_dir, jetstream.store_dir, "StoreDir", TEXT),
     READ("backup", read_backup, backup),
+    {"buckets", DIRECTIVE_HARMLESS}, /* options_read_buckets needs the accounts first */
     READ("default_js_domain", read_default_domain, default_domain),
 
     ROW("server_tags", TEXTS, tags, 0, 0, NULL, NULL),

@@ -130,7 +130,7 @@ static int64_t count_servers(const JetStream *js, bool with_removed) {
 
 /* A bucket keeps its number of replicas. So servers count that the routes name and that have not
  * joined yet, and removed ones, whose successors may be about to start. */
-static int64_t usual_replicas(const JetStream *js) {
+int64_t bucket_usual_replicas(const JetStream *js) {
     const int64_t named = jetstream_is_clustered(js) && js->remote_ops
                               ? js->remote_ops->named(js->remote_ops->cookie)
                               : 1;
@@ -139,7 +139,8 @@ static int64_t usual_replicas(const JetStream *js) {
 }
 
 static bool lacks_servers(const BucketOp *op) {
-    return !op->replicas && count_servers(op->access->js, false) < usual_replicas(op->access->js);
+    return !op->replicas &&
+           count_servers(op->access->js, false) < bucket_usual_replicas(op->access->js);
 }
 
 static void on_created(StreamRequest *request, ApiError error) {
@@ -190,7 +191,7 @@ static void create_if_absent(ObjectCall *call, ObjectResult result, const Object
         return;
     }
     bucket_config_write(&json, op->access->bucket,
-                        op->replicas ? op->replicas : usual_replicas(op->access->js),
+                        op->replicas ? op->replicas : bucket_usual_replicas(op->access->js),
                         op->wanted.settings);
     change_stream(op, (StreamChange){STREAM_CREATE, buf_slice(&json)}, on_created);
     buf_done(&json);

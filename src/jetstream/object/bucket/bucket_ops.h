@@ -35,8 +35,7 @@ struct BucketOp {
 bool bucket_read(BucketOp *op, ObjectRight right);
 /* The same without a permission, for CORS: a preflight has no user. */
 void bucket_peek(BucketOp *op);
-/* replicas 0: one for each server that this cluster should have, three at most.
- * OBJECT_BUCKET_EXISTS: nothing has changed. */
+/* replicas 0: bucket_usual_replicas. OBJECT_BUCKET_EXISTS: nothing has changed. */
 bool bucket_create(BucketOp *op, int64_t replicas);
 /* Changes that one setting; an empty one is removed. */
 bool bucket_configure(BucketOp *op, BucketSetting setting);
@@ -49,3 +48,5 @@ void bucket_op_end(BucketOp *op);
 
 /* Whether this server has heard of the bucket. It may be a moment behind. */
 bool bucket_is_known(struct JetStream *js, const Account *account, Slice bucket);
+/* One for each server that this cluster should have, three at most. */
+int64_t bucket_usual_replicas(const struct JetStream *js);

@@ -2,6 +2,7 @@ jetstream_sources += files(
   'bucket_info.c',
   'bucket_ops.c',
   'bucket_verbs.c',
+  'declared_bucket.c',
   'description_order.c',
   'list_walk.c',
   'rules_call.c',

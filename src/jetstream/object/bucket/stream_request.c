@@ -76,10 +76,12 @@ static bool send_to_catalog(BusRequest *base, const Message *message) {
     const StreamRequest *request = CONTAINER_OF(base, StreamRequest, base);
     const ObjectAccess *access = request->access;
     Worker *home = access->js->home;
+    const Slice stream = request->change.stream.len
+                             ? request->change.stream
+                             : bucket_object_stream(home->turn, access->bucket);
 
     worker_fence(home); /* all workers hear of the inbox first */
-    call_catalog(access, request->change.verb, bucket_object_stream(home->turn, access->bucket),
-                 message);
+    call_catalog(access, request->change.verb, stream, message);
     return true;
 }
 

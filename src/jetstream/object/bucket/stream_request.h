@@ -20,6 +20,7 @@ typedef struct StreamChange {
     Slice config; /* JSON */
     Slice key;    /* an update takes only this metadata key from config */
     Slice mark;   /* that the bucket must have to be deleted; may be empty */
+    Slice stream; /* empty: that of access->bucket */
 } StreamChange;
 
 /* The update that sets or removes the mark of stream/object/object_closing.h. */

@@ -1,0 +1,140 @@
+#include "jetstream/object/bucket/declared_bucket.h"
+
+#include "jetstream/config/bucket_policy.h"
+#include "jetstream/config/lifecycle_rules.h"
+#include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/versioning.h"
+#include "jetstream/object/bucket/bucket_info.h"
+#include "proto/bucket.h"
+#include "proto/json_members.h"
+#include "proto/timefmt.h"
+
+DeclaredBucket declared_bucket_copy(const DeclaredBucket *bucket, Arena *arena) {
+    DeclaredBucket copy = *bucket;
+
+    copy.account = arena_copy(arena, bucket->account);
+    copy.name = arena_copy(arena, bucket->name);
+    copy.public_keys = arena_copy(arena, bucket->public_keys);
+    return copy;
+}
+
+Slice declared_bucket_stream(const DeclaredBucket *bucket, Arena *arena) {
+    return (bucket->is_kv ? bucket_kv_stream : bucket_object_stream)(arena, bucket->name);
+}
+
+/* ---- the config ---- */
+
+/* As nats.go creates it. */
+static void write_kv_config(Buf *out, const DeclaredBucket *bucket, int64_t replicas) {
+    Arena *arena = arena_new_small();
+    const Slice subject = bucket_kv_subject(arena, bucket->name, LIT(">"));
+
+    buf_append_char(out, '{');
+    json_add_text(out, "name", declared_bucket_stream(bucket, arena));
+    json_add_list(out, "subjects", &subject, 1);
+    json_add_u64(out, "num_replicas", (uint64_t)replicas);
+    json_add_u64(out, "max_msgs_per_subject", (uint64_t)bucket->history);
+    json_add_u64(out, "max_age", (uint64_t)bucket->ttl_ns);
+    buf_append_lit(out, ",\"storage\":\"file\",\"discard\":\"new\",\"allow_rollup_hdrs\":true,"
+                        "\"deny_delete\":true,\"allow_direct\":true}");
+    arena_free(arena);
+}
+
+static void write_policy(Buf *out, const DeclaredBucket *bucket) {
+    Buf resource = {0};
+
+    buf_printf(&resource, "arn:aws:s3:::%.*s/%.*s", SLICE_ARG(bucket->name),
+               SLICE_ARG(bucket->public_keys));
+    buf_append_lit(out, "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\","
+                        "\"Principal\":{\"AWS\":[\"*\"]},\"Action\":[\"s3:GetObject\"]");
+    json_add_list(out, "Resource", (Slice[]){buf_slice(&resource)}, 1);
+    buf_append_lit(out, "}]}");
+    buf_done(&resource);
+}
+
+/* With versions, expiry only adds a delete marker, so noncurrent versions must expire too. */
+static void write_lifecycle(Buf *out, const DeclaredBucket *bucket) {
+    const uint64_t days = (uint64_t)(bucket->ttl_ns / LIFECYCLE_DAY_NS);
+    LifecycleRule rule = {
+        .id = LIT("ttl"), .days = days, .noncurrent_days = bucket->has_versions ? days : 0};
+
+    lifecycle_rules_write(out, &(LifecycleRules){&rule, 1});
+}
+
+static void write_object_config(Buf *out, const DeclaredBucket *bucket, int64_t replicas) {
+    Buf policy = {0}, lifecycle = {0};
+
+    if (bucket->public_keys.len)
+        write_policy(&policy, bucket);
+    if (bucket->ttl_ns)
+        write_lifecycle(&lifecycle, bucket);
+    const Slice settings[BUCKET_SETTINGS] = {
+        [BUCKET_POLICY] = buf_slice(&policy),
+        [BUCKET_LIFECYCLE] = buf_slice(&lifecycle),
+        [BUCKET_VERSIONING] = bucket->has_versions ? LIT("Enabled") : LIT(""),
+    };
+    bucket_config_write(out, bucket->name, replicas, settings);
+    buf_done(&policy);
+    buf_done(&lifecycle);
+}
+
+void declared_bucket_write_config(Buf *out, const DeclaredBucket *bucket, int64_t replicas) {
+    (bucket->is_kv ? write_kv_config : write_object_config)(out, bucket, replicas);
+}
+
+/* ---- differences ---- */
+
+static bool expires_all(const LifecycleRule *rule) {
+    return rule->days && rule->days <= INT64_MAX / LIFECYCLE_DAY_NS && !rule->is_disabled &&
+           !rule->prefix.len && !rule->tag_count && !rule->size_min && !rule->size_below;
+}
+
+/* After which every key or object expires; 0: never. */
+static int64_t ttl_of(const StreamConfig *config, Arena *arena) {
+    const Slice json = s3_metadata_get(config, S3_LIFECYCLE_KEY);
+    int64_t ttl_ns = config->max_age_ns;
+    LifecycleRules rules;
+
+    if (!json.len || lifecycle_rules_parse(json, arena, &rules).why)
+        return ttl_ns;
+    for (size_t i = 0; i < rules.len; i++) {
+        const int64_t rule_ns =
+            expires_all(&rules.at[i]) ? (int64_t)rules.at[i].days * LIFECYCLE_DAY_NS : 0;
+        if (rule_ns && (!ttl_ns || rule_ns < ttl_ns))
+            ttl_ns = rule_ns;
+    }
+    return ttl_ns;
+}
+
+static void write_object_differences(Buf *out, const DeclaredBucket *bucket,
+                                     const StreamConfig *config, Arena *arena) {
+    const BucketPolicy *policy = bucket_policy_load(s3_metadata_get(config, S3_POLICY_KEY),
+                                                    bucket->account, bucket->name, arena);
+
+    if (bucket->has_versions != (versioning_of(config) == VERSIONING_ENABLED))
+        buf_printf(out, ", versions are %s", bucket->has_versions ? "off" : "on");
+    if (bucket_policy_is_public(policy) != (bucket->public_keys.len > 0))
+        buf_printf(out, ", it is %s", bucket->public_keys.len ? "not public" : "public");
+    else if (!bucket_policy_publishes_only(policy, bucket->public_keys))
+        buf_append_lit(out, ", its policy gives other public access");
+}
+
+void declared_bucket_write_differences(Buf *out, const DeclaredBucket *bucket,
+                                       const StreamConfig *config) {
+    Arena *arena = arena_new_small();
+    const int64_t ttl_ns = ttl_of(config, arena);
+    Buf list = {0};
+
+    if (!bucket->is_kv)
+        write_object_differences(&list, bucket, config, arena);
+    else if (config->max_msgs_per_subject != bucket->history)
+        buf_printf(&list, ", its history is %lld", (long long)config->max_msgs_per_subject);
+    if (ttl_ns != bucket->ttl_ns) {
+        buf_append(&list, ttl_ns ? LIT(", its ttl is ") : LIT(", it has no ttl"));
+        if (ttl_ns)
+            duration_write(&list, ttl_ns);
+    }
+    buf_append(out, slice_from_at(buf_slice(&list), strlen(", ")));
+    buf_done(&list);
+    arena_free(arena);
+}

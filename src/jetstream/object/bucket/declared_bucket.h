@@ -1,0 +1,30 @@
+/* DeclaredBucket: a bucket that the configuration asks for. server/server_buckets.c creates it. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/buf.h"
+
+enum { DECLARED_BUCKETS_MAX = 256 };
+
+typedef struct StreamConfig StreamConfig;
+
+typedef struct DeclaredBucket {
+    Slice account;
+    Slice name;     /* as NATS spells it */
+    bool is_kv;     /* else it holds objects */
+    int64_t ttl_ns; /* 0: none. Whole days for objects */
+    int64_t history;
+    bool has_versions;
+    Slice public_keys; /* the pattern of the objects that anybody may get; empty: none */
+} DeclaredBucket;
+
+/* The results lie in arena. */
+DeclaredBucket declared_bucket_copy(const DeclaredBucket *bucket, Arena *arena);
+Slice declared_bucket_stream(const DeclaredBucket *bucket, Arena *arena);
+
+/* Appends the JSON of its stream's config. */
+void declared_bucket_write_config(Buf *out, const DeclaredBucket *bucket, int64_t replicas);
+/* Appends how the existing stream differs, or nothing. It compares effects, not the text of rules
+ * and policies, so that any tool can make a bucket match. */
+void declared_bucket_write_differences(Buf *out, const DeclaredBucket *bucket,
+                                       const StreamConfig *config);
