@@ -68,7 +68,7 @@ static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns, Leaf
     LeafRemote *remote = find_id(remotes, id, &at);
     if (!remote)
         return;
-    remote->is_under_way = false;
+    remote->is_under_way = remote->is_connected = false;
     if (remote->is_gone) {
         leaf_remote_free(remote);
         vec_remove_ordered(&remotes->all, at);
@@ -232,8 +232,10 @@ static void begin_arrives(Worker *here, Mail *mail) {
     BeginMail *begin = CONTAINER_OF(mail, BeginMail, mail);
     size_t at;
     LeafRemote *remote = find_id(here->leafnodes->main->remotes, begin->remote, &at);
-    if (remote)
+    if (remote) {
+        remote->is_connected = true;
         leaf_migrate_cancel(remote);
+    }
     mem_free(begin);
 }
 

@@ -66,6 +66,7 @@ typedef struct LeafOptions {
     bool retries_writes; /* write_timeout: retry */
     Compression compression;
     int64_t reconnect_ns, dial_timeout_ns, write_deadline_ns; /* 0 = default */
+    int64_t ping_interval_ns, ping_max;                       /* 0 = as for clients */
     TlsOptions tls;
     const LeafRemoteOptions *remotes;
     size_t remote_count;

@@ -16,6 +16,7 @@ typedef struct LeafRemote {
     size_t print_len;
     Timer timer;       /* until the next attempt */
     bool is_under_way; /* looked up, dialled or connected */
+    bool is_connected; /* and logged in; for /healthz */
     bool is_gone;      /* freed when nothing is under way */
     unsigned attempts;
     Timer migrate_timer; /* until it is missed */

@@ -238,3 +238,12 @@ void leaf_remotes_stop(LeafRemotes *remotes) {
     for (size_t i = 0; i < remotes->all.len; i++)
         timer_cancel(remotes->main->home, &remotes->all.at[i]->timer);
 }
+
+bool leafnodes_lack_remote(const Leafnodes *main) {
+    for (size_t i = 0; main && i < main->main->remotes->all.len; i++) {
+        const LeafRemote *remote = main->main->remotes->all.at[i];
+        if (!remote->is_gone && !remote->is_connected)
+            return true;
+    }
+    return false;
+}

@@ -89,6 +89,8 @@ void leafnodes_accept(Leafnodes *main, int fd, ConnCodec *codec, bool is_deflate
 void leafnodes_retry(Leafnodes *main, uint64_t id);
 /* Ends that connection, which lives on home; a remote is dialled again. */
 void leafnodes_kick(Leafnodes *main, Worker *home, uint64_t id);
+/* Whether a remote that is not disabled has no connection. NULL-safe. */
+bool leafnodes_lack_remote(const Leafnodes *main);
 /* No more dialling. */
 void leafnodes_stop_dialling(Leafnodes *main);
 /* No more dialling, nobody is let in any more. Then leafnodes_close_all on every worker, a turn at

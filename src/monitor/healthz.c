@@ -13,6 +13,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
+#include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
@@ -373,19 +374,42 @@ static void refuse(Page *page, bool details, const char *text) {
     fail(page, 400, "BAD_REQUEST", details, text);
 }
 
+enum { ENABLED_ONLY, ENABLED, SERVER_ONLY, META_ONLY, SETTLED, REMOTES, CONDITION_COUNT };
+static const Slice CONDITIONS[CONDITION_COUNT] = {
+    LIT("js-enabled-only"), LIT("js-enabled"), LIT("js-server-only"),
+    LIT("js-meta-only"),    LIT("js-settled"), LIT("leaf-remotes-connected")};
+
+/* The names of conditions have a hyphen. Other parameters are ignored, as probes add their own.
+ * True: the page has failed. */
+static bool refuse_unknown_condition(Page *page, bool details) {
+    for (Slice rest = page->query, value, name; slice_cut(&rest, '&', &value);) {
+        (void)slice_cut(&value, '=', &name);
+        bool is_unknown =
+            slice_find(name, '-') < name.len &&
+            (slice_equal_ignoring_case(value, LIT("true")) ||
+             slice_equal_ignoring_case(value, LIT("t")) || slice_equal(value, LIT("1")));
+        for (size_t i = 0; i < CONDITION_COUNT; i++)
+            is_unknown &= !slice_equal(name, CONDITIONS[i]);
+        if (is_unknown) {
+            Buf text = {0};
+            buf_printf(&text, "unknown condition \"%.*s\"", SLICE_ARG(name));
+            refuse(page, details, buf_text(&text));
+            buf_done(&text);
+            return true;
+        }
+    }
+    return false;
+}
+
 void healthz_page(Page *page, void *cookie) {
-    enum { ENABLED_ONLY, ENABLED, SERVER_ONLY, META_ONLY, SETTLED, FLAGS };
-    static const Slice flags[FLAGS] = {LIT("js-enabled-only"), LIT("js-enabled"),
-                                       LIT("js-server-only"), LIT("js-meta-only"),
-                                       LIT("js-settled")};
     const MonitorFacts *facts = cookie;
-    bool values[FLAGS] = {false}, details = false;
+    bool values[CONDITION_COUNT] = {false}, details = false;
     Slice account = {0}, stream = {0}, consumer = {0};
     page->is_compact = true;
-    for (size_t i = 0; i < FLAGS; i++)
-        if (!page_bool(page, flags[i], &values[i]))
+    for (size_t i = 0; i < CONDITION_COUNT; i++)
+        if (!page_bool(page, CONDITIONS[i], &values[i]))
             return;
-    if (!page_bool(page, LIT("details"), &details))
+    if (!page_bool(page, LIT("details"), &details) || refuse_unknown_condition(page, details))
         return;
     (void)page_text(page, LIT("account"), &account);
     (void)page_text(page, LIT("stream"), &stream);
@@ -407,6 +431,8 @@ void healthz_page(Page *page, void *cookie) {
         facts->lacks_accounts && facts->lacks_accounts(facts->cookie))
         return fail(page, 503, "ACCOUNT", details,
                     "the account resolver is fetching the JWTs of the other servers");
+    if (values[REMOTES] && leafnodes_lack_remote(page->home->leafnodes))
+        return fail(page, 503, "CONNECTION", details, "a leafnode remote is not connected");
     if (facts->jetstream == NULL) { /* JetStream is off, so it cannot be unhealthy */
         write_healthy(page, NULL, details ? facts : NULL);
         return;

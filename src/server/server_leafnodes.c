@@ -62,6 +62,10 @@ void server_limit_all_leafnodes(Server *server) {
         server_limit_leafnodes(server, i);
 }
 
+static int64_t positive_or(int64_t value, int64_t otherwise) {
+    return value > 0 ? value : otherwise;
+}
+
 static void gather_facts(Server *server, const Options *options, Arena *arena) {
     const size_t count = options->accounts.len;
     bool *has_jetstream = arena_zalloc(arena, (count + 1) * sizeof *has_jetstream);
@@ -93,9 +97,10 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .max_payload = (uint64_t)options->max_payload,
         .max_control_line = (size_t)options->max_control_line,
         .max_pending = (size_t)options->max_pending,
-        .ping_interval_ns = (uint64_t)options->ping_interval_ns,
+        .ping_interval_ns =
+            (uint64_t)positive_or(options->leafnodes.ping_interval_ns, options->ping_interval_ns),
         .write_deadline_ns = (uint64_t)options->write_deadline_ns,
-        .ping_max = (unsigned)options->ping_max,
+        .ping_max = (unsigned)positive_or(options->leafnodes.ping_max, options->ping_max),
         .host = arena_copy(arena, options->leafnodes.host),
         .port = server->facts.leaf_port,
         .max_subs = options->max_subs > 0 ? (uint64_t)options->max_subs : 0,

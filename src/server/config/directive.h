@@ -77,6 +77,8 @@ void reader_warn(OptionsReader *reader, const ConfValue *at, const char *format,
 
 /* odd_texts.c: of all values below parent. */
 void options_note_odd_texts(Options *options, const ConfValue *parent);
+/* Likewise. As a plain token, {{account-hash()}} would silently match other subjects. */
+void reader_refuse_account_functions(OptionsReader *reader, const ConfValue *parent);
 
 /* False, empty, zero, "disabled": an option that asks for nothing. */
 bool value_asks_nothing(const ConfValue *value);

@@ -1,4 +1,5 @@
-/* Notes values that are probably not what their writer saw on the screen. They stay as they are. */
+/* Notes values that are probably not what their writer saw on the screen. They stay as they are.
+ * Refuses those that a newer nats-server would expand. */
 #include <string.h>
 
 #include "base/ascii.h"
@@ -97,5 +98,25 @@ void options_note_odd_texts(Options *options, const ConfValue *parent) {
         note_value(&options->oddities, value, value->key.len > 0 ? value->key : parent->key);
         if (value->type == CONF_ARRAY || value->type == CONF_MAP)
             options_note_odd_texts(options, value);
+    }
+}
+
+static bool has_account_function(Slice text) {
+    const Slice name = LIT("account-hash");
+    while (text.len) {
+        text = slice_trim(slice_from_at(text, slice_find_slice(text, LIT("{{")) + strlen("{{")));
+        if (slice_equal_ignoring_case(slice_first(text, name.len), name))
+            return true;
+    }
+    return false;
+}
+
+void reader_refuse_account_functions(OptionsReader *reader, const ConfValue *parent) {
+    for (const ConfValue *value = parent->list.first; value != NULL; value = value->next) {
+        if (has_account_function(value->key) ||
+            (value->type == CONF_STRING && has_account_function(value->text)))
+            reader_fail(reader, value, "the function \"account-hash\" is not supported yet");
+        if (value->type == CONF_ARRAY || value->type == CONF_MAP)
+            reader_refuse_account_functions(reader, value);
     }
 }

@@ -344,6 +344,7 @@ static Status build(const CommandLine *line, const TextList *known, Slice file_n
         add_fixed_accounts(&reader, known);
         if (options->conf != NULL) {
             options_note_odd_texts(options, conf_root(options->conf));
+            reader_refuse_account_functions(&reader, conf_root(options->conf));
             directives_read(&reader, options_top_table(), conf_root(options->conf), options);
         }
         check_authorization(&reader);

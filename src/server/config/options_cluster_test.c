@@ -168,11 +168,36 @@ static void what_cannot_start_is_said(void **state) {
     }
 }
 
+static void gateways_have_their_own_pings_or_those_of_the_cluster(void **state) {
+    static const struct {
+        const char *block;
+        int64_t seconds, max;
+    } cases[] = {
+        {"ping_max: 4", 20, 4}, {"ping_interval: \"3s\"", 3, 7}, {"ping_interval: \"1m\"", 15, 7}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        Buf text = {0}, messages = {0};
+        Options *options = NULL;
+        buf_printf(
+            &text,
+            "cluster { ping_interval: \"20s\", ping_max: 7 }\ngateway { name: A, port: 1, %s }",
+            cases[i].block);
+        assert_int_equal(load(buf_text(&text), NULL, &messages, &messages, &options), OK);
+        assert_int_equal(options->gateway.link.ping_interval_ns, cases[i].seconds * 1000000000);
+        assert_int_equal(options->gateway.link.ping_max, cases[i].max);
+        options_free(options);
+        buf_done(&text);
+        buf_done(&messages);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_block_is_read_whole),       cmocka_unit_test(mistakes_are_named),
-        cmocka_unit_test(what_is_harmless_is_warned_of), cmocka_unit_test(flags_override_the_block),
+        cmocka_unit_test(the_block_is_read_whole),
+        cmocka_unit_test(mistakes_are_named),
+        cmocka_unit_test(what_is_harmless_is_warned_of),
+        cmocka_unit_test(flags_override_the_block),
         cmocka_unit_test(what_cannot_start_is_said),
+        cmocka_unit_test(gateways_have_their_own_pings_or_those_of_the_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

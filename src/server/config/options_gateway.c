@@ -11,6 +11,8 @@ enum { GATEWAY_PORT_DEFAULT = 7222 };
 static DirectiveHandler read_listen, read_login, refuse_users, refuse_token, refuse_callout,
     read_remotes, read_url, read_urls;
 
+#define PING_INTERVAL_MAX_NS INT64_C(15000000000) /* as in nats-server */
+
 static const Directive rows[] = {
     ROW("name", TEXT, link.name, "Gateway.Name"),
     {"listen", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(GatewayOptions, link.host), 0, 0, read_listen,
@@ -25,6 +27,8 @@ static const Directive rows[] = {
     ROW("reject_unknown_cluster|reject_unknown", BOOL, rejects_unknown, NULL),
     ROW("connect_retries", INT, link.connect_retries, NULL),
     ROW("connect_backoff", BOOL, link.has_backoff, NULL),
+    ROW("ping_interval", DURATION, link.ping_interval_ns, NULL),
+    ROW("ping_max", INT, link.ping_max, NULL),
     ROW("write_deadline", DURATION, link.write_deadline_ns, NULL),
     READ("write_timeout", reader_write_timeout, link.retries_writes),
 };
@@ -195,8 +199,12 @@ static void note_unnamed_remotes(Options *options) {
 void options_resolve_gateway(Options *options) {
     ClusterOptions *link = &options->gateway.link;
 
-    link->ping_interval_ns = options->cluster.ping_interval_ns;
-    link->ping_max = options->cluster.ping_max;
+    if (link->ping_interval_ns > PING_INTERVAL_MAX_NS)
+        link->ping_interval_ns = PING_INTERVAL_MAX_NS;
+    else if (link->ping_interval_ns <= 0)
+        link->ping_interval_ns = options->cluster.ping_interval_ns;
+    if (link->ping_max <= 0)
+        link->ping_max = options->cluster.ping_max;
     link->compression = (Compression){.mode = COMPRESSION_S2_AUTO, .is_configured = true};
     if (link->is_configured && is_without_effect(options))
         vec_push(&options->ignored, LIT("gateway: it has no port"));

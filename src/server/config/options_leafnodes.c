@@ -27,6 +27,8 @@ static const Directive rows[] = {
     READ(LeafOptions, "compression", read_leaf_compression, compression),
     ROW(LeafOptions, "allow_extensions", BOOL, allows_extensions, NULL),
     ROW(LeafOptions, "isolate_leafnode_interest|isolate", BOOL, is_isolated, NULL),
+    ROW(LeafOptions, "ping_interval", DURATION, ping_interval_ns, "LeafNode.PingInterval"),
+    ROW(LeafOptions, "ping_max", INT, ping_max, "LeafNode.MaxPingsOut"),
     ROW(LeafOptions, "write_deadline", DURATION, write_deadline_ns, NULL),
     READ(LeafOptions, "write_timeout", reader_write_timeout, retries_writes),
     READ(LeafOptions, "tls", read_tls, tls),

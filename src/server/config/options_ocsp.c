@@ -24,6 +24,7 @@ static const Directive ocsp_rows[] = {
     {"mode", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(OcspOptions, mode), 0, 0, read_ocsp_mode, NULL,
      0},
     {"urls|url", DIRECTIVE_TEXTS, offsetof(OcspOptions, urls), 0, 0, NULL, NULL, 0},
+    {"allowed_clockskew", DIRECTIVE_REFUSED},
 };
 
 void read_ocsp(OptionsReader *reader, const ConfValue *value, void *target) {

@@ -62,6 +62,8 @@ static const Directive top_rows[] = {
     ROW("ports_file_dir", TEXT, ports_file_dir, 0, 0, NULL, NULL),
 
     READ("max_connections|max_conn", read_max_connections, max_connections),
+    REFUSED("max_connect_line"),
+    REFUSED("allowed_algorithms"),
     ROW("max_control_line", INT, max_control_line, 0, INT_MAX_32, NULL, NULL),
     ROW("max_payload", INT, max_payload, 0, INT_MAX_32, NULL, NULL),
     ROW("max_pending", INT, max_pending, 0, INT64_MAX, NULL, NULL),

@@ -32,14 +32,14 @@ typedef struct TlsBlock {
 } TlsBlock;
 
 static DirectiveHandler read_suites, read_curves, read_pinned_certs, read_first, read_certs,
-    read_min_version;
+    read_min_version, read_verify;
 
 static const Directive rows[] = {
     ROW("cert_file", TEXT, pair.cert_file),
     ROW("key_file", TEXT, pair.key_file),
     ROW("ca_file", USER, options.ca_file), /* empty, it would trust all that the system trusts */
     READ("certs|certificates", read_certs, options.pairs),
-    ROW("verify", BOOL, options.verify),
+    READ("verify", read_verify, options.verify),
     ROW("verify_and_map", BOOL, options.map),
     ROW("verify_cert_and_check_known_urls", BOOL, options.checks_urls),
     ROW("insecure", BOOL, options.is_insecure),
@@ -204,6 +204,13 @@ static void read_min_version(OptionsReader *reader, const ConfValue *value, void
     else if (!slice_equal(text, LIT("1.2")))
         reader_fail(reader, value, "error parsing tls config: unknown version: %.*s",
                     SLICE_ARG(text));
+}
+
+static void read_verify(OptionsReader *reader, const ConfValue *value, void *target) {
+    if (value->type == CONF_STRING && slice_equal_ignoring_case(value->text, LIT("optional")))
+        reader_fail(reader, value, "option \"verify: optional\" is not supported yet");
+    else
+        (void)reader_flag(reader, value, target);
 }
 
 static bool is_hash(const char *text, size_t len) {

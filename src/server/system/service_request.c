@@ -5,8 +5,8 @@
 /* What a request may say, and the parameters of pages that it stands for. */
 typedef struct ServiceBody {
     bool auth, subscriptions, subscriptions_detail, streams, config, direct_consumer, details,
-        include_unused, js_enabled, js_enabled_only, js_server_only, js_meta_only, js_settled, raft,
-        leader_only, stream_leader_only, exact_match;
+        include_unused, js_enabled, js_enabled_only, js_server_only, js_meta_only, js_settled,
+        leaf_remotes_connected, operators_valid, raft, leader_only, stream_leader_only, exact_match;
     int64_t offset, limit, state;
     uint64_t cid;
     Slice sort, user, mqtt_client, acc, account, filter_subject, test, stream, group;
@@ -33,6 +33,8 @@ static const JsonField body_fields[] = {
     BOOL_FIELD(js_server_only, "js-server-only"),
     BOOL_FIELD(js_meta_only, "js-meta-only"),
     BOOL_FIELD(js_settled, "js-settled"),
+    BOOL_FIELD(leaf_remotes_connected, "leaf-remotes-connected"),
+    BOOL_FIELD(operators_valid, "operators-valid"),
     BOOL_FIELD(raft, "raft"),
     BOOL_FIELD(leader_only, "leader_only"),
     BOOL_FIELD(stream_leader_only, "stream_leader_only"),
@@ -104,6 +106,8 @@ static void write_query(Buf *query, const ServiceBody *body) {
     put_bool(query, "js-server-only", body->js_server_only);
     put_bool(query, "js-meta-only", body->js_meta_only);
     put_bool(query, "js-settled", body->js_settled);
+    put_bool(query, "leaf-remotes-connected", body->leaf_remotes_connected);
+    put_bool(query, "operators-valid", body->operators_valid);
     put_bool(query, "leader-only", body->leader_only);
     put_bool(query, "stream-leader-only", body->stream_leader_only);
     put_text(query, "group", body->group);
