@@ -25,18 +25,47 @@ static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const cha
     buf_append_lit(out, "    done\n\n");
 }
 
-static void write_folder_setup(Buf *out, Slice path, Slice usual, const char *name,
-                               const char *mounts) {
-    if (slice_equal(path, usual))
+/* The mount units that may hold path, escaped for systemd and then for printf. Debian 12 lacks
+ * WantsMountsFor=. */
+static void write_mount_units(Buf *out, Slice path) {
+    Buf unit = {0};
+    for (Slice part; slice_cut(&path, '/', &part);) {
+        if (part.len == 0)
+            continue;
+        buf_append(out, unit.len ? LIT(" ") : LIT(""));
+        buf_append(&unit, unit.len ? LIT("-") : LIT(""));
+        for (size_t i = 0; i < part.len; i++) {
+            if (strchr(unit.len ? "-+@" : "-+@.", part.ptr[i]))
+                buf_printf(&unit, "\\\\x%02x", (unsigned char)part.ptr[i]);
+            else
+                buf_append_char(&unit, part.ptr[i]);
+        }
+        buf_printf(out, "%s.mount", buf_text(&unit));
+    }
+    buf_done(&unit);
+}
+
+/* The server needs its store. It waits for a backup folder, but starts without it. */
+static void write_folder_setup(Buf *out, Slice path, bool is_store) {
+    if (slice_equal(path, is_store ? LIT(INIT_STORE_DIR) : LIT(INIT_BACKUP_DIR)))
         return;
-    buf_printf(
-        out,
-        "      printf '[Unit]\\n%s=%.*s\\n[Service]\\nReadWritePaths=%.*s\\n' | ssh $host '\n"
-        "        sudo install -D -m 644 /dev/stdin "
-        "/etc/systemd/system/holdwater.service.d/%s.conf &&\n"
-        "        sudo install -d -o holdwater -g holdwater -m 750 %.*s && sudo systemctl "
-        "daemon-reload'\n",
-        mounts, SLICE_ARG(path), SLICE_ARG(path), name, SLICE_ARG(path));
+    buf_append_lit(out, "      printf '[Unit]\\n");
+    if (is_store) {
+        buf_printf(out, "RequiresMountsFor=%.*s", SLICE_ARG(path));
+    } else {
+        buf_append_lit(out, "Wants=");
+        write_mount_units(out, path);
+        buf_append_lit(out, "\\nAfter=");
+        write_mount_units(out, path);
+    }
+    buf_printf(out,
+               "\\n[Service]\\nReadWritePaths=%s%.*s\\n' | ssh $host '\n"
+               "        sudo install -D -m 644 /dev/stdin "
+               "/etc/systemd/system/holdwater.service.d/%s.conf &&\n"
+               "        sudo install -d -o holdwater -g holdwater -m 750 %.*s && sudo systemctl "
+               "daemon-reload'\n",
+               is_store ? "" : "-", SLICE_ARG(path), is_store ? "store" : "backup",
+               SLICE_ARG(path));
 }
 
 static bool has_chosen_folder(const InitSettings *settings) {
@@ -61,10 +90,9 @@ static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_
         out,
         "Install the package on each new host. Then replace its configuration and start it:\n");
     begin_loop(out, settings, from, settings->host_count);
-    write_folder_setup(out, settings->store_dir, LIT(INIT_STORE_DIR), "store", "RequiresMountsFor");
+    write_folder_setup(out, settings->store_dir, true);
     if (!init_backs_up_to_s3(settings))
-        write_folder_setup(out, settings->backup_to, LIT(INIT_BACKUP_DIR), "backup",
-                           "WantsMountsFor");
+        write_folder_setup(out, settings->backup_to, false);
     end_loop_with_copy(out, dir, ".", "restart");
     if (has_chosen_folder(settings))
         buf_append_lit(out, "The systemd unit hides home and temporary folders from the server. If "
