@@ -9,7 +9,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from auth_tests import resolver
 from deployments import ACCOUNTS, PASSWORD, USER, running
+from identity import Key
 from replicas import as_operator
 from rig import ask
 from run import test
@@ -167,6 +169,15 @@ def declared_buckets_respect_transfers_and_limits_without_an_outage(context):
         until_told(server, "OBJ_second' is missing: maximum number of streams")
         server.reload(more=server.more.replace("max_streams: 1", "max_streams: 2"))
         until(lambda: names(servers) == ["OBJ_box", "OBJ_second"])
+
+
+@test()
+def a_declared_bucket_loads_its_account_from_the_resolver(context):
+    operator, system, account = Key("O"), Key("A"), Key("A")
+    tokens = {system.public: operator.account(system), account.public: operator.account(account, limits={"disk_storage": -1, "streams": -1})}
+    conf = f"operator: {operator.operator(system_account=system.public)}\nbuckets: [{{ name: box, account: {account.public} }}]\n"
+    with resolver(tokens) as url, context.start(conf=f'{conf}resolver: URL("{url}")\n') as servers:
+        assert servers[0].health(f"?account={account.public}&stream=OBJ_box")[0] == 200
 
 
 @test(servers=(1,))
