@@ -51,6 +51,7 @@ def evacuated_servers_stay_empty_until_that_is_undone(context):
             assert until_on(wire, "NEW", 3) == ["n3", "n4", "n5"]
             assert "peer evacuated" in refusal(wire, "STREAM.CREATE.X", {"name": "X", "placement": {"tags": ["on:n1"]}})
             administer(cluster["n5"], "SERVER.EVACUATE", {"peer": "n3"})
+            assert cluster["n5"].health("?js-settled=true")[0] == 503
             administer(cluster["n5"], "SERVER.EVACUATE", {"peer": "n1", "undo": True})
             until_empty(wire, "n2", "n3")
             assert until_on(wire, "NEW", 3) == ["n1", "n4", "n5"]
@@ -78,15 +79,21 @@ def a_replacement_with_a_new_name_gets_the_replicas_of_a_dead_server(context):
         cluster.add("n4").start()
         until_meta(cluster["n1"], 4, 3)
         assert not any("replica moves" in member.log_text() for member in cluster)
+        cluster.room = "heal_after: 15m"
+        cluster["n1"].reload()
+        cluster["n1"].until_logged("heal_after needs a duration in quotes")
         cluster.room = 'heal_after: "2s"'
         with writing(cluster["n1"], "S", messages):
             for member in cluster.running():
                 member.reload()
             until_on(wire, "S", "n1 n2 n4")
+        administer(cluster["n1"], "SERVER.EVACUATE", {"peer": "n3"})
         until_meta(cluster["n1"], 4, 3)
+        assert "offline" in refusal(wire, "STREAM.INFO.ONLY", None)
         cluster["n3"].start()
-        assert until_on(wire, "ONLY", 1) == ["n3"] and messages_of(wire, "ONLY") == only
-        until(lambda: cluster["n3"].get("/jsz")["streams"] == 1, "n3 drops its replica")
+        until_empty(wire, "n3")
+        until(lambda: cluster["n3"].get("/jsz")["streams"] == 0, "n3 drops its replicas")
+        assert messages_of(wire, "ONLY") == only
         lead_from(wire, "S", "n4")
         assert messages_of(wire, "S") == messages
 
@@ -148,6 +155,9 @@ def read_replicas_spread_when_a_server_arrives(context):
         assert readers() == {"west-1": 4}
         regions["west"][1].start()
         until(lambda: readers() == {"west-1": 2, "west-2": 2}, readers)
+        former = until_current(wire, "A")
+        ask(wire, "STREAM.PEER.EVACUATE.A", {"peer": former})
+        until(lambda: until_current(wire, "A") != former and readers()[former] == 2, readers)
 
 
 @test(only_ours=True)

@@ -398,6 +398,9 @@ static void read_heal_after(OptionsReader *reader, const ConfValue *value, void 
     int64_t *field = target;
     if (is_off(value))
         *field = 0;
+    else if (value->type != CONF_STRING) /* 15m without quotes is fifteen million */
+        reader_fail(reader, value,
+                    "heal_after needs a duration in quotes, such as \"15m\", or off");
     else if (reader_duration(reader, value, true, field) && *field < INT64_C(1000000000))
         reader_fail(reader, value, "heal_after must be at least a second, or off");
 }

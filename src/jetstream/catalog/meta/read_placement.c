@@ -57,5 +57,8 @@ ApiError read_placement_replace(const Catalog *catalog, const Asset *asset, uint
     if (!move.reason)
         return api_error(JSPeerRemapErr);
     *out_next = move.next;
+    if (planner.keeps_read_replicas &&
+        assignment_find(now, now->evacuated) < 0) /* or it could be spread back at once */
+        out_next->evacuated = server;
     return API_OK;
 }

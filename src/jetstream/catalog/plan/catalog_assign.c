@@ -106,6 +106,8 @@ static PlanServer describe_member(const Catalog *catalog, const Member *member) 
 Planner catalog_planner(const Catalog *catalog) {
     const JetStreamOptions *options = catalog->js->options;
     Planner planner = {.has_clusters = members_have_clusters(catalog->members),
+                       .keeps_read_replicas =
+                           members_committed_level(catalog->members) >= INTEGRITY_LEVEL,
                        .own_cluster = options->cluster_name,
                        .unique_tag = options->unique_tag,
                        .ha_assets_max = options->max_ha_assets,

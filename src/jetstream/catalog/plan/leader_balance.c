@@ -182,8 +182,10 @@ bool leader_balance_tick(LeaderBalance *balance, Catalog *catalog) {
     if (!wait_ns || members_committed_level(catalog->members) < INTEGRITY_LEVEL)
         return false;
     const uint64_t digest = digest_servers(catalog);
-    if (digest != balance->servers_digest ||
-        (balance->phase == LEADERS_AT_REST && catalog->changing.len))
+    if (catalog->by_group.len == 0) /* new streams take turns anyway */
+        enter(balance, LEADERS_AT_REST);
+    else if (digest != balance->servers_digest ||
+             (balance->phase == LEADERS_AT_REST && catalog->changing.len))
         wait_until(balance, now_ns + wait_ns);
     if (digest != balance->servers_digest || catalog->changing.len)
         balance->rounds = 0;

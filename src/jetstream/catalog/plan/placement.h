@@ -34,7 +34,8 @@ typedef struct PlanServer {
 typedef struct Planner {
     PlanServer *servers; /* former members too */
     size_t count;
-    bool has_clusters; /* it is a super-cluster */
+    bool has_clusters;        /* it is a super-cluster */
+    bool keeps_read_replicas; /* a replaced one stays until the new one has caught up */
     Slice own_cluster;
     Slice unique_tag;       /* "az:": servers with the same tag of that prefix are one zone */
     int64_t ha_assets_max;  /* a server with so many gets no further one; <= 0: no limit */

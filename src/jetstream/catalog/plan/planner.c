@@ -342,7 +342,8 @@ static double gap_to_narrow(const PlanStream *stream, const PlanServer *from, co
 
     if (gap <= high * (aim == AIM_AVERAGE ? AVERAGE_GAP : CLOSER_GAP) || raised - lowered > gap / 2)
         return 0;
-    if (aim == AIM_UPKEEP && !has_far_more_read_replicas(from, to))
+    if (aim == AIM_UPKEEP &&
+        (!has_far_more_read_replicas(from, to) || to->number == stream->assignment->evacuated))
         return 0;
     if (aim == AIM_AVERAGE &&
         (high <= average || low >= average || lowered < average * (1 - AVERAGE_SLACK) ||
@@ -360,7 +361,8 @@ static Move narrow_widest_gap(const Planner *planner, const PlanStream *stream, 
     for (size_t i = 0; i < stream->assignment->count; i++) {
         const PlanServer *from = host_of(planner, stream->assignment, i);
         if (!from || !from->is_online ||
-            (aim == AIM_UPKEEP && !assignment_is_read(stream->assignment, i)))
+            (assignment_is_read(stream->assignment, i) ? !planner->keeps_read_replicas
+                                                       : aim == AIM_UPKEEP))
             continue;
         const double average = average_share(planner, from, stream->storage);
         for (const PlanServer *to = planner->servers; to < planner->servers + planner->count;

@@ -44,7 +44,8 @@ static unsigned pick(size_t below) {
 
 static void begin(void) {
     rand_init(&dice, seed);
-    planner = (Planner){servers, .own_cluster = east, .heal_after_ns = HEAL_AFTER_NS, .now_ns = 1};
+    planner = (Planner){servers, .keeps_read_replicas = true, .own_cluster = east,
+                        .heal_after_ns = HEAL_AFTER_NS, .now_ns = 1};
     stream_count = 0;
 }
 
@@ -317,6 +318,14 @@ static void read_replicas_spread_when_servers_arrive(void **state) {
     }
     for (size_t i = 1; i < planner.count; i++)
         assert_int_equal(servers[i].load.read_replicas, 3);
+
+    add_server(west, GB(1));
+    planner.keeps_read_replicas = false;
+    assert_int_equal(run_round() + balance(), 0);
+    planner.keeps_read_replicas = true;
+    for (uint32_t id = 0; id < stream_count; id++)
+        assignments[id].evacuated = (uint32_t)planner.count;
+    assert_int_equal(run_round(), 0);
 }
 
 /* Necessary is what the new servers lack of the average. The old ones were full. */
