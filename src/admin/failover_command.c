@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "admin/admin_connect.h"
+#include "admin/terminal.h"
 #include "base/sort.h"
 #include "cli/printable.h"
 
@@ -228,14 +228,9 @@ static void print_plan(const Run *run) {
 }
 
 static bool confirm(Run *run) {
-    char line[64], word[sizeof line];
-
     (void)printf("Type \"yes\" to fail over to %s: ", run->to);
-    (void)fflush(stdout);
-    if (fgets(line, sizeof line, stdin) && sscanf(line, "%63s", word) == 1 &&
-        strcasecmp(word, "yes") == 0)
+    if (terminal_read_yes())
         return true;
-    (void)putchar('\n');
     return side_fail(&run->admin.side, "nothing was changed. Answer \"yes\", or add --force");
 }
 

@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
+#include "admin/balance_command.h"
 #include "admin/cluster_backup.h"
 #include "admin/failover_command.h"
 #include "admin/key_command.h"

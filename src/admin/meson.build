@@ -4,6 +4,7 @@ redis_codec_lib = static_library('redis_codec', redis_codec_sources, dependencie
 redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: proto_dep)
 admin_sources = files(
   'admin_connect.c',
+  'balance_command.c',
   'cluster_backup.c',
   'failover_command.c',
   'key_command.c',
@@ -41,6 +42,7 @@ admin_sources = files(
   'status/status_logins.c',
   'status/status_report.c',
   'status/status_screen.c',
+  'terminal.c',
   'transfer_command.c',
 )
 admin_deps = [cli_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]

@@ -1,10 +1,10 @@
 #include "admin/restore/key_restore.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "admin/restore/key_writes.h"
 #include "admin/restore/restore_command.h"
+#include "admin/terminal.h"
 #include "cli/printable.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
@@ -84,18 +84,13 @@ static void print_preview(const KeyRestore *restore) {
 }
 
 static bool confirm(const KeyRestore *restore) {
-    char line[64], word[64];
-
     if (restore->is_forced)
         return true;
     if (restore->is_json)
         return side_fail(restore->to, "this is a preview. Add --force to write");
     (void)fputs("Type \"yes\" to write these changes: ", stdout);
-    (void)fflush(stdout);
-    if (fgets(line, sizeof line, stdin) && sscanf(line, "%63s", word) == 1 &&
-        strcasecmp(word, "yes") == 0)
+    if (terminal_read_yes())
         return true;
-    (void)putchar('\n');
     return side_fail(restore->to, "answer \"yes\", or add --force");
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/status/status_report.h"
+#include "admin/terminal.h"
 #include "cli/printable.h"
 #include "proto/timefmt.h"
 
@@ -48,16 +49,6 @@ static const char *names_of(Buf *scratch, const json_t *list, size_t total) {
 
 typedef enum Column { NAME, CLUSTER, STATE, RELEASE, REPLICAS, STORED, BACKUP, COLUMNS } Column;
 
-static void write_bytes(Buf *out, json_int_t bytes) {
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    double amount = (double)bytes;
-    size_t unit = 0;
-
-    for (; amount >= 1024 && unit + 1 < sizeof units / sizeof units[0]; unit++)
-        amount /= 1024;
-    buf_printf(out, "%.*f %s", unit > 0, amount, units[unit]);
-}
-
 static void write_backup(Buf *out, const json_t *backup, const char *now) {
     int64_t then_ns, now_ns;
 
@@ -93,7 +84,7 @@ static void fill_row(Buf row[COLUMNS], const json_t *report, const json_t *serve
     if (json_object_get(server, "replicas"))
         buf_append_i64(&row[REPLICAS], number_of(server, "replicas"));
     if (json_object_get(server, "storage"))
-        write_bytes(&row[STORED], number_of(server, "storage"));
+        terminal_write_bytes(&row[STORED], number_of(server, "storage"));
     write_backup(&row[BACKUP], json_object_get(server, "backup"), text_of(report, "now"));
 }
 
