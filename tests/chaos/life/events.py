@@ -4,7 +4,7 @@ and answers it as the manual says. The clients go on meanwhile, and Life.check f
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from life import backups, damage, maintenance, space
+from life import backups, damage, maintenance, membership, space
 from life.releases import CURRENT, RELEASES
 
 UPGRADE, ANY = "upgrade", RELEASES[0]
@@ -41,5 +41,8 @@ EVENTS = {
     "fill": Event(space.fill, 1.5, CURRENT, {"by": ("clients", "another program"), "remedy": tuple(space.REMEDIES)}),
     "bad sector": Event(damage.bad_sector, 3, CURRENT, SECTOR),
     "hole": Event(damage.bad_sector, 1, CURRENT, HOLE),
+    "grow": Event(membership.grow, 0, CURRENT, servers=3),
+    "lose": Event(membership.lose, 0, CURRENT, servers=4),
+    "replace all": Event(membership.replace_all, 0, CURRENT, servers=3),
     "examples": Event(maintenance.examples, 0, CURRENT),
 }

@@ -25,7 +25,7 @@ class Site:
         self.settings, self.binaries, self.folder = settings, binaries, folder
         self.cipher, self.key, self.previous_key = settings.cipher, "the first key of this store, of 32 bytes", None
         self.hosts, self.numbers = [], iter(MACHINES)
-        self.certs = self.tls = None
+        self.certs = self.tls = self.heal_after = None
         if settings.tls:
             names = ",".join(f"IP:10.0.{number}.2" for number in MACHINES)
             self.certs = Certs(f"{folder}/certs").make("server", names=names)
@@ -95,6 +95,8 @@ class Host(Node):
             yield "checkpoint_bytes: 8MB"
         if site.settings.small_segments and self.has("segment_bytes"):
             yield "segment_bytes: 4MB"
+        if site.heal_after:
+            yield f'heal_after: "{site.heal_after}"'
         if site.cipher:
             yield f'cipher: {site.cipher}, key: "{site.key}"'
         if site.previous_key:

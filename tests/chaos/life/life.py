@@ -69,6 +69,17 @@ class Life:
     def start_clients(self, workload):
         self.clients.append(Clients(self.nodes, [workload], len(self.nodes) / STEPS_A_SECOND))
 
+    @contextlib.contextmanager
+    def other_clients(self):
+        """For a change of the list of servers: each has clients of its own."""
+        while self.clients:
+            self.clients.pop().stop()
+        yield
+        self.watchers.watches.clear()
+        self.watchers.restart(self.nodes)
+        for workload in (*self.applications, self.watchers):
+            self.start_clients(workload)
+
     def end(self):
         self.jobs.drain()
         for clients in self.clients:
@@ -115,6 +126,11 @@ class Life:
         self.nodes.heal()
         node = random.choice(self.nodes)
         until(lambda: not node.trouble("?js-settled=true"), lambda: node.trouble("?js-settled=true"))
+
+    def reload(self):
+        for node in self.nodes:
+            node.configure(self.nodes)
+            node.reload()
 
     def restart_each(self, meanwhile):
         for node in self.chance.sample(self.nodes, len(self.nodes)):

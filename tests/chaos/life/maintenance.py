@@ -61,18 +61,13 @@ def change_key(life, by):
     site = life.site
     site.previous_key, site.key = site.cipher and site.key, life.chance.randbytes(32).hex()
 
-    def reload():
-        for node in life.nodes:
-            node.configure(life.nodes)
-            node.reload()
-
     if by == "reload" and site.cipher:
-        reload()
+        life.reload()
     else:
         site.cipher = life.chance.choice(("aes", "chacha"))
         life.restart_each(lambda node: node.configure(life.nodes))
     site.previous_key = None
-    reload()
+    life.reload()
 
 
 def examples(life):

@@ -69,6 +69,13 @@ def fixed(steps, **given):
 
 
 FIXED = {
+    "a cluster of 0.3.0 grows to five servers, loses two, and has the others replaced": fixed(
+        [(UPGRADE, {"how": "rolling"}), ("grow", {"by": 2}), ("lose", {}), ("lose", {}), ("replace all", {})],
+        release="0.3.0",
+        servers=3,
+        cipher="chacha",
+        workers=2,
+    ),
     "an encrypted cluster of 0.2.0 is upgraded, filled and freed, and serves the examples": fixed(
         [(UPGRADE, {"how": "rolling"}), ("fill", {"by": "clients", "remedy": "purge"}), ("examples", {})],
         release="0.2.0",
