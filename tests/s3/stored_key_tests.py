@@ -298,6 +298,7 @@ def an_update_or_rotation_ends_only_the_requests_that_lose_by_it(context):
             assert_is_cut_off(slow)
         assert client_of(servers, web).list_buckets()["Buckets"] == []
         assert error_of(client_of(servers, web).get_object, Bucket="b12", Key="slow") == DENIED
+        server.until_logged("key web lacks --bucket b12:r")
 
 
 @test(servers=(1,))

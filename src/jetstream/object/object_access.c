@@ -4,6 +4,7 @@
 
 #include "bus/extensions.h"
 #include "bus/rights.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/client/requests.h"
 #include "jetstream/config/s3_metadata.h"
@@ -167,6 +168,22 @@ bool object_would_be_permitted(const ObjectAccess *access, ObjectRight right, Sl
     return decide(&(Check){access}, right, name);
 }
 
+/* For a key with buckets, on_refused gets the missing grant in place of a subject. */
+static void report_missing_grant(const ObjectAccess *access, ObjectRight right) {
+    Port *user = access->user;
+    const unsigned needed = right == MAY_DELETE_BUCKET || right == MAY_CONFIGURE_BUCKET
+                                ? BUCKET_ACCESS_OWN
+                            : right == MAY_WRITE || right == MAY_CREATE_BUCKET ? BUCKET_ACCESS_WRITE
+                                                                               : BUCKET_ACCESS_READ;
+    const Slice name =
+        access->principal.user.len ? access->principal.user : access->principal.key_id;
+
+    if (user && user->ops->rights && user->ops->rights->on_refused)
+        user->ops->rights->on_refused(
+            user, restriction_lack(user->home, name,
+                                   bucket_object_stream(user->home->turn, access->bucket), needed));
+}
+
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name) {
     Check check = {access};
 
@@ -174,6 +191,8 @@ bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice na
         return true;
     if (check.refused.len && port_rights(access->user)->on_refused)
         port_rights(access->user)->on_refused(access->user, check.refused);
+    else if (access->grants.len)
+        report_missing_grant(access, coarse_right(right));
     return false;
 }
 

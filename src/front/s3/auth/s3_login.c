@@ -109,7 +109,7 @@ static bool may_subscribe(Port *port, Slice subject) {
            permissions_may_subscribe(permissions_of(port), subject, (Slice){0});
 }
 
-/* Names the subject that the user's permissions lack. */
+/* Names the subject that the user's permissions lack, or the grant that its key lacks. */
 static void on_refused(Port *port, Slice subject) {
     const S3Login *login = CONTAINER_OF(port, S3Login, port);
     if (!may_log_refusal())
@@ -118,7 +118,7 @@ static void on_refused(Port *port, Slice subject) {
     write_peer(&line, login);
     buf_append_lit(&line, "Publish Violation - User ");
     json_go_quote(&line, login->user->name);
-    buf_append_lit(&line, ", Subject ");
+    buf_append(&line, slice_starts_with(subject, LIT("$")) ? LIT(", Subject ") : LIT(": "));
     json_go_quote(&line, subject);
     if (login->is_send_only)
         buf_append_lit(&line,
