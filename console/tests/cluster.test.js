@@ -37,7 +37,7 @@ export default {
     await user.visit("buckets", { name: "one" });
     await user.reads(user.the("region", "Stream health"), /offline: n2.*Start or reconnect n2/);
     await user.follow("Show the cluster");
-    await user.seesColumn("Degraded streams", /^offline.*peer-remove n2.*KV_one.*\|.*KV_all/);
+    await user.seesColumn("Degraded streams", /^offline.*reconnect n2.*KV_one.*\|.*KV_all/);
     await user.seesColumn("Servers", ["online", "online", "offline"], 2);
 
     await n1.kill();

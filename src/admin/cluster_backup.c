@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
+#include "admin/status/status_report.h"
 #include "cli/printable.h"
 #include "io/path_check.h"
 
@@ -76,10 +77,13 @@ static bool have_all_answered(json_t *servers) {
     return true;
 }
 
-/* Adds all members of the meta group with their regions, also those that are offline. False: that
- * server does not tell. */
-static bool note_members(Side *side, const char *id, const char *own_cluster, json_t *servers) {
-    json_auto_t *page = ask(side, id, "CLUSTERZ", 1);
+/* Adds all members of the meta group with their regions, also those that are offline. False: no
+ * server tells. */
+static bool note_members(Side *side, const json_t *jsz, json_t *servers) {
+    const json_t *server = json_object_get(jsz, "server");
+    json_auto_t *page = json_is_true(json_object_get(server, "jetstream"))
+                            ? ask(side, text_of(server, "id"), "CLUSTERZ", 1)
+                            : status_ask_for_view(side);
     const json_t *cluster = json_object_get(json_object_get(page, "data"), "cluster");
     const json_t *members = json_object_get(cluster, "servers");
 
@@ -87,7 +91,7 @@ static bool note_members(Side *side, const char *id, const char *own_cluster, js
         const json_t *member = json_array_get(members, i);
         const char *region = text_of(member, "cluster");
         json_object_set_new(need_server(servers, text_of(member, "name")), "cluster",
-                            json_string(region[0] ? region : own_cluster));
+                            json_string(region[0] ? region : cluster_of(page)));
     }
     return json_array_size(members) > 0;
 }
@@ -144,7 +148,7 @@ static bool find_servers(Side *side, const char *region, json_t *servers) {
                          "system requests get no answer: log in as a user of the system account");
     const char *cluster = cluster_of(jsz);
     note_answer(servers, jsz);
-    if (cluster[0] && !note_members(side, id, cluster, servers))
+    if (cluster[0] && !note_members(side, jsz, servers))
         gather(side, cluster, false, servers); /* the answer of the meta leader lists them */
     if (cluster[0])
         gather(side, cluster, true, servers);

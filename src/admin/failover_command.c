@@ -222,9 +222,12 @@ static void print_plan(const Run *run) {
     print_unfinished(run->view);
     print_missing_servers(run);
     if (needs_force(run->view))
-        (void)printf("The streams will lack the writes that only %s has, even acknowledged ones.\n"
-                     "Make sure that no client still writes there: it may only be cut off.\n",
-                     run->from);
+        (void)printf(
+            "The streams will lack the writes that only %s has, even acknowledged ones.\n"
+            "Make sure that no client still writes there: it may only be cut off.\n"
+            "If it has the majority of all servers, the streams that it has created since the cut\n"
+            "are lost too, and the S3 keys that it has revoked since then work again.\n",
+            run->from);
 }
 
 static bool confirm(Run *run) {
@@ -312,7 +315,8 @@ static int fail_over(Run *run) {
     const size_t splits = print_splits(run->view);
     print_reusing(run->view);
     if (is_forced)
-        (void)printf("Restart the watchers that %s served: they may keep keys that are lost.\n",
+        (void)printf("Restart the watchers that %s served: they may keep keys that are lost.\n"
+                     "Check `holdwater key list`, and revoke again what it revoked during a cut.\n",
                      run->from);
     return counts.offline || splits ? EXIT_INCOMPLETE : EXIT_DONE;
 }

@@ -1,6 +1,7 @@
 /* /clusterz: the servers of the cluster, and the streams that are not healthy. */
 #include "base/mem.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
+#include "jetstream/catalog/health/risk_text.h"
 #include "jetstream/catalog/health/settled_check.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
@@ -16,6 +17,7 @@ typedef struct Clusterz {
     const MonitorFacts *facts;
     Buf account, stream;
     size_t limit;
+    unsigned parts;
     Diagnosis *diagnosis; /* NULL: no cluster */
 } Clusterz;
 
@@ -24,14 +26,24 @@ static void visit(Gather *gather, Worker *here) {
     const DiagnosisQuery query = {buf_slice(&all->account), buf_slice(&all->stream), all->limit};
 
     if (here->jetstream && here->jetstream->catalog)
-        all->diagnosis = diagnosis_new(here->jetstream->catalog, query);
+        all->diagnosis = diagnosis_new_with(here->jetstream->catalog, query, all->parts);
 }
 
-static void write_server(Buf *out, const ServerDiagnosis *server) {
+static void write_server(Buf *out, const Diagnosis *diagnosis, const ServerDiagnosis *server) {
     json_add_text(out, "name", server->name);
     json_add_text_unless_empty(out, "cluster", server->cluster);
     json_add_text(out, "state", slice_of_text(fault_name(server->fault)));
     json_add_u64(out, "replicas", server->replicas);
+    if (server->down_ns)
+        json_add_time(out, "down_since", diagnosis->now_ns - (int64_t)server->down_ns);
+    json_add_true_if(out, "down_longer", server->is_down_longer);
+    if (server->is_evacuated) {
+        Buf text = {0};
+        diagnosis_write_evacuation(&text, server);
+        json_add_bool(out, "evacuated", true);
+        json_add_text(out, "remedy", buf_slice(&text));
+        buf_done(&text);
+    }
     if (!server->has_summary)
         return;
     json_add_u64(out, "storage", server->file_bytes);
@@ -103,6 +115,69 @@ static void write_single_copies(Buf *out, const Diagnosis *diagnosis) {
                 "3` for one. Set `jetstream { min_replicas: 3 }` for new streams."));
 }
 
+static void write_stream_set(Buf *out, const StreamSet *set) {
+    json_add_u64(out, "count", set->count);
+    buf_append_lit(out, ",\"streams\":[");
+    for (size_t i = 0; i < set->count && i < STREAM_SET_NAMES_MAX; i++) {
+        buf_append(out, i ? LIT(",{") : LIT("{"));
+        json_add_text(out, "account", set->named[i].account);
+        json_add_text(out, "stream", set->named[i].name);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+}
+
+static void write_risks(Buf *out, const Diagnosis *diagnosis) {
+    for (const Risk *risk = diagnosis->risks; risk; risk = risk->next) {
+        Buf cause = {0};
+        risk_write_cause(&cause, risk);
+        buf_append(out, risk == diagnosis->risks ? LIT(",\"risks\":[{") : LIT(",{"));
+        json_add_text(out, "kind", slice_of_text(risk_name(risk->kind)));
+        json_add_bool(out, "warning", risk->kind <= RISK_LAST_WARNING);
+        json_add_text(out, "cause", buf_slice(&cause));
+        json_add_text(out, "remedy", slice_of_text(risk_remedy(risk->kind)));
+        write_stream_set(out, &risk->streams);
+        buf_append(out, risk->next ? LIT("}") : LIT("}]"));
+        buf_done(&cause);
+    }
+}
+
+static void write_moves(Buf *out, const Diagnosis *diagnosis) {
+    if (diagnosis->move_total)
+        json_add_u64(out, "move_count", diagnosis->move_total);
+    for (size_t i = 0; i < diagnosis->move_count; i++) {
+        const ReplicaMove *move = &diagnosis->moves[i];
+        buf_append(out, i ? LIT(",{") : LIT(",\"moves\":[{"));
+        json_add_text(out, "account", move->account);
+        json_add_text(out, "stream", move->name);
+        json_add_text_unless_empty(out, "from", move->from);
+        json_add_text_unless_empty(out, "to", move->to);
+        json_add_u64(out, "bytes", move->bytes);
+        json_add_time(out, "since", move->since_ns);
+        buf_append(out, i + 1 < diagnosis->move_count ? LIT("}") : LIT("}]"));
+    }
+}
+
+static void write_losses(Buf *out, const Diagnosis *diagnosis) {
+    static const char *const kinds[DOMAIN_KINDS] = {"server", "zone", "region"};
+    static const char *const effects[LOSS_EFFECTS] = {"no_copy", "only_read_replica",
+                                                      "no_majority"};
+
+    for (size_t i = 0; i < diagnosis->loss_count; i++) {
+        const DomainLoss *loss = &diagnosis->losses[i];
+        buf_append(out, i ? LIT(",{") : LIT(",\"losses\":[{"));
+        json_add_text(out, "kind", slice_of_text(kinds[loss->kind]));
+        json_add_text(out, "name", loss->name);
+        json_add_bool(out, "stops_meta_group", loss->stops_meta_group);
+        for (LossEffect effect = 0; effect < LOSS_EFFECTS; effect++) {
+            buf_printf(out, ",\"%s\":{", effects[effect]);
+            write_stream_set(out, &loss->streams[effect]);
+            buf_append_char(out, '}');
+        }
+        buf_append(out, i + 1 < diagnosis->loss_count ? LIT("}") : LIT("}]"));
+    }
+}
+
 static Slice status_of(const Diagnosis *diagnosis, Slice unsettled) {
     if (diagnosis->meta != META_HAS_LEADER || diagnosis->counts[CONDITION_OFFLINE] ||
         diagnosis->counts[CONDITION_NO_QUORUM] || diagnosis->counts[CONDITION_HELD])
@@ -125,10 +200,13 @@ static void write_cluster(Buf *out, const Diagnosis *diagnosis, Slice unsettled)
         json_add_u64(out, stream_condition_name(condition), diagnosis->counts[condition]);
     write_single_copies(out, diagnosis);
     write_clusters(out, diagnosis);
+    write_risks(out, diagnosis);
+    write_moves(out, diagnosis);
+    write_losses(out, diagnosis);
     buf_append_lit(out, ",\"servers\":[");
     for (size_t i = 0; i < diagnosis->server_count; i++) {
         buf_append(out, i ? LIT(",{") : LIT("{"));
-        write_server(out, &diagnosis->servers[i]);
+        write_server(out, diagnosis, &diagnosis->servers[i]);
         buf_append_char(out, '}');
     }
     buf_append_lit(out, "],\"streams\":[");
@@ -166,15 +244,18 @@ static void on_checked(SettledCheck *check) {
 
 void clusterz_page(Page *page, void *cookie) {
     uint64_t limit = STREAMS_DEFAULT;
+    bool details = false;
     Slice text;
 
-    if (!page_u64(page, LIT("limit"), &limit))
+    if (!page_u64(page, LIT("limit"), &limit) || !page_bool(page, LIT("details"), &details))
         return;
     Clusterz *all = mem_alloc(sizeof *all);
     *all = (Clusterz){.gather = {.visit = visit, .finish = finish},
                       .page = page,
                       .facts = cookie,
                       .limit = limit};
+    if (details)
+        all->parts = DIAGNOSE_READ_REPLICAS | DIAGNOSE_PLACEMENT | DIAGNOSE_LOSSES;
     if (page_text(page, LIT("acc"), &text))
         buf_append(&all->account, text);
     if (page_text(page, LIT("stream"), &text))

@@ -4,6 +4,7 @@
 #include "cluster/duplicate_name.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/health/archive_watch.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/health/settled_check.h"
@@ -101,6 +102,8 @@ static void visit(Gather *gather, Worker *here) {
                                 buf_slice(&all->stream));
     if (all->probe == PROBE_READINESS)
         health_write_offline(js, &all->diagnosis);
+    if (js->catalog && all->details)
+        archive_watch_write_warning(js->catalog, &all->diagnosis);
     if (account == NULL || all->stream.len == 0)
         return;
     StreamRef *ref = jetstream_find(js, account, buf_slice(&all->stream));

@@ -6,11 +6,12 @@
 #include "base/sort.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/consumer/hosting.h"
+#include "jetstream/lifecycle/read_replica_view.h"
 #include "jetstream/source/source.h"
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
 
-enum { VALUES_MAX = 10 };
+enum { VALUES_MAX = 11 };
 enum { OF_STREAM, OF_MIRROR, OF_SOURCE, OF_CONSUMER, KINDS };
 
 /* A stream, a mirror, a source or a consumer, copied on its worker. */
@@ -48,6 +49,9 @@ static const Family stream_families[] = {
      "Writes that a stream, its account or the store could not take", METRIC_COUNTER},
     {"holdwater_stream_fill_ratio",
      "Share of max_bytes or max_msgs in use, if the stream refuses writes there; else 0",
+     METRIC_GAUGE},
+    {"holdwater_stream_replication_lag_entries",
+     "Committed entries that this replica lacks; on the leader, those that the slowest voter lacks",
      METRIC_GAUGE},
     {0},
 };
@@ -156,6 +160,17 @@ static double fill_ratio(const Stream *stream) {
     return of_bytes > of_messages ? of_bytes : of_messages;
 }
 
+static double replication_lag(const Stream *stream) {
+    GroupView view;
+
+    if (!stream_view_voters(stream, &view))
+        return 0;
+    uint64_t lag = view.status.lag;
+    for (size_t i = 0; stream->is_started && i < view.count; i++)
+        lag = view.peers[i].lag > lag ? view.peers[i].lag : lag;
+    return (double)lag;
+}
+
 static void add_stream(StreamSamples *of, const Stream *stream) {
     const StreamState *state = &stream->state;
     const Sample sample = {.values = {
@@ -169,6 +184,7 @@ static void add_stream(StreamSamples *of, const Stream *stream) {
                                (double)stream->config->max_bytes,
                                (double)stream->failed_writes,
                                fill_ratio(stream),
+                               replication_lag(stream),
                            }};
     vec_push(&of->of[OF_STREAM], sample);
 }

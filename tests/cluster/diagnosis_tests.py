@@ -76,7 +76,7 @@ def each_server_tells_who_is_offline_and_which_streams_suffer(context):
         for member in (n1, n2):
             until_streams(member, [("Z", "offline", gone), *((name, "under_replicated", gone) for name in "ST")])
             counts = "Servers: 2 of 3 online. Streams: 1 offline, 0 without quorum, 2 under-replicated"
-            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "`nats server cluster peer-remove n3`")
+            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "`nats server cluster evacuate n3`")
             assert gauges(member)["streams_offline"] == gauges(member)["servers_offline"] == 1
         assert 'account="A",stream_name="Z",state="offline"} 1' in metrics(n1)
         assert [each["name"] for each in view(n1, "?limit=1")["streams"]] == ["Z"]

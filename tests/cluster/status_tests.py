@@ -61,7 +61,7 @@ def status_follows_a_cluster_from_health_to_an_outage(context):
         cluster["n3"].kill()
         until(lambda: cluster["n1"].get("/clusterz")["cluster"]["under_replicated"] == 30)
         screen = until_shown(context, urls, "degraded", "30 streams under_replicated: n3 is offline", "and 27 more", "Start or reconnect n3.")
-        assert "away? No" in screen and len(screen.splitlines()) < 16, screen
+        assert "away? No" in screen and len(screen.splitlines()) < 19, screen
 
         cluster["n2"].kill()
         until(lambda: cluster["n1"].get("/clusterz")["cluster"]["no_quorum"] == 30)

@@ -85,20 +85,33 @@ static json_t *cluster_of(const json_t *view) {
     return json_object_get(json_object_get(view, "data"), "cluster");
 }
 
-static json_t *ask_peers_for_view(Side *side, const char *cluster) {
-    Request request = request_open(
-        side, "PING", "CLUSTERZ",
-        json_pack("{sisssb}", "limit", STREAMS_MAX, "cluster", cluster, "exact_match", true));
+static json_t *view_query(void) {
+    return json_pack("{sisb}", "limit", STREAMS_MAX, "details", true);
+}
+
+/* Leafnodes may bring the servers of other systems into the system account. */
+static bool is_in_same_system(const json_t *stats, const json_t *sender) {
+    const json_t *gateways = json_object_get(json_object_get(stats, "statsz"), "gateways");
+
+    for (size_t i = 0; i < json_array_size(gateways); i++)
+        if (has_text(sender, "cluster", text_of(json_array_get(gateways, i), "name")))
+            return true;
+    return has_text(sender, "cluster", text_of(json_object_get(stats, "server"), "cluster"));
+}
+
+static json_t *ask_peers_for_view(Side *side, const json_t *stats) {
+    Request request = request_open(side, "PING", "CLUSTERZ", view_query());
     json_t *view;
 
-    while ((view = request_next(&request)) != NULL && !cluster_of(view))
+    while ((view = request_next(&request)) != NULL &&
+           !(cluster_of(view) && is_in_same_system(stats, json_object_get(view, "server"))))
         json_decref(view);
     request_close(&request);
     return view;
 }
 
 /* The connected server's answer. A peer stands in for one without JetStream or of release 0.2. */
-static json_t *ask_for_view(Side *side) {
+json_t *status_ask_for_view(Side *side) {
     natsStatus status;
     char id[128] = "";
 
@@ -116,12 +129,12 @@ static json_t *ask_for_view(Side *side) {
     const bool has_jetstream = json_is_true(json_object_get(server, "jetstream"));
     json_t *view = NULL;
     if (has_jetstream) {
-        view = ask(side, id, "CLUSTERZ", json_pack("{si}", "limit", STREAMS_MAX), &status);
+        view = ask(side, id, "CLUSTERZ", view_query(), &status);
         if (status != NATS_NO_RESPONDERS)
             return view;
     }
     if (text_of(server, "cluster")[0])
-        view = ask_peers_for_view(side, text_of(server, "cluster"));
+        view = ask_peers_for_view(side, stats);
     if (!view)
         side_fail(side, "%s %s, and no other server of its cluster answers for it",
                   text_of(server, "name"),
@@ -132,7 +145,7 @@ static json_t *ask_for_view(Side *side) {
 /* ---- what only each server knows ---- */
 
 static bool is_offline(const json_t *server) {
-    return has_text(server, "state", "offline");
+    return has_text(server, "state", "offline") || has_text(server, "state", "no_link");
 }
 
 /* Leafnodes may bring servers of the same name into the system account. */
@@ -240,8 +253,17 @@ static json_t *begin_alone(const json_t *viewer) {
                      "state", "online");
 }
 
+static bool has_risk_to_warn_of(const json_t *report) {
+    const json_t *risks = json_object_get(report, "risks");
+
+    for (size_t i = 0; i < json_array_size(risks); i++)
+        if (json_is_true(json_object_get(json_array_get(risks, i), "warning")))
+            return true;
+    return false;
+}
+
 json_t *status_report_take(Side *side) {
-    json_auto_t *view = ask_for_view(side);
+    json_auto_t *view = status_ask_for_view(side);
     if (!view)
         return NULL;
     const json_t *viewer = json_object_get(view, "server");
@@ -260,7 +282,7 @@ json_t *status_report_take(Side *side) {
     const bool is_settled = has_text(report, "status", "ok");
     if (!is_clustered && !are_all_ready)
         json_object_set_new(report, "status", json_string("outage"));
-    else if (is_settled && json_array_size(warnings))
+    else if (is_settled && (json_array_size(warnings) || has_risk_to_warn_of(report)))
         json_object_set_new(report, "status", json_string("warning"));
     json_object_update_new(
         report,

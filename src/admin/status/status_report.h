@@ -9,3 +9,6 @@ enum { TOLERANT_SERVERS_MIN = 3 }; /* fewer have no majority without one of them
 /* side: open, as a user of the system account. The caller owns the report. NULL: the state is
  * unknown, and side->error says why. */
 json_t *status_report_take(Side *side);
+/* The answer to CLUSTERZ of the connected server, or of a member that stands in for it. Owner and
+ * failure as above. */
+json_t *status_ask_for_view(Side *side);

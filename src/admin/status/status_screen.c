@@ -8,7 +8,14 @@
 #include "proto/timefmt.h"
 
 /* What exceeds these is only counted. */
-enum { SERVERS_MAX = 12, CAUSES_MAX = 4, WARNINGS_MAX = 4, NAMES_MAX = 3 };
+enum {
+    SERVERS_MAX = 12,
+    CAUSES_MAX = 4,
+    WARNINGS_MAX = 4,
+    NAMES_MAX = 3,
+    MOVES_MAX = 4,
+    LOSSES_MAX = 4
+};
 
 /* All output goes through here. Long lines are not wrapped: they hold commands to copy. */
 __attribute__((format(printf, 2, 3))) static void line(Buf *out, const char *format, ...) {
@@ -49,20 +56,26 @@ static const char *names_of(Buf *scratch, const json_t *list, size_t total) {
 
 typedef enum Column { NAME, CLUSTER, STATE, RELEASE, REPLICAS, STORED, BACKUP, COLUMNS } Column;
 
-static void write_backup(Buf *out, const json_t *backup, const char *now) {
+/* False: either is no time. */
+static bool write_age(Buf *out, const char *then, const char *now) {
     int64_t then_ns, now_ns;
 
+    if (time_parse(slice_of_text(then), &then_ns) != OK || then_ns <= 0 ||
+        time_parse(slice_of_text(now), &now_ns) != OK)
+        return false;
+    uptime_write(out, now_ns > then_ns ? now_ns - then_ns : 0);
+    return true;
+}
+
+static void write_backup(Buf *out, const json_t *backup, const char *now) {
     if (!json_object_get(backup, "scheduled")) { /* no answer, or one of release 0.2 */
         buf_append_lit(out, "unknown");
         return;
     }
-    if (time_parse(slice_of_text(text_of(backup, "last_success")), &then_ns) == OK && then_ns > 0 &&
-        time_parse(slice_of_text(now), &now_ns) == OK) {
-        uptime_write(out, now_ns > then_ns ? now_ns - then_ns : 0);
+    if (write_age(out, text_of(backup, "last_success"), now))
         buf_append_lit(out, " ago");
-    } else {
+    else
         buf_append_lit(out, "never");
-    }
     if (json_is_true(json_object_get(backup, "overdue")))
         buf_append_lit(out, ", overdue");
     if (json_is_true(json_object_get(backup, "running")))
@@ -79,7 +92,14 @@ static void fill_row(Buf row[COLUMNS], const json_t *report, const json_t *serve
         state = "no answer";
     buf_printf(&row[NAME], "%s", text_of(server, "name"));
     buf_printf(&row[CLUSTER], "%s", text_of(server, "cluster"));
-    buf_printf(&row[STATE], "%s%s", state, leads ? ", meta leader" : "");
+    buf_printf(&row[STATE], "%s", state);
+    if (json_object_get(server, "down_since")) {
+        buf_printf(&row[STATE], " for %s",
+                   json_object_get(server, "down_longer") ? "at least " : "");
+        (void)write_age(&row[STATE], text_of(server, "down_since"), text_of(report, "now"));
+    }
+    buf_printf(&row[STATE], "%s%s", json_object_get(server, "evacuated") ? ", evacuated" : "",
+               leads ? ", meta leader" : "");
     buf_printf(&row[RELEASE], "%s", text_of(server, "release"));
     if (json_object_get(server, "replicas"))
         buf_append_i64(&row[REPLICAS], number_of(server, "replicas"));
@@ -189,6 +209,97 @@ static void write_single_copies(Buf *out, const json_t *report, Buf *scratch) {
     line(out, "  %s", text_of(report, "single_copy_remedy"));
 }
 
+static void write_risks(Buf *out, const json_t *risks, Buf *scratch) {
+    size_t i = 0;
+
+    for (const json_t *risk; i < CAUSES_MAX && (risk = json_array_get(risks, i)); i++) {
+        const size_t count = (size_t)number_of(risk, "count");
+        line(out, "%s%zu stream%s %s: %s",
+             json_is_true(json_object_get(risk, "warning")) ? "Warning: " : "", count,
+             plural(count), text_of(risk, "cause"),
+             names_of(scratch, json_object_get(risk, "streams"), count));
+        line(out, "  %s", text_of(risk, "remedy"));
+    }
+    if (i < json_array_size(risks))
+        line(out, "and %zu more; see --json", json_array_size(risks) - i);
+}
+
+static void write_moves(Buf *out, const json_t *report, Buf *scratch) {
+    const json_t *servers = json_object_get(report, "servers"), *move;
+    const size_t count = (size_t)number_of(report, "move_count");
+
+    for (size_t i = 0; i < json_array_size(servers); i++)
+        if (json_object_get(json_array_get(servers, i), "evacuated"))
+            line(out, "%s", text_of(json_array_get(servers, i), "remedy"));
+    if (count)
+        line(out, "%zu stream%s being moved%s:", count, plural(count),
+             count > MOVES_MAX ? ", among them" : "");
+    for (size_t i = 0;
+         i < MOVES_MAX && (move = json_array_get(json_object_get(report, "moves"), i)); i++) {
+        const char *from = text_of(move, "from"), *to = text_of(move, "to");
+        buf_clear(scratch);
+        terminal_write_bytes(scratch, number_of(move, "bytes"));
+        buf_append_lit(scratch, ", for ");
+        (void)write_age(scratch, text_of(move, "since"), text_of(report, "now"));
+        line(out, "  %s > %s%s%s%s%s, %s", text_of(move, "account"), text_of(move, "stream"),
+             from[0] ? " from " : "", from, to[0] ? " to " : "", to, buf_text(scratch));
+    }
+}
+
+/* Nothing if all would go on. */
+static void write_effects(Buf *out, const json_t *loss, Buf *scratch) {
+    static const struct {
+        const char *member, *text;
+    } effects[] = {
+        {"no_copy", "would have NO current copy"},
+        {"only_read_replica", "would have only a read replica, without the last writes"},
+        {"no_majority", "would stop"},
+    };
+
+    for (size_t i = 0; i < sizeof effects / sizeof effects[0]; i++) {
+        const json_t *set = json_object_get(loss, effects[i].member);
+        const size_t count = (size_t)number_of(set, "count");
+        if (count)
+            buf_printf(out, "%s%zu stream%s %s (%s)", out->len ? "; " : "", count, plural(count),
+                       effects[i].text, names_of(scratch, json_object_get(set, "streams"), count));
+    }
+    if (json_is_true(json_object_get(loss, "stops_meta_group")))
+        buf_printf(out, "%sno stream could be created or changed", out->len ? "; " : "");
+}
+
+/* Those that take the last copy of a stream come first. */
+static void write_losses_of(Buf *out, const json_t *losses, const char *kind, Buf *scratch) {
+    size_t all = 0, harmful = 0;
+    Buf effects = {0};
+
+    for (int leaves_copies = 0; leaves_copies <= 1; leaves_copies++) {
+        for (size_t i = 0; i < json_array_size(losses); i++) {
+            const json_t *loss = json_array_get(losses, i);
+            if (strcmp(text_of(loss, "kind"), kind) != 0 ||
+                (number_of(json_object_get(loss, "no_copy"), "count") == 0) != leaves_copies)
+                continue;
+            all++;
+            buf_clear(&effects);
+            write_effects(&effects, loss, scratch);
+            if (effects.len && harmful++ < LOSSES_MAX)
+                line(out, "  %s %s: %s", kind, text_of(loss, "name"), buf_text(&effects));
+        }
+    }
+    if (harmful > LOSSES_MAX)
+        line(out, "  and %zu more; see --json", harmful - LOSSES_MAX);
+    else if (harmful < all)
+        line(out, "  any %s %s: nothing", harmful ? "other" : "one", kind);
+    buf_done(&effects);
+}
+
+static void write_losses(Buf *out, const json_t *losses, Buf *scratch) {
+    if (losses)
+        line(out, "What would you lose with");
+    write_losses_of(out, losses, "server", scratch);
+    write_losses_of(out, losses, "zone", scratch);
+    write_losses_of(out, losses, "region", scratch);
+}
+
 static void write_warnings(Buf *out, const json_t *warnings, Buf *scratch) {
     size_t i = 0;
 
@@ -218,8 +329,11 @@ static void write_help(Buf *out, const json_t *report, const char *operator_dir)
     const char *status = text_of(report, "status");
 
     if (operator_dir &&
-        (strstr(buf_text(out), "`nats server ") || strstr(buf_text(out), "$JS.API.META.")))
-        line(out, "`nats server` and $JS.API.META requests need --context \"%s/nats-system.json\"",
+        (strstr(buf_text(out), "`nats server ") || strstr(buf_text(out), "$JS.API.META.") ||
+         strstr(buf_text(out), "$JS.API.SERVER.")))
+        line(out,
+             "`nats server` and requests in the system account need --context "
+             "\"%s/nats-system.json\"",
              operator_dir);
     if (strcmp(status, "degraded") == 0 || strcmp(status, "outage") == 0)
         line(out, "How to recover: docs/operations/recovery.md (in /usr/share/doc/holdwater)");
@@ -238,8 +352,11 @@ void status_screen_write(Buf *out, const json_t *report, const char *operator_di
     write_servers(out, report);
     buf_append_char(out, '\n');
     write_streams(out, report, &scratch);
+    write_moves(out, report, &scratch);
+    write_risks(out, json_object_get(report, "risks"), &scratch);
     write_single_copies(out, report, &scratch);
     write_warnings(out, json_object_get(report, "warnings"), &scratch);
+    write_losses(out, json_object_get(report, "losses"), &scratch);
     write_help(out, report, operator_dir);
     line(out, "May a server be taken away? %s", answer_on_taking_away(report));
     buf_done(&scratch);

@@ -146,9 +146,16 @@ static void announce(const DiscardedStream *discarded) {
     const Stream *stream = discarded->stream;
     JetStream *js = stream->js;
     bool is_encrypted = journal_cipher(js->journal) != NULL;
-    Buf tail = {0}, fields = {0};
+    const uint64_t kept_seq = discarded->removal.kept_seq;
+    Buf tail = {0}, fields = {0}, why = {0};
 
-    log_command(discarded, LOG_WARN, "replica was archived before it was discarded", discarded->why,
+    atomic_count_set(&js->home->all[0]->jetstream->has_new_archive, true);
+    buf_printf(&why, "%s", discarded->why);
+    if (kept_seq && stream->state.last_seq > kept_seq)
+        buf_printf(&why, ": up to %llu, after sequence %llu",
+                   (unsigned long long)(stream->state.last_seq - kept_seq),
+                   (unsigned long long)kept_seq);
+    log_command(discarded, LOG_WARN, "replica was archived before it was discarded", buf_text(&why),
                 is_encrypted
                     ? "to read it, run where no stream has its name: holdwater decrypt-archive"
                     : "to read it, run where no stream has its name: nats backup restore stream "
@@ -171,6 +178,7 @@ static void announce(const DiscardedStream *discarded) {
     if (stream->account != js->system)
         api_advisory(js, js->system, buf_slice(&tail), LIT("stream_replica_archived"),
                      buf_slice(&fields));
+    buf_done(&why);
     buf_done(&tail);
     buf_done(&fields);
 }

@@ -166,10 +166,11 @@ class Life:
         self.until_status(names_them, f"{down} are down")
 
     def is_well(self, report):
-        """A server may go on warning of the bad sectors that it has had."""
+        """A server may go on warning of the bad sectors that it has had, and of its archives."""
         if report["status"] != "warning":
             return report["status"] == "ok"
-        return all(self.damaged.issuperset(each["servers"]) and OF_DAMAGE.search(each["text"]) for each in report["warnings"])
+        others = [each for each in report["warnings"] if not re.fullmatch(r"archived replicas [^;]*", each["text"])]
+        return all(self.damaged.issuperset(each["servers"]) and OF_DAMAGE.search(each["text"]) for each in others)
 
     def until_clients(self, obstacle):
         def is_over():

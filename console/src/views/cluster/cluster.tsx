@@ -12,6 +12,7 @@ import { SingleCopies } from "./single-copies";
 
 const FAULTS: Record<string, string> = {
   other_store: "store replaced",
+  no_link: "no link",
   needs_repair: "needs repair",
   disk: "disk trouble",
 };

@@ -2,24 +2,10 @@
 
 #include "base/sort.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/health/diagnosis_private.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
-
-/* A member, also one that is gone: streams may wait for its store. */
-typedef struct Holder {
-    Slice name, cluster;
-    Fault fault;
-    ServerSummary summary;
-} Holder;
-
-typedef struct Inspection {
-    const Catalog *catalog;
-    Diagnosis *diagnosis;
-    Holder *holders; /* by the member's number */
-    size_t holder_count;
-    int64_t now_ns;   /* wall */
-    bool has_suspect; /* some server gives a reason to look at the streams */
-} Inspection;
+#include "jetstream/catalog/plan/plan_status.h"
 
 /* ---- servers ---- */
 
@@ -39,7 +25,12 @@ static Fault fault_of_member(const Catalog *catalog, const Member *member) {
         bool is_replaced =
             member->state == MEMBER_REPLACED || slice_equal(name, js->options->server_name) ||
             (catalog->cluster && catalog_hears_other_store(catalog, name, member->store));
-        return is_replaced ? FAULT_OTHER_STORE : FAULT_OFFLINE;
+        if (is_replaced)
+            return FAULT_OTHER_STORE;
+        const bool lacks_link =
+            members_is_long_gone(catalog->members, server->number, js->home->now_ns) &&
+            server_summaries_hear(catalog, server->number);
+        return lacks_link ? FAULT_NO_LINK : FAULT_OFFLINE;
     }
     if (member->status.is_damaged)
         return is_rejoining(&member->status) ? FAULT_CATCHING_UP : FAULT_CORRUPT;
@@ -57,7 +48,10 @@ static bool is_being_replaced(const Catalog *catalog, const Member *member) {
 }
 
 /* A name is listed once, with its newest store. */
-static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t replicas) {
+static void list_server(const Inspection *all, const Member *member, uint32_t replicas) {
+    Diagnosis *diagnosis = all->diagnosis;
+    const Holder *holder = &all->holders[member->server->number];
+    const Downtime downtime = plan_downtime(all->catalog, member);
     const ServerSummary *summary = &holder->summary;
     size_t at = 0;
 
@@ -69,6 +63,10 @@ static void list_server(Diagnosis *diagnosis, const Holder *holder, uint32_t rep
                           .cluster = holder->cluster,
                           .fault = holder->fault,
                           .replicas = replicas,
+                          .is_evacuated = member->is_evacuated,
+                          .down_ns = downtime.ns,
+                          .is_down_longer = downtime.is_at_least,
+                          .is_dead = downtime.is_dead,
                           .has_summary = summary->is_fresh,
                           .identity = {arena_copy(diagnosis->arena, summary->identity.release),
                                        arena_copy(diagnosis->arena, summary->identity.build),
@@ -107,7 +105,7 @@ static void inspect_servers(Inspection *all) {
                          holder->summary.holds.len))
             all->has_suspect = true;
         if (!member_is_gone(member))
-            list_server(diagnosis, holder, replicas);
+            list_server(all, member, replicas);
     }
     sort_array(diagnosis->servers, diagnosis->server_count, by_server);
 }
@@ -129,12 +127,6 @@ static void sum_clusters(Diagnosis *diagnosis) {
         cluster->replicas += server->replicas;
     }
     sort_array(diagnosis->clusters, diagnosis->cluster_count, by_server);
-}
-
-/* NULL: the catalog has yet to name that server. */
-static const Holder *holder_of(const Inspection *all, uint32_t server) {
-    return server < all->holder_count && all->holders[server].name.len ? &all->holders[server]
-                                                                       : NULL;
 }
 
 static void inspect_meta_group(Inspection *all) {
@@ -165,12 +157,12 @@ static void inspect_meta_group(Inspection *all) {
 /* ---- streams ---- */
 
 static bool is_absent(Fault fault) {
-    return fault == FAULT_OFFLINE || fault == FAULT_OTHER_STORE || fault == FAULT_NO_ACCOUNT ||
-           fault == FAULT_NOT_TAKEN_OVER || fault == FAULT_DATA_LOST ||
+    return fault == FAULT_OFFLINE || fault == FAULT_NO_LINK || fault == FAULT_OTHER_STORE ||
+           fault == FAULT_NO_ACCOUNT || fault == FAULT_NOT_TAKEN_OVER || fault == FAULT_DATA_LOST ||
            fault == FAULT_INDEX_UNREADABLE;
 }
 
-static Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {
+Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {
     const Assignment *assignment = &asset->assignment;
 
     if (holder->fault)
@@ -298,11 +290,6 @@ static int by_condition(const void *a, const void *b) {
     return order ? order : slice_compare(x->name, y->name);
 }
 
-static bool matches(const DiagnosisQuery *query, const Asset *asset) {
-    return (!query->account.len || slice_equal(query->account, asset_account(asset))) &&
-           (!query->stream.len || slice_equal(query->stream, asset->config->name));
-}
-
 static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
     Diagnosis *diagnosis = all->diagnosis;
     VEC(const Asset *) found[CONDITION_HEALTHY] = {0};
@@ -312,7 +299,7 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
     void *asset;
 
     for (size_t at = 0; map64_next(&all->catalog->by_group, &at, &group, &asset);) {
-        if (!matches(query, asset))
+        if (!query_matches(query, asset))
             continue;
         StreamDiagnosis stream = inspect_stream(all, asset, awaited);
         if (stream.condition == CONDITION_HEALTHY)
@@ -351,7 +338,7 @@ static void list_single_copies(Diagnosis *diagnosis, const Map64 *assets,
 
     for (size_t at = 0; (is_filtered || count < max) && map64_next(assets, &at, &group, &value);) {
         const Asset *asset = value;
-        if (!matches(query, asset))
+        if (!query_matches(query, asset))
             total--;
         else if (count < max)
             list[count++] = (SingleCopy){arena_copy(diagnosis->arena, asset_account(asset)),
@@ -363,9 +350,21 @@ static void list_single_copies(Diagnosis *diagnosis, const Map64 *assets,
     diagnosis->single_copy_total = total;
 }
 
+void stream_set_add(StreamSet *set, Arena *arena, const Asset *asset) {
+    if (set->count < STREAM_SET_NAMES_MAX) {
+        set->named[set->count].account = arena_copy(arena, asset_account(asset));
+        set->named[set->count].name = arena_copy(arena, asset->config->name);
+    }
+    set->count++;
+}
+
 /* ---- the whole ---- */
 
 Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
+    return diagnosis_new_with(catalog, query, 0);
+}
+
+Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsigned parts) {
     if (!catalog->members && !catalog_is_founding(catalog))
         return NULL;
     Arena *arena = arena_new_small();
@@ -373,6 +372,8 @@ Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
     Inspection all = {.catalog = catalog, .diagnosis = diagnosis, .now_ns = clock_wall_ns()};
 
     diagnosis->arena = arena;
+    diagnosis->now_ns = all.now_ns;
+    diagnosis->heal_after_ns = catalog->js->options->heal_after_ns;
     if (!catalog->members || !catalog->group.replica || catalog_is_removed(catalog)) {
         diagnosis->meta = META_NOT_JOINED;
         return diagnosis;
@@ -383,6 +384,12 @@ Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
     list_single_copies(diagnosis, &catalog->single_copies, &query);
     if (all.has_suspect || !list_is_empty(&catalog->unsettled))
         inspect_streams(&all, &query);
+    if (parts & DIAGNOSE_READ_REPLICAS && members_have_clusters(catalog->members))
+        diagnosis_add_read_replicas(&all, &query);
+    if (parts & DIAGNOSE_PLACEMENT)
+        diagnosis_add_placement(&all, &query);
+    if (parts & DIAGNOSE_LOSSES)
+        diagnosis_add_losses(&all, &query);
     return diagnosis;
 }
 

@@ -48,12 +48,71 @@ typedef struct SingleCopy {
     Slice account, name;
 } SingleCopy;
 
+enum { STREAM_SET_NAMES_MAX = 16 };
+
+/* Some streams: their number, and the first names. */
+typedef struct StreamSet {
+    size_t count;
+    struct {
+        Slice account, name;
+    } named[STREAM_SET_NAMES_MAX];
+} StreamSet;
+
+/* Those up to RISK_LAST_WARNING are warnings. */
+typedef enum RiskKind {
+    RISK_READ_REPLICA_MISSING,
+    RISK_READ_REPLICA_BEHIND,
+    RISK_NO_OTHER_REGION, /* it asks for a read replica only in its own cluster */
+    RISK_LAST_WARNING = RISK_NO_OTHER_REGION,
+    RISK_SHARED_ZONE,
+    RISK_WRONG_TAGS,
+    RISK_CANNOT_MOVE, /* off a server that is evacuated or dead */
+    RISK_KINDS,
+} RiskKind;
+
+/* Streams that work, but are less safe than their configs ask for. */
+typedef struct Risk {
+    RiskKind kind;
+    Slice place;     /* a cluster, a server, or empty */
+    const char *why; /* static; may be empty */
+    StreamSet streams;
+    struct Risk *next;
+} Risk;
+
+typedef struct ReplicaMove {
+    Slice account, name;
+    Slice from, to; /* servers; one may be empty */
+    uint64_t bytes;
+    int64_t since_ns;
+} ReplicaMove;
+
+typedef enum DomainKind { DOMAIN_SERVER, DOMAIN_ZONE, DOMAIN_REGION, DOMAIN_KINDS } DomainKind;
+
+typedef enum LossEffect {
+    LOSS_NO_COPY,      /* no current copy is online elsewhere */
+    LOSS_READ_REPLICA, /* only a read replica, which may lack the last writes */
+    LOSS_NO_MAJORITY,  /* voters, but too few */
+    LOSS_EFFECTS,
+} LossEffect;
+
+/* What would happen if all servers of a failure domain were lost now. */
+typedef struct DomainLoss {
+    DomainKind kind;
+    Slice name;
+    bool stops_meta_group;
+    StreamSet streams[LOSS_EFFECTS];
+} DomainLoss;
+
 typedef struct ServerDiagnosis {
     Slice name;
     Slice cluster; /* empty outside a super-cluster */
     Fault fault;
     uint32_t replicas;
-    bool has_summary; /* else the rest is zero */
+    bool is_evacuated;
+    uint64_t down_ns;    /* since this server has last heard it; 0: it is online */
+    bool is_down_longer; /* perhaps: it has not been heard since this server started */
+    bool is_dead;        /* heal_after is over */
+    bool has_summary;    /* else the rest is zero */
     ServerIdentity identity;
     Slice backup; /* as in ServerSummary */
     uint64_t file_bytes, memory_bytes;
@@ -89,6 +148,14 @@ typedef struct Diagnosis {
     size_t single_copy_total;  /* of all streams that the query matches */
     SingleCopy *single_copies; /* by account and name */
     size_t single_copy_count;
+    int64_t now_ns;         /* wall */
+    uint64_t heal_after_ns; /* 0: never */
+    /* From diagnosis_new_with. */
+    Risk *risks; /* a list, by kind */
+    ReplicaMove *moves;
+    size_t move_count, move_total;
+    DomainLoss *losses; /* by kind and name */
+    size_t loss_count;
 } Diagnosis;
 
 typedef struct DiagnosisQuery {
@@ -98,11 +165,15 @@ typedef struct DiagnosisQuery {
 
 /* NULL: this server is in no cluster. O(servers) while all is well, else O(streams). */
 Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query);
+/* The same with further parts, each O(streams). */
+enum { DIAGNOSE_READ_REPLICAS = 1, DIAGNOSE_PLACEMENT = 2, DIAGNOSE_LOSSES = 4 };
+Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsigned parts);
 void diagnosis_free(Diagnosis *diagnosis); /* NULL-safe */
 
 /* The member is not heard, or only another store under its name. */
 static inline bool diagnosis_misses(const ServerDiagnosis *server) {
-    return server->fault == FAULT_OFFLINE || server->fault == FAULT_OTHER_STORE;
+    return server->fault == FAULT_OFFLINE || server->fault == FAULT_OTHER_STORE ||
+           server->fault == FAULT_NO_LINK;
 }
 
 bool diagnosis_is_degraded(const Diagnosis *diagnosis);

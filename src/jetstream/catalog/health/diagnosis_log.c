@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
+#include "jetstream/catalog/health/risk_text.h"
 #include "journal/raft/replica_renew.h"
 
 /* Between two looks. What only one of them sees, such as an election, is not logged. */
@@ -11,7 +12,8 @@
 #define REPEAT_NS ((uint64_t)30 * NS_PER_S)
 /* Restored servers have no quorum at first, and restore_log.h tells what they wait for. */
 #define RESTORING_NS ((int64_t)30 * NS_PER_S)
-/* A look at a degraded cluster reads all streams. While nothing changes, each adds to the wait. */
+/* A look at a degraded or changing cluster reads all streams. While nothing changes, each adds to
+ * the wait. */
 #define WAIT_PER_STREAM_NS ((uint64_t)NS_PER_MS / 4)
 
 /* Leaves out the numbers of streams, which change all the time while a server catches up. */
@@ -53,6 +55,30 @@ static void consider(DiagnosisLog *log, const Diagnosis *diagnosis, uint64_t now
             diagnosis->server_count, diagnosis->server_count);
 }
 
+/* A stream that lacks a read replica stays unsettled. A new one has got it before the first look.
+ */
+static void log_missing_read_replicas(Catalog *catalog) {
+    const uint64_t now_ns = catalog->js->home->now_ns;
+    uint64_t *due_ns = &catalog->diagnosis_log.read_replicas_ns;
+
+    if (!members_have_clusters(catalog->members) || list_is_empty(&catalog->unsettled))
+        *due_ns = 0;
+    else if (*due_ns == 0)
+        *due_ns = now_ns + REPEAT_NS / 3;
+    if (*due_ns == 0 || now_ns < *due_ns)
+        return;
+    *due_ns = now_ns + REPEAT_NS;
+    Diagnosis *diagnosis = diagnosis_new_with(catalog, (DiagnosisQuery){0}, DIAGNOSE_READ_REPLICAS);
+    for (const Risk *risk = diagnosis->risks; risk && risk->kind == RISK_READ_REPLICA_MISSING;
+         risk = risk->next) {
+        Buf line = {0};
+        risk_write_line(&line, risk);
+        log_line(NULL, buf_slice(&line));
+        buf_done(&line);
+    }
+    diagnosis_free(diagnosis);
+}
+
 void diagnosis_log_tick(Catalog *catalog) {
     DiagnosisLog *log = &catalog->diagnosis_log;
     uint64_t now_ns = catalog->js->home->now_ns;
@@ -62,7 +88,9 @@ void diagnosis_log_tick(Catalog *catalog) {
     if (journal_is_restoring(catalog->js->journal) &&
         clock_wall_ns() - catalog->js->restored_ns < RESTORING_NS)
         return;
-    size_t streams = log->seen && log->seen == log->logged ? catalog->by_group.len : 0;
+    log_missing_read_replicas(catalog);
+    const bool reads_streams = log->seen || !list_is_empty(&catalog->unsettled);
+    size_t streams = reads_streams && log->seen == log->logged ? catalog->by_group.len : 0;
     if (now_ns - log->seen_ns < LOOK_NS + streams * WAIT_PER_STREAM_NS)
         return;
     log->seen_ns = now_ns;

@@ -8,6 +8,7 @@
 typedef struct DiagnosisLog {
     uint64_t seen, seen_ns;     /* fingerprint and time of the last look */
     uint64_t logged, logged_ns; /* and of the last one that was logged */
+    uint64_t read_replicas_ns;  /* when they are looked at next; 0: no stream is unsettled */
 } DiagnosisLog;
 
 /* Each second or more often. */

@@ -4,13 +4,20 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jetstream/catalog/health/risk_text.h"
 #include "proto/json_members.h"
+#include "proto/timefmt.h"
+
+/* A server that is down for less may be restarting, so its removal is not offered. */
+#define RESTART_NS ((uint64_t)60 * NS_PER_S)
 
 static const struct {
     const char *name, *of_one, *of_many;
 } faults[FAULT_KINDS] = {
     [FAULT_NONE] = {"online", "is online", "are online"},
     [FAULT_OFFLINE] = {"offline", "is offline", "are offline"},
+    [FAULT_NO_LINK] = {"no_link", "runs, but has no link to this server",
+                       "run, but have no link to this server"},
     [FAULT_OTHER_STORE] = {"other_store", "came back with an empty or different store",
                            "came back with empty or different stores"},
     [FAULT_NO_ACCOUNT] = {"no_account", "has no JetStream for the account",
@@ -40,6 +47,10 @@ static const struct {
 
 const char *fault_name(Fault fault) {
     return faults[fault].name;
+}
+
+const char *fault_text(Fault fault) {
+    return faults[fault].of_one;
 }
 
 const char *stream_condition_name(StreamCondition condition) {
@@ -110,6 +121,8 @@ static void write_shell_word(Buf *out, Slice word) {
 /* The steps that lose nothing. With a quorum, a lost store is rebuilt without any. */
 static void write_repairs(Buf *out, AwaitedList list, bool has_quorum) {
     write_names(out, " Start or reconnect ", list, FAULT_OFFLINE, ".");
+    write_names(out, " Repair the route or gateway to ", list, FAULT_NO_LINK,
+                ", which other servers reach; the log has the last error.");
     if (has_quorum)
         write_names(out, " Wait until the replicas on ", list, FAULT_OTHER_STORE, " are rebuilt.");
     else
@@ -143,15 +156,53 @@ static void write_account_remedy(Buf *out, const StreamDiagnosis *stream) {
     buf_append_char(out, '.');
 }
 
-static void write_server_removal(Buf *out, AwaitedList list) {
-    Slice server = first_with(list, FAULT_OFFLINE);
+/* NULL: no member in the list is offline. */
+static const ServerDiagnosis *longest_offline(const Diagnosis *diagnosis, AwaitedList list) {
+    const ServerDiagnosis *longest = NULL;
 
-    if (server.len == 0)
+    for (size_t i = 0; i < list.count; i++) {
+        for (size_t at = 0; list.at[i].fault == FAULT_OFFLINE && at < diagnosis->server_count;
+             at++) {
+            const ServerDiagnosis *server = &diagnosis->servers[at];
+            if (slice_equal(server->name, list.at[i].server) &&
+                (!longest || server->down_ns > longest->down_ns))
+                longest = server;
+        }
+    }
+    return longest;
+}
+
+void diagnosis_write_evacuation(Buf *out, const ServerDiagnosis *server) {
+    Buf body = {0};
+
+    buf_printf(out, "%.*s is evacuated", SLICE_ARG(server->name));
+    if (server->replicas)
+        buf_printf(out, ", but still has %u replica%s.", server->replicas,
+                   server->replicas == 1 ? "" : "s");
+    else
+        buf_append_lit(out, " and empty, so it can be removed.");
+    buf_append_char(&body, '{');
+    json_add_text(&body, "peer", server->name);
+    buf_append_lit(&body, ",\"undo\":true}");
+    buf_append_lit(out, " To use it again, run `nats req '$JS.API.SERVER.EVACUATE' ");
+    write_shell_word(out, buf_slice(&body));
+    buf_append_lit(out, "` in the system account.");
+    buf_done(&body);
+}
+
+/* A server that was lost with its cluster is no member, but streams may wait for it. */
+static void write_server_removal(Buf *out, const Diagnosis *diagnosis, AwaitedList list) {
+    const ServerDiagnosis *member = longest_offline(diagnosis, list);
+    const Slice server = member ? member->name : first_with(list, FAULT_OFFLINE);
+
+    if (server.len == 0 || (member && member->down_ns < RESTART_NS && !member->is_dead))
         return;
     buf_printf(out, " If %.*s is gone for good, run `nats server cluster peer-remove ",
                SLICE_ARG(server));
     write_shell_word(out, server);
-    buf_append_lit(out, "` in the system account; what only that server has is lost.");
+    buf_printf(out, "` in the system account; %s.",
+               member && member->replicas == 0 ? "it has no replicas"
+                                               : "what only that server has is lost");
 }
 
 /* `nats stream cluster peer-remove` asks for the stream's info first, which an offline one lacks.
@@ -215,7 +266,7 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
         buf_append_lit(out, " If its cluster is lost, run `holdwater failover`; without a read "
                             "replica, then delete the stream and restore it from a backup.");
     else
-        write_server_removal(out, stream->awaited);
+        write_server_removal(out, diagnosis, stream->awaited);
     if (diagnosis->is_replacing_store) /* the meta leader would still refuse either request */
         return;
     if (replaced.len && stream->replicas == 1)
@@ -301,6 +352,35 @@ static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
     }
 }
 
+static void write_healing(Buf *out, const Diagnosis *diagnosis, const ServerDiagnosis *server) {
+    if (server->replicas == 0 || server->is_evacuated || server->is_dead)
+        return;
+    buf_append_lit(out, " `nats server cluster evacuate ");
+    write_shell_word(out, server->name);
+    buf_append_lit(out, "` replaces its replicas without a loss, if other servers can take them");
+    if (diagnosis->heal_after_ns) {
+        buf_append_lit(out, "; that begins by itself when it has been offline for ");
+        uptime_write(out, (int64_t)diagnosis->heal_after_ns);
+    }
+    buf_append_char(out, '.');
+}
+
+static void write_offline_server(Buf *out, const Diagnosis *diagnosis, AwaitedList list) {
+    const ServerDiagnosis *server = longest_offline(diagnosis, list);
+    const size_t all = diagnosis->server_count, rest = all - count_with(list, FAULT_OFFLINE);
+
+    if (!server || is_unreachable(diagnosis, server->cluster))
+        return;
+    write_healing(out, diagnosis, server);
+    if (rest / 2 < all / 2) {
+        write_names(out, " The vote of ", list, FAULT_OFFLINE, " still counts:");
+        buf_printf(out,
+                   " a majority is %zu of %zu servers, and would be %zu of %zu after a removal.",
+                   all / 2 + 1, all, rest / 2 + 1, rest);
+    }
+    write_server_removal(out, diagnosis, list);
+}
+
 static void write_servers(Buf *out, const Diagnosis *diagnosis) {
     AwaitedList list = {mem_alloc((diagnosis->server_count + 1) * sizeof *list.at), 0};
 
@@ -324,7 +404,7 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
         write_repairs(out, list,
                       !diagnosis->counts[CONDITION_OFFLINE] &&
                           !diagnosis->counts[CONDITION_NO_QUORUM]);
-        write_server_removal(out, list);
+        write_offline_server(out, diagnosis, list);
     }
     mem_free(list.at);
 }
@@ -425,9 +505,14 @@ void diagnosis_write_lines(Buf *out, const Diagnosis *diagnosis) {
 
 void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream) {
     Diagnosis *diagnosis =
-        diagnosis_new(catalog, (DiagnosisQuery){account, stream, DIAGNOSIS_NAMED_STREAMS});
+        diagnosis_new_with(catalog, (DiagnosisQuery){account, stream, DIAGNOSIS_NAMED_STREAMS},
+                           DIAGNOSE_READ_REPLICAS);
 
     if (diagnosis)
         diagnosis_write_lines(out, diagnosis);
+    for (const Risk *risk = diagnosis ? diagnosis->risks : NULL; risk; risk = risk->next) {
+        append_line(out, LIT(""));
+        risk_write_line(out, risk);
+    }
     diagnosis_free(diagnosis);
 }

@@ -10,6 +10,11 @@ enum { DIAGNOSIS_NAMED_STREAMS = 16 };
 /* As /clusterz and /metrics have them: "no_quorum". */
 const char *fault_name(Fault fault);
 const char *stream_condition_name(StreamCondition condition);
+/* "is offline" */
+const char *fault_text(Fault fault);
+
+/* Of an evacuated server: what is left on it, and how to go on or back. */
+void diagnosis_write_evacuation(Buf *out, const ServerDiagnosis *server);
 
 /* Why there is no meta leader, the servers with faults, and the numbers of streams; nothing if all
  * is well. */
@@ -30,5 +35,6 @@ void diagnosis_each_line(const Diagnosis *diagnosis, void (*each)(void *cookie, 
                          void *cookie);
 /* Those lines as one text. */
 void diagnosis_write_lines(Buf *out, const Diagnosis *diagnosis);
-/* The same of a new diagnosis, for /healthz. On the catalog's worker. */
+/* The same of a new diagnosis and its missing read replicas, for /healthz. On the catalog's worker.
+ */
 void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream);

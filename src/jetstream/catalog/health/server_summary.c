@@ -9,6 +9,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/group_health.h"
 #include "jetstream/catalog/meta/meta_members.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/usage.h"
 #include "journal/offline.h"
@@ -23,11 +24,15 @@ enum { SUMMARIES_MAX = 2 * META_SEATS_MAX };
 /* A longer status of backups is not sent. */
 enum { BACKUP_BYTES_MAX = 16 * 1024 };
 
+/* Twice this is less than SERVER_SILENCE_NS, so a server that has died never counts as heard. */
+#define JUST_NOW_NS ((uint64_t)2 * NS_PER_S)
+
 enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
 
 /* CATALOG_SUMMARY, little-endian. The parts follow, and then a u32 length and so many bytes of
- * GroupHold, sorted by group, and likewise the status of backups if there is one. Release 0.2.0
- * ends before these; a later one may append more. */
+ * GroupHold, sorted by group, and likewise the status of backups and, from level 11 on, the u32
+ * numbers of the members that the sender hears. Release 0.2.0 ends before these; a later one may
+ * append more. */
 typedef struct __attribute__((packed)) SummaryHead {
     uint64_t file_bytes, memory_bytes;
     uint32_t lengths[PARTS];
@@ -142,6 +147,7 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
         .faults = parts[PART_FAULTS],
         .holds = holds,
         .backup = is_json_object(backup) ? backup : (Slice){0},
+        .heard = cut_appendix(&rest),
         .is_fresh = true};
     map_put(&catalog->summaries, slice_from(received->bytes, server.len), received);
 }
@@ -154,6 +160,22 @@ ServerSummary server_summary_of(const Catalog *catalog, Slice server) {
     const Received *received = map_get(&catalog->summaries, server);
 
     return received && is_fresh(catalog, received) ? received->summary : (ServerSummary){0};
+}
+
+bool server_summaries_hear(const Catalog *catalog, uint32_t server) {
+    uint32_t number;
+    Slice name;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->summaries, &at, &name, &value);) {
+        const Received *received = value;
+        if (catalog->js->home->now_ns - received->at_ns >= JUST_NOW_NS)
+            continue;
+        for (Slice rest = received->summary.heard; bytes_cut_u32(&rest, &number);)
+            if (number == server)
+                return true;
+    }
+    return false;
 }
 
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group) {
@@ -174,6 +196,19 @@ const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t grou
 
 /* ---- sending ---- */
 
+static void append_heard(Buf *body, const Catalog *catalog) {
+    uint32_t numbers[META_SEATS_MAX], count = 0;
+    const Member *member;
+
+    for (size_t i = 0; count < META_SEATS_MAX && (member = members_at(catalog->members, i)); i++)
+        if (catalog_is_online(catalog, member->server->number) &&
+            catalog->js->home->now_ns <
+                atomic_count_get(&member->server->reported_ns) + JUST_NOW_NS)
+            numbers[count++] = member->server->number;
+    bytes_append_u32(body, count * (uint32_t)sizeof *numbers);
+    buf_append_bytes(body, numbers, count * sizeof *numbers);
+}
+
 static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
     const JetStream *js = catalog->js;
     Buf body = {0};
@@ -189,10 +224,10 @@ static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
         buf_append(&body, parts[i]);
     buf_append_bytes(&body, &(uint32_t){(uint32_t)holds.len}, sizeof(uint32_t));
     buf_append(&body, holds);
-    if (own_backup_len) {
-        buf_append_bytes(&body, &(uint32_t){(uint32_t)own_backup_len}, sizeof(uint32_t));
-        buf_append_bytes(&body, own_backup, own_backup_len);
-    }
+    bytes_append_u32(&body, (uint32_t)own_backup_len);
+    buf_append_bytes(&body, own_backup, own_backup_len);
+    if (catalog->members && members_committed_level(catalog->members) >= INTEGRITY_LEVEL)
+        append_heard(&body, catalog);
     js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_SUMMARY, buf_slice(&body));
     server_summary_on_message(catalog, js->options->server_name, buf_slice(&body));
     buf_done(&body);
@@ -222,7 +257,10 @@ static void check_replica(JournalGroup *group, void *cookie) {
 
     if (group->id == 0 || group->offline || !journal_replica_status(group, &status))
         return;
-    const GroupReasons reasons = group_health_of_replica(&status);
+    GroupReasons reasons = group_health_of_replica(&status);
+    const Stream *stream = map64_get(&group->home->jetstream->streams, group->id);
+    if (stream && stream_is_read_replica(stream))
+        reasons &= ~(GroupReasons)REASON_NO_VOTE;
     if (reasons & REASON_DAMAGED)
         add_fault(cookie, group->id, FAULT_CORRUPT);
     else if (reasons & REASON_NO_LEADER)

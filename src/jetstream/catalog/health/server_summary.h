@@ -18,6 +18,7 @@ typedef enum Fault {
     FAULT_NOT_TAKEN_OVER,   /* placeholder.h */
     FAULT_DATA_LOST,        /* journal/offline.h */
     FAULT_INDEX_UNREADABLE, /* likewise, and no other replica repairs it */
+    FAULT_NO_LINK,          /* other servers hear it; never sent */
     FAULT_KINDS
 } Fault;
 
@@ -38,6 +39,7 @@ typedef struct ServerSummary {
     Slice faults;  /* for server_summary_fault; empty: its replicas are current */
     Slice holds;   /* for server_summary_hold */
     Slice backup;  /* a JSON object; empty: it has not told */
+    Slice heard;   /* for server_summaries_hear */
     bool is_fresh; /* else all is zero */
 } ServerSummary;
 
@@ -55,6 +57,8 @@ void server_summaries_done(Catalog *catalog);
 
 /* Also of this server. Zero if it has sent none in the last seconds. */
 ServerSummary server_summary_of(const Catalog *catalog, Slice server);
+/* Some server has just said that it gets the reports of that member. */
+bool server_summaries_hear(const Catalog *catalog, uint32_t server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);
 /* NULL: that server does not lead the stream, or no overdue transaction holds it. */
 const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t group);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/failover/replica_survey.h"
+#include "jetstream/catalog/health/archive_watch.h"
 #include "jetstream/catalog/health/leader_advisory.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/health/settled_check.h"
@@ -54,6 +55,7 @@ static void on_timer(Timer *timer) {
         s3_ports_tick(cluster->catalog);
     }
     key_cache_tick(cluster->catalog->js->keys);
+    archive_watch_tick(cluster->archives);
     advise_lost_quorums(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
@@ -193,6 +195,7 @@ void catalog_join_cluster(Catalog *catalog) {
     catalog->cluster = cluster;
     for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
         home->all[i]->jetstream->restored_ns = clock_wall_ns();
+    cluster->archives = archive_watch_new(catalog->js);
     membership_start(catalog);
     start_wait_new(catalog);
     reconciler_start(catalog);
@@ -214,6 +217,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     cluster_history_free(cluster->history);
     start_wait_free(catalog);
     membership_stop(catalog);
+    archive_watch_free(cluster->archives);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         neighbour_done(&cluster->all[i]);

@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+from typing import Any
 
 import nats
 
@@ -14,7 +15,7 @@ async def main() -> None:
         await js.create_key_value(bucket="py")
         for name in sys.argv[2:]:
             bucket = await js.key_value(name)
-            watcher = await bucket.watch("k")
+            watcher: Any = await bucket.watch("k")
             watched = await watcher.updates(PATIENCE_S) or await watcher.updates(PATIENCE_S)
             value = (await bucket.get("k")).value
             assert value and watched and watched.value

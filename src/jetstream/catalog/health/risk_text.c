@@ -1,0 +1,46 @@
+#include "jetstream/catalog/health/risk_text.h"
+
+static const struct {
+    const char *name, *before_place, *before_why, *remedy;
+} risks[RISK_KINDS] = {
+    [RISK_READ_REPLICA_MISSING] = {"read_replica_missing", "without the read replica in ", ", as ",
+                                   "It is copied as soon as that changes. To do without it, take "
+                                   "the cluster out of the metadata holdwater.read_replicas."},
+    [RISK_READ_REPLICA_BEHIND] = {"read_replica_behind", "with a read replica on ", ", which ",
+                                  "Until it is current, a forced failover loses what it lacks."},
+    [RISK_NO_OTHER_REGION] =
+        {"no_other_region",
+         "without a read replica, as holdwater.read_replicas names only the own cluster ", "",
+         "Name both regions in that metadata, or set it to none."},
+    [RISK_SHARED_ZONE] = {"shared_zone", "with two replicas in one zone", "",
+                          "Run `holdwater balance`."},
+    [RISK_WRONG_TAGS] = {"wrong_tags", "with a replica on a server whose tags do not suit", "",
+                         "Run `holdwater balance`."},
+    [RISK_CANNOT_MOVE] = {"cannot_move", "with a replica on ", " that no other server can take",
+                          "Add a server that has the room and suits the placement."},
+};
+
+const char *risk_name(RiskKind kind) {
+    return risks[kind].name;
+}
+
+const char *risk_remedy(RiskKind kind) {
+    return risks[kind].remedy;
+}
+
+void risk_write_cause(Buf *out, const Risk *risk) {
+    buf_printf(out, "%s%.*s%s%s", risks[risk->kind].before_place, SLICE_ARG(risk->place),
+               risks[risk->kind].before_why, risk->why);
+}
+
+void risk_write_line(Buf *out, const Risk *risk) {
+    const StreamSet *set = &risk->streams;
+
+    buf_printf(out, "has %zu stream%s ", set->count, set->count == 1 ? "" : "s");
+    risk_write_cause(out, risk);
+    for (size_t i = 0; i < set->count && i < STREAM_SET_NAMES_MAX; i++)
+        buf_printf(out, "%s '%.*s > %.*s'", i ? "," : ":", SLICE_ARG(set->named[i].account),
+                   SLICE_ARG(set->named[i].name));
+    buf_printf(out, "%s. %s", set->count > STREAM_SET_NAMES_MAX ? " and others" : "",
+               risk_remedy(risk->kind));
+}
