@@ -95,7 +95,7 @@ Slice author_add_header(Arena *arena, Slice headers, const AuthorText *author) {
     char *to = bytes_put(bytes_put(block, head), text);
     Slice name, value;
 
-    for (size_t at = 0; header_next(headers, &at, &name, &value);) {
+    for (size_t at = 0; headers.len && header_next(headers, &at, &name, &value);) {
         if (may_pass_for_author(name))
             continue;
         to = bytes_put(bytes_put(bytes_put(to, LIT("\r\n")), name), LIT(": "));

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "bus/author.h"
 #include "proto/bucket.h"
 #include "proto/timefmt.h"
 
@@ -86,6 +87,15 @@ static bool next_line(Slice block, size_t *at, Slice *out_line) {
     *at += len + 1;
     *out_line = slice_from(begin, len && begin[len - 1] == '\r' ? len - 1 : len);
     return true;
+}
+
+bool pub_headers_have_only_author(Slice block) {
+    static const char head[] = "NATS/1.0\r\n" AUTHOR_HEADER ":";
+    const size_t len = sizeof head - 1;
+
+    return block.len > len && memcmp(block.ptr, head, len) == 0 &&
+           memchr(block.ptr + len, '\n', block.len - len) ==
+               block.ptr + block.len - strlen("\n\r\n");
 }
 
 void pub_headers_parse(Slice block, PubHeaders *out_headers) {

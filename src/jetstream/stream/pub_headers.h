@@ -34,6 +34,12 @@ static inline bool pub_headers_are_tombstone(const PubHeaders *headers) {
            (headers->is_delete_operation || headers->is_purge_operation || headers->is_marker);
 }
 
+bool pub_headers_have_only_author(Slice block);
+/* False: the block asks for nothing, as that of most puts to an audited stream. */
+static inline bool pub_headers_need_parsing(Slice block) {
+    return block.len && !pub_headers_have_only_author(block);
+}
+
 /* One pass over the block; only lines that begin "Nats-", "KV-O" or "HW-" are looked at. */
 void pub_headers_parse(Slice block, PubHeaders *out_headers);
 

@@ -275,7 +275,7 @@ static bool precedes_lead(const Stream *stream, const Message *message) {
 static void take_publish(Stream *stream, const Message *message) {
     PubHeaders headers, *ask = NULL;
 
-    if (message->headers.len) {
+    if (pub_headers_need_parsing(message->headers)) {
         pub_headers_parse(message->headers, &headers);
         ask = &headers;
     }

@@ -249,7 +249,7 @@ bool stream_apply_publish(Stream *stream, const Entry *entry, bool may_take_step
     PubHeaders headers, *ask = NULL;
     PubVerdict verdict;
 
-    if (record->headers.len) {
+    if (pub_headers_need_parsing(record->headers)) {
         pub_headers_parse(record->headers, &headers);
         ask = &headers;
         if (ask->expected_subject.len && may_take_steps &&

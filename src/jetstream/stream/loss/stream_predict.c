@@ -11,7 +11,7 @@ static bool is_publish(const Record *record) {
 }
 
 static const PubHeaders *parse(const Record *record, PubHeaders *headers) {
-    if (!record->headers.len)
+    if (!pub_headers_need_parsing(record->headers))
         return NULL;
     pub_headers_parse(record->headers, headers);
     return headers;
