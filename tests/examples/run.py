@@ -7,6 +7,7 @@ program, which must print the text of its "prints:" comments, in order."""
 import argparse
 import contextlib
 import functools
+import json
 import os
 import re
 import subprocess
@@ -20,6 +21,7 @@ sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
 import runner
 from rig import healthy_cluster
 from server import HANG_S, Server
+from stored_keys import until_level
 from wire import Wire
 
 EXAMPLES = ROOT / "examples"
@@ -57,12 +59,28 @@ def topics():
     return sorted(programs - {"resume_upload"})  # it needs an S3 port: tests/s3/multipart_tests.py runs it
 
 
+def key_files(folder, servers):
+    """Made by the commands in the README."""
+    until_level(servers[0], 11)
+    commands = re.findall(r"(?m)^    (NATS_USER=.* key create .*)", (EXAMPLES / "README.md").read_text())
+    output_of(["bash", "-ec", "\n".join(commands).replace("./run", servers[0].binary)], folder, servers)
+    return [command.rpartition(">")[2] for command in commands]
+
+
+def login_of(server):
+    """Of a client without credentials."""
+    with Wire(server.port, host=urlsplit(server.url).hostname) as wire:
+        return json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]["user"] or "(anonymous)"
+
+
 def example(topic, folder, servers, other_streams=0):
     shown = re.search(rf"\(python/{topic}\.py\).*?```text\n(.*?)```", (EXAMPLES / "README.md").read_text(), re.S)
     assert shown, f"examples/README.md does not show the output of {topic}"
+    keys = key_files(folder, servers) if topic == "feature_flags" and len(servers) > 1 and not other_streams else []
+    wanted = shown[1] if keys else shown[1].replace("by release", f"by {login_of(servers[0])}")
     for program, path in (("node", f"javascript/{topic}.mjs"), (sys.executable, f"python/{topic}.py")):
-        output = output_of([program, EXAMPLES / path], folder, servers, REPLICAS=str(len(servers)))
-        assert output == shown[1], f"{path} printed:\n{output}instead of:\n{shown[1]}"
+        output = output_of([program, EXAMPLES / path, *keys], folder, servers, REPLICAS=str(len(servers)))
+        assert output == wanted, f"{path} printed:\n{output}instead of:\n{wanted}"
         with Wire(servers[0].port, host=urlsplit(servers[0].url).hostname) as wire:
             names = wire.api("STREAM.NAMES")
             assert "error" not in names and names["total"] == other_streams, f"{path} left {names}"
