@@ -209,6 +209,7 @@ def a_second_region_gets_new_secrets_and_hosts_and_takes_over(context):
             advice = re.search("`(nats kv edit .*?)`", said)[1].replace("NAME", "old")
             hosts.until_said(f"{advice} && echo done", "done\n$")
             hosts.until_said(f"nats kv add new && {in_west} kv put new k later", "later")
+            hosts.until_said("nats kv edit new --metadata holdwater.audit=true && echo done", "done\n$")
 
             leaked = settings(folder)["app_password"]
             folder.init("--rotate=all")
@@ -234,10 +235,15 @@ def a_second_region_gets_new_secrets_and_hosts_and_takes_over(context):
             for name in "old", "new":
                 info = f"nats request --raw '$JS.API.STREAM.INFO.KV_{name}' ''"
                 hosts.until_said(info, r'"read_replicas":\[[^]]*"current":true')
+            hosts.shell("holdwater key create shop --kv new:rw >shop.env")
+            as_shop = f"set -a; . ./shop.env; {in_west}"
+            hosts.until_said(f"{as_shop} kv get new k --raw", "later")
             hosts.stop(*east, by=signal.SIGKILL)
             hosts.until_said("holdwater status", r"failover\s+--from\s+east")
+            hosts.until_said(f"{as_shop} kv get new k --raw", "later")
             said = hosts.shell("holdwater failover --from east --to west --force")
             assert "Done: 2 of 2" in said, said
             for name, value in ("old", "earlier"), ("new", "later"):
                 hosts.until_said(f"{in_west} kv get {name} k --raw", value)
-            hosts.until_said(f"{in_west} kv put new k last", "^last")
+            hosts.until_said(f"{as_shop} kv put new k last", "^last")
+            hosts.until_said(f"{in_west} stream get KV_new -S '$KV.new.k'", "HW-Author: shop")

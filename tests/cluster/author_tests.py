@@ -15,6 +15,7 @@ from replicated import create, lead
 from rig import Cluster, ask, healthy_cluster, hold_port, store
 from run import test
 from server import Server, until
+from stored_keys import key, until_level
 from stream_restore_tests import restore
 from undo_tests import cluster_with_bucket, logged
 from wire import Wire
@@ -244,7 +245,7 @@ def a_logged_update_is_undone_from_a_backup_with_its_authors(context):
         at = re.search(r"restore_at=(\S+)", line)[1]
         restore(context, cluster["n1"], *words, "--at", at, "--as", "old")
         put(wire, "$KV.old.new")
-        assert {author_of(wire, f"$KV.old.{key}", "KV_old") for key in ("lost", "new")} == {"a"}
+        assert {author_of(wire, f"$KV.old.{one}", "KV_old") for one in ("lost", "new")} == {"a"}
 
 
 @test(only_ours=True)
@@ -255,9 +256,9 @@ def changes_are_logged_with_login_and_address_through_any_server(context):
             name = member.name
             with login(member, "(server)\n") as odd, login(member, "bob") as bob:
                 config = add_stream(bob, name, metadata={})
-                for wire, key in (bob, "a"), (odd, "b"):
-                    put(wire, f"{name}.{key}")
-                    ask(wire, f"STREAM.PURGE.{name}", {"filter": f"{name}.{key}"})
+                for wire, token in (bob, "a"), (odd, "b"):
+                    put(wire, f"{name}.{token}")
+                    ask(wire, f"STREAM.PURGE.{name}", {"filter": f"{name}.{token}"})
                 ask(odd, f"STREAM.UPDATE.{name}", config | {"max_bytes": 999})
                 ask(odd, f"STREAM.UPDATE.{name}", config | {"num_replicas": 3})
                 ask(odd, f"STREAM.DELETE.{name}")
@@ -269,4 +270,21 @@ def changes_are_logged_with_login_and_address_through_any_server(context):
                 ("deleted", ""),
             ):
                 line = rf"stream {event} account=A stream={name} restore_at=\S+ {who}{rest}$"
+                until(lambda line=line: any(re.search(line, one) for one in logged(cluster, "")), line)
+
+
+@test(only_ours=True)
+def each_change_of_a_key_is_logged_with_login_and_address(context):
+    changes = {
+        "created": "create {} --kv b:r",
+        "updated": "update {} --kv b:rw",
+        "rotated": "rotate {} --keep 1h",
+        "revoked": "revoke {}",
+    }
+    with healthy_cluster(context.binary) as cluster:
+        for member in cluster:
+            until_level(member, 11)
+            for event, words in changes.items():
+                key(member, words.format(member.name))
+                line = rf'key {event} name={member.name} .*restore_at=\S+ user="sys" host="127.0.0.1"'
                 until(lambda line=line: any(re.search(line, one) for one in logged(cluster, "")), line)
