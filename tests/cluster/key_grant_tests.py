@@ -113,6 +113,10 @@ def table(ack):
         Row(NOBODY, NO_GRANT, "orders.a", headers={"Nats-Stream-Source": "KV_vault 99"}),
         Row(NOBODY, "--sub jobs", "$KV.flags.lease", headers={"HW-Lease": "1h", "HW-Lease-Bind": "jobs"}),
         # Removals.
+        *(Row(NOBODY, NO_GRANT, subject, headers=headers) for subject in ("$KV.flags.>", "$JS.hub.API.$KV.flags.*", "$O.photos.M.*")
+          for headers in ({"Nats-Rollup": "sub"}, None)),
+        Row(NOBODY, NO_GRANT, "orders.*", headers=orders | later | {"Nats-Schedule-Target": "orders.b"}),
+        Row(NOBODY, NO_GRANT, "orders.a", reply="orders.*"),
         Row(NOBODY, NO_GRANT, "orders.a", headers={"Nats-Rollup": "all"}),
         Row(NOBODY, NO_GRANT, "$KV.flags.k", headers="NATS/1.0\r\nNats-Rollup: all"),
         Row(WRITER, "--stream ORDERS:rw", "orders.a", headers=orders | {"Nats-Rollup": "sub"}),

@@ -3,6 +3,7 @@
 #include "jetstream/client/requests.h"
 #include "proto/grants/key_grants.h"
 #include "proto/headers.h"
+#include "proto/subject.h"
 
 static bool refuse(KeyPublish *publish, Slice why) {
     publish->error = restriction_error(why);
@@ -33,6 +34,13 @@ bool key_need_subscribe(KeyPublish *publish, Slice subject) {
            refuse_subject(publish, KEY_GRANT_SUB, subject);
 }
 
+/* A stream stores a subject with a wildcard, and a rollup of it removes all subjects that match.
+ * Schedules and the markers of expired messages are rollups too. */
+static bool need_literal(KeyPublish *publish, Slice subject) {
+    return !subject_has_wildcard(subject) ||
+           key_forbid(publish, "a publish to the wildcard", subject);
+}
+
 /* JetStream's answers and deliveries have stored headers and subjects, which would act in a stream
  * that took them. So they go only to inboxes, perhaps with a prefix such as "_INBOX_shop". */
 bool key_need_destination(KeyPublish *publish, Slice *subject) {
@@ -42,7 +50,8 @@ bool key_need_destination(KeyPublish *publish, Slice *subject) {
     if (slice_starts_with(publish->subject, LIT("$JS.")) &&
         !slice_starts_with(*subject, LIT("_INBOX")))
         return key_forbid(publish, "JetStream to send outside _INBOX, to", *subject);
-    return key_need_publish(publish, *subject) && key_need_subscribe(publish, *subject);
+    return need_literal(publish, *subject) && key_need_publish(publish, *subject) &&
+           key_need_subscribe(publish, *subject);
 }
 
 bool key_publish_check(KeyPublish *publish, bool is_permitted) {
@@ -52,11 +61,13 @@ bool key_publish_check(KeyPublish *publish, bool is_permitted) {
         publish->reply = (Slice){0};
         return false;
     }
-    if (is_permitted && !publish->headers.len && !slice_starts_with(publish->subject, LIT("$JS.")))
-        return true;
+    const bool is_request = slice_starts_with(publish->subject, LIT("$JS."));
+    if (is_permitted && !publish->headers.len && !is_request)
+        return need_literal(publish, publish->subject);
     publish->target = key_target_of(publish->subject, publish->home->turn);
     if (is_permitted)
-        return key_check_headers(publish) && key_check_request(publish);
+        return (is_request || need_literal(publish, publish->subject)) &&
+               key_check_headers(publish) && key_check_request(publish);
     if (target->stream.len && !key_need_access(publish, target->stream, target->access))
         return false;
     return refuse_subject(publish, KEY_GRANT_PUB, publish->subject);
