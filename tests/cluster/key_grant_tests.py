@@ -5,6 +5,8 @@ import contextlib
 import json
 from dataclasses import dataclass
 
+from read_replica_tests import IN_WEST, until_current, until_cut_off
+from regions import SuperCluster
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -287,3 +289,41 @@ def a_key_lists_its_streams_and_follows_an_update(context):
             assert not any(map(has_mark, wire.pending)) and any("events.>" in op for op in wire.pending)
             key(n3, "update shop --pub a")
             assert ask(wire, "STREAM.NAMES")["total"] == 0
+
+
+@test(only_ours=True)
+def a_reader_of_a_work_queue_keeps_the_filter_that_it_was_given(context):
+    with filled_cluster(context) as (cluster, admin):
+        ask(admin, "STREAM.CREATE.TASKS", config("TASKS", "tasks.*", retention="workqueue"))
+        create_consumer(admin, consumer("TASKS", "mail", filter_subject="tasks.mail", metadata={"holdwater.key": "mailer"}))
+        with log_in(cluster["n2"], key(cluster["n1"], "create mailer --stream TASKS:r")) as wire:
+            create_consumer(wire, consumer("TASKS", "mail", filter_subject="tasks.mail", max_deliver=5))
+            before = all_data(admin)
+            for filters in ({}, {"filter_subject": "tasks.bill"}, {"filter_subjects": ["tasks.mail", "tasks.bill"]}):
+                assert_refused(cluster, "mailer", [wire], Row(WRITER, "", *consumer("TASKS", "mail", **filters)), "--stream TASKS:rw")
+            assert all_data(admin) == before
+
+
+@test(only_ours=True)
+def a_reader_that_was_cut_off_replaces_only_its_own_watchers(context):
+    room = "max_file: 1GB, keys_without_quorum: true"
+    with SuperCluster(context, {"east": 2, "west": 1}, jetstream=True, rtt_s=0.002, room=room) as regions, contextlib.ExitStack() as stack:
+        east, west = regions.server("east-1"), regions.server("west-1")
+        until_level(west, 11)
+        admin = stack.enter_context(east.wire())
+        ask(admin, "STREAM.CREATE.KV_flags", FLAGS | IN_WEST | {"num_replicas": 1})
+        until_current(admin, "KV_flags")
+        reader, other = (key(east, f"create {name} --kv flags:r") for name in ("reader", "other"))
+        first = {"user": admin, "other": stack.enter_context(log_in(east, other)), "own": stack.enter_context(log_in(east, reader))}
+        far = stack.enter_context(log_in(west, reader))
+        regions.cut("west")
+        until_cut_off(regions, 1)
+        for name, wire in first.items():
+            create_consumer(wire, watcher(name, description="east"))
+            create_consumer(far, watcher(name, description="west"))
+        regions.heal()
+
+        def survivors():
+            return {each["name"]: each["config"]["description"] for each in ask(admin, "CONSUMER.LIST.KV_flags")["consumers"]}
+
+        until(lambda: survivors() == {"user": "east", "other": "east", "own": "west"}, survivors)

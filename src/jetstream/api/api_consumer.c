@@ -38,7 +38,7 @@ static ConsumerSet *set_of(const Stream *stream, const ApiCall *call) {
 /* True: it has taken call. */
 static bool is_for_other_owner(const Stream *stream, ApiCall *call) {
     const Consumer *consumer = consumer_set_find(set_of(stream, call), call->consumer);
-    return consumer && consumer_owner_refuses_call(stream, consumer, call);
+    return consumer && consumer_owner_refuses_call(stream, consumer, NULL, call);
 }
 
 /* Create: the three forms of the subject. */

@@ -390,7 +390,7 @@ static void decide(ConsumerSet *set, ConsumerDraft *draft) {
         }
         existing = consumer_set_find(set, draft_name(draft));
     }
-    if (consumer_owner_refuses_call(set->stream, existing, draft->call)) {
+    if (consumer_owner_refuses_call(set->stream, existing, draft->config, draft->call)) {
         draft_free(draft);
         return;
     }

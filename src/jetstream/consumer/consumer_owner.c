@@ -1,31 +1,47 @@
 #include "jetstream/consumer/consumer_owner.h"
 
+#include "base/slice_list.h"
 #include "jetstream/call/restriction.h"
 #include "jetstream/consumer/consumer.h"
 #include "proto/headers.h"
 
-static bool is_owned_by(const Consumer *consumer, Slice key) {
-    const ConsumerConfig *config = consumer_config(consumer);
-
+Slice consumer_owner_of(const ConsumerConfig *config) {
     for (size_t i = 0; i < config->metadata_count; i++)
         if (slice_equal(config->metadata[i].key, CONSUMER_OWNER_KEY))
-            return slice_equal(config->metadata[i].value, key);
-    return false;
+            return config->metadata[i].value;
+    return (Slice){0};
 }
 
-/* Empty: permitted. A reader cannot make a consumer of a work queue, whose acks remove messages. */
-static Slice find_lack(const Stream *stream, const Consumer *consumer, Slice headers) {
+/* Acks remove messages from a work queue, so a reader cannot choose which ones it gets. */
+static bool is_permitted(Slice key, const Stream *stream, const Consumer *consumer,
+                         const ConsumerConfig *wanted) {
+    const bool is_queue = stream->config->retention == RETENTION_WORKQUEUE;
+
+    if (!consumer)
+        return !is_queue;
+    if (!slice_equal(consumer_owner_of(consumer_config(consumer)), key))
+        return false;
+    if (!is_queue || !wanted)
+        return true;
+    const ConsumerConfig old = consumer_whole_config(consumer);
+    return slice_list_equal(old.filters, old.filter_count, wanted->filters, wanted->filter_count);
+}
+
+/* Empty: permitted. */
+static Slice find_lack(const Stream *stream, const Consumer *consumer, const ConsumerConfig *wanted,
+                       Slice headers) {
     Slice key;
 
     if (!header_get(headers, RESTRICT_TO_OWNER, &key) ||
-        (consumer ? is_owned_by(consumer, key) : stream->config->retention != RETENTION_WORKQUEUE))
+        is_permitted(key, stream, consumer, wanted))
         return (Slice){0};
     return restriction_lack(stream->js->home, key, stream_name(stream),
                             restriction_consumer_access(stream_name(stream)));
 }
 
-bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer, ApiCall *call) {
-    const Slice lack = call ? find_lack(stream, consumer, call->headers) : (Slice){0};
+bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer,
+                                 const ConsumerConfig *wanted, ApiCall *call) {
+    const Slice lack = call ? find_lack(stream, consumer, wanted, call->headers) : (Slice){0};
 
     if (lack.len)
         restriction_refuse(call, lack);
@@ -35,7 +51,7 @@ bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer,
 /* Clients take any answer to an ack for its confirmation, so only a pull gets one. */
 bool consumer_owner_refuses_message(const Consumer *consumer, const Message *message) {
     const Stream *stream = consumer_stream(consumer);
-    const Slice lack = find_lack(stream, consumer, message->headers);
+    const Slice lack = find_lack(stream, consumer, NULL, message->headers);
 
     if (lack.len == 0)
         return false;

@@ -3,7 +3,11 @@
 
 #include "jetstream/consumer/consumer_set.h"
 
-/* True: it has taken call. consumer may be a stub, or NULL if there is none of that name. */
-bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer, ApiCall *call);
+/* The name of the key; empty: no key owns it. */
+Slice consumer_owner_of(const ConsumerConfig *config);
+/* True: it has taken call. consumer may be a stub, or NULL if there is none of that name.
+ * wanted: the config that call asks for, or NULL. */
+bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer,
+                                 const ConsumerConfig *wanted, ApiCall *call);
 /* The same for a pull, an ack or an answer to flow control. */
 bool consumer_owner_refuses_message(const Consumer *consumer, const Message *message);

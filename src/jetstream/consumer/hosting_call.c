@@ -71,7 +71,7 @@ static void take_or_drop(Consumer *stub, HostState state) {
 }
 
 bool hosting_pass_call(Consumer *stub, ApiCall *call) {
-    if (consumer_owner_refuses_call(consumer_stream(stub), stub, call))
+    if (consumer_owner_refuses_call(consumer_stream(stub), stub, NULL, call))
         return true;
     if (!consumer_stream(stub)->is_started) { /* a follower is to create one of that name */
         consumer_discard(stub);

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/varint.h"
+#include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
@@ -294,24 +295,31 @@ static Status take_numbers(Consumer *consumer, const Item *item) {
 }
 
 /* Two servers host one name after a partition. The newer consumer stays; of one consumer, its first
- * host keeps it. */
-static bool prevails(const Consumer *own, const Item *other, uint32_t server) {
-    if ((uint64_t)own->created_ns != other->created_ns)
-        return (uint64_t)own->created_ns > other->created_ns;
+ * host keeps it. But a key's consumer cannot replace that of another login. */
+static bool prevails(const Consumer *own, const Item *other, Slice other_owner, uint32_t server) {
+    const Slice owner = consumer_owner_of(consumer_config(own));
+
+    if ((uint64_t)own->created_ns != other->created_ns) {
+        const bool is_newer = (uint64_t)own->created_ns > other->created_ns;
+        const bool newer_may_replace =
+            (is_newer ? owner : other_owner).len == 0 || slice_equal(owner, other_owner);
+        return newer_may_replace ? is_newer : !is_newer;
+    }
     if (own->is_adopted != (other->is_adopted != 0))
         return !own->is_adopted;
     return own_server(consumer_stream(own)) < server;
 }
 
 /* False: known keeps its name. */
-static bool make_way(Hosting *hosting, Consumer *known, const Item *item, const Host *host) {
+static bool make_way(Hosting *hosting, Consumer *known, const Item *item, Slice owner,
+                     const Host *host) {
     if (known->stub) {
         consumer_discard(known);
         return true;
     }
     if (!consumer_is_hosted(known))
         return false;
-    if (item->kind == ITEM_RELEASED || prevails(known, item, host->server)) {
+    if (item->kind == ITEM_RELEASED || prevails(known, item, owner, host->server)) {
         hosting_add_item(hosting, known, ITEM_WHOLE);
         return false;
     }
@@ -334,7 +342,8 @@ static Status take_whole(Hosting *hosting, Consumer *known, const Item *item, co
     Status status = consumer_config_parse_stored(item->config, &config);
     if (status != OK)
         return status;
-    if (hosting_takes(set, config) && (!known || make_way(hosting, known, item, host)))
+    if (hosting_takes(set, config) &&
+        (!known || make_way(hosting, known, item, consumer_owner_of(config), host)))
         status = take_numbers(
             consumer_new_stub(set, config, item->name, (int64_t)item->created_ns, &stub), item);
     consumer_config_free(config);
