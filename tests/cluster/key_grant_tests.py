@@ -327,3 +327,15 @@ def a_reader_that_was_cut_off_replaces_only_its_own_watchers(context):
             return {each["name"]: each["config"]["description"] for each in ask(admin, "CONSUMER.LIST.KV_flags")["consumers"]}
 
         until(lambda: survivors() == {"user": "east", "other": "east", "own": "west"}, survivors)
+
+
+@test(only_ours=True)
+def the_log_says_how_a_key_takes_over_a_push_consumer(context):
+    with filled_cluster(context) as (cluster, admin):
+        n2 = cluster["n2"]
+        create_consumer(admin, consumer("ORDERS", "push", deliver_subject="_INBOX.old"))
+        with log_in(n2, key(n2, "create shop --stream ORDERS:rw")) as wire:
+            wire.sub(ask(wire, "CONSUMER.INFO.ORDERS.push")["config"]["deliver_subject"])
+            n2.until_logged('"_INBOX.old", an inbox of another login')
+            wire.sub(create_consumer(wire, consumer("ORDERS", "push", deliver_subject="_INBOX.push"))["config"]["deliver_subject"])
+            assert wire.take(has_mark) and n2.log_text().count("an inbox of another login") == 1

@@ -206,8 +206,8 @@ static void deliver(Port *port, Sub *sub, const Message *message) {
     if (__builtin_expect(!client_is_open(client), 0))
         return;
     if (__builtin_expect(sub->cookie != SUB_OF_USER, 0)) {
-        message = key_deliver_view(client->user->key->rights, message,
-                                   sub->cookie == SUB_OF_MOVED_INBOX, port->home->turn);
+        message = key_deliver_view(client->user->key, message, sub->cookie == SUB_OF_MOVED_INBOX,
+                                   port->home->turn);
         if (!message)
             return;
     }

@@ -77,6 +77,16 @@ Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid) {
     return sub;
 }
 
+/* Libraries bind to a push consumer by reading its info and subscribing to its deliver subject. */
+static void warn_of_foreign_inbox(Client *client, Slice subject) {
+    if (slice_equal(subject, buf_slice(&client->user->key->foreign_inbox)))
+        CLIENT_LOG(client, LOG_WARN,
+                   "A push consumer delivers to %s, an inbox of another login, so this key gets "
+                   "nothing from it. Stop its clients, and run with this key: "
+                   "nats consumer edit STREAM NAME --target _INBOX.NAME",
+                   client_quote(client, subject));
+}
+
 void client_subscribe(Client *client, const NatsOp *op) {
     if (has_too_many_tokens(client, op->subject)) {
         client_send_error(client, "Permissions Violation for Subscription to %s, too many tokens",
@@ -102,8 +112,10 @@ void client_subscribe(Client *client, const NatsOp *op) {
             return;
         }
         Sub *sub = client_add_sub(client, subject, op->queue, op->sid);
-        if (key)
+        if (key) {
             sub->cookie = subject.ptr == op->subject.ptr ? SUB_OF_KEY : SUB_OF_MOVED_INBOX;
+            warn_of_foreign_inbox(client, op->subject);
+        }
     }
     if (client->is_verbose)
         client_send_ok(client);

@@ -11,10 +11,12 @@ static bool describes_consumers(const Message *message) {
 
 /* nats.js knows flow control only under the deliver subject that it has asked for, but subscribes
  * to the one in the answer. */
-static Slice restore_deliver_subjects(const KeyRights *rights, Slice json, Arena *arena) {
+static Slice restore_deliver_subjects(KeyLogin *login, Slice json, Arena *arena) {
+    const KeyRights *rights = login->rights;
     const Slice member = LIT("\"deliver_subject\":\"");
     Buf text = {0};
 
+    buf_clear(&login->foreign_inbox);
     while (json.len) {
         const size_t value_at = slice_find_slice(json, member) + member.len;
         buf_append(&text, slice_first(json, value_at));
@@ -22,6 +24,8 @@ static Slice restore_deliver_subjects(const KeyRights *rights, Slice json, Arena
         if (key_rights_own_inbox(rights, json)) {
             buf_append(&text, KEY_INBOX_PREFIX);
             json = slice_from_at(json, rights->inbox.len);
+        } else if (slice_starts_with(json, KEY_INBOX_PREFIX) && login->foreign_inbox.len == 0) {
+            buf_append(&login->foreign_inbox, slice_first(json, slice_find(json, '"')));
         }
     }
     const Slice restored = arena_copy(arena, buf_slice(&text));
@@ -29,8 +33,9 @@ static Slice restore_deliver_subjects(const KeyRights *rights, Slice json, Arena
     return restored;
 }
 
-const Message *key_deliver_view(const KeyRights *rights, const Message *message,
-                                bool is_inbox_moved, Arena *arena) {
+const Message *key_deliver_view(KeyLogin *login, const Message *message, bool is_inbox_moved,
+                                Arena *arena) {
+    const KeyRights *rights = login->rights;
     const Slice stream = key_stream_of_ack(message->reply);
 
     if (stream.len) /* its consumer may be older than the key's grants */
@@ -42,7 +47,7 @@ const Message *key_deliver_view(const KeyRights *rights, const Message *message,
     view->subject = key_rights_restore_inbox(rights, message->subject, arena);
     view->broadcast_id = 0;
     if (describes_consumers(message)) {
-        view->payload = restore_deliver_subjects(rights, message->payload, arena);
+        view->payload = restore_deliver_subjects(login, message->payload, arena);
         view->owner = NULL;
         view->copy = NULL;
     }

@@ -32,6 +32,7 @@ static void login_free(KeyLogin *login) {
     key_rights_free(login->rights);
     stored_key_unref(login->key);
     buf_done(&login->secret);
+    buf_done(&login->foreign_inbox);
     mem_free(login);
 }
 

@@ -22,6 +22,7 @@ typedef struct KeyLogin {
     const StoredKey *key; /* referenced */
     KeyRights *rights;
     Buf secret;
+    Buf foreign_inbox; /* another login's, if the consumer that it saw last delivers to one */
     size_t clients;
     KeyLoginState state; /* LOGIN_CURRENT, except while its clients are being told */
 } KeyLogin;
