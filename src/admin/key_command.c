@@ -383,7 +383,7 @@ static void print_unconfirmed(FILE *to, const json_t *result) {
         (void)fprintf(
             to, "Server %s has not confirmed it. If it is running, it %s until it has caught up.\n",
             json_string_value(json_array_get(servers, i)),
-            is_enforced(result) ? "refuses all stored keys" : "still accepts the key as it was");
+            is_enforced(result) ? "refuses all stored keys" : "may still accept the key as it was");
 }
 
 static json_t *update_key(KeyCommand *command) {

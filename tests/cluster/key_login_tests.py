@@ -13,7 +13,7 @@ from regions import SuperCluster
 from rig import ask, healthy_cluster, store
 from run import test
 from server import HANG_S, until
-from stored_key_tests import with_s3
+from stored_key_tests import SYSTEM, with_s3
 from stored_keys import add_s3_port, assert_keys, assert_logins, credentials, key, log_in, run_key, try_login, until_level, verdict
 from web_wire import WebWire, web_port
 
@@ -75,6 +75,23 @@ def a_server_without_a_quorum_closes_the_connections_of_keys(context):
 
 
 @test(only_ours=True)
+def a_revocation_does_not_count_on_a_server_whose_setting_is_unknown(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1, n2, n3 = cluster
+        until_level(n1, 11)
+        assert_logins([n3], [key(n1, f"create {name} --sub a") for name in ("first", "second")], [])
+        n3.stop()
+        assert key(n1, "revoke first")["unconfirmed"] == ["n3"]
+        for member in (n1, n2):
+            member.kill()
+            member.start()
+        with n1.wire(**SYSTEM) as wire:
+            ask(wire, "HW.S3KEY.LIST", {})
+        done = run_key(n1, "revoke second")
+        assert done.returncode == 1 and "n3 has not confirmed it. If it is running, it may still accept" in done.stdout, done
+
+
+@test(only_ours=True)
 def with_keys_without_quorum_a_region_goes_on_alone(context):
     regions = SuperCluster(context, {"east": 2, "west": 1}, jetstream=True, rtt_s=0.002, room=WITHOUT_QUORUM)
     for server in regions:
@@ -90,7 +107,7 @@ def with_keys_without_quorum_a_region_goes_on_alone(context):
             ask(wire, "STREAM.CREATE.KV_flags", flags)
             regions.cut("west")
             done = run_key(east, "revoke late")
-            assert done.returncode == 1 and "west-1 has not confirmed it. If it is running, it still accepts" in done.stdout, done
+            assert done.returncode == 1 and "west-1 has not confirmed it. If it is running, it may still accept" in done.stdout, done
             ask(wire, "STREAM.CREATE.KV_flags", flags)
             store(wire, "$KV.flags.k", "in the cut")
         assert verdict(west, kept, "/photos/cat", "PUT") == 200

@@ -5,6 +5,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/catalog/keys/key_cache.h"
+#include "jetstream/catalog/keys/s3_ports.h"
 #include "proto/grants/bucket_grants.h"
 
 size_t catalog_key_count(const Catalog *catalog) {
@@ -79,6 +80,9 @@ void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
     const char *event = event_of(before, key);
     if (event && catalog->is_started)
         log_change(event, key ? key : before, record, call);
+    if (!before && catalog_key_count(catalog) == 1 && catalog->is_started && catalog->members &&
+        catalog->js->remote_ops)
+        s3_ports_tick(catalog); /* a revocation needs to know whether this server has a lease */
     stored_key_unref(before);
     key_cache_broadcast(catalog->js->keys, id, key);
     if (!call)

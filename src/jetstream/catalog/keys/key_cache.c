@@ -17,7 +17,8 @@ struct KeyCache {
     uint64_t confirmed_ns; /* when its last finished read began; 0: there was none */
     uint64_t reading_ns;   /* when the read in flight began; 0: there is none */
     bool knows_server_without_lease;
-    List short_waits; /* Wait; for the read in flight, or SHORT_WAIT_NS */
+    Map64 heard_servers; /* a set of numbers */
+    List short_waits;    /* Wait; for the read in flight, or SHORT_WAIT_NS */
     Timer short_timer;
     List confirmations; /* Wait; the mark is when it began */
     Timer timer;        /* for the first of them */
@@ -90,6 +91,7 @@ void key_cache_free(KeyCache *cache) {
     }
     timer_cancel(cache->js->home, &cache->timer);
     key_table_done(&cache->table);
+    map64_done(&cache->heard_servers);
     mem_free(cache);
 }
 
@@ -140,12 +142,14 @@ void key_cache_await(KeyCache *cache, Slice id, Wait *wait) {
     timer_set(cache->js->home, &cache->short_timer, cache->reading_ns + SHORT_WAIT_NS);
 }
 
-void key_cache_note_server_without_lease(KeyCache *first) {
-    first->knows_server_without_lease = true;
+void key_cache_note_server(KeyCache *first, uint32_t server, bool keys_without_quorum) {
+    first->knows_server_without_lease |= keys_without_quorum;
+    map64_put(&first->heard_servers, server, first);
 }
 
-bool key_cache_leases_hold(const KeyCache *first) {
-    return !first->js->options->keys_without_quorum && !first->knows_server_without_lease;
+bool key_cache_lease_holds(const KeyCache *first, uint32_t server) {
+    return !first->js->options->keys_without_quorum && !first->knows_server_without_lease &&
+           map64_get(&first->heard_servers, server);
 }
 
 void key_cache_watch(KeyCache *cache, Wait *wait) {

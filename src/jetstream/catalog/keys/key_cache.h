@@ -47,7 +47,8 @@ void key_cache_watch(KeyCache *cache, Wait *wait);
 void key_cache_broadcast(KeyCache *first, Slice id, const StoredKey *key);
 /* Each second, in a cluster: repeats the reads that the meta group could not take. */
 void key_cache_tick(KeyCache *first);
-/* Another server has said that it has keys_without_quorum. */
-void key_cache_note_server_without_lease(KeyCache *first);
-/* As far as this server knows, each one that is cut off refuses all keys after its lease. */
-bool key_cache_leases_hold(const KeyCache *first);
+/* The member of that number has said whether it has keys_without_quorum. */
+void key_cache_note_server(KeyCache *first, uint32_t server, bool keys_without_quorum);
+/* It has said that it refuses all keys after its lease, and no server has said otherwise of itself:
+ * a change of the setting may have reached that member since. */
+bool key_cache_lease_holds(const KeyCache *first, uint32_t server);

@@ -15,7 +15,6 @@ typedef struct Revocation {
     RemoteAsk ask;
     ApiCall *call;
     Buf answer;
-    bool leases_hold;
 } Revocation;
 
 typedef struct Question {
@@ -35,11 +34,15 @@ static void on_end(RemoteAsk *ask) {
     Revocation *revocation = CONTAINER_OF(ask, Revocation, ask);
     const size_t count = ask->waiting;
     Slice *names = arena_alloc(api_arena(revocation->call), (count + 1) * sizeof *names);
+    const KeyCache *keys = revocation->call->js->keys;
+    bool is_enforced = true;
 
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         names[i] = remote_server_name(ask->servers.at[i]);
+        is_enforced &= key_cache_lease_holds(keys, ask->servers.at[i]->number);
+    }
     json_add_list(&revocation->answer, "unconfirmed", names, count);
-    json_add_bool(&revocation->answer, "enforced", count == 0 || revocation->leases_hold);
+    json_add_bool(&revocation->answer, "enforced", is_enforced);
     api_finish(revocation->call, &revocation->answer);
     mem_free(revocation);
 }
@@ -70,10 +73,8 @@ static void ask_members(Round *round) {
 void revocation_finish(ApiCall *call, Buf answer) {
     Revocation *revocation = mem_alloc(sizeof *revocation);
 
-    *revocation = (Revocation){.ask = {.answer = on_answer, .end = on_end},
-                               .call = call,
-                               .answer = answer,
-                               .leases_hold = key_cache_leases_hold(call->js->keys)};
+    *revocation =
+        (Revocation){.ask = {.answer = on_answer, .end = on_end}, .call = call, .answer = answer};
     round_begin(&revocation->round, call->home, ask_members);
 }
 

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/keys/key_cache.h"
 #include "proto/json_members.h"
 
@@ -75,7 +76,7 @@ void s3_ports_tick(Catalog *catalog) {
     char head[MESSAGE_BYTES];
     Buf body = {0};
 
-    if ((!port->exists && catalog->s3_ports.len == 0 && !js->options->keys_without_quorum) ||
+    if ((!port->exists && catalog->s3_ports.len == 0 && catalog_key_count(catalog) == 0) ||
         !jetstream_has_level(js, RECOVERY_LEVEL))
         return;
     bytes_put_u64(head, port->keys_digest);
@@ -99,8 +100,7 @@ void s3_ports_on_message(Catalog *catalog, Slice server, Slice body) {
     atomic_count_set(&member->server->encryption,
                      flags & FLAG_ENCRYPTED ? ENCRYPTION_ON : ENCRYPTION_OFF);
     note_encrypted_members(catalog, slice_from_at(body, MESSAGE_BYTES));
-    if (flags & FLAG_KEYS_WITHOUT_QUORUM)
-        key_cache_note_server_without_lease(js->keys);
+    key_cache_note_server(js->keys, member->server->number, flags & FLAG_KEYS_WITHOUT_QUORUM);
     if (flags & FLAG_NO_PORT)
         return;
     HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);

@@ -5,8 +5,8 @@
 
 #include "jetstream/catalog/catalog.h"
 
-/* Each second, for a member. A server without an S3 port sends nothing until it has heard of one.
- */
+/* For a member: each second, and with the first stored key. A server without an S3 port or stored
+ * keys sends nothing until it has heard of a port. */
 void s3_ports_tick(Catalog *catalog);
 /* CATALOG_S3_PORT: u64 digest of the configured keys | u8 flags | for each member
  * whose store the sender knows to be encrypted: u32 number. */
