@@ -196,6 +196,8 @@ def init_grows_one_server_to_three_on_one_machine(context):
         start("127.0.0.1", "127.0.0.2", "127.0.0.3")
         assert tool("kv get old key --raw").strip() == "value"
         tool("kv add new")
+        as_key = '. out/operator/env.sh; "$0" key create web --kv old:r >web.env && . ./web.env && "$1" account info; true'
+        until(lambda: "User: web" in folder.run("bash", "-c", as_key, context.binary, ROOT / ".deps/nats", HOME=folder.name), "the key's login")
         assert json.loads(tool("stream info KV_new --json"))["config"]["num_replicas"] == 3
 
 

@@ -308,6 +308,7 @@ static void write_environment(Buf *out, const InitSettings *settings) {
     if (settings->has_rclone)
         buf_append_lit(
             out,
+            "export NATS_USER NATS_PASSWORD\n"
             "# Some releases of rclone fail on AWS_CA_BUNDLE. This keeps the system's CAs too.\n"
             "rclone() { AWS_CA_BUNDLE= SSL_CERT_FILE=\"$NATS_CA\" command rclone \"$@\"; }\n");
 }
