@@ -155,6 +155,21 @@ def a_replica_whose_index_file_is_lost_with_its_parity_gets_a_snapshot(context):
         until(lambda: hit.get("/healthz") == {"status": "ok"}, "health")
 
 
+@test(only_ours=True)
+def a_purge_in_parts_leaves_equal_replicas_and_can_be_repeated_after_a_step_down(context):
+    with three(context, "") as cluster, cluster["n1"].wire() as wire:
+        create(cluster, "S")
+        lead(cluster["n1"], "S")
+        publish_many(wire, [(f"S.{n}.x", b"") for n in range(40000)])
+        assert call(wire, "STREAM.PURGE.S", {"filter": "S.*.x", "seq": 10001})["purged"] == 10000
+        wire.pub("$JS.API.STREAM.PURGE.S", '{"filter":"S.*.x","keep":10}', "nobody")
+        lead(cluster["n2"], "S")
+        call(wire, "STREAM.PURGE.S", {"filter": "S.*.x", "keep": 10})
+        state = call(wire, "STREAM.INFO.S")["state"]
+        assert (state["messages"], state["first_seq"]) == (10, 39991)
+        assert all(contents(member, "S") == contents(cluster["n2"], "S") for member in cluster)
+
+
 def a_write_meets_a_lost_index_block(context, leader):
     with three(context, "clean: false") as cluster:
         hit = cluster["n3"]

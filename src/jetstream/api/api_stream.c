@@ -8,6 +8,7 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/object/version/client_writes.h"
 #include "jetstream/stream/object/version_guard.h"
+#include "jetstream/stream/purge/split_purge.h"
 #include "proto/headers.h"
 
 /* STREAM.* on the stream's home. */
@@ -108,7 +109,7 @@ void api_on_stream_purge(ApiCall *call) {
     else if (stream_is_versioned(stream) && !stream->config->sealed)
         client_write_purge(stream, call, request.seq || request.keep ? (Slice){0} : request.filter);
     else
-        stream_propose_purge(stream, request.filter, request.seq, request.keep, call);
+        split_purge_propose(stream, request.filter, request.seq, request.keep, call);
 }
 
 typedef struct DeleteRequest {

@@ -34,6 +34,7 @@ void subject_base_free(SubjectBase *base) {
     buf_done(&base->text);
     buf_done(&base->sought);
     buf_done(&base->common);
+    mem_free(base->purged_ids);
     mem_free(base->changed);
     mem_free(base);
 }

@@ -24,6 +24,10 @@ struct SubjectBase {
     const IndexStack *stack;
     uint64_t *changed; /* by ordinal: the entry is stale, or was taken over */
     Map64 taken;       /* ordinal -> id, for those that are on the heap */
+    /* For purges, by ordinal, stale ones too: an id of that subject on the heap, while it has
+     * messages in that file; 0 = not known. NULL until they have looked up many. */
+    SubjectId *purged_ids;
+    uint64_t purge_lookups;
     SubjectEntry *copies[SUBJECT_BASE_COPIES];
     size_t copy_caps[SUBJECT_BASE_COPIES];
     uint64_t copy_at;                       /* how many were made */

@@ -344,6 +344,10 @@ void subject_index_let_go(SubjectIndex *index) {
     for (size_t at = 0; index->base && (slot = map64_next_slot(&index->base->taken, &at));)
         slot->value =
             (void *)(uintptr_t)subject_index_settle(index, (SubjectId)(uintptr_t)slot->value);
+    if (index->base) { /* it may have ids of what was set aside */
+        mem_free(index->base->purged_ids);
+        index->base->purged_ids = NULL;
+    }
     forget_below(index);
 }
 

@@ -282,7 +282,7 @@ static void a_purge_of_many_subjects_takes_little_memory_beside_a_checkpoint(voi
     world.holds_jobs = false;
     while (stream()->parts->build)
         world_step(1);
-    assert_non_null(stream()->parts->purge);
+    assert_non_null(stream()->parts->split_purges);
     world_step(STEPS);
     (void)expect_purged("{\"filter\":\"s.*.rare\"}", 4000 / SUBJECTS);
     checkpoint();
@@ -310,6 +310,56 @@ static void a_purge_of_keys_takes_no_memory_for_them(void **state) {
         expect_after_restart(1001);
         assert_int_equal(stream()->state.num_subjects, 1000);
         assert_int_equal(stream_count(stream(), &(Filters){&LIT("s.*.*"), 1}, 0), 1001);
+    }
+}
+
+/* The publishes match the filters, and the first one follows the request at once. */
+static void a_purge_of_many_subjects_lets_writes_pass_and_keeps_them(void **state) {
+    enum { SIZE = 60000, RARE = SIZE / SUBJECTS, PASSED_MAX = 2 * (4096 + MSG_PAGE_SLOTS) };
+    static const struct {
+        const char *body;
+        unsigned purged;
+    } cases[] = {
+        {"{\"seq\":40001}", 40000},
+        {"{\"keep\":1000}", SIZE + 1 - 1000},
+        {"{\"filter\":\"s.*.x\"}", SIZE + 1 - RARE},
+        {"{\"filter\":\"s.*.x\",\"keep\":777}", SIZE + 1 - RARE - 777},
+        {"{\"filter\":\"s.*.rare\",\"seq\":30001}", RARE / 2},
+        {"{\"filter\":\"s.*.rare\",\"keep\":5000}", 0},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        fill_two_files(SIZE, SIZE / 3);
+        add_consumers(SIZE);
+        world_tell("s.before.x", "", "x");
+        world_tell("$JS.API.STREAM.PURGE.S", "_INBOX.x", cases[i].body);
+        uint64_t published = 0;
+        while (world.got_count == world.got_seen) {
+            const uint64_t before = count_messages();
+            world_tell("s.1.x", "", "x");
+            assert_in_range(++published, 1, TURNS_MAX);
+            for (unsigned turn = 0; stream()->state.last_seq < SIZE + 1 + published; turn++) {
+                assert_in_range(turn, 0, TURNS_MAX);
+                world_step(1);
+            }
+            assert_true(count_messages() + PASSED_MAX >= before);
+        }
+        assert_non_null(strstr(world_next(), text("\"purged\":%u}", cases[i].purged)));
+        assert_int_equal(count_each("s.1.x", SIZE + 2), published);
+        expect_pending("a", "s.>");
+        expect_pending("b", "s.*.x");
+        expect_after_restart(SIZE + 1 + published - cases[i].purged);
+    }
+}
+
+static void a_purge_in_parts_fails_when_its_stream_is_deleted(void **state) {
+    for (unsigned turns = 2; turns < 6; turns++) {
+        begin_stream("");
+        publish(30000, 30000);
+        world_tell("$JS.API.STREAM.PURGE.S", "_INBOX.x", "{\"filter\":\"s.*.x\"}");
+        world_step(turns);
+        world_tell("$JS.API.STREAM.DELETE.S", "", "");
+        assert_non_null(strstr(world_next(), "stream not found"));
     }
 }
 
@@ -354,6 +404,8 @@ int main(void) {
         TEST(a_purge_visits_few_single_messages_at_any_size),
         TEST(a_purge_of_many_subjects_takes_little_memory_beside_a_checkpoint),
         TEST(a_purge_of_keys_takes_no_memory_for_them),
+        TEST(a_purge_of_many_subjects_lets_writes_pass_and_keeps_them),
+        TEST(a_purge_in_parts_fails_when_its_stream_is_deleted),
         TEST(a_purge_keeps_its_number_though_messages_go_between_its_steps),
         TEST(a_checkpoint_does_not_free_a_block_for_each_changed_subject),
     };

@@ -22,6 +22,7 @@
 #include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/purge/split_purge.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
@@ -415,8 +416,13 @@ static bool is_told(Status why) {
 static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Status why) {
     /* The catalog has decided an update, so the next leader may store its config and answer. */
     bool is_repeatable = record->type == RECORD_STREAM_CONFIG && stream->js->api;
+    SplitPurge *split = split_purge_of(stream, call);
 
-    if (call->endpoint->on_refused)
+    if (split) /* the next leader would also purge what was published meanwhile */
+        split_purge_on_part(
+            split, why == ERR_LEAD_LOST ? api_error(JSClusterNotAvailErr) : refusal(stream, why),
+            0);
+    else if (call->endpoint->on_refused)
         call->endpoint->on_refused(call, stream, record, why);
     else if (why == ERR_LEAD_LOST && !stream->is_leaving &&
              stream_keep_purge_call(stream, record, call))

@@ -6,6 +6,7 @@
 #include "jetstream/index/msg_base.h"
 #include "jetstream/message/match_scan.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/purge/purge_memo.h"
 #include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/stream_parts.h"
@@ -231,6 +232,7 @@ static void drop_messages(Stream *stream, uint64_t next_seq) {
             tell_watches(stream, seq, slot, stream_slot_subject(stream, slot).len);
     }
     match_scan_end(stream);
+    purge_memo_free(parts->purge_memo);
     bool is_put_off = state->messages >= REMAINS_MIN;
     if (!is_put_off) {
         msg_scan_up(&scan, stream->index, msg_index_base_end(stream->index));

@@ -12,6 +12,7 @@
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
+#include "jetstream/stream/purge/purge_memo.h"
 #include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/replica/stream_repair.h"
@@ -156,6 +157,7 @@ void stream_parts_free(Stream *stream) {
     remains_orphan(stream);
     stream_repair_free(stream);
     purge_walk_free(parts->purge);
+    purge_memo_free(parts->purge_memo);
     update_race_free(parts->race);
     uploads_done(&parts->uploads);
     dup_window_done(&parts->duplicates);

@@ -6,6 +6,7 @@
 #include "jetstream/call/change_log.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/purge/purge_walk.h"
+#include "jetstream/stream/purge/split_purge.h"
 #include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
@@ -30,7 +31,7 @@ static ApiError check_delete(const Stream *stream) {
     return API_OK;
 }
 
-static ApiError check_purge(const Stream *stream) {
+ApiError stream_check_purge(const Stream *stream) {
     if (stream->config->sealed)
         return api_error(JSStreamSealedErr);
     if (stream->config->deny_purge)
@@ -63,7 +64,7 @@ void stream_propose_delete(Stream *stream, uint64_t seq, bool erase, ApiCall *ca
 static void propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep,
                           Slice receipt, ApiCall *call) {
     ASSERT_HOME(&stream->group);
-    ApiError error = check_purge(stream);
+    ApiError error = stream_check_purge(stream);
     if (api_failed(error)) {
         api_reply_error(call, error);
         return;
@@ -124,7 +125,7 @@ void stream_apply_delete(Stream *stream, const Record *record, ApiCall *call) {
 
 /* Is checked by the stream as it is when the purge comes: it has only begun then. */
 static ApiError begin_purge(Stream *stream, const Record *record) {
-    ApiError error = check_purge(stream);
+    ApiError error = stream_check_purge(stream);
     if (!api_failed(error) && record->payload.len != PURGE_BYTES)
         error = api_error(JSBadRequestErr);
     if (!api_failed(error))
@@ -173,12 +174,27 @@ static void log_purge(Stream *stream, const Record *record, const ApiCall *call,
                      filter, purged);
 }
 
+void stream_end_purge(Stream *stream, const Record *record, ApiCall *call, ApiError error,
+                      uint64_t purged) {
+    if (!call->endpoint->on_applied && purged)
+        log_purge(stream, record, call, purged);
+    answer_purge(stream, record, call, error, purged);
+}
+
+static void end_entry(Stream *stream, const Record *record, ApiCall *call, ApiError error,
+                      uint64_t purged) {
+    SplitPurge *split = split_purge_of(stream, call);
+    if (split)
+        split_purge_on_part(split, error, purged);
+    else if (call)
+        stream_end_purge(stream, record, call, error, purged);
+}
+
 bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, bool is_live) {
     StreamParts *parts = stream->parts;
     ApiError error = parts->purge ? API_OK : begin_purge(stream, record);
     if (api_failed(error)) {
-        if (call)
-            answer_purge(stream, record, call, error, 0);
+        end_entry(stream, record, call, error, 0);
         return true;
     }
     while (!purge_walk_step(parts->purge, is_live))
@@ -196,10 +212,7 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
         if (stream->serving != stream->consumers)
             consumer_set_on_purged(stream->serving, record->subject, result.first_kept);
     }
-    if (call && !call->endpoint->on_applied && result.purged)
-        log_purge(stream, record, call, result.purged);
-    if (call)
-        answer_purge(stream, record, call, API_OK, result.purged);
+    end_entry(stream, record, call, API_OK, result.purged);
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include "jetstream/index/subject_base.h"
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/match_scan.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum {
@@ -33,10 +34,6 @@ struct PageDrop {
     uint64_t messages, bytes; /* removed since the last flush */
     uint64_t alike_until;     /* up to here, only the subject of a message matters to readers */
 
-    uint64_t taken;          /* subjects of the files that it has looked up and changed */
-    const IndexStack *stack; /* that ids is for. A purge sees at most one new stack */
-    SubjectId *ids;          /* by ordinal; 0 = not looked up yet */
-
     unsigned loss_bits;
     Loss losses[]; /* by a hash of `stored`; a collision applies the older one */
 };
@@ -52,9 +49,6 @@ PageDrop *page_drop_new(Stream *stream) {
 }
 
 void page_drop_free(PageDrop *drop) {
-    if (!drop)
-        return;
-    mem_free(drop->ids);
     mem_free(drop);
 }
 
@@ -62,16 +56,11 @@ void page_drop_free(PageDrop *drop) {
 
 /* Where the id for a subject of the index files is remembered; NULL: nowhere. */
 static SubjectId *known_id(PageDrop *drop, SubjectId stored) {
-    const IndexStack *stack = subject_index_stack(&drop->stream->subjects);
+    SubjectBase *base = drop->stream->subjects.base;
 
-    if (stack != drop->stack) {
-        if (drop->taken < TAKEN_FEW)
-            return NULL;
-        mem_free(drop->ids);
-        drop->ids = mem_zalloc(stack->ordinal_count * sizeof *drop->ids);
-        drop->stack = stack;
-    }
-    return &drop->ids[stored & ~SUBJECT_OF_BASE];
+    if (!base->purged_ids && base->purge_lookups >= TAKEN_FEW)
+        base->purged_ids = mem_zalloc(base->stack->ordinal_count * sizeof *base->purged_ids);
+    return base->purged_ids ? &base->purged_ids[stored & ~SUBJECT_OF_BASE] : NULL;
 }
 
 /* Returns an id of the base only if seq is the subject's one message. Others are on the heap. */
@@ -83,14 +72,14 @@ static SubjectId find_subject(PageDrop *drop, uint64_t seq, SubjectId stored, Pa
         return subject_index_own(subjects, stored);
     SubjectId *known = known_id(drop, stored);
     if (known && *known)
-        return *known;
+        return subject_index_own(subjects, *known);
     SubjectId id = msg_index_get(drop->stream->index, seq)->subject;
     *budget -= LOOKUP_WORK;
     if (subject_is_of_base(id))
         index_stack_subject(subjects->base->stack, id & ~SUBJECT_OF_BASE, &state);
     if (state.count == 1)
         return id;
-    if (++drop->taken == ORDERED_MAX)
+    if (++subjects->base->purge_lookups == ORDERED_MAX)
         subject_order_end(subjects);
     id = subject_index_own(subjects, id);
     if (known)
@@ -120,10 +109,14 @@ static void apply_loss(Stream *stream, Loss *loss) {
     loss->stored = 0;
 }
 
+static Loss *loss_of(PageDrop *drop, const MsgSlot *slot) {
+    return &drop->losses[slot->subject * 2654435761u >> (32 - drop->loss_bits)];
+}
+
 /* Returns the length of the subject. */
 static size_t add_to_subject(PageDrop *drop, uint64_t seq, const MsgSlot *slot, PageWork *budget) {
     Stream *stream = drop->stream;
-    Loss *loss = &drop->losses[slot->subject * 2654435761u >> (32 - drop->loss_bits)];
+    Loss *loss = loss_of(drop, slot);
 
     if (loss->stored != slot->subject) {
         apply_loss(stream, loss);
@@ -232,19 +225,54 @@ static bool are_undamaged(const MsgSlot *slots, size_t count) {
     return true;
 }
 
-void page_drop_add(PageDrop *drop, const MsgBits *bits, PageWork *budget) {
+typedef struct PageLookup {
+    const MsgIndex *index;
+    const MsgBits *bits;
+    MsgSlot *slots;
+} PageLookup;
+
+static void look_up_page(void *cookie) {
+    const PageLookup *lookup = cookie;
+    msg_index_get_many(lookup->index, lookup->bits, lookup->slots);
+}
+
+/* Tries what add_to_subject will look up. */
+static bool has_subjects(PageDrop *drop, const MsgBits *bits, const MsgSlot *slot) {
+    uint64_t page = 0;
+    bool has_all = true;
+
+    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
+        for (uint64_t rest = bits->words[word]; rest; rest &= rest - 1, slot++) {
+            if (!subject_is_of_base(slot->subject) ||
+                (slot->next && loss_of(drop, slot)->stored == slot->subject))
+                continue;
+            const SubjectId *known = known_id(drop, slot->subject);
+            if (!known || !*known || !slot->next)
+                has_all &=
+                    stream_index_has_next(drop->stream, msg_bits_seq(bits, word, rest), &page);
+        }
+    return has_all;
+}
+
+bool page_drop_add(PageDrop *drop, const MsgBits *bits, bool may_fail, PageWork *budget) {
     const uint64_t last = msg_bits_last(bits);
     MsgSlot slots[MSG_PAGE_SLOTS];
 
+    PageLookup lookup = {drop->stream->index, bits, slots};
     if (last == 0)
-        return;
+        return true;
     if (last >= drop->alike_until) {
         page_drop_flush(drop);
         drop->alike_until = find_alike_until(drop->stream, msg_bits_first(bits));
     }
-    msg_index_get_many(drop->stream->index, bits, slots);
+    if (!may_fail)
+        look_up_page(&lookup);
+    else if (!stream_index_try(drop->stream, look_up_page, &lookup) ||
+             !has_subjects(drop, bits, slots))
+        return false;
     if (last < drop->alike_until && are_undamaged(slots, msg_bits_count(bits)))
         drop_together(drop, bits, slots, budget);
     else
         drop_each(drop, bits, budget);
+    return true;
 }

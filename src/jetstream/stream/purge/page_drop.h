@@ -16,7 +16,8 @@ void page_drop_free(PageDrop *drop);
 
 /* Removes these messages, and subtracts its work from *budget. They are above those of earlier
  * calls, and their subjects have no older ones. Until page_drop_flush, the caller may only read
- * later pages. */
-void page_drop_add(PageDrop *drop, const MsgBits *bits, PageWork *budget);
+ * later pages. False, only with may_fail: a try has failed (stream_index.h), and it has removed
+ * none. */
+bool page_drop_add(PageDrop *drop, const MsgBits *bits, bool may_fail, PageWork *budget);
 /* Makes the stream consistent again. */
 void page_drop_flush(PageDrop *drop);

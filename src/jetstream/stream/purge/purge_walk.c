@@ -1,11 +1,13 @@
 /* A purge first asks the subject index how many messages its filter covers. If they are a small
- * share of the stream, it follows the chains of their subjects; otherwise it sweeps the pages. */
+ * share of the stream, it follows the chains of their subjects; otherwise it sweeps the pages.
+ * A part of a split purge sweeps without a long count, from where the last part has ended. */
 #include "jetstream/stream/purge/purge_walk.h"
 
 #include "base/mem.h"
 #include "jetstream/message/page_filter.h"
 #include "jetstream/message/stream_index.h"
 #include "jetstream/stream/purge/page_drop.h"
+#include "jetstream/stream/purge/purge_memo.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
 
@@ -36,7 +38,7 @@ struct PurgeWalk {
     Matches matches;
     SubjectCursor cursor;
     uint64_t subjects_per_step;
-    PageFilter *pages; /* NULL without a filter */
+    PurgeMemo *memo; /* NULL without a filter */
     PageDrop *drop;
     bool may_wait;
     unsigned waits;
@@ -63,7 +65,7 @@ void purge_walk_free(PurgeWalk *walk) {
     if (walk->stream->parts->paused_walk == walk)
         walk->stream->parts->paused_walk = NULL;
     ttl_queue_done(&walk->matches.firsts);
-    page_filter_free(walk->pages);
+    purge_memo_free(walk->memo);
     page_drop_free(walk->drop);
     mem_free(walk);
 }
@@ -180,10 +182,16 @@ static bool follow_chains(PurgeWalk *walk) {
 
 /* ---- many messages ---- */
 
+static bool may_be_part(const PurgeWalk *walk) {
+    return walk->below && !walk->keep;
+}
+
 static void begin_sweep(PurgeWalk *walk) {
     ttl_queue_done(&walk->matches.firsts);
     if (!stream_all_filter(walk->filter))
-        walk->pages = page_filter_new(walk->stream, &(Filters){&walk->filter, 1});
+        walk->memo = purge_memo_take(walk->stream, walk->filter);
+    if (walk->memo && walk->memo->from > walk->matches.from)
+        walk->matches.from = walk->memo->from;
     walk->drop = page_drop_new(walk->stream);
     walk->phase = PURGE_SWEEP;
 }
@@ -191,44 +199,38 @@ static void begin_sweep(PurgeWalk *walk) {
 static void filter_page(void *cookie) {
     PurgeWalk *walk = cookie;
     MsgBits bits = walk->bits;
-    page_filter_apply(walk->pages, &bits, &walk->budget);
+    page_filter_apply(walk->memo->pages, &bits, &walk->budget);
     walk->bits = bits;
 }
 
-/* False: the entry waits for the disk. */
-static bool has_page(PurgeWalk *walk) {
-    uint64_t page = 0;
-    bool has_all = true;
-
-    if (!walk->may_wait || walk->waits++ == WAITS_MAX)
-        return true;
-    for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
-        for (uint64_t rest = walk->bits.words[word]; rest; rest &= rest - 1)
-            has_all &=
-                stream_index_has_next(walk->stream, msg_bits_seq(&walk->bits, word, rest), &page);
-    return stream_index_may_apply(walk->stream, has_all);
-}
-
-/* False: no message is left to remove. */
+/* False: no message is left to remove. A page that waits for the disk ends the step. */
 static bool sweep_page(PurgeWalk *walk) {
-    if (!msg_index_bits_from(walk->stream->index, walk->matches.from, &walk->bits))
+    MsgBits *bits = &walk->bits;
+    uint64_t first_kept = 0;
+
+    if (!msg_index_bits_from(walk->stream->index, walk->matches.from, bits))
         return false;
-    const uint64_t end = msg_bits_last(&walk->bits) + 1;
-    if ((walk->pages && !look_up(walk, filter_page)) || !has_page(walk)) {
+    const uint64_t end = msg_bits_last(bits) + 1;
+    if (walk->memo && !look_up(walk, filter_page)) {
+        walk->budget = 0;
+        return true;
+    }
+    unsigned count = msg_bits_count(bits);
+    for (; count && !removes(walk, count, msg_bits_last(bits)); count--) {
+        first_kept = msg_bits_last(bits);
+        msg_bits_clear(bits, first_kept);
+    }
+    if (!page_drop_add(walk->drop, bits, walk->may_wait && walk->waits++ < WAITS_MAX,
+                       &walk->budget)) {
+        (void)stream_index_may_apply(walk->stream, false);
         walk->budget = 0;
         return true;
     }
     walk->waits = 0;
     walk->matches.from = end;
-    MsgBits bits = walk->bits;
-    unsigned count = msg_bits_count(&bits);
-    for (; count && !removes(walk, count, msg_bits_last(&bits)); count--) {
-        walk->result.first_kept = msg_bits_last(&bits);
-        msg_bits_clear(&bits, walk->result.first_kept);
-    }
-    page_drop_add(walk->drop, &bits, &walk->budget);
+    walk->result.first_kept = first_kept;
     note_purged(walk, count);
-    return walk->matches.count && !walk->result.first_kept;
+    return walk->matches.count && !first_kept;
 }
 
 static bool sweep(PurgeWalk *walk) {
@@ -236,6 +238,11 @@ static bool sweep(PurgeWalk *walk) {
     for (walk->budget = STEP_WORK; has_more && walk->budget > 0;)
         has_more = sweep_page(walk);
     page_drop_flush(walk->drop);
+    if (!has_more && walk->memo && may_be_part(walk) && walk->result.first_kept) {
+        walk->memo->from = walk->result.first_kept;
+        purge_memo_keep(walk->memo);
+        walk->memo = NULL;
+    }
     return !has_more;
 }
 
@@ -260,9 +267,13 @@ static bool step(PurgeWalk *walk) {
         begin_count(walk);
     }
     if (walk->phase == PURGE_COUNT) {
-        if (!look_up(walk, count_some) || !walk->is_counted)
+        if (!look_up(walk, count_some) || (!walk->is_counted && !may_be_part(walk)))
             return false;
-        if (are_few(walk))
+        if (!walk->is_counted) { /* an upper bound will do */
+            walk->matches.count = walk->stream->state.messages;
+            walk->matches.from = 0;
+        }
+        if (walk->is_counted && are_few(walk))
             walk->phase = PURGE_FOLLOW;
         else
             begin_sweep(walk);

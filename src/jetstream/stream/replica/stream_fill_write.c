@@ -6,6 +6,7 @@
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/write_receipts.h"
+#include "jetstream/stream/purge/purge_memo.h"
 #include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_job.h"
@@ -29,6 +30,7 @@ Status stream_fill_reset(Stream *stream) {
         stream_settle_places(stream);
     if (stream->leases)
         stream->js->leases->free(stream);
+    purge_memo_free(parts->purge_memo);
     txn_state_free(stream);
     counters_on_removed_all(stream);
     schedules_on_removed_all(stream);
