@@ -5,6 +5,7 @@
 #include "jetstream/catalog/listings.h"
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_search.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/first_subjects.h"
@@ -46,34 +47,51 @@ static void write_few(FirstSubjects *subjects, uint64_t offset, SubjectsPage *pa
         write_one(&page->list, subjects->at[i].subject, subjects->at[i].count);
 }
 
-/* SCAN_STOPPED: many match. SCAN_PAUSED: it takes more than a turn to tell. */
-static ScanEnd make_of_few(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
-    SubjectIndex *index = &stream->subjects;
-    SubjectCursor cursor = subject_cursor_at(index, 0);
-    uint64_t looks = SUBJECTS_PER_TURN;
+typedef struct FewScan {
+    Stream *stream;
+    Slice filter;
     FirstSubjects subjects;
     ScanEnd end;
+} FewScan;
+
+static void scan_few(void *cookie) {
+    FewScan *scan = cookie;
+    SubjectIndex *index = &scan->stream->subjects;
+    SubjectCursor cursor = subject_cursor_at(index, 0);
+    uint64_t looks = SUBJECTS_PER_TURN;
+    if (scan->stream->state.num_subjects > FEW_SUBJECTS && subject_has_wildcard(scan->filter))
+        scan->end = subject_index_scan_some(index, scan->filter, &cursor, &looks, take_few,
+                                            &scan->subjects);
+    else
+        scan->end = subject_index_scan(index, scan->filter, take_few, &scan->subjects)
+                        ? SCAN_WHOLE
+                        : SCAN_STOPPED;
+}
+
+/* SCAN_STOPPED: many match. SCAN_PAUSED: it takes more than a turn to tell, or the disk. */
+static ScanEnd make_of_few(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
+    FewScan scan = {.stream = stream, .filter = filter, .end = SCAN_PAUSED};
     bool begins_open = filter.ptr[0] == '*' || filter.ptr[0] == '>';
     if (stream->state.num_subjects > FEW_SUBJECTS && begins_open)
         return SCAN_STOPPED;
-    first_subjects_init(&subjects, FEW_SUBJECTS);
-    if (stream->state.num_subjects > FEW_SUBJECTS && subject_has_wildcard(filter))
-        end = subject_index_scan_some(index, filter, &cursor, &looks, take_few, &subjects);
-    else
-        end = subject_index_scan(index, filter, take_few, &subjects) ? SCAN_WHOLE : SCAN_STOPPED;
-    if (end == SCAN_WHOLE)
-        write_few(&subjects, offset, page);
-    first_subjects_done(&subjects);
-    return end;
+    first_subjects_init(&scan.subjects, FEW_SUBJECTS);
+    if (stream_index_try(stream, scan_few, &scan) && scan.end == SCAN_WHOLE)
+        write_few(&scan.subjects, offset, page);
+    first_subjects_done(&scan.subjects);
+    return scan.end;
 }
 
-/* The same, when a search has found the last message of each. False: many match. */
+/* The same, when a search has found the last message of each. False: many match, or those messages
+ * are cold. */
 static bool make_of_found(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
     FirstSubjects subjects;
     uint64_t *lasts;
     const size_t count =
         stream_few_last_per_subject(stream, &(Filters){&filter, 1}, 0, 0, FEW_SUBJECTS, &lasts);
-    if (count <= FEW_SUBJECTS) {
+    bool is_made = count <= FEW_SUBJECTS;
+    for (size_t i = 0; is_made && i < count; i++)
+        is_made = stream_index_has_message(stream, lasts[i]);
+    if (is_made) {
         first_subjects_init(&subjects, FEW_SUBJECTS);
         for (size_t i = 0; i < count; i++) {
             const SubjectId id = msg_index_get(stream->index, lasts[i])->subject;
@@ -83,7 +101,8 @@ static bool make_of_found(Stream *stream, Slice filter, uint64_t offset, Subject
         first_subjects_done(&subjects);
     }
     mem_free(lasts);
-    return count <= FEW_SUBJECTS;
+    return is_made ||
+           (count <= FEW_SUBJECTS && make_of_few(stream, filter, offset, page) == SCAN_WHOLE);
 }
 
 /* ---- many ---- */
@@ -99,7 +118,7 @@ typedef struct PageWalk {
     Slice pattern;     /* the filter, for the search */
     Search *search;    /* whether few match; NULL once that is known */
     uint64_t offset, seen, count;
-    bool is_total_known;
+    bool is_total_known, is_over;
     Buf end; /* the last one on the page, when it is full */
 } PageWalk;
 
@@ -142,26 +161,34 @@ static bool take_one(PageWalk *walk, const SubjectEntry *entry) {
     return !walk->is_total_known || walk->count < LIMIT_API_SUBJECTS_PER_PAGE;
 }
 
+static void take_some(void *cookie) {
+    PageWalk *walk = cookie;
+    const SubjectIndex *subjects = &walk->stream->subjects;
+    bool has_begun = walk->after.len > 0;
+    OrderCursor cursor = subject_order_seek(
+        subjects->order, has_begun ? buf_slice(&walk->after) : walk->literal, has_begun);
+
+    for (unsigned left = SUBJECTS_PER_TURN; left; left--) {
+        const SubjectId id = subject_order_next(subjects->order, &cursor);
+        const SubjectEntry *entry = id ? subject_index_entry(subjects, id) : NULL;
+        walk->is_over = !entry || !take_one(walk, entry);
+        if (walk->is_over)
+            return;
+        buf_clear(&walk->after);
+        buf_append(&walk->after, subject_entry_text(entry));
+    }
+}
+
 static void walk_on(PageWalk *walk) {
     Stream *stream = walk->stream;
     if (!stream_keys_are_ordered(stream, &walk->wait))
         return;
-
-    const SubjectOrder *order = stream->subjects.order;
-    bool has_begun = walk->after.len > 0;
-    OrderCursor cursor =
-        subject_order_seek(order, has_begun ? buf_slice(&walk->after) : walk->literal, has_begun);
-    SubjectId id = 0, last = 0;
-    for (unsigned left = SUBJECTS_PER_TURN; left; left--, last = id) {
-        id = subject_order_next(order, &cursor);
-        if (!id || !take_one(walk, subject_index_entry(&stream->subjects, id))) {
-            finish(walk);
-            return;
-        }
-    }
-    buf_clear(&walk->after);
-    buf_append(&walk->after, subject_entry_text(subject_index_entry(&stream->subjects, last)));
-    stream_wait_for_turn(stream, &walk->wait);
+    if (!stream_index_try(stream, take_some, walk))
+        stream_index_wait(stream, &walk->wait);
+    else if (walk->is_over)
+        finish(walk);
+    else
+        stream_wait_for_turn(stream, &walk->wait);
 }
 
 static void on_waited(Wait *wait, WaitEnd end) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/sort.h"
+#include "jetstream/message/stream_index.h"
 
 enum {
     SLOTS_PER_STEP = 4096,
@@ -17,6 +18,7 @@ struct InitialList {
     Link link; /* in set->initial_lists */
     ConsumerSet *set;
     Task task;
+    Wait block;      /* of the index */
     Filters filters; /* borrowed from the config */
     uint64_t upto;
     uint64_t at; /* the next sequence to look at; 0 = the list is whole */
@@ -35,15 +37,25 @@ static void wake_first(ConsumerSet *set) {
     }
 }
 
+static void on_block(Wait *wait, WaitEnd end) {
+    (void)end;
+    wake_first(CONTAINER_OF(wait, InitialList, block)->set);
+}
+
 static void step(Task *task) {
     InitialList *list = CONTAINER_OF(task, InitialList, task);
     ConsumerSet *set = list->set;
+    const uint64_t from = list->at;
+    wait_cancel(&list->block);
     vec_reserve(&list->seqs, SLOTS_PER_STEP);
     list->seqs.len += stream_some_lasts(set->stream, &list->filters, &list->at, list->upto,
                                         SLOTS_PER_STEP, list->seqs.at + list->seqs.len);
     while (list->is_gone.len < list->seqs.len)
         vec_push(&list->is_gone, false);
-    wake_first(set);
+    if (from && list->at == from)
+        stream_index_wait_for_step(set->stream, &list->block);
+    else
+        wake_first(set);
     if (list->at)
         return;
     consumer_set_note_time(set);
@@ -69,6 +81,8 @@ InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config) 
         .set = set, .filters = filters, .upto = state->last_seq, .at = state->first_seq};
     vec_reserve(&list->seqs, subjects + SLOTS_PER_STEP);
     task_init(&list->task, step);
+    list->block.done = on_block;
+    link_init(&list->block.link);
     list_push_back(&set->initial_lists, &list->link);
     wake_first(set);
     return list;
@@ -79,6 +93,7 @@ void initial_list_free(InitialList *list) {
         return;
     list_remove(&list->link);
     task_cancel(&list->task);
+    wait_cancel(&list->block);
     wake_first(list->set);
     vec_done(&list->seqs);
     vec_done(&list->is_gone);

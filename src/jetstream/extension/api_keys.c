@@ -8,6 +8,7 @@
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/retained.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/stream_keys.h"
@@ -228,16 +229,26 @@ static bool is_match(const KeysBody *body, Slice subject) {
            (!body->contains.len || slice_find_slice(rest, body->contains) < rest.len);
 }
 
-static Step take_one(KeysWalk *walk, SubjectId id) {
+/* Where a walk stands within a turn. */
+typedef struct Visit {
+    KeysWalk *walk;
+    bool has_cursor;
+    OrderCursor cursor;
+    SubjectId id; /* 0: the end */
+    Slice subject;
+    uint64_t seq;
+    const MsgSlot *slot; /* NULL: the subject is not listed */
+} Visit;
+
+static Step take_one(KeysWalk *walk, const Visit *visit) {
     const KeysBody *body = &walk->body;
-    const SubjectEntry *entry = subject_index_entry(&walk->stream->subjects, id);
-    Slice subject = subject_entry_text(entry);
+    const Slice subject = visit->subject;
+    const uint64_t seq = visit->seq;
+    const MsgSlot *slot = visit->slot;
 
     if (!slice_starts_with(subject, walk->literal) ||
         (body->to.len && subject_order_compare(subject, body->to) >= 0))
         return STEP_END;
-    uint64_t seq = is_match(body, subject) ? seq_of(walk, id, entry) : 0;
-    const MsgSlot *slot = seq ? msg_index_get(walk->stream->index, seq) : NULL;
     if (slot == NULL || (slot->is_tombstone && !body->deleted) ||
         stream_is_expired(walk->stream, seq) == EXPIRED_YES)
         return STEP_NEXT;
@@ -265,9 +276,12 @@ static void remember(KeysWalk *walk, SubjectId id) {
 /* A dot sorts before all other bytes, so "a\0" is the first text behind every "a.x". */
 static OrderCursor seek_past_folder(const SubjectOrder *order, Slice folder) {
     Buf next = {0};
+    IndexCleanup cleanup;
+    index_cleanup_push(&cleanup, &next);
     buf_append(&next, slice_first(folder, folder.len - 1));
     buf_append_char(&next, '\0');
     OrderCursor cursor = subject_order_seek(order, buf_slice(&next), false);
+    index_cleanup_pop(&cleanup);
     buf_done(&next);
     return cursor;
 }
@@ -285,26 +299,51 @@ static OrderCursor start(const KeysWalk *walk, const SubjectOrder *order) {
     return subject_order_seek(order, least, false);
 }
 
+static void look_up_next(void *cookie) {
+    Visit *visit = cookie;
+    KeysWalk *walk = visit->walk;
+    const SubjectIndex *subjects = &walk->stream->subjects;
+
+    if (!visit->has_cursor)
+        visit->cursor = start(walk, subjects->order);
+    visit->has_cursor = true;
+    visit->id = subject_order_next(subjects->order, &visit->cursor);
+    if (!visit->id)
+        return;
+    const SubjectEntry *entry = subject_index_entry(subjects, visit->id);
+    visit->subject = subject_entry_text(entry);
+    const bool is_wanted =
+        is_match(&walk->body, visit->subject) &&
+        (!walk->body.to.len || subject_order_compare(visit->subject, walk->body.to) < 0);
+    visit->seq = is_wanted ? seq_of(walk, visit->id, entry) : 0;
+    visit->slot = visit->seq ? msg_index_get(walk->stream->index, visit->seq) : NULL;
+}
+
+static Step take_next(KeysWalk *walk, Visit *visit) {
+    if (stream_index_try(walk->stream, look_up_next, visit))
+        return visit->id ? take_one(walk, visit) : STEP_END;
+    stream_index_wait(walk->stream, &walk->wait);
+    return STEP_WAITS;
+}
+
 static void walk_on(KeysWalk *walk) {
     if (!stream_keys_are_ordered(walk->stream, &walk->wait))
         return;
 
-    const SubjectOrder *order = walk->stream->subjects.order;
-    OrderCursor cursor = start(walk, order);
+    Visit visit = {.walk = walk};
     Worker *home = walk->stream->group.home;
     const unsigned parts = worker_is_spent(home) ? SMALL_PARTS : 1;
     const uint64_t count_max =
         walk->body.values || walk->body.expiry ? walk->count + VALUES_PER_TURN / parts : UINT64_MAX;
     size_t visits = 0;
-    SubjectId id, last = 0;
+    SubjectId last = 0;
     Step step = STEP_NEXT;
     for (; visits < KEYS_PER_TURN / parts && walk->count < count_max && step == STEP_NEXT;
          visits++) {
-        id = subject_order_next(order, &cursor);
-        step = id ? take_one(walk, id) : STEP_END;
-        last = step == STEP_NEXT ? id : last;
+        step = take_next(walk, &visit);
+        last = step == STEP_NEXT ? visit.id : last;
         if (step == STEP_PAST_FOLDER) {
-            cursor = seek_past_folder(order, buf_slice(&walk->after));
+            visit.has_cursor = false;
             last = 0;
             step = STEP_NEXT;
         }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/index/subject_order.h"
+#include "store/index_file/index_try.h"
 
 /* Subjects that share their first `depth` bytes and go on with a character below the dot, from the
  * ordinal `low` on. Those that go on with the dot follow in the file, and belong before them. */
@@ -27,7 +28,7 @@ BaseOrder *base_order_new(const IndexFile *file) {
     BaseOrder *order = mem_zalloc(sizeof *order);
     order->file = file;
     order->count = index_file_subject_count(file);
-    index_file_scan_begin(&order->scan, file, (Slice){0});
+    order->scan.file = file;
     return order;
 }
 
@@ -104,6 +105,8 @@ uint32_t base_order_seek(const BaseOrder *order, Slice text, bool is_after) {
         return index_file_lower(order->file, text, is_after, subject_order_compare);
     uint32_t low = 0, high = order->count;
     Buf found = {0};
+    IndexCleanup cleanup;
+    index_cleanup_push(&cleanup, &found);
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
         index_file_subject_text(order->file, order->ordinals[middle], &found);
@@ -112,6 +115,7 @@ uint32_t base_order_seek(const BaseOrder *order, Slice text, bool is_after) {
         else
             high = middle;
     }
+    index_cleanup_pop(&cleanup);
     buf_done(&found);
     return low;
 }

@@ -10,6 +10,7 @@
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_index.h"
 #include "jetstream/stream/object/object_state.h"
+#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_jump.h"
 #include "journal/offline.h"
@@ -100,6 +101,7 @@ void stream_stop_unreadable(Stream *stream) {
     stream_serve(stream, false);
     hosting_release(stream);
     object_states_stop(stream);
+    piece_sweep_done(stream);
     stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, LIT("500 stream is offline"));
 }

@@ -122,6 +122,13 @@ static void a_request_waits_alone(void **state) {
          "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"filter_subject\":\"s.8.*\"}}",
          "\"num_pending\":2048"},
         {"$JS.API.CONSUMER.MSG.NEXT.S.C", NULL, "1", "s.8.8"},
+        {"$JS.API.HW.KEYS.S", NULL, "{\"count_only\":true,\"prefix\":\"s.3.\"}", "\"count\":2048,"},
+        {"$JS.API.HW.KEYS.S", NULL, "{\"folders\":true,\"prefix\":\"s.\"}",
+         "\"s.6.\",\"s.8.\",\"s.9.\",\"s.new\"]"},
+        {"$JS.API.STREAM.INFO.S", NULL, "{\"subjects_filter\":\"s.2.4442\"}", "{\"s.2.4442\":1}"},
+        {"$JS.API.STREAM.INFO.S", NULL, "{\"subjects_filter\":\"s.9.*\"}", "\"total\":2048,"},
+        {"$JS.API.STREAM.INFO.S", NULL, "{\"subjects_filter\":\"*.*.*\"}", "\"total\":18431,"},
+        {"$JS.API.STREAM.PURGE.S", NULL, "{\"filter\":\"s.*.*\",\"keep\":431}", "\"purged\":18000"},
     };
 
     world.holds_jobs = true;
@@ -155,6 +162,25 @@ static void waiting_entries_fetch_together_and_keep_their_order(void **state) {
         expect(answer, wanted);
     }
     assert_int_equal(cold->state.messages, KEYS);
+}
+
+static void watchers_of_a_bucket_with_history_wait_alone(void **state) {
+    static const char *const filters[] = {"s.>", "s.4.*"}, *const counts[] = {":20480,", ":2048,"};
+    char body[256];
+
+    world_succeed("$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    world.holds_jobs = true;
+    for (unsigned i = 0; i < 2; i++) {
+        (void)snprintf(
+            body, sizeof body,
+            "{\"stream_name\":\"S\",\"config\":{\"filter_subject\":\"%s\",\"mem_storage\":true,"
+            "\"ack_policy\":\"none\",\"deliver_policy\":\"last_per_subject\"}}",
+            filters[i]);
+        evict();
+        expect(world_ask("$JS.API.CONSUMER.CREATE.S", body), "silence");
+        run_reads();
+        expect(world_next(), counts[i]);
+    }
 }
 
 static void expiry_waits_for_its_blocks(void **state) {
@@ -233,6 +259,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_request_waits_alone),
         TEST(waiting_entries_fetch_together_and_keep_their_order),
+        TEST(watchers_of_a_bucket_with_history_wait_alone),
         TEST(expiry_waits_for_its_blocks),
         TEST(a_stream_is_deleted_while_it_waits),
         TEST(a_put_that_needs_a_lost_block_stops_only_its_stream),

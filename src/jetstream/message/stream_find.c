@@ -546,35 +546,66 @@ static bool go_on(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
-uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few) {
-    if (stream_covers_all(stream, filters))
-        return stream->state.num_subjects > few ? stream->state.num_subjects : 0;
-    uint64_t subjects = filters_have_wildcard(filters) ? guess_subjects_below(stream, filters) : 0;
-    return subjects > few && !each_match_within(stream, filters, few, go_on, NULL) ? subjects : 0;
+typedef struct Guess {
+    Stream *stream;
+    const Filters *filters;
+    uint64_t few, subjects;
+} Guess;
+
+static void make_guess(void *cookie) {
+    Guess *guess = cookie;
+    const uint64_t subjects = guess_subjects_below(guess->stream, guess->filters);
+    if (subjects > guess->few &&
+        !each_match_within(guess->stream, guess->filters, guess->few, go_on, NULL))
+        guess->subjects = subjects;
 }
 
-size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
-                         size_t max, uint64_t *out_seqs) {
-    bool is_all = stream_covers_all(stream, filters);
+/* A guess is not worth a wait for the disk. */
+uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few) {
+    Guess guess = {stream, filters, few, 0};
+    if (stream_covers_all(stream, filters))
+        return stream->state.num_subjects > few ? stream->state.num_subjects : 0;
+    return filters_have_wildcard(filters) && stream_index_try(stream, make_guess, &guess)
+               ? guess.subjects
+               : 0;
+}
+
+typedef struct SomeLasts {
+    Stream *stream;
+    const Filters *filters;
+    uint64_t at, upto;
+    size_t left, len;
+    uint64_t *seqs;
+} SomeLasts;
+
+static void find_some_lasts(void *cookie) {
+    SomeLasts *some = cookie;
+    Stream *stream = some->stream;
+    bool is_all = stream_covers_all(stream, some->filters);
     MsgScan scan;
     const MsgSlot *slot;
     uint64_t seq;
-    size_t len = 0;
-    msg_scan_up(&scan, stream->index, *at);
-    while ((slot = msg_scan_next_up(&scan, &seq)) && seq <= upto) {
-        if (max-- == 0) {
-            *at = seq;
-            return len;
-        }
+    msg_scan_up(&scan, stream->index, some->at);
+    for (; (slot = msg_scan_next_up(&scan, &seq)) && seq <= some->upto; some->at = seq + 1) {
+        if (some->left-- == 0)
+            return;
         if (!slot->subject)
             continue;
         uint64_t next = subject_chain_next(stream->index, seq, slot);
-        if ((next == 0 || next > upto) &&
-            (is_all || filters_match(filters, stream_slot_subject(stream, slot))))
-            out_seqs[len++] = seq;
+        if ((next == 0 || next > some->upto) &&
+            (is_all || filters_match(some->filters, stream_slot_subject(stream, slot))))
+            some->seqs[some->len++] = seq;
     }
-    *at = 0;
-    return len;
+    some->at = 0;
+}
+
+/* A missing index block only ends the step early. */
+size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
+                         size_t max, uint64_t *out_seqs) {
+    SomeLasts some = {stream, filters, *at ? *at : 1, upto, max, 0, out_seqs};
+    (void)stream_index_try(stream, find_some_lasts, &some);
+    *at = some.at;
+    return some.len;
 }
 
 void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state) {

@@ -145,6 +145,15 @@ void stream_index_wait(Stream *stream, Wait *wait) {
     wait_add(&fetches_of(stream)->missed->waits, wait);
 }
 
+void stream_index_wait_for_step(Stream *stream, Wait *wait) {
+    const BlockFetches *fetches = stream->messages->blocks;
+
+    if (stream_index_is_lost(stream) || (fetches && fetches->missed))
+        stream_index_wait(stream, wait);
+    else
+        stream_wait_for_turn(stream, wait);
+}
+
 bool stream_index_may_apply(Stream *stream, bool has_blocks) {
     if (has_blocks && !stream->messages->blocks)
         return true;
@@ -169,12 +178,12 @@ static bool can_fetch(const Stream *stream) {
 bool stream_index_try(Stream *stream, IndexLookups *lookups, void *cookie) {
     IndexBlock missing;
 
-    if (stream->index->base && index_try(lookups, cookie, &missing))
-        return true;
     if (!stream->index->base || !can_fetch(stream)) {
         lookups(cookie);
         return true;
     }
+    if (index_try(lookups, cookie, &missing))
+        return true;
     if (!stream_index_is_lost(stream))
         fetches_of(stream)->missed = fetch_block(stream, missing);
     return false;

@@ -19,6 +19,8 @@ bool stream_index_has_subject(Stream *stream, Slice subject, unsigned oldest);
 
 /* Right after a try has failed: ends the wait when it is worth trying again, in a later turn. */
 void stream_index_wait(Stream *stream, Wait *wait);
+/* After a step that may have ended at a failed try: that wait, or one for the next turn. */
+void stream_index_wait_for_step(Stream *stream, Wait *wait);
 /* Takes the result of the tries for an entry, or for a step of it. False: the stream's entries wait
  * for the disk. One whose blocks do not fit into the cache together goes on in the end, and blocks.
  */

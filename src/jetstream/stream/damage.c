@@ -136,23 +136,35 @@ static unsigned cost_of(const Walk *walk, const MsgSlot *slot) {
     return is_near ? 1 + (slot->size & MSG_LEN_MASK) / BYTES_PER_SLOT : 1;
 }
 
-/* Marks the hits after the scan, as the index must not change during it. True: the stream is done.
- */
-static bool check_stream(Walk *walk, Stream *stream, unsigned *budget) {
-    VEC(uint64_t) hits = {0};
+typedef struct Check {
+    Walk *walk;
+    Stream *stream;
+    unsigned budget;
+    VEC(uint64_t) hits;
+} Check;
+
+static void find_hits(void *cookie) {
+    Check *check = cookie;
     MsgScan scan;
     const MsgSlot *slot;
     uint64_t seq;
-    msg_scan_up(&scan, stream->index, walk->seq);
-    while (*budget && (slot = msg_scan_next_up(&scan, &seq))) {
-        unsigned cost = cost_of(walk, slot);
-        *budget -= cost < *budget ? cost : *budget;
-        walk->seq = seq + 1;
-        if (is_hit(walk, stream, seq, slot))
-            vec_push(&hits, seq);
+    msg_scan_up(&scan, check->stream->index, check->walk->seq);
+    while (check->budget && (slot = msg_scan_next_up(&scan, &seq))) {
+        unsigned cost = cost_of(check->walk, slot);
+        check->budget -= cost < check->budget ? cost : check->budget;
+        if (is_hit(check->walk, check->stream, seq, slot))
+            vec_push(&check->hits, seq);
+        check->walk->seq = seq + 1;
     }
-    mark(walk, stream, hits.at, hits.len);
-    vec_done(&hits);
+}
+
+/* Marks the hits after the scan, as the index must not change during it. A missing index block ends
+ * the turn's budget. True: the stream is done. */
+static bool check_stream(Walk *walk, Stream *stream, unsigned *budget) {
+    Check check = {.walk = walk, .stream = stream, .budget = *budget};
+    *budget = stream_index_try(stream, find_hits, &check) ? check.budget : 0;
+    mark(walk, stream, check.hits.at, check.hits.len);
+    vec_done(&check.hits);
     return *budget > 0;
 }
 

@@ -3,18 +3,29 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/index/subject_order.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum { BUILD_PER_TURN = 2000 };
 static const uint64_t idle_ns = 600ull * 1000000000; /* then the order is dropped */
 
+static void build_step(void *order) {
+    (void)subject_order_build(order, BUILD_PER_TURN);
+}
+
+static void build_one(void *order) {
+    (void)subject_order_build(order, 1);
+}
+
+/* After a miss, those who wait for the order wait for the block, and start the task again. */
 static void build_some(Task *task) {
     StreamParts *parts = CONTAINER_OF(task, StreamParts, keys.task);
     SubjectIndex *subjects = &parts->stream->subjects;
     if (!subjects->order)
         subject_order_begin(subjects);
-    if (!subject_order_build(subjects->order, BUILD_PER_TURN))
+    if (stream_index_try(parts->stream, build_step, subjects->order) &&
+        !subject_order_is_built(subjects->order))
         worker_run_next_turn(parts->stream->group.home, task);
 }
 
@@ -58,10 +69,15 @@ static void on_idle(Timer *timer) {
 
 bool stream_keys_are_ordered(Stream *stream, Wait *wait) {
     StreamParts *parts = stream->parts;
-    const SubjectOrder *order = stream->subjects.order;
+    SubjectOrder *order = stream->subjects.order;
     timer_set(stream->group.home, &parts->keys.idle, clock_mono_ns() + idle_ns);
     if (order && subject_order_is_built(order))
         return true;
+    if (order && !task_is_listed(&parts->keys.task) &&
+        !stream_index_try(stream, build_one, order)) {
+        stream_index_wait(stream, wait);
+        return false;
+    }
     stream_wait_for_turn(stream, wait);
     worker_run_next_turn(stream->group.home, &parts->keys.task);
     return false;

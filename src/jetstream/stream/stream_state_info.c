@@ -1,14 +1,18 @@
 #include "jetstream/stream/stream_state_info.h"
 
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/message/stream_index.h"
 #include "proto/json_members.h"
+#include "proto/timefmt.h"
 
 enum { LOST_LISTED_MAX = 1000, DELETED_LISTED_MAX = 1 << 20, DELETED_AT_A_TIME = 512 };
 
 /* The state has it once the stream has started, which a follower does not. */
-static int64_t first_time(const Stream *stream) {
+static int64_t first_time(Stream *stream) {
     const StreamState *state = &stream->state;
-    const MsgSlot *slot = stream->is_started || !state->messages
+    const MsgSlot *slot = stream->is_started || !state->messages || stream_index_is_lost(stream) ||
+                                  (state->first_time_ns != TIME_ZERO &&
+                                   !stream_index_has_message(stream, state->first_seq))
                               ? NULL
                               : msg_index_get(stream->index, state->first_seq);
     return slot ? slot->time_ns : state->first_time_ns;
@@ -46,7 +50,7 @@ static void write_lost(Buf *out, Stream *stream) {
     const MsgSlot *slot;
     unsigned listed = 0;
 
-    if (!stream->state.damaged)
+    if (!stream->state.damaged || stream_index_is_lost(stream))
         return;
     buf_append_lit(out, ",\"lost\":{\"msgs\":[");
     msg_scan_up(&scan, stream->index, 0);

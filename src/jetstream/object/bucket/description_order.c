@@ -1,6 +1,7 @@
 #include "jetstream/object/bucket/description_order.h"
 
 #include "base/sort.h"
+#include "store/index_file/index_try.h"
 
 enum {
     BLOCK_SEQS = 256,
@@ -73,6 +74,8 @@ static void forget_gone(DescriptionOrder *order, Block *block) {
 static void sort_block(DescriptionOrder *order, Block *block) {
     Key keys[BLOCK_SEQS];
     Buf names = {0};
+    IndexCleanup cleanup;
+    index_cleanup_push(&cleanup, &names);
     size_t count = 0;
 
     for (size_t i = 0; i < block->count; i++) {
@@ -87,6 +90,7 @@ static void sort_block(DescriptionOrder *order, Block *block) {
         block->seqs[i] = keys[i].seq;
     block->count = count;
     block->is_sorted = true;
+    index_cleanup_pop(&cleanup);
     buf_done(&names);
 }
 
@@ -139,6 +143,8 @@ void description_order_done(DescriptionOrder *order) {
 static size_t lower_bound(DescriptionOrder *order, Block *block, Key key) {
     size_t low = 0, high = block->count;
     Buf name = {0};
+    IndexCleanup cleanup;
+    index_cleanup_push(&cleanup, &name);
 
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
@@ -153,6 +159,7 @@ static size_t lower_bound(DescriptionOrder *order, Block *block, Key key) {
             high = middle;
         }
     }
+    index_cleanup_pop(&cleanup);
     buf_done(&name);
     return low;
 }

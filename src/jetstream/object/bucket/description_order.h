@@ -13,7 +13,8 @@ typedef struct DescriptionOrder DescriptionOrder;
 
 /* Zeroed but for name_of, it is empty. */
 struct DescriptionOrder {
-    /* Appends the name, which never changes, unless out_name is NULL. False: seq is gone. */
+    /* Appends the name, which never changes, unless out_name is NULL. False: seq is gone. Before it
+     * appends, it may abandon the caller (index_try.h). */
     bool (*name_of)(DescriptionOrder *order, uint64_t seq, Buf *out_name);
     /* Private. */
     VEC(struct DescriptionBlock *) blocks; /* none is empty */

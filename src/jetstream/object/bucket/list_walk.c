@@ -3,6 +3,7 @@
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/object_store.h"
@@ -39,6 +40,7 @@ typedef struct Walk {
     uint64_t begun_seq; /* the stream's last one when it began */
     Buf from;           /* with from_seq: where it goes on in another turn */
     uint64_t from_seq;
+    bool must_seek;  /* there, as it has no cursor */
     Buf name;        /* of the description that it visits */
     uint64_t number; /* of that one if it is a noncurrent version; else NO_VERSION_NUMBER */
     /* A version moves when it stops or starts being current. So the walk remembers the last key
@@ -196,9 +198,9 @@ static void set_from_older_versions(Walk *walk) {
     name_view_append_version(&walk->from, walk->below);
 }
 
-static Step go_to_older_versions(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor) {
+static Step go_to_older_versions(Walk *walk) {
     set_from_older_versions(walk);
-    *cursor = description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
+    walk->must_seek = true;
     return STEP_NEXT;
 }
 
@@ -207,10 +209,10 @@ static uint64_t current_of_key(const Walk *walk) {
 }
 
 static void enter_key(Walk *walk, Slice key, uint64_t below) {
+    walk->current_seq = stream_last_of(walk->stream, object_store_find(walk->stream, key));
     buf_clear(&walk->key);
     buf_append(&walk->key, key);
     walk->below = below;
-    walk->current_seq = current_of_key(walk);
 }
 
 /* Between turns, a version that the walk has yet to list may have become the current one. */
@@ -238,29 +240,51 @@ static void ignore_end(Wait *wait, WaitEnd end) {
     (void)end;
 }
 
+/* The look-ups for one description, by the rules of index_try.h. */
+typedef struct Visit {
+    Walk *walk;
+    DescriptionOrder *order;
+    DescriptionCursor cursor;
+    uint64_t seq; /* the description to read; 0: none */
+    bool is_at_end;
+} Visit;
+
+static void look_ahead(void *cookie) {
+    Visit *ahead = cookie;
+    Walk *walk = ahead->walk;
+    Buf *name = &walk->name;
+    const Slice folder = folder_of(&walk->query, buf_slice(name));
+
+    ahead->seq = 0;
+    if (folder.len && !walk->was_deleted) {
+        name->len = folder.len;
+        buf_append_char(name, PAST_FOLDER);
+        ahead->cursor = description_order_seek(ahead->order, buf_slice(name), 0);
+    } else {
+        description_cursor_advance(&ahead->cursor);
+    }
+    const uint64_t seq = description_order_at(ahead->order, &ahead->cursor);
+    buf_clear(name);
+    if (seq && !ahead->order->name_of(ahead->order, seq, name))
+        return;
+    ahead->is_at_end = !seq || !slice_starts_with(buf_slice(name), walk->query.prefix);
+    if (!ahead->is_at_end && walk->has_versions)
+        (void)name_view_cut_version(walk->stream, seq, name);
+    ahead->seq = seq;
+}
+
 /* Begins to fetch what the walk will probably read behind the cursor. It uses a copy of the cursor,
  * and leaves the walk's own invalid. */
 static void fetch_ahead(Walk *walk, DescriptionOrder *order, DescriptionCursor cursor) {
-    Buf *name = &walk->name;
+    Visit ahead = {.walk = walk, .order = order, .cursor = cursor};
     StoredMsg msg;
 
     for (size_t i = 0; i < FETCHES_MAX && walk->count + i < walk->query.max; i++) {
-        const Slice folder = folder_of(&walk->query, buf_slice(name));
-        if (folder.len && !walk->was_deleted) {
-            name->len = folder.len;
-            buf_append_char(name, PAST_FOLDER);
-            cursor = description_order_seek(order, buf_slice(name), 0);
-        } else {
-            description_cursor_advance(&cursor);
-        }
-        const uint64_t seq = description_order_at(order, &cursor);
-        buf_clear(name);
-        if (seq && !order->name_of(order, seq, name))
-            continue;
-        if (!seq || !slice_starts_with(buf_slice(name), walk->query.prefix))
+        if (!stream_index_try(walk->stream, look_ahead, &ahead) || ahead.is_at_end)
             return;
-        if (walk->has_versions)
-            (void)name_view_cut_version(walk->stream, seq, name);
+        const uint64_t seq = ahead.seq;
+        if (!seq)
+            continue;
         const Status status = stream_read(walk->stream, seq, &msg);
         walk->reads_left++;
         if (status == OK) {
@@ -272,13 +296,12 @@ static void fetch_ahead(Walk *walk, DescriptionOrder *order, DescriptionCursor c
     }
 }
 
-static Step list_object(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor,
-                        const ObjectInfo *info) {
+static Step list_object(Walk *walk, DescriptionCursor *cursor, const ObjectInfo *info) {
     const Slice name = buf_slice(&walk->name), folder = folder_of(&walk->query, name);
     if (walk->has_versions && walk->below == VERSION_NULL)
         walk->below = info->null_version;
     if (walk->has_versions && !walk->is_closing && info->version >= walk->below)
-        return go_to_older_versions(walk, order, cursor);
+        return go_to_older_versions(walk);
 
     if (walk->is_closing || walk->count == walk->query.max || walk->entries.len > PAGE_BYTES_MAX)
         return STEP_MORE;
@@ -287,7 +310,7 @@ static Step list_object(Walk *walk, DescriptionOrder *order, DescriptionCursor *
     if (folder.len) {
         buf_clear(&walk->key);
         write_entry(walk, LIST_FOLDER, folder, NULL);
-        *cursor = description_order_seek(order, buf_slice(&walk->from), 0);
+        walk->must_seek = true;
     } else {
         const ListKind kind = info->link_name.len ? LIST_LINK : LIST_OBJECT;
         write_entry(walk, info->is_deleted ? LIST_MARKER : kind, name, info);
@@ -344,7 +367,7 @@ static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCur
         object_info_set_message(&info, seq, msg_index_get(stream->index, seq)->time_ns);
         if (walk->number != NO_VERSION_NUMBER)
             info.version = walk->number;
-        step = list_object(walk, order, cursor, &info);
+        step = list_object(walk, cursor, &info);
     } else {
         step = STEP_FAILS; /* the disk may give it later */
     }
@@ -352,19 +375,28 @@ static Step read_description(Walk *walk, DescriptionOrder *order, DescriptionCur
     return step;
 }
 
-static Step visit(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor) {
-    const uint64_t seq = description_order_at(order, cursor);
+static void look_up_next(void *cookie) {
+    Visit *visit = cookie;
+    Walk *walk = visit->walk;
+    DescriptionOrder *order = visit->order;
+    DescriptionCursor *cursor = &visit->cursor;
 
-    if (seq == 0)
-        return STEP_NO_MORE;
+    if (walk->must_seek) {
+        return_to_changed_key(walk);
+        *cursor = description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
+        walk->must_seek = false;
+    }
+    const uint64_t seq = description_order_at(order, cursor);
+    visit->seq = 0;
     buf_clear(&walk->name);
-    if (!order->name_of(order, seq, &walk->name)) {
+    if (seq && !order->name_of(order, seq, &walk->name)) {
         description_order_remove(order, cursor);
-        return STEP_NEXT;
+        return;
     }
     const Slice name = buf_slice(&walk->name);
-    if (!slice_starts_with(name, walk->query.prefix))
-        return STEP_NO_MORE;
+    visit->is_at_end = !seq || !slice_starts_with(name, walk->query.prefix);
+    if (visit->is_at_end)
+        return;
     if (seq > walk->from_seq || !slice_equal(name, buf_slice(&walk->from)))
         set_from(walk, name, seq);
     if (walk->has_versions) {
@@ -373,9 +405,20 @@ static Step visit(Walk *walk, DescriptionOrder *order, DescriptionCursor *cursor
             enter_key(walk, buf_slice(&walk->name), NO_VERSION_NUMBER);
     }
     if (walk->name.len >= walk->query.prefix.len && is_current(walk, seq))
-        return read_description(walk, order, cursor, seq);
-    description_cursor_advance(cursor);
-    return STEP_NEXT;
+        visit->seq = seq;
+    else
+        description_cursor_advance(cursor);
+}
+
+static Step visit_next(Walk *walk, Visit *visit) {
+    if (!stream_index_try(walk->stream, look_up_next, visit)) {
+        stream_index_wait(walk->stream, &walk->wait);
+        return STEP_WAITS;
+    }
+    if (visit->is_at_end)
+        return STEP_NO_MORE;
+    return visit->seq ? read_description(walk, visit->order, &visit->cursor, visit->seq)
+                      : STEP_NEXT;
 }
 
 static ObjectResult close_unless_used(const Walk *walk, Step step) {
@@ -420,15 +463,16 @@ static void walk_on(Walk *walk) {
     if (order) {
         LogReader *reader = journal_reader(walk->stream->js->journal);
         log_reader_set_scattered(reader, true);
-        return_to_changed_key(walk);
-        DescriptionCursor cursor =
-            description_order_seek(order, buf_slice(&walk->from), walk->from_seq);
+        Visit visit = {.walk = walk, .order = order};
+        walk->must_seek = true;
         for (size_t i = 0; step == STEP_NEXT && (i < VISITS_PER_TURN_MIN || !worker_is_spent(home));
              i++)
-            step = visit(walk, order, &cursor);
+            step = visit_next(walk, &visit);
         log_reader_set_scattered(reader, false);
     }
-    if (step == STEP_NEXT)
+    if (!order)
+        stream_index_wait_for_step(walk->stream, &walk->wait);
+    else if (step == STEP_NEXT)
         stream_wait_for_turn(walk->stream, &walk->wait);
     else if (step != STEP_WAITS)
         finish(walk, step);
@@ -479,7 +523,8 @@ static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request
         set_from(walk, slice_compare(query.after, query.prefix) > 0 ? query.after : query.prefix,
                  0);
     if (walk->has_versions && query.after.len && slice_equal(buf_slice(&walk->from), query.after)) {
-        enter_key(walk, query.after, query.after_version);
+        buf_append(&walk->key, query.after); /* return_to_changed_key looks it up */
+        walk->below = query.after_version;
         walk->from_seq = 0;
     }
     if (query.max == 0)

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 #include "io/clock.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_index.h"
 #include "jetstream/object/version/versions.h"
 #include "jetstream/stream/object/object_state.h"
 #include "proto/base64.h"
@@ -85,12 +86,12 @@ static bool append_name(const NameView *view, const MsgSlot *slot, Buf *out) {
 static bool name_of(DescriptionOrder *order, uint64_t seq, Buf *out_name) {
     NameView *view = CONTAINER_OF(order, NameView, order);
     const Stream *stream = view->state.stream;
-    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    const bool is_live = msg_index_next(stream->index, seq) == seq;
 
     worker_spend(stream->group.home, 1);
-    if (slot && out_name)
-        (void)append_name(view, slot, out_name);
-    return slot != NULL;
+    if (is_live && out_name)
+        (void)append_name(view, msg_index_get(stream->index, seq), out_name);
+    return is_live;
 }
 
 /* Also before a snapshot, which may bring other messages under the same sequences. */
@@ -111,8 +112,8 @@ static void init(ObjectState *state) {
     timer_init(&view->idle, on_idle);
 }
 
-/* True: it has passed the last message. */
-static bool take_step(NameView *view) {
+static void take_step(void *cookie) {
+    NameView *view = cookie;
     const Stream *stream = view->state.stream;
     const uint64_t arrived = view->wanted_seq ? stream->state.last_seq - view->wanted_seq : 0;
     const uint64_t least =
@@ -123,20 +124,22 @@ static bool take_step(NameView *view) {
     uint64_t seq, passed = 0;
     Buf name = {0};
     MsgScan scan;
+    IndexCleanup cleanup;
+    index_cleanup_push(&cleanup, &name);
 
     msg_scan_up(&scan, stream->index, view->next_seq);
     while ((slot = msg_scan_next_up(&scan, &seq)) && (passed++ < least || !worker_is_spent(home))) {
-        view->next_seq = seq + 1;
         worker_spend(home, UNITS_PER_MESSAGE);
         buf_clear(&name);
         if (slot->subject == other || !append_name(view, slot, &name))
             other = slot->subject;
         else
             description_order_add(&view->order, buf_slice(&name), seq);
+        view->next_seq = seq + 1;
     }
+    index_cleanup_pop(&cleanup);
     buf_done(&name);
     view->wanted_seq = slot ? stream->state.last_seq : 0;
-    return slot == NULL;
 }
 
 static DescriptionOrder *get(Stream *stream, bool has_versions) {
@@ -147,7 +150,7 @@ static DescriptionOrder *get(Stream *stream, bool has_versions) {
 
     view->has_versions = has_versions;
     timer_set(home, &view->idle, home->now_ns + IDLE_NS);
-    return take_step(view) ? &view->order : NULL;
+    return stream_index_try(stream, take_step, view) && !view->wanted_seq ? &view->order : NULL;
 }
 
 DescriptionOrder *name_view_get(Stream *stream) {

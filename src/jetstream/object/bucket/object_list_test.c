@@ -11,6 +11,9 @@
 #include "proto/base64.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
+#include "sim/disk_sim.h"
+#include "store/index_file/index_handle.h"
+#include "store/index_file/index_try.h"
 
 enum { OBJECTS = 20000, FOLDERS = 20, STEPS_MAX = 100000 };
 
@@ -32,6 +35,20 @@ WRAP(Status, object_info_parse_brief, Slice json, Arena *arena, ObjectInfo *out_
 WRAP(Status, base64_read_url, Buf *out, Slice text) {
     costs.names++;
     return __real_base64_read_url(out, text);
+}
+
+static unsigned index_reads, index_reads_of_jobs;
+
+WRAP(Status, index_handle_read, IndexHandle *handle, void *to, size_t len, uint64_t offset) {
+    index_reads++;
+    return __real_index_handle_read(handle, to, len, offset);
+}
+
+WRAP(Status, index_block_load, IndexBlock block) {
+    const unsigned before = index_reads;
+    const Status loaded = __real_index_block_load(block);
+    index_reads_of_jobs += index_reads - before;
+    return loaded;
 }
 
 static Slice name_of(unsigned number) {
@@ -205,6 +222,29 @@ static void a_listing_ends_with_its_bucket_or_its_server(void **state) {
     finish(OBJECT_NO_BUCKET);
 }
 
+static void a_listing_leaves_cold_index_blocks_to_other_threads(void **state) {
+    (void)state;
+    fill(0);
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(100);
+    const IndexFile *file =
+        subject_index_stack(&world_find_stream("OBJ_b")->subjects)->levels->file;
+    disk_sim_set_cold_index(true);
+    index_reads = index_reads_of_jobs = 0;
+    for (unsigned first = 5000; first < 7000; first += 1000) {
+        index_file_forget(file);
+        begin((ListQuery){.after = name_of(first - 1), .max = 1000});
+        expect_objects(first, 1000, true);
+    }
+    index_file_forget(file);
+    begin((ListQuery){.delimiter = LIT("/"), .max = 1000});
+    finish(OBJECT_OK);
+    disk_sim_set_cold_index(false);
+    assert_int_equal(page->count, FOLDERS);
+    assert_true(index_reads > 0);
+    assert_int_equal(index_reads, index_reads_of_jobs);
+}
+
 static int teardown(void **state) {
     object_list_free(list);
     list = NULL;
@@ -220,6 +260,7 @@ int main(void) {
         TEST(an_object_with_a_damaged_description_stays_listed),
         TEST(cold_descriptions_are_fetched_together),
         TEST(objects_that_are_overwritten_during_a_page_are_listed_once),
+        TEST(a_listing_leaves_cold_index_blocks_to_other_threads),
         TEST(a_listing_ends_with_its_bucket_or_its_server),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
