@@ -62,7 +62,9 @@ static void add_neighbour(void) {
 }
 
 static int setup(void **state) {
-    (void)world_setup(state);
+    world_new();
+    world.options.journal.is_cleaned = false; /* it would ask for checkpoints */
+    world_open();
     world_succeed("$JS.API.STREAM.CREATE.S",
                   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_direct\":true,"
                   "\"max_msgs_per_subject\":1,\"max_age\":3600000000000}");

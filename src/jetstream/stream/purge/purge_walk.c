@@ -97,6 +97,10 @@ static bool look_up(PurgeWalk *walk, IndexLookups *lookups) {
 
 /* ---- counting ---- */
 
+static bool may_be_part(const PurgeWalk *walk) {
+    return walk->below && !walk->keep;
+}
+
 static bool are_few(const PurgeWalk *walk) {
     return walk->matches.count <= walk->stream->state.messages / SWEEP_SHARE;
 }
@@ -140,7 +144,7 @@ static bool count_matches(PurgeWalk *walk) {
         return subject_index_scan(subjects, walk->filter, add_subject, walk);
     if (subject_cursor_is_stale(&walk->cursor, subjects))
         begin_count(walk);
-    uint64_t looks = walk->subjects_per_step;
+    uint64_t looks = may_be_part(walk) ? PURGE_COUNTED_SUBJECTS : walk->subjects_per_step;
     return subject_index_scan_some(subjects, walk->filter, &walk->cursor, &looks, add_subject,
                                    walk) == SCAN_WHOLE;
 }
@@ -181,10 +185,6 @@ static bool follow_chains(PurgeWalk *walk) {
 }
 
 /* ---- many messages ---- */
-
-static bool may_be_part(const PurgeWalk *walk) {
-    return walk->below && !walk->keep;
-}
 
 static void begin_sweep(PurgeWalk *walk) {
     ttl_queue_done(&walk->matches.firsts);
@@ -238,7 +238,7 @@ static bool sweep(PurgeWalk *walk) {
     for (walk->budget = STEP_WORK; has_more && walk->budget > 0;)
         has_more = sweep_page(walk);
     page_drop_flush(walk->drop);
-    if (!has_more && walk->memo && may_be_part(walk) && walk->result.first_kept) {
+    if (!has_more && walk->memo && !walk->is_counted && walk->result.first_kept) {
         walk->memo->from = walk->result.first_kept;
         purge_memo_keep(walk->memo);
         walk->memo = NULL;
@@ -272,8 +272,10 @@ static bool step(PurgeWalk *walk) {
         if (!walk->is_counted) { /* an upper bound will do */
             walk->matches.count = walk->stream->state.messages;
             walk->matches.from = 0;
+            begin_sweep(walk);
+            return false;
         }
-        if (walk->is_counted && are_few(walk))
+        if (are_few(walk))
             walk->phase = PURGE_FOLLOW;
         else
             begin_sweep(walk);

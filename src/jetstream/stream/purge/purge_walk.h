@@ -4,6 +4,10 @@
 
 #include "jetstream/index/msg_index.h"
 
+/* A filter that leads to more subjects counts as wide: a purge below a sequence does not count
+ * them. */
+enum { PURGE_COUNTED_SUBJECTS = 4096 };
+
 typedef struct Stream Stream;
 typedef struct PurgeWalk PurgeWalk;
 

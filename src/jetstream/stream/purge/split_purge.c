@@ -7,6 +7,7 @@
 #include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/purge/purge_memo.h"
+#include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
 
@@ -16,8 +17,7 @@ enum {
     /* Then a page of messages changes each subject once, or not at all (page_drop.c). */
     FEW_SUBJECTS = 1024,
     PART_MESSAGES_OF_FEW = 256 * 1024,
-    STEP_WORK = 64 * 1024,    /* of filtering pages, in one turn */
-    COUNTED_SUBJECTS = 16384, /* a filter that leads to more counts as large */
+    STEP_WORK = 64 * 1024, /* of filtering pages, in one turn */
 };
 
 #define SETTLE_NS ((int64_t)60 * NS_PER_S)
@@ -71,9 +71,9 @@ static void count_matches(void *cookie) {
     SubjectCursor cursor = subject_cursor_at(subjects, 0);
 
     count->messages = 0;
-    count->is_small =
-        subject_index_scan_some(subjects, count->filter, &cursor, &(uint64_t){COUNTED_SUBJECTS},
-                                add_subject, count) == SCAN_WHOLE;
+    count->is_small = subject_index_scan_some(subjects, count->filter, &cursor,
+                                              &(uint64_t){PURGE_COUNTED_SUBJECTS}, add_subject,
+                                              count) == SCAN_WHOLE;
 }
 
 /* Earlier releases would count all subjects for each part. */
@@ -153,11 +153,11 @@ static void take_step(void *cookie) {
             count_matches(&count);
         purge->at = count.is_small ? purge->end : 0;
         purge->phase = count.is_small ? PHASE_PROPOSE : PHASE_KEEP;
-    }
-    if (purge->phase == PHASE_KEEP)
+    } else if (purge->phase == PHASE_KEEP) {
         pass_kept(purge);
-    if (purge->phase == PHASE_PLAN)
+    } else {
         plan_part(purge);
+    }
 }
 
 /* ---- the whole ---- */
