@@ -227,6 +227,32 @@ static void balance_meets_restarts(void) {
     cluster_finish();
 }
 
+/* A read that waits for a write follows the leader, and must not run out of hops on its way. */
+static void no_request_fails_while_the_leader_moves(void) {
+    enum { REQUESTS = 900, UNAVAILABLE = 10008 };
+    const Request *requests[REQUESTS];
+    size_t count = 0;
+
+    world_begin(4);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_BUCKET, pick(3) ? 3 : 1);
+    (void)evacuate(a);
+    while (count < REQUESTS && server_stream(a, book->name)) {
+        requests[count++] = client_publish(pick(world.count), book);
+        requests[count++] = client_info(pick(world.count), book);
+        requests[count++] = client_read(pick(world.count), book);
+        world_run(1 + pick(4));
+    }
+    for (size_t i = 0; i < count; i++) {
+        const bool is_read = i % 3 == 2; /* its key may have no message */
+        if (!client_wait(requests[i]) && !(is_read && client_answer_count(requests[i]) &&
+                                           client_error_of(requests[i]) != UNAVAILABLE))
+            seed_fail("request %zu of %zu fails with %" PRIu64, i, count,
+                      client_error_of(requests[i]));
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_healing_scenarios[] = {
     SCENARIO(two_servers_die_in_turn),
     SCENARIO(short_absences_move_nothing),
@@ -237,6 +263,7 @@ const ClusterScenario cluster_healing_scenarios[] = {
     SCENARIO(read_replica_stays_until_its_successor_has_caught_up),
     SCENARIO(leaders_return_but_not_to_a_slow_disk),
     SCENARIO(leaders_that_an_operator_has_chosen_stay),
+    SCENARIO(no_request_fails_while_the_leader_moves),
     SCENARIO(balance_meets_restarts),
     {"healing_meets_anything", cluster_run_with_healing},
     {0},

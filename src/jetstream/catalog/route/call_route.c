@@ -154,9 +154,19 @@ void api_move(ApiCall *call, Worker *to) {
     api_continue(call, to, api_run);
 }
 
+static void follow_broadcast(ApiCall *call) {
+    api_move(call, call->home);
+}
+
+static void follow_report(ApiCall *call) {
+    api_continue(call, call->home->all[0], follow_broadcast);
+}
+
+/* A stream gives up its calls before it reports the lost lead to the catalog, which then tells the
+ * workers. The call stays behind both mails, or it would spend its hops on this server. */
 void api_retry(ApiCall *call) {
-    if (++call->hops < REMOTE_HOPS_MAX / 2) /* the catalog's worker hears of the change first */
-        api_move(call, call->home->all[0]);
+    if (++call->hops < REMOTE_HOPS_MAX / 2)
+        api_continue(call, call->home, follow_report);
     else
         api_reply_error(call, api_error(JSClusterNotAvailErr));
 }
