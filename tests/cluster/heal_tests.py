@@ -112,7 +112,6 @@ def what_the_scrubber_finds_is_repaired_unasked(context):
 
 
 def with_unread_index_file(cluster, member):
-    create(cluster, "S")
     with cluster["n1"].wire() as wire:
         publish_many(wire, [(f"S.{n}", b"") for n in range(9215)])  # whole pages: a start looks nothing up
     contents(member, "S")
@@ -127,6 +126,7 @@ def with_unread_index_file(cluster, member):
 def a_leader_decides_rightly_while_its_index_file_rots(context):
     with three(context, "clean: false") as cluster:
         hit = cluster["n3"]
+        create(cluster, "S")
         path = with_unread_index_file(cluster, hit)
         lead(hit, "S")
         with path.open("r+b") as file:
@@ -146,6 +146,7 @@ def a_leader_decides_rightly_while_its_index_file_rots(context):
 def a_replica_whose_index_file_is_lost_with_its_parity_gets_a_snapshot(context):
     with three(context, "clean: false") as cluster:
         hit = cluster["n3"]
+        create(cluster, "S")
         path = with_unread_index_file(cluster, hit)
         for lost in store_of(hit) / f"parity.{path.stem}", path:
             os.truncate(lost, 4096)
@@ -173,6 +174,7 @@ def a_purge_in_parts_leaves_equal_replicas_and_can_be_repeated_after_a_step_down
 def a_write_meets_a_lost_index_block(context, leader):
     with three(context, "clean: false") as cluster:
         hit = cluster["n3"]
+        create(cluster, "S")
         path = with_unread_index_file(cluster, hit)
         lead(cluster[leader], "S")
         os.truncate(store_of(hit) / f"parity.{path.stem}", 4096)
@@ -198,6 +200,22 @@ def a_leader_that_needs_a_lost_index_block_gets_a_snapshot(context):
 @test(only_ours=True)
 def a_follower_that_needs_a_lost_index_block_gets_a_snapshot(context):
     a_write_meets_a_lost_index_block(context, "n1")
+
+
+@test(only_ours=True)
+def one_of_two_replicas_loses_its_index_file_and_is_repaired(context):
+    with three(context, "clean: false") as cluster:
+        with cluster["n1"].wire() as wire:
+            config = {"name": "S", "subjects": ["S.>"], "allow_direct": True, "num_replicas": 2}
+            hit = cluster[call(wire, "STREAM.CREATE.S", config)["cluster"]["leader"]]
+        path = with_unread_index_file(cluster, hit)
+        for lost in store_of(hit) / f"parity.{path.stem}", path:
+            os.truncate(lost, 4096)
+        hit.until_logged("corrupt beyond its parity")
+        cluster.until_healthy()
+        with hit.wire() as wire:
+            assert publish(wire, "S.new")["seq"] == 9216
+            assert call(wire, "STREAM.INFO.S")["state"]["messages"] == 9216
 
 
 @test(only_ours=True)

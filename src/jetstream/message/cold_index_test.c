@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
+#include "jetstream/message/blob_read.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 #include "sim/disk_sim.h"
@@ -203,6 +204,34 @@ static void a_stream_is_deleted_while_it_waits(void **state) {
     run_reads();
 }
 
+static Wait probe;
+static unsigned probe_ends;
+
+static void on_probe_end(Wait *wait, WaitEnd end) {
+    probe_ends++;
+}
+
+/* A repair lists its probe unless that waits already. */
+static void expect_waiting_probe(Stream *stream, uint64_t seq, Slice subject, bool is_damaged) {
+    assert_true(link_is_listed(&probe.link));
+}
+
+/* After a wait for the index, the fetch is the first to read the message. */
+static void a_fetch_that_finds_damage_has_its_wait_listed(void **state) {
+    static char payload[40 * 1024];
+    memset(payload, 'x', sizeof payload - 1);
+    world_succeed("s.blob", payload);
+    Blob *blob = stream_blob_use(cold, KEYS + 1)->blob;
+    blob_mark_damaged(cold->js->blobs, blob, blob_state(cold->js->blobs, blob).place);
+    cold->on_damaged = expect_waiting_probe;
+    probe.done = on_probe_end;
+    link_init(&probe.link);
+    stream_fetch(cold, KEYS + 1, &probe);
+    assert_int_equal(cold->state.damaged, 1);
+    world_step(4);
+    assert_int_equal(probe_ends, 1);
+}
+
 static void lose_index_file(void) {
     const IndexFolder folder = journal_index_folder(cold->js->journal, cold->group.id);
     const uint64_t generation = subject_index_stack(&cold->subjects)->layout.files.at[0];
@@ -264,6 +293,7 @@ int main(void) {
         TEST(watchers_of_a_bucket_with_history_wait_alone),
         TEST(expiry_waits_for_its_blocks),
         TEST(a_stream_is_deleted_while_it_waits),
+        TEST(a_fetch_that_finds_damage_has_its_wait_listed),
         TEST(a_put_that_needs_a_lost_block_stops_only_its_stream),
         TEST(a_checkpoint_that_needs_a_lost_block_stops_only_its_stream),
         TEST(a_stream_with_a_lost_block_can_be_deleted),

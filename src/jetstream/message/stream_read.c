@@ -499,7 +499,11 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     }
     BlobPart part;
     Blob *blob;
-    if (!part_to_fetch(stream, seq, &part, &blob)) {
+    /* Damage that is found here starts a repair, which must see that its own reader waits. */
+    stream_wait_for_end(stream, wait);
+    const bool has_part = part_to_fetch(stream, seq, &part, &blob);
+    wait_cancel(wait);
+    if (!has_part) {
         if (stream->may_be_repaired && stream_is_damaged(stream, seq))
             wait_add(&messages->waits[FOR_REPAIR], wait);
         else
