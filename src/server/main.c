@@ -1,7 +1,9 @@
 /* main: command line, options, server. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/slice.h"
+#include "cli/help.h"
 #include "io/process.h"
 #include "server/command/client_command.h"
 #include "server/command/complete_command.h"
@@ -39,17 +41,21 @@ static int die(const CommandLine *line, const Buf *error) {
     return 1;
 }
 
-/* A wrong flag shows the usage. For nats-server that is no failure. */
+/* nats-server shows its whole usage and does not fail. That would scroll the reason away. */
 static int complain(const CommandLine *line, Status status, const Buf *error) {
     Buf usage = {0};
 
     if (status != ERR_SYNTAX)
         return die(line, error);
     (void)fprintf(stderr, "%.*s\n", SLICE_ARG(buf_slice(error)));
+    if (!line->is_nats_server) {
+        (void)fprintf(stderr, "\"%s --help\" lists the commands and options.\n", line->program);
+        return EXIT_USAGE;
+    }
     command_line_write_usage(line, &usage);
     print(stdout, &usage);
     buf_done(&usage);
-    return line->is_nats_server ? 0 : 2;
+    return 0;
 }
 
 static void warn_of_ignored(const CommandLine *line, const Options *options) {
@@ -123,6 +129,10 @@ int main(int argc, char **argv) {
     CommandLine line;
     int code = 0;
 
+    if (argc > 2 && strcmp(argv[1], "help") == 0 && command_find(argv[2])) {
+        help_print(stdout, help_topic(argv[2]));
+        return 0;
+    }
     if (arguments_parse(argc, argv, &arguments)) {
         code = arguments.command->is_in_client
                    ? client_command_run(argv)

@@ -26,6 +26,14 @@ def each_command_has_help_and_names_a_wrong_flag(context):
 
 
 @test()
+def help_takes_a_command_and_a_mistake_does_not_scroll_away(context):
+    assert run(context, "help", "restore").stdout == run(context, "restore", "--help").stdout
+    for mistake in "stauts", "--prot":
+        done = run(context, mistake)
+        assert (done.returncode, done.stdout) == (2, "") and "--help" in done.stderr and done.stderr.count("\n") < 4
+
+
+@test()
 def completion_knows_the_flags_of_each_form(context):
     for line, offered in {
         "restore --sta": "--standalone",

@@ -64,7 +64,7 @@ void restore_notes_write(Buf *out, const StoreSummary *summary, bool is_json) {
         if (keys.len)
             buf_append_lit(
                 out,
-                "these S3 keys are valid; revoke again any that you revoked after that point:\n");
+                "these keys are valid; revoke again any that you revoked after that point:\n");
         write_text(out, &keys);
         if (buckets.len)
             buf_printf(out,
