@@ -155,6 +155,21 @@ def the_table_of_Redis_commands_and_the_key_encoders_work(context):
         assert 600 < lifetime_of(wire, "a") <= 901
 
 
+@test(servers=(1,))
+def the_printed_command_makes_a_bucket_for_the_Redis_modules(context):
+    (create,) = re.findall(r"^nats kv add cache.*", (ROOT / "examples/README.md").read_text(), re.M)
+
+    async def use(server):
+        async with await nats.connect(server.url, user=USER, password=PASSWORD, connect_timeout=HANG_S) as nc:
+            bucket = RedisBucket(nc, "cache", HANG_S)
+            await bucket.set("a", b"1", 600)
+            assert await bucket.get("a") == b"1" and await bucket.delete("a")
+
+    with context.start() as servers, Programs(servers) as programs:
+        programs.run("bash", "-c", create)
+        asyncio.run(use(servers[0]))
+
+
 @contextlib.contextmanager
 def site(programs, name, words, **env):
     """A function that gets a path and returns the text. It keeps a browser's cookie in the given dict."""
