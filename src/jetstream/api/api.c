@@ -347,6 +347,16 @@ ApiCall *api_call_new(ApiPort *port, const Message *message) {
     return call;
 }
 
+/* This server cannot pass the request on, and an operator's tool may have chosen it at random. */
+static ApiError refuse_unjoined(const ApiEndpoint *endpoint) {
+    ApiError error = api_error(JSClusterNotAvailErr);
+
+    if (endpoint->flags & API_SYSTEM)
+        error.text = LIT("nothing was done: this server has not joined its cluster. Connect to one "
+                         "that still has its store, with --server");
+    return error;
+}
+
 /* What can be said without looking at anything: API_OK when nothing. */
 static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
     const ApiEndpoint *endpoint = call->endpoint;
@@ -355,8 +365,8 @@ static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
     if (endpoint->flags & API_BY_CONSUMER)
         return API_OK;
     if (endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0)
-        return api_error(jetstream_is_yet_to_join(port->api->js) ? JSClusterNotAvailErr
-                                                                 : JSClusterRequiredErr);
+        return jetstream_is_yet_to_join(port->api->js) ? refuse_unjoined(endpoint)
+                                                       : api_error(JSClusterRequiredErr);
 
     if (!api_level_is_met(call->headers))
         return api_error(JSRequiredApiLevelErr);
@@ -389,14 +399,16 @@ static Worker *worker_of_call(const ApiCall *call) {
 }
 
 /* Nobody answers: endpoints of the system account elsewhere, and those of them that need a cluster.
- */
-static bool is_for_others(const ApiPort *port, const ApiCall *call) {
+ * A server that has yet to join does refuse its own clients, since no other server hears them. */
+static bool is_for_others(const ApiPort *port, const ApiCall *call, const Port *from) {
     const ApiEndpoint *endpoint = call->endpoint;
     bool may_ask = port->index == 1 || (endpoint->flags & API_NAMES_ACCOUNT &&
                                         slice_equal(call->stream, account_name(port->account)));
+    bool refuses =
+        from && from->ops->kind == PORT_CLIENT && jetstream_is_yet_to_join(port->api->js);
+    bool lacks_cluster = endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0;
 
-    return endpoint->flags & API_SYSTEM &&
-           (!may_ask || (endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0));
+    return endpoint->flags & API_SYSTEM && (!may_ask || (lacks_cluster && !refuses));
 }
 
 /* The names are slices of the call's own copy. */
@@ -426,7 +438,7 @@ static void run_call(ApiPort *port, const Message *message) {
         api_reply_error(call, api_error(JSNotEnabledForAccountErr));
         return;
     }
-    if (!call->endpoint || is_for_others(port, call)) {
+    if (!call->endpoint || is_for_others(port, call, message->from)) {
         api_drop(call);
         return;
     }

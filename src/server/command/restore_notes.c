@@ -63,8 +63,7 @@ void restore_notes_write(Buf *out, const StoreSummary *summary, bool is_json) {
         buf_printf(out, "streams on this server: %zu\n", held);
         if (keys.len)
             buf_append_lit(
-                out,
-                "these keys are valid; revoke again any that you revoked after that point:\n");
+                out, "these keys are valid; revoke again any that you revoked after that point:\n");
         write_text(out, &keys);
         if (buckets.len)
             buf_printf(out,
