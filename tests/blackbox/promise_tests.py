@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import tempfile
+from pathlib import Path
 
 from certs import Certs
 from run import test
@@ -37,7 +38,8 @@ def every_promised_option_is_taken(context):
         path = os.path.join(folder, "all.conf")
         Certs(folder).make("server")
         names = "reference/configuration.md", "operations/accounts.md", "operations/cluster.md", "operations/regions.md"
-        for text in blocks("".join(map(page, names)), "conf"):
+        most_options = Path(__file__).with_name("most_options.conf").read_text()
+        for text in most_options, *blocks("".join(map(page, names)), "conf"):
             with open(path, "w", encoding="utf-8") as file:
                 file.write(text.replace("/etc/holdwater", folder))
             done = ended(context, "-t", "-c", path)

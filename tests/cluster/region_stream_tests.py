@@ -12,7 +12,7 @@ from regions import SuperCluster
 from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
 from rig import Cluster, ask, hold_port, store
 from run import test
-from runbook import APP_ACCOUNTS, ROOT, Runbook, commands_by_section
+from runbook import ROOT, Runbook, commands_by_section, on_call
 from server import until
 from takeover_tests import genuine, swap
 
@@ -175,35 +175,34 @@ def each_block_of_the_page_on_regions_has_a_test(_):
 
 @test(only_ours=True)
 def runbook_for_a_lost_region(context):
-    regions = SuperCluster(context, {"east": 3, "west": 3}, jetstream=True)
-    for server in regions:
-        server.more = APP_ACCOUNTS
-    with regions, tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, regions["west"][0].wire() as wire:
-        regions.until_healthy()
-        runbook = Runbook(regions, folder, PAGE)
+    with on_call(context, PAGE, west=("w1", "w2", "w3")) as (regions, runbook), regions["w1"].wire() as wire:
+        east = list(regions)[:3]
+
+        def in_west(script):
+            return runbook.shell(f"NATS_CONTEXT=$PWD/cluster/operator/nats-app-west.json; {script}")
+
         runbook.run("Where streams go")
-        runbook.shell("nats context add app --server west-1.example:4222 --select")
         for value in ("off", "on"):
-            runbook.shell(f"nats kv put flags dark {value}")
-        runbook.shell("nats -s east-1.example:4222 object add files --replicas 3 --metadata holdwater.read_replicas=west")
-        runbook.shell("echo one > old; echo two > new; nats object put files old --force")
+            in_west(f"nats kv put flags dark {value}")
+        runbook.shell("nats object add files")
+        in_west("echo one > old; echo two > new; nats object put files old --force")
         for name in ("KV_flags", "OBJ_files"):
             until_copied(wire, name, "west")
 
-        for server in regions["east"]:
+        for server in east:
             wipe(server)
         said = runbook.shell("echo yes | " + commands_by_section(PAGE).get("A region is lost")[0])
-        assert "Cluster east cannot be reached." in said and "APP > KV_flags: continues from west-" in said, said
-        assert runbook.shell("nats kv get flags dark --raw").strip() == "on"
-        runbook.shell("nats kv update flags dark auto 2; nats object put files new --force")
-        assert runbook.shell("nats object ls files --names").split() in (["old", "new"], ["new", "old"])
+        assert "Cluster east cannot be reached." in said and "APP > KV_flags: continues from w" in said, said
+        assert in_west("nats kv get flags dark --raw").strip() == "on"
+        in_west("nats kv update flags dark auto 2; nats object put files new --force")
+        assert in_west("nats object ls files --names").split() in (["old", "new"], ["new", "old"])
 
-        for server in regions["east"]:
+        for server in east:
             server.start()
         regions.until_healthy()
         runbook.run("Move or close a region")
-        until_on(wire, "KV_flags", EAST)
-        assert runbook.shell("nats -s east-2.example:4222 kv get flags dark --raw").strip() == "auto"
+        until_on(wire, "KV_flags", "n1 n2 n3")
+        assert runbook.shell("nats kv get flags dark --raw").strip() == "auto"
 
 
 @test(only_ours=True)

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operations/recovery.md, or of another page, as they are printed, with the real nats tool."""
+"""Runs the commands of the operations pages as they are printed, with the real nats tool."""
 
 import contextlib
 import fcntl
@@ -11,12 +11,12 @@ import tempfile
 import termios
 from pathlib import Path
 
-from rig import ACCOUNTS, Cluster
+from init_cluster import InitCluster, port_flags
 from server import HANG_S, until
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/operations/recovery.md"
-APP_ACCOUNTS = ACCOUNTS.replace("  A {", "  APP {").replace("user: a", "user: app")
+AS_SYSTEM = "--context cluster/operator/nats-system.json"
 
 
 def commands_by_section(page=PAGE):
@@ -25,20 +25,26 @@ def commands_by_section(page=PAGE):
     return {title: re.findall(r"```sh\n(.*?)```", text, flags=re.S) for title, text in sections}
 
 
+def indented(page, section):
+    """The first indented block of that section of an operations page. With a prompt, only its command."""
+    text = PAGE.with_name(f"{page}.md").read_text().partition(f"# {section}\n")[2]
+    block = re.search(r"(?:^    .*\n)+", text, re.M)[0]
+    return block.splitlines()[0][6:] if block.startswith("    $ ") else block
+
+
 class Runbook:
     def __init__(self, cluster, folder, page=PAGE):
         self.cluster, self.folder, self.page = cluster, folder, page
         os.symlink(cluster.binary, f"{folder}/holdwater")
         path = f"{folder}:{ROOT}/.deps:{os.environ['PATH']}"
-        self.env = {"PATH": path, "XDG_CONFIG_HOME": folder, "XDG_DATA_HOME": folder, "SYS_PASSWORD": "sys", "APP_PASSWORD": "a"}
+        self.env = {"PATH": path, "XDG_CONFIG_HOME": folder, "XDG_DATA_HOME": folder, "TMPDIR": folder}
 
     def script(self, text):
         for member in self.cluster:
             text = text.replace(f"{member.name}.example:4222", member.client_url)
-            text = text.replace(f"http://{member.name}.example:8222", member.monitor)
-        return ["bash", "-ec", text.replace("/var/backups/holdwater", f"{self.folder}/backup")]
+        return ["bash", "-ec", text]
 
-    def shell(self, text):
+    def shell(self, text, codes=(0,)):
         """Repeats it while it fails, as the tool gives up when a leader changes."""
         ends = []
 
@@ -46,20 +52,20 @@ class Runbook:
             pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
             ends.append(subprocess.run(self.script(text), cwd=self.folder, env=self.env, text=True, timeout=HANG_S, **pipes))
             assert len(ends) < 10, (text, ends[0].stdout, ends[-1].stdout)
-            return ends[-1].returncode == 0
+            return ends[-1].returncode in codes
 
         until(attempt, text)
         return ends[-1].stdout
 
-    def run(self, section, block=0):
-        return self.shell(commands_by_section(self.page)[section][block])
+    def run(self, section, block=0, codes=(0,)):
+        return self.shell(commands_by_section(self.page)[section][block], codes)
 
     def run_in_terminal(self, section, answer):
         ours, theirs = pty.openpty()
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 50, 200, 0, 0))
         words = ["timeout", "--foreground", str(HANG_S), *self.script(commands_by_section(self.page)[section][0])]
         shown, positions = b"", 0
-        with subprocess.Popen(words, env=self.env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        with subprocess.Popen(words, cwd=self.folder, env=self.env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
             os.close(theirs)
             with contextlib.suppress(OSError):  # the end of the terminal
                 while data := os.read(ours, 4096):
@@ -87,17 +93,26 @@ class Runbook:
         until(lambda: n1.get("/clusterz")["cluster"]["status"] == "ok", lambda: n1.get("/clusterz"))
 
 
+class OperatorRunbook(Runbook):
+    """For an InitCluster, in the shell of its env.sh."""
+
+    def script(self, text):
+        for member in self.cluster:
+            host = f"{member.name}.example"
+            text = text.replace(f"{host}:4222", member.client_url).replace(f"https://{host}:8222", member.monitor)
+            text = text.replace(f"cluster/{host}", f"cluster/{member.host}").replace(host, member.name)
+        if "holdwater init" in text:
+            text = text.replace("holdwater init", " ".join(["holdwater init", *port_flags()]))
+        return ["bash", "-ec", f". cluster/operator/env.sh\n{text}"]
+
+    def run_on(self, member, section):
+        (block,) = commands_by_section(self.page)[section]
+        return self.shell(block.replace("sudo ", "").replace("/etc/holdwater", str(member.file.parent)))
+
+
 @contextlib.contextmanager
-def on_call(context, size=3):
-    """A healthy cluster whose servers have the tags "on:n1" and so on, and its Runbook."""
-    with tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder:
-        room = f'backup_dir: "{folder}/backup", segment_bytes: 1MB'
-        cluster = Cluster(context.binary, size, jetstream=True, conf=APP_ACCOUNTS, room=room)
-        for member in cluster:
-            member.routes = [other.route for other in cluster]
-            member.more += f'server_tags: ["on:{member.name}"]\n'
-        with cluster:
-            cluster.until_healthy()
-            runbook = Runbook(cluster, folder)
-            runbook.run("Recovery")
-            yield cluster, runbook
+def on_call(context, page=PAGE, west=()):
+    """A healthy InitCluster and its Runbook. west: the servers of a second region."""
+    with tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, InitCluster(context.binary, folder, west) as cluster:
+        cluster.until_healthy()
+        yield cluster, OperatorRunbook(cluster, folder, page)

@@ -1,7 +1,6 @@
 """Each symptom of docs/operations/recovery.md is brought about, and cured as the page says."""
 
 import itertools
-import re
 import signal
 from pathlib import Path
 
@@ -10,7 +9,7 @@ from replicas import configure, create_filled, lead_catalog_from, messages_of, u
 from replicated import publish_many, store_of
 from rig import ask, healthy_cluster, store
 from run import test
-from runbook import commands_by_section, on_call
+from runbook import AS_SYSTEM, commands_by_section, on_call
 from server import until
 
 
@@ -21,9 +20,9 @@ def until_count(wire, name, count):
 @test(only_ours=True)
 def each_block_of_the_runbook_has_a_test(_):
     tests = Path(__file__).read_text()
-    for section, blocks in list(commands_by_section().items())[1:]:
+    for section, blocks in commands_by_section().items():
         for at in range(len(blocks)):
-            assert (f'("{section}", {at})' if at else f'("{section}"') in tests, (section, at)
+            assert (f'("{section}", {at})' if at else f'"{section}"') in tests, (section, at)
 
 
 @test(only_ours=True)
@@ -67,9 +66,9 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         n3 = cluster["n3"]
         create_filled(wire, "ORDERS", 1, ["on:n3"])
         wipe(n3)
-        runbook.until_symptom("n3 is offline")
+        runbook.until_symptom("is offline")
         n3.start()
-        until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong"), "the way out")
+        until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong", codes=(1, 3)), "the way out")
         answer = runbook.run("Offline stream")
         assert "success" in answer and "error" not in answer, answer
         runbook.run("Replace a disk")
@@ -94,21 +93,21 @@ def recovers_from(stores):
             with cluster["n1"].wire() as wire:
                 messages = create_filled(wire, "ORDERS", 3)
                 until_on(wire, "ORDERS", 3)
-                runbook.run("Restore from backups")
+                runbook.shell("holdwater backup --cluster")
                 store(wire, "ORDERS", "later")
                 until_on(wire, "ORDERS", 3)
             for member in cluster:
                 member.kill()
-            plan = runbook.run("Restore from backups", 1).splitlines()
             for member, kind in zip(cluster, stores, strict=True):
                 if kind != "intact":
                     wipe(member)
                 if kind == "restored":
-                    command = next(line for line in plan if "holdwater restore" in line and member.dir in line)
-                    runbook.shell(re.sub(r"--at \S+", "", command) if "intact" in stores else command)
+                    runbook.run_on(member, "Restore from backups")
                 member.start()
             if stores.count("empty") == 2:
                 runbook.until_symptom("The cluster has no majority")
+                with cluster["n3"].wire(user="sys") as wire:
+                    assert "--server" in wire.api("META.RESCUE", {"quorum_needed": 1})["error"]["description"]
                 runbook.run_in_terminal("No majority", b"1")
             elif len(set(stores)) == 3:
                 runbook.until_symptom("$JS.API.META.RESCUE")
@@ -127,29 +126,18 @@ for mix in itertools.combinations_with_replacement(("intact", "restored", "empty
 
 
 @test(only_ours=True)
-def runbook_for_a_stream_that_was_deleted_by_mistake(context):
-    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
-        messages = create_filled(wire, "ORDERS", 3)
-        until_on(wire, "ORDERS", 3)
-        runbook.run("Restore from backups")
-        delete(wire, "ORDERS")
-        runbook.run("Get one stream back")
-        until_on(wire, "ORDERS", 3)
-        assert messages_of(wire, "ORDERS") == messages
-
-
-@test(only_ours=True)
 def runbook_for_a_server_with_streams_of_its_own(context):
     with on_call(context) as (cluster, runbook):
         n3 = cluster["n3"]
         with cluster["n1"].wire() as wire:
             create_filled(wire, "OTHER", 3)
         wipe(n3)
-        n3.text = lambda: f"server_name: n3\n{n3.store()}{n3.more}"
+        conf = n3.file.read_text()
+        n3.file.write_text(conf.partition("\nbackup {")[0])
         with n3.start().wire() as wire:
             messages = create_filled(wire, "ORDERS", 1)
         n3.stop()
-        del n3.text
+        n3.file.write_text(conf)
         n3.start()
         runbook.until_symptom("bootstrapped separately")
         runbook.run("A server does not join")
@@ -186,7 +174,7 @@ def runbook_for_streams_and_accounts(context):
         until_count(wire, "COPY", 1)
 
         wipe(n3)
-        n3.more = n3.more.replace("APP", "NEXT")
+        n3.edit("APP {", "NEXT {")
         n3.start()
         runbook.until_symptom("its account is unknown on this server")
         runbook.run("Unknown account")
@@ -196,7 +184,9 @@ def runbook_for_streams_and_accounts(context):
 @test(only_ours=True)
 def the_nats_tool_changes_replicas_and_leaders(context):
     """The commands of the manual's page about clusters."""
-    with on_call(context, 4) as (cluster, runbook), cluster["n1"].wire() as wire:
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        cluster.add("n4").start()
+        runbook.until_over()
         messages = create_filled(wire, "S", 1, ["on:n1"])
         cluster["n2"].stop()
         configure(wire, "UPDATE", "S", 1)
@@ -208,13 +198,13 @@ def the_nats_tool_changes_replicas_and_leaders(context):
         runbook.shell("nats stream edit S --tag on:n2 --force")
         until_on(wire, "S", "n2")
         configure(wire, "UPDATE", "S", 3)
-        for command in ("stream cluster evacuate S", "stream cluster peer-remove S", "--context sys server cluster evacuate"):
+        for command in ("stream cluster evacuate S", "stream cluster peer-remove S", f"{AS_SYSTEM} server cluster evacuate"):
             peer = until_on(wire, "S", 3)[0]
             runbook.shell(f"nats {command} {peer} --force")
             until_on(wire, "S", " ".join(member.name for member in cluster if member.name != peer))
         for command in ("ls 4", "report jetstream 4"):
-            assert "n4" in runbook.shell(f"nats --context sys server {command}")
-        assert "OK" in runbook.shell("nats --context sys server check meta --expect 4 --lag-critical 100 --seen-critical 1m")
-        for command in ("stream cluster step-down S", "--context sys server cluster step-down"):
+            assert "n4" in runbook.shell(f"nats {AS_SYSTEM} server {command}")
+        assert "OK" in runbook.shell(f"nats {AS_SYSTEM} server check meta --expect 4 --lag-critical 100 --seen-critical 1m")
+        for command in ("stream cluster step-down S", f"{AS_SYSTEM} server cluster step-down"):
             assert "New leader elected" in runbook.shell(f"nats {command} --force")
         assert messages_of(wire, "S") == messages

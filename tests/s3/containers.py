@@ -31,6 +31,7 @@ NO_NAMESPACES = 77  # the exit code
 IMAGE = dict(re.findall(r"^([A-Z]+) (.*)", (ROOT / "packaging/Containerfile").read_text(), re.M))
 HEALTHCHECK = json.loads(IMAGE["HEALTHCHECK"].partition(" CMD ")[2])
 GUIDE = (ROOT / "docs/guide/install.md").read_text()
+RELEASES = (ROOT / "docs/reference/releases.md").read_text()
 SECRETS = {name: secrets.token_hex(24) for name in re.search(r"for name in (.*);", GUIDE)[1].split()}
 HAS_USERS = Path("/proc/self/uid_map").read_text().split()[2] != "1"
 USER = IMAGE["USER"] if HAS_USERS else None
@@ -174,7 +175,7 @@ def trial():
     container.stop()
     if USER:
         assert container.start(expected=[1]).process.wait(HANG_S) == 1
-        subprocess.run(["chown", "-R", re.search(r"-R (\S+) /data", GUIDE)[1], container.path("/data")], check=True)
+        subprocess.run(["chown", "-R", re.search(r"-R (\S+) /data", RELEASES)[1], container.path("/data")], check=True)
     container.arguments += ["-m", "8333"]
     container.start().until_up(8333)
     assert container.get("/photos/a", 9000) == (200, "cat")

@@ -1,5 +1,5 @@
 /* The report of "holdwater status": what the servers say of themselves, as one JSON object. It is
- * also the output of --json, which docs/operations/monitoring.md describes. */
+ * also the output of --json, which docs/reference/monitoring.md describes. */
 #pragma once
 
 #include "admin/side.h"
