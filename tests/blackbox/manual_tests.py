@@ -85,3 +85,25 @@ def links_and_page_names_lead_to_existing_pages(context):
     command = [sys.executable, ROOT / "tools/check_links.py"]
     done = subprocess.run(command, check=False, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
+
+
+@test()
+def each_claim_names_tests_that_exist(context):
+    table = (ROOT / "tests/claims.md").read_text("utf-8")
+    guarantees = (ROOT / "docs/reference/guarantees.md").read_text("utf-8")
+    assert not [title for title in re.findall(r"^##+ (.*)", guarantees, re.M) if f"\n| {title} |" not in table]
+    names = set(re.findall(r"`(\w+)`", table))
+    for pattern in "tests/*/*.py", "tests/sim/*.c", "src/**/*_test.c":
+        for path in ROOT.glob(pattern):
+            names -= set(re.findall(r"(?:def |void |\[)(\w+)", path.read_text("utf-8")))
+    assert not names, names
+
+
+@test()
+def the_manual_names_every_alert_and_source_folder(context):
+    alerts = re.findall(r"alert: Holdwater(\w+)", (ROOT / "packaging/prometheus/alerts.yml").read_text("utf-8"))
+    page = (ROOT / "docs/operations/monitoring.md").read_text("utf-8")
+    assert alerts and not [name for name in alerts if f"`{name}`" not in page]
+    page = (ROOT / "docs/internals/architecture.md").read_text("utf-8").partition("## Folders")[2]
+    folders = {path.parent.name for path in ROOT.glob("src/**/*.c") if "target" not in path.parts}
+    assert not [name for name in folders if not re.search(rf"[`/]{name}/?`", page)]
