@@ -94,14 +94,15 @@ static DiskShare *share_of(unsigned n) {
     return journal_disk_share(world.servers[n].all[0]->journal);
 }
 
-/* A leads both streams, and n has a disk for which an upload is seconds of work. */
+/* A leads both streams, and n has a disk for which an upload is seconds of work. At a larger scale
+ * the flags would be bulk work too. */
 static Book *begin_with_flags(const unsigned *n) {
     begin_with_large_payloads();
     Book *uploaded = book, *flags = book = cluster_make_book(BOOK_LOG, 3);
     give_lead_to(a);
     book = uploaded;
     for (unsigned i = 0; i < world.count; i++)
-        disk_share_set_scale(share_of(i), n && i == *n ? 256 : 1);
+        disk_share_set_scale(share_of(i), n && i == *n ? 64 : 1);
     for (unsigned i = 0; i < world.servers[a].all[0]->count; i++)
         world.servers[a].all[i]->journal->bulk.lag_bytes = 0;
     return flags;
@@ -109,8 +110,8 @@ static Book *begin_with_flags(const unsigned *n) {
 
 /* The flags reach n while the upload does not, and the upload ends though they go on. */
 static void flags_overtake_on(unsigned n, Book *flags) {
-    enum { ROUNDS_MAX = 300 };
-    const uint64_t end = applied_on(a, book) + UPLOAD_PUBLISHES;
+    enum { UPLOADS = 2, ROUNDS_MAX = 600 };
+    const uint64_t end = applied_on(a, book) + UPLOADS * UPLOAD_PUBLISHES;
     unsigned overtaken = 0;
 
     for (unsigned round = 0; applied_on(n, book) < end; round++) {
@@ -118,7 +119,7 @@ static void flags_overtake_on(unsigned n, Book *flags) {
         publish(a, flags, 1);
         disk_share_note_small(share_of(n), world.servers[n].all[0]->now_ns); /* at any scale */
         world.has_large_payloads = true;
-        if (round == 0)
+        if (round < UPLOADS)
             (void)upload();
         world_run(RTT_MS);
         overtaken += applied_on(n, flags) == applied_on(a, flags);
