@@ -12,7 +12,7 @@ from regions import SuperCluster
 from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
 from rig import Cluster, ask, hold_port, store
 from run import test
-from runbook import ROOT, Runbook, commands_by_section, on_call
+from runbook import ROOT, Runbook, commands_by_section, indented, on_call
 from server import until
 from takeover_tests import genuine, swap
 
@@ -186,7 +186,9 @@ def runbook_for_a_lost_region(context):
             in_west(f"nats kv put flags dark {value}")
         runbook.shell("nats object add files")
         in_west("echo one > old; echo two > new; nats object put files old --force")
-        for name in ("KV_flags", "OBJ_files"):
+        runbook.shell("nats stream add ORDERS --subjects orders --defaults --metadata holdwater.read_replicas=none")
+        runbook.shell(indented("read-replicas", "Read replicas").strip() + " --force")
+        for name in ("KV_flags", "OBJ_files", "ORDERS"):
             until_copied(wire, name, "west")
 
         for server in east:
