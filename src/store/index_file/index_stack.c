@@ -275,13 +275,6 @@ static const IndexLevel *level_of_ordinal(const IndexStack *stack, uint32_t ordi
     return level;
 }
 
-/* So that the files' buckets come from memory together. */
-static void prefetch_buckets(const IndexLevel *from, const IndexLevel *end, uint64_t hash) {
-    if (end - from > 1 && end - from <= PREFETCH_FILES_MAX)
-        for (const IndexLevel *level = from; level < end; level++)
-            (void)index_file_prefetch(level->file, hash, 0);
-}
-
 /* A link that was removed is passed over: the message before it then has an edit, or goes on in a
  * later file. */
 static IndexSuccessor find_successor(const IndexStack *stack, uint32_t stale, Buf *text) {
@@ -289,7 +282,6 @@ static IndexSuccessor find_successor(const IndexStack *stack, uint32_t stale, Bu
     index_stack_subject_text(stack, stale, text);
     const uint64_t hash = index_file_hash(buf_slice(text));
 
-    prefetch_buckets(level_of_ordinal(stack, stale) + 1, stack->levels + stack->len, hash);
     for (const IndexLevel *level = level_of_ordinal(stack, stale) + 1; level->file; level++) {
         uint32_t ordinal;
         IndexFileFollows follows;

@@ -15,7 +15,6 @@
 #include "journal/retire.h"
 
 enum { DROPS_PER_TURN = 4 * STREAM_DROPS_PER_TURN };
-enum { PREFETCH_MESSAGES = 16, PREFETCH_SUBJECTS_MIN = 4096 };
 
 Status stream_fill_reset(Stream *stream) {
     StreamParts *parts = stream->parts;
@@ -173,19 +172,6 @@ static bool is_damaged_message(const Record *record) {
            record->payload.len == (record->index & MSG_LEN_MASK);
 }
 
-/* Brings the subjects of the next messages into the processor's caches. */
-static void prefetch_subjects(const Stream *stream, MovedScan scan) {
-    Slice subjects[PREFETCH_MESSAGES];
-    MovedMember member;
-    size_t count = 0;
-
-    while (count < PREFETCH_MESSAGES && moved_next(&scan, false, &member))
-        subjects[count++] = member.record.subject;
-    for (unsigned step = 0; step < 2; step++)
-        for (size_t i = 0; i < count; i++)
-            subject_index_soon(&stream->subjects, subjects[i], step);
-}
-
 void stream_fill_apply(Stream *stream, const Record *note, LogPosition place) {
     const uint64_t before = stream->state.messages;
     MovedScan scan;
@@ -194,12 +180,8 @@ void stream_fill_apply(Stream *stream, const Record *note, LogPosition place) {
         return; /* the log refused one before it */
     moved_scan(&scan, note, place);
     while (moved_next(&scan, false, &member) && member.seq > stream->state.last_seq &&
-           (stream_fill_is_message(stream, &member.record) || is_damaged_message(&member.record))) {
-        if (stream->state.num_subjects > PREFETCH_SUBJECTS_MIN &&
-            (stream->state.messages - before) % PREFETCH_MESSAGES == 0)
-            prefetch_subjects(stream, scan);
+           (stream_fill_is_message(stream, &member.record) || is_damaged_message(&member.record)))
         add_message(stream, &member);
-    }
     journal_count_work(stream->js->journal, stream->state.messages - before);
     journal_count_filled(stream->js->journal, stream->state.messages - before);
 }
