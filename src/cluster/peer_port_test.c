@@ -108,6 +108,9 @@ bool link_is_control(const PeerLink *link) {
 bool link_takes_congestion(const PeerLink *link) {
     return !link->is_of_old_release;
 }
+bool link_takes_slow_receivers(const PeerLink *link) {
+    return !link->is_of_old_release;
+}
 bool link_takes_reroutes(const PeerLink *link) {
     return !link->is_of_old_release;
 }
