@@ -36,7 +36,7 @@ def an_installed_server_has_all_it_needs(context):
         completion = os.path.join(root, "usr/local/share/bash-completion/completions/holdwater")
         script = 'source "$0"; COMP_WORDS=("$1" "$2"); COMP_CWORD=1; _holdwater; echo "${COMPREPLY[@]}"'
         assert said("bash", "-c", script, completion, binary, "--jet").split() == ["--jetstream"]
-        assert said("bash", "-c", script, completion, binary, "ba").split() == ["backup"]
+        assert said("bash", "-c", script, completion, binary, "bac").split() == ["backup"]
         with Server(binary) as server:
             assert server.port
         with open(files["holdwater.conf"], "w") as file:
