@@ -51,7 +51,7 @@ static void note_lone_password(Options *options, const char *block, Slice user, 
 static void note_hashed_password(Options *options, const char *block, Slice password) {
     if (conf_password_kind(password) == PASSWORD_BCRYPT)
         buf_printf(&options->oddities,
-                   "the %s password is a bcrypt hash, which is enough to join: keep it as secret "
+                   "the %s password is a bcrypt hash, which is enough to join: keep it as safe "
                    "as the password\n",
                    block);
 }
