@@ -427,6 +427,34 @@ static void update_overtakes_its_inbox(void) {
     expect_tags("new");
 }
 
+static bool has_creation_succeeded;
+
+static void on_creation(StreamRequest *request, ApiError error) {
+    has_creation_succeeded = !api_failed(error);
+}
+
+/* The same for an application's first request, which creates its bucket although that exists. */
+static void repeated_creation_overtakes_its_inbox(void) {
+    const unsigned lane = account_lane(LIT("$G"));
+    StreamRequest request = {.done = on_creation};
+    Buf config = {0};
+
+    begin_roles();
+    has_creation_succeeded = false;
+    stream_config_write(&config, server_stream(b, OBJECTS_STREAM)->config, false);
+    link_sim_slow_lane(c, b, lane, true);
+    Port *port = server_enter(c);
+    const ObjectAccess access = {port->home->jetstream, bus_account(port->home->bus, 0), port,
+                                 .bucket = LIT("b")};
+    stream_request_send(&request, &access, (StreamChange){STREAM_CREATE, buf_slice(&config)});
+    world_run(LOOK_MS);
+    link_sim_slow_lane(c, b, lane, false);
+    for (int ms = 0; !has_creation_succeeded; ms++, world_step(1))
+        if (ms == SETTLE_MS)
+            seed_fail("the creation gets no answer");
+    buf_done(&config);
+}
+
 const ClusterScenario cluster_object_scenarios[] = {
     {"objects_meet_faults", cluster_run_objects},
     {"objects_meet_anything", cluster_run_with_objects},
@@ -449,5 +477,6 @@ const ClusterScenario cluster_object_scenarios[] = {
     SCENARIO(late_tags_meet_newer_ones),
     SCENARIO(tags_meet_an_update),
     SCENARIO(update_overtakes_its_inbox),
+    SCENARIO(repeated_creation_overtakes_its_inbox),
     {0},
 };

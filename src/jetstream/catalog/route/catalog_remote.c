@@ -102,11 +102,10 @@ static void resume_decided(ApiCall *call) {
     answer_decided(call->js->catalog, call);
 }
 
-/* By way of the meta leader, an update can arrive before the subscription to its reply, which
- * comes straight from the client's server. Creations and deletions always pass a barrier. */
+/* By way of the meta leader, a request can arrive before the subscription to its reply, which
+ * comes straight from the client's server. */
 static bool is_ahead_of_its_inbox(const ApiCall *call) {
-    return call->hops > 1 && call_is_update(call) && call->reply.len &&
-           !bus_has_interest(call->account, call->reply);
+    return call->hops > 1 && call->reply.len && !bus_has_interest(call->account, call->reply);
 }
 
 /* The meta leader. A server that was removed does not learn who that is, and takes a member that
