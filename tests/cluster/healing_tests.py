@@ -9,6 +9,7 @@ from replicas import (
     as_operator,
     configure,
     create_filled,
+    lead_catalog_from,
     lead_from,
     messages_of,
     peers_of,
@@ -56,6 +57,14 @@ def evacuated_servers_stay_empty_until_that_is_undone(context):
             until_empty(wire, "n2", "n3")
             assert until_on(wire, "NEW", 3) == ["n1", "n4", "n5"]
             assert {name: messages_of(wire, name) for name in streams} == streams
+
+
+@test(only_ours=True)
+def an_evacuated_server_hands_over_the_meta_leadership(context):
+    with healthy_cluster(context.binary) as cluster:
+        lead_catalog_from(cluster["n1"])
+        administer(cluster["n1"], "SERVER.EVACUATE", {"peer": "n1"})
+        until(lambda: cluster["n1"].get("/jsz")["meta_cluster"].get("leader") in ("n2", "n3"), "another meta leader")
 
 
 @test(only_ours=True)

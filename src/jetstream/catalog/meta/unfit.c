@@ -82,6 +82,12 @@ static bool lacks_an_account(const Catalog *catalog) {
     return false;
 }
 
+/* Its removal usually follows, and the nats tool cannot remove the meta leader. */
+static bool is_evacuated(const Catalog *catalog) {
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    return own && own->is_evacuated;
+}
+
 /* ---- a slow disk ---- */
 
 typedef struct PeerDisks {
@@ -191,8 +197,9 @@ void unfit_tick(Catalog *catalog, OwnDisk *disk) {
 
     if (!catalog->members)
         return;
-    journal_set_reluctant(&catalog->group,
-                          lacks_an_account(catalog) || join_is_spoke(catalog->cluster));
+    journal_set_reluctant(&catalog->group, lacks_an_account(catalog) ||
+                                               join_is_spoke(catalog->cluster) ||
+                                               is_evacuated(catalog));
     note_room(js);
     watch_disk(catalog, disk);
     bool refuses_writes = journal_health(js->journal) != OK;

@@ -5,8 +5,8 @@
  * A server on which an account has streams and no JetStream steps down from those, and from the
  * catalog. A server over max_file_store or max_memory_store steps down from the streams of that
  * storage. One that is cut off from the hub of an account steps down from that account's streams.
- * One that reaches some members' cluster only by way of a hub steps down from the catalog. These
- * are only reluctant to lead: they keep a lead for which no willing replica exists.
+ * One that is evacuated, or reaches some members' cluster only by way of a hub, steps down from the
+ * catalog. These are only reluctant to lead: they keep a lead for which no willing replica exists.
  */
 #pragma once
 
