@@ -149,6 +149,8 @@ void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, s
     if (old_count == 1)
         buf_append_lit(out,
                        "Existing streams keep one replica until you run `holdwater replicate`.\n");
+    else
+        buf_append_lit(out, "Run `holdwater balance` to move replicas to the new servers.\n");
     if (settings->host_count % 2 == 0 && !init_has_several_regions(settings))
         buf_printf(out, "%zu servers survive no more failures than %zu: add one more.\n",
                    settings->host_count, settings->host_count - 1);
