@@ -7,6 +7,9 @@
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/plan/plan_status.h"
 
+/* Beyond so many streams with a fault or a change, it costs less to read all than to select. */
+enum { SUSPECTS_MAX = 4096 };
+
 /* ---- servers ---- */
 
 /* The meta group went on without it. It asks for a new replica of that group, or is filling one. */
@@ -101,9 +104,6 @@ static void inspect_servers(Inspection *all) {
             diagnosis->is_replacing_store = true;
         if (catalog_is_online(catalog, member->server->number))
             holder->summary = server_summary_of(catalog, holder->name);
-        if (replicas && (holder->fault || !holder->summary.is_fresh || holder->summary.faults.len ||
-                         holder->summary.holds.len))
-            all->has_suspect = true;
         if (!member_is_gone(member))
             list_server(all, member, replicas);
     }
@@ -290,7 +290,30 @@ static int by_condition(const void *a, const void *b) {
     return order ? order : slice_compare(x->name, y->name);
 }
 
+/* Adds the streams that may be unhealthy, by group. False: any may be. */
+static bool select_suspects(const Inspection *all, Map64 *into) {
+    const Catalog *catalog = all->catalog;
+
+    for (uint32_t server = 0; server < all->holder_count; server++) {
+        const Holder *holder = holder_of(all, server);
+        if (holder && catalog_load_of(catalog, server).replicas &&
+            (holder->fault || into->len > SUSPECTS_MAX ||
+             !server_summary_select(&holder->summary, &catalog->by_group, into)))
+            return false;
+    }
+    LIST_FOR_EACH(link, &catalog->unsettled) {
+        Asset *asset = CONTAINER_OF(link, Asset, unsettled);
+        if (into->len > SUSPECTS_MAX)
+            return false;
+        if (map64_get(&catalog->by_group, asset->group) == asset)
+            map64_put(into, asset->group, asset);
+    }
+    return true;
+}
+
 static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
+    Map64 suspects = {0};
+    const Map64 *assets = select_suspects(all, &suspects) ? &suspects : &all->catalog->by_group;
     Diagnosis *diagnosis = all->diagnosis;
     VEC(const Asset *) found[CONDITION_HEALTHY] = {0};
     Awaited awaited[ASSIGNED_MAX];
@@ -298,7 +321,7 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
     uint64_t group;
     void *asset;
 
-    for (size_t at = 0; map64_next(&all->catalog->by_group, &at, &group, &asset);) {
+    for (size_t at = 0; map64_next(assets, &at, &group, &asset);) {
         if (!query_matches(query, asset))
             continue;
         StreamDiagnosis stream = inspect_stream(all, asset, awaited);
@@ -311,6 +334,7 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
             vec_push(&found[stream.condition], asset);
         count += count < query->streams_max;
     }
+    map64_done(&suspects);
     diagnosis->streams = arena_alloc(diagnosis->arena, (count + 1) * sizeof *diagnosis->streams);
     for (size_t condition = 0; condition < CONDITION_HEALTHY; condition++) {
         for (size_t i = 0; i < found[condition].len && diagnosis->stream_count < count; i++)
@@ -382,8 +406,7 @@ Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsi
     sum_clusters(diagnosis);
     inspect_meta_group(&all);
     list_single_copies(diagnosis, &catalog->single_copies, &query);
-    if (all.has_suspect || !list_is_empty(&catalog->unsettled))
-        inspect_streams(&all, &query);
+    inspect_streams(&all, &query);
     if (parts & DIAGNOSE_READ_REPLICAS && members_have_clusters(catalog->members))
         diagnosis_add_read_replicas(&all, &query);
     if (parts & DIAGNOSE_PLACEMENT)

@@ -12,8 +12,8 @@
 #define REPEAT_NS ((uint64_t)30 * NS_PER_S)
 /* Restored servers have no quorum at first, and restore_log.h tells what they wait for. */
 #define RESTORING_NS ((int64_t)30 * NS_PER_S)
-/* A look at a degraded or changing cluster reads all streams. While nothing changes, each adds to
- * the wait. */
+/* A look at a degraded or changing cluster may read all streams. While nothing changes, each adds
+ * to the wait. */
 #define WAIT_PER_STREAM_NS ((uint64_t)NS_PER_MS / 4)
 
 /* Leaves out the numbers of streams, which change all the time while a server catches up. */

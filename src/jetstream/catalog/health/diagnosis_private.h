@@ -16,8 +16,7 @@ typedef struct Inspection {
     Diagnosis *diagnosis;
     Holder *holders; /* by the member's number */
     size_t holder_count;
-    int64_t now_ns;   /* wall */
-    bool has_suspect; /* some server gives a reason to look at the streams */
+    int64_t now_ns; /* wall */
 } Inspection;
 
 /* NULL: the catalog has yet to name that server. */

@@ -194,6 +194,25 @@ const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t grou
     return count ? bsearch(&group, summary->holds.ptr, count, sizeof(GroupHold), by_group) : NULL;
 }
 
+/* Each record of the list begins with its group. */
+static void select_listed(Slice list, size_t record_bytes, const Map64 *from, Map64 *into) {
+    for (size_t at = 0; at + record_bytes <= list.len; at += record_bytes) {
+        uint32_t group;
+        memcpy(&group, list.ptr + at, sizeof group);
+        void *value = map64_get(from, group);
+        if (value)
+            map64_put(into, group, value);
+    }
+}
+
+bool server_summary_select(const ServerSummary *summary, const Map64 *from, Map64 *into) {
+    if (!summary->is_fresh || summary->faults.len / sizeof(GroupFault) >= FAULTS_MAX)
+        return false;
+    select_listed(summary->faults, sizeof(GroupFault), from, into);
+    select_listed(summary->holds, sizeof(GroupHold), from, into);
+    return true;
+}
+
 /* ---- sending ---- */
 
 static void append_heard(Buf *body, const Catalog *catalog) {

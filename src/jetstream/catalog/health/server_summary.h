@@ -60,5 +60,8 @@ ServerSummary server_summary_of(const Catalog *catalog, Slice server);
 /* Some server has just said that it gets the reports of that member. */
 bool server_summaries_hear(const Catalog *catalog, uint32_t server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);
+/* Copies the entries whose group has a fault or a hold there. False: the summary may not name
+ * them all, and nothing was copied. */
+bool server_summary_select(const ServerSummary *summary, const Map64 *from, Map64 *into);
 /* NULL: that server does not lead the stream, or no overdue transaction holds it. */
 const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t group);
