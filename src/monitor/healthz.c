@@ -95,7 +95,7 @@ static void visit(Gather *gather, Worker *here) {
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
     if (all->probe == PROBE_CLUSTER ||
         (all->probe == PROBE_READINESS && js->catalog &&
-         (catalog_is_shut_out(js->catalog) || membership_holds_streams(js->catalog))))
+         (catalog_is_shut_out(js->catalog) || membership_holds_most_streams(js->catalog))))
         health_visit(&all->health, js);
     if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
         diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),

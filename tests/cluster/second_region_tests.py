@@ -23,7 +23,7 @@ NAMES = ["go", "js", "py"]
 def with_default(context, sizes, **options):
     regions = SuperCluster(context, sizes, jetstream=True, **options)
     for server in regions:
-        server.store = lambda plain=server.store: plain().replace("store_dir", 'read_replicas: "east,west", store_dir')
+        server.store = lambda plain=server.store: plain().replace("store_dir", 'read_replicas: "east,west", min_replicas: 3, store_dir')
     return regions
 
 
@@ -117,6 +117,7 @@ def a_region_that_starts_without_the_other_says_why_it_waits(context):
         first = regions["east"][0]
         with first.wire() as east:
             configure(east, "CREATE", "KV_B", 2, **BUCKET)
+            store(east, "$KV.B.k", "perhaps outdated")
             until_current(east, "KV_B")
         for server in regions:
             server.kill()
@@ -127,6 +128,30 @@ def a_region_that_starts_without_the_other_says_why_it_waits(context):
             code, page = first.health("?js-server-only=true")
             assert code == 503 and "have not failed over" in str(page)
             assert not east.request("$KV.B.k", "refused").data
+            for server in regions["east"]:
+                with server.wire() as wire:
+                    assert not wire.request("$JS.API.DIRECT.GET.KV_B.$KV.B.k", "").data
             regions["west"][0].start()
-            assert store(east, "$KV.B.k", "v")["seq"] == 1
+            assert store(east, "$KV.B.k", "v")["seq"] == 2
             until(lambda: first.health("?js-server-only=true")[0] == 200, "readiness")
+
+
+@test(only_ours=True)
+def a_standby_with_a_stream_of_its_own_is_ready_after_a_start_in_a_cut(context):
+    with with_default(context, {"east": 1, "west": 1}) as regions:
+        east, west = regions["east"][0], regions["west"][0]
+        for server, name in (east, "B"), (west, "OWN"):
+            with server.wire() as wire:
+                configure(wire, "CREATE", f"KV_{name}", 1, subjects=[f"$KV.{name}.>"])
+                store(wire, f"$KV.{name}.k", "v")
+                until_current(wire, f"KV_{name}")
+        west.stop()
+        east.kill()
+        west.start()
+        with west.wire() as wire:
+            ask(wire, "STREAM.INFO.KV_B")
+            assert get(wire, "KV_B", "$KV.B.k").data == b"v"
+            assert west.health("?js-server-only=true")[0] == 200
+            assert "have not failed over" in str(west.health())
+            assert not wire.request("$KV.OWN.k", "refused").data
+        assert "`holdwater failover --from east --to west`" in west.get("/clusterz")["cluster"]["summary"]

@@ -28,17 +28,22 @@ StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name) {
 uint8_t jetstream_min_replicas(const JetStream *js, Slice cluster) {
     uint64_t highest =
         slice_equal(cluster, js->options->cluster_name) ? js->options->min_replicas : 0;
+    bool has_members = false, is_heard = false;
     uint64_t number;
     void *value;
 
     for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);) {
         const RemoteServer *server = value;
         const uint64_t reported = atomic_count_get(&server->min_replicas);
-        if (reported > highest && !atomic_count_get(&server->has_left) &&
-            slice_equal(jetstream_cluster_of(js, (uint32_t)number), cluster))
-            highest = reported;
+        if (atomic_count_get(&server->has_left) ||
+            !slice_equal(jetstream_cluster_of(js, (uint32_t)number), cluster))
+            continue;
+        has_members = true;
+        is_heard |= atomic_count_get(&server->reported_ns) != 0;
+        highest = reported > highest ? reported : highest;
     }
-    return (uint8_t)highest;
+    /* After a start in a cut, this server's option stands in for that of the other cluster. */
+    return has_members && !is_heard ? js->options->min_replicas : (uint8_t)highest;
 }
 
 uint8_t jetstream_allowed_level(const JetStreamOptions *options) {

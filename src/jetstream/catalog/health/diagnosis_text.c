@@ -409,6 +409,20 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
     mem_free(list.at);
 }
 
+/* A placeholder if the operator has a choice. */
+static Slice failover_target(const Diagnosis *diagnosis) {
+    Slice name = {0};
+    size_t count = 0;
+
+    for (size_t i = 0; i < diagnosis->cluster_count; i++) {
+        if (diagnosis->clusters[i].online) {
+            name = diagnosis->clusters[i].name;
+            count++;
+        }
+    }
+    return count == 1 ? name : LIT("CLUSTER");
+}
+
 static void write_unreachable_clusters(Buf *out, const Diagnosis *diagnosis) {
     for (size_t i = 0; i < diagnosis->cluster_count; i++) {
         if (diagnosis->clusters[i].online)
@@ -418,7 +432,9 @@ static void write_unreachable_clusters(Buf *out, const Diagnosis *diagnosis) {
                    "streams. If it is down, `holdwater failover --from ",
                    SLICE_ARG(diagnosis->clusters[i].name));
         write_shell_word(out, diagnosis->clusters[i].name);
-        buf_append_lit(out, " --to CLUSTER` continues them from their read replicas. ");
+        buf_append_lit(out, " --to ");
+        write_shell_word(out, failover_target(diagnosis));
+        buf_append_lit(out, "` continues them from their read replicas. ");
     }
 }
 

@@ -11,9 +11,10 @@
 #define WARNING_NS ((uint64_t)3 * NS_PER_S)
 
 typedef struct MembershipWait {
-    uint64_t started_ns; /* 0 before the first update */
-    bool is_needed;      /* the server was a member of a super-cluster at its start */
-    bool has_streams;    /* with voters in its cluster, and read replicas */
+    uint64_t started_ns;  /* 0 before the first update */
+    bool is_needed;       /* the server was a member of a super-cluster at its start */
+    size_t held_streams;  /* with voters in its cluster, and read replicas */
+    size_t read_replicas; /* in its cluster, which serve meanwhile */
     bool is_over, has_warned;
     Map64 confirmers; /* number -> RemoteServer */
 } MembershipWait;
@@ -108,7 +109,14 @@ bool catalog_is_shut_out(const Catalog *catalog) {
 
 bool membership_holds_streams(const Catalog *catalog) {
     return catalog->seat.membership == MEMBERSHIP_UNCONFIRMED &&
-           catalog->cluster->membership_wait->has_streams;
+           catalog->cluster->membership_wait->held_streams > 0;
+}
+
+bool membership_holds_most_streams(const Catalog *catalog) {
+    if (!membership_holds_streams(catalog))
+        return false;
+    const MembershipWait *wait = catalog->cluster->membership_wait;
+    return wait->held_streams > wait->read_replicas;
 }
 
 /* ---- the wait after a start ---- */
@@ -175,17 +183,19 @@ void membership_update(Catalog *catalog) {
                                                              : MEMBERSHIP_CONFIRMED);
 }
 
-static bool has_streams_that_can_fail_over(const Catalog *catalog) {
+static void count_streams(const Catalog *catalog, MembershipWait *wait) {
     uint64_t group;
     void *asset;
 
     for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &asset);) {
         const Assignment *assignment = &((const Asset *)asset)->assignment;
-        if (assignment_voters(assignment) < assignment->count &&
-            !is_far(catalog, assignment_cluster_server(assignment)))
-            return true;
+        if (assignment_voters(assignment) == assignment->count)
+            continue;
+        if (is_far(catalog, assignment_cluster_server(assignment)))
+            wait->read_replicas += catalog_replication_of(catalog, asset).read_server != 0;
+        else
+            wait->held_streams++;
     }
-    return false;
 }
 
 void membership_start(Catalog *catalog) {
@@ -196,7 +206,7 @@ void membership_start(Catalog *catalog) {
                       members_committed_level(catalog->members) >= INTEGRITY_LEVEL;
     if (!wait->is_needed)
         return;
-    wait->has_streams = has_streams_that_can_fail_over(catalog);
+    count_streams(catalog, wait);
     catalog->seat.membership = MEMBERSHIP_UNCONFIRMED;
     for (unsigned i = 0; i < home->count; i++)
         home->all[i]->jetstream->membership = MEMBERSHIP_UNCONFIRMED;

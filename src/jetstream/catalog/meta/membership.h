@@ -2,7 +2,7 @@
  *
  * A cluster that returns after a failover has the quorums of its former streams, and perhaps that
  * of the meta group, so no election tells it. Therefore a member of a super-cluster starts
- * unconfirmed, and its streams with read replicas take no writes. That ends when
+ * unconfirmed, and its streams with read replicas do not serve. That ends when
  * - half of the servers of other clusters still count it: a failover needs more than half of them;
  * - or a server of its own cluster does, whose own wait is over;
  * - or after a minute, since the other clusters may be the ones that are lost.
@@ -28,6 +28,8 @@ void membership_update(Catalog *catalog);
 void membership_set_removed(Catalog *catalog);
 /* It is unconfirmed, and its cluster has streams that wait for that. */
 bool membership_holds_streams(const Catalog *catalog);
+/* They outnumber the read replicas in its cluster, so clients are better off elsewhere. */
+bool membership_holds_most_streams(const Catalog *catalog);
 
 /* After each report: an unconfirmed server asks all others. */
 void membership_ask(const Catalog *catalog);

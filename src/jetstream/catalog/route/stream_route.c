@@ -22,6 +22,9 @@ static bool is_whole(const StreamRef *ref) {
 
     if (stream->group.offline || stream->group.fill_index || journal_is_reapplying(&stream->group))
         return false;
+    /* The leader that it follows may have been replaced by one in another region. */
+    if (stream_may_have_failed_over(stream) && !stream_is_read_replica(stream))
+        return false;
     if (ref->remote && journal_leader(&stream->group))
         return true;
     /* By a clock that no other server has confirmed, it cannot tell what has expired. */

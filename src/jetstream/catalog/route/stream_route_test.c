@@ -6,6 +6,7 @@
 
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/consumer/consumer_stream.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/expired.h"
 #include "journal/raft/replica_status.h"
 
@@ -57,6 +58,9 @@ bool stream_has_expired(Stream *stream) {
 }
 bool stream_is_cut_off_read_replica(const Stream *stream) {
     return facts & CUT_OFF_READ_REPLICA;
+}
+bool stream_may_have_failed_over(const Stream *stream) {
+    return facts & UNCONFIRMED;
 }
 bool stream_awaits_next_leader(const Stream *stream) {
     return facts & HANDOVER;
@@ -112,7 +116,9 @@ static void only_who_knows_answers(void **state) {
         {FOLLOWS | REMOTE | SLOW_DISK, {server, server, server}},
         {FOLLOWS | REMOTE | IN_SNAPSHOT, {server, server, server}},
         {FOLLOWS | REMOTE | REAPPLYING, {server, server, server}},
+        {FOLLOWS | REMOTE | UNCONFIRMED, {server, server, server}},
         {FOLLOWS | LEADERLESS, {wait, wait, here}},
+        {FOLLOWS | LEADERLESS | UNCONFIRMED, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | HANDOVER, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | REAPPLYING, {wait, wait, wait}},
         {FOLLOWS | LEADERLESS | IN_SNAPSHOT, {wait, wait, wait}},
