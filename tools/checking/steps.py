@@ -25,7 +25,7 @@ LONG_FACTOR = 5  # of the seeds of a long run
 SEARCH_BATCH = 20
 # Each seed is a new process. Huge pages and larger malloc caches save a quarter of its CPU.
 SEARCH_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
-LIFE_SEEDS = (37, 86, 59, 159)  # together they have each event, and one, three and five servers
+LIFE_SEEDS = (37, 86, 59, 159, 98)  # together they have each event, and one, three and five servers
 SEARCH_SEEDS_OF_ALL = 2000  # about three minutes of CPU
 ROLLING_FROM = RELEASES[-2:]
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits
