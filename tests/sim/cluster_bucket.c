@@ -60,7 +60,9 @@ static bool is_bucket_settled(void) {
     const Stream *led = server_stream(sim_bucket_leader(), OBJECTS_STREAM);
     for (unsigned n = 0; n < world.count; n++) {
         const Stream *stream = server_stream(n, OBJECTS_STREAM);
-        if (stream && stream->group.index_applied != led->group.index_last)
+        /* Without Raft, a write that the disk has refused keeps its index. */
+        if (stream && (led->group.replica ? stream->group.index_applied != led->group.index_last
+                                          : led->group.in_flight > 0))
             return false;
     }
     return !object_store_is_closed(led) && !object_store_deletion_mark(led).len;

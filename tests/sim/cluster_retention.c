@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer.h"
+#include "journal/offline.h"
 #include "journal/raft/replica_renew.h"
 #include "machine_sim.h"
 #include "proto/headers.h"
@@ -15,11 +16,13 @@ static bool is_replaying_replica(const Stream *stream) {
     return stream->is_replicated && !world.servers[machine_entered()].is_up;
 }
 
-/* A replica that has guessed at lost entries numbers its messages wrongly, and is discarded. */
+/* A replica that has guessed at lost entries or lacks all checkpoints numbers its messages wrongly,
+ * and is discarded. */
 static Fate *fate_of(const Stream *stream, uint64_t seq) {
     static Fate unrecorded;
     Book *book = ledger_book_of(stream);
-    if (stream->group.has_guessed && is_replaying_replica(stream))
+    if ((stream->group.has_guessed || journal_catalog_loss(stream->js->journal)) &&
+        is_replaying_replica(stream))
         return &unrecorded;
     return book && seq < VALUES_MAX ? &book->fates[seq] : &unrecorded;
 }

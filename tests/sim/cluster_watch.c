@@ -368,8 +368,16 @@ Value *watch_read_next(unsigned n, const Book *book, uint64_t *seq) {
     return NULL;
 }
 
+/* The planner may begin to move a read replica during the audit. */
+static void await_new_replica(unsigned n, const Book *book) {
+    const Stream *stream = replica_on(n, book);
+    if (stream && stream->assigned && stream->assigned->assignment.change == CHANGE_READ_REPLICAS)
+        watch_until_settled(SPREAD_MS);
+}
+
 static void audit_replica(unsigned n, const Book *book) {
     Value *value;
+    await_new_replica(n, book);
     for (uint64_t seq = 1; (value = watch_read_next(n, book, &seq)) != NULL; seq++)
         ledger_note_stored(value, seq);
     Stream *stream = replica_on(n, book);
