@@ -124,6 +124,24 @@ static void evacuation_waits_for_a_spare_server(void) {
     cluster_finish();
 }
 
+/* The east would begin with two replicas, but one of their servers is down. */
+static void new_stream_does_not_overflow_into_a_small_cluster(void) {
+    regions_lay_out("eeeww");
+    world_begin(SERVERS_MAX);
+    watch_until_settled(SETTLE_MS);
+    must(evacuate(1), "an evacuation");
+    server_end(2, END_KILL);
+    world_run(SETTLE_MS);
+    book = client_new_book(BOOK_LOG, 3);
+    if (client_wait(client_create(0, book)))
+        seed_fail("a cluster of two servers takes a stream with three replicas");
+    server_start(2);
+    world_run(SETTLE_MS);
+    book = client_new_book(BOOK_LOG, 3);
+    must(client_create(0, book), "a create");
+    cluster_finish();
+}
+
 static void read_replica_stays_until_its_successor_has_caught_up(void) {
     regions_lay_out("eeeww");
     world_begin(SERVERS_MAX);
@@ -260,6 +278,7 @@ const ClusterScenario cluster_healing_scenarios[] = {
     SCENARIO(outage_of_the_majority_does_not_count),
     SCENARIO(target_of_a_healing_dies),
     SCENARIO(evacuation_waits_for_a_spare_server),
+    SCENARIO(new_stream_does_not_overflow_into_a_small_cluster),
     SCENARIO(read_replica_stays_until_its_successor_has_caught_up),
     SCENARIO(leaders_return_but_not_to_a_slow_disk),
     SCENARIO(leaders_that_an_operator_has_chosen_stay),

@@ -313,15 +313,20 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_
 
     if (!catalog->members)
         return API_OK;
-    const PlacementGoal goal = {.count = min_replicas_initial_count(catalog, call->origin, config),
-                                .takes_offline = true,
-                                .cluster_of = call->origin,
-                                .may_overflow = true,
-                                .needs_room = true};
+    PlacementGoal goal = {.count = min_replicas_initial_count(catalog, call->origin, config),
+                          .takes_offline = true,
+                          .cluster_of = call->origin,
+                          .needs_room = true};
     const Planner planner = catalog_planner(catalog);
     PlanStream stream = describe_config(config, bytes);
     stream.lacks_account = list_lacking(catalog, &planner, account);
-    const ApiError error = choose(catalog, &planner, &stream, goal, servers);
+    ApiError error = choose(catalog, &planner, &stream, goal, servers);
+    if (api_failed(error) && planner.has_clusters) {
+        /* Only the client's cluster is known to get servers for the remaining replicas. */
+        goal.count = (size_t)config->num_replicas;
+        goal.may_overflow = true;
+        error = choose(catalog, &planner, &stream, goal, servers);
+    }
     if (api_failed(error)) {
         log_lack_of_room(&planner, account, config, bytes);
         return error;
