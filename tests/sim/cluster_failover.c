@@ -172,6 +172,28 @@ bool failover_needs_rescue(unsigned region) {
     return count * 2 >= world.count;
 }
 
+static bool is_in(const Catalog *catalog, uint64_t replica, unsigned region) {
+    const Member *member = members_find(catalog->members, replica_server(replica));
+    return member && slice_equal(member_cluster(member), slice_of_text(regions_name_of(region)));
+}
+
+bool failover_has_meta_majority(unsigned region) {
+    enum { SEATS_MAX = 2 * SERVERS_MAX };
+    ConsensusMember seats[SEATS_MAX];
+
+    for (unsigned n = 0; n < world.count; n++) {
+        const Catalog *catalog = world.servers[n].is_up ? catalog_on(n) : NULL;
+        const size_t count = catalog ? journal_members(&catalog->group, seats, SEATS_MAX) : 0;
+        int surplus = 0;
+        for (size_t i = 0; i < count && i < SEATS_MAX; i++)
+            if (!seats[i].is_learner)
+                surplus += is_in(catalog, seats[i].replica, region) ? 1 : -1;
+        if (surplus > 0)
+            return true;
+    }
+    return false;
+}
+
 /* The whole replica that has applied most, outside that region; NULL: none. */
 static const Stream *newest_outside(const Book *book, unsigned region) {
     const Stream *newest = NULL;
@@ -183,11 +205,6 @@ static const Stream *newest_outside(const Book *book, unsigned region) {
             newest = stream;
     }
     return newest;
-}
-
-static bool is_in(const Catalog *catalog, uint64_t replica, unsigned region) {
-    return slice_equal(member_cluster(members_find(catalog->members, replica_server(replica))),
-                       slice_of_text(regions_name_of(region)));
 }
 
 /* What the stream continues from; NULL: it does not fail over. */

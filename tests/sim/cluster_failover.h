@@ -12,6 +12,9 @@ const char *failover_run(unsigned from, unsigned to, const char *action, void (*
 
 /* The meta group has no quorum without that region. */
 bool failover_needs_rescue(unsigned region);
+/* It has most votes, as some running server knows them. A small region has them after a failover,
+ * until the servers that return are voters again. */
+bool failover_has_meta_majority(unsigned region);
 /* Ends all other faults, cuts the region off and takes its clients away; its servers may crash too.
  * For each of its streams that has a replica elsewhere, the ledger goes back to the one that has
  * applied most. The ledger still requires all of the other streams. */

@@ -489,7 +489,7 @@ void cluster_run_sudden_rescue(void) {
 /* A region with the majority of the meta group takes its last changes of the catalog along, so
  * there are none just before it is lost. */
 static void lose_region_and_return(unsigned from, unsigned to) {
-    if (failover_needs_rescue(from))
+    if (failover_needs_rescue(from) || failover_has_meta_majority(from))
         await_repair();
     for (unsigned left = pick(STEPS / 10); left > 0; left--) {
         world_run(any_while_ms());
