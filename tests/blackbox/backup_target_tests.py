@@ -13,8 +13,8 @@ import backup_schedule_tests as schedule
 import fake_s3
 from backup_repository_tests import KEEP_TWO, SMALL, TO, new_site, now
 from fake_s3 import error
-from run import test
-from server import HANG_S, Server
+from run import Skip, test
+from server import HANG_S, Server, until
 from wire import Wire
 
 
@@ -232,3 +232,28 @@ def a_copy_of_a_store_expires_no_backup_of_its_running_original(context):
         site.run("backup", copy, TO, "--keep", "1ns")
         assert originals <= {backup["time"] for backup in site.backups()}
         site.run("backup", "--verify", TO)
+
+
+@test()
+def a_restore_needs_no_more_room_than_its_store(context):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        raise Skip("may not mount")
+    with new_site(context) as site:
+        site.put(*range(32), size=250_000), site.back_up()
+        site.put("early")
+        early = now()
+        old = site.segments()
+        until(lambda: site.put(*range(32), size=250_000) or not any(path.exists() for path in old), "recycling")
+        site.server.stop()
+        site.server.jetstream = "clean: false\n"
+        site.server.start(), site.put("large", size=900_000)
+        late = now()
+        site.put("last")
+        size = site.back_up()["bytes"] + 400_000
+        (volume := site.store.with_name("volume")).mkdir()
+        script = f'mount -t tmpfs -o size={size} none "$0" && exec "$@"'
+        words = ["unshare", "--mount", "sh", "-c", script, volume, context.binary, "restore", TO, volume / "store", "--at"]
+        done = subprocess.run([*words, late], env=site.env, capture_output=True, text=True)
+        assert done.returncode == 0, done
+        done = subprocess.run([*words, early], env=site.env, capture_output=True, text=True)
+        assert done.returncode == 2 and "room for both" in done.stderr, done

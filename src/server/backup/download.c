@@ -57,9 +57,22 @@ static Status rewrap(Download *download, WrappedKey *wrapped) {
     return status;
 }
 
+/* 0: it has none. */
+static uint64_t newest_checkpoint(const Manifest *manifest) {
+    uint64_t newest = 0, generation;
+
+    for (size_t i = 0; i < manifest->files.len; i++)
+        if (path_number_of(manifest->files.at[i].path, "checkpoint.", "", &generation) &&
+            generation > newest)
+            newest = generation;
+    return newest;
+}
+
 /* A plain backup has the file BACKUP, and a SUPER that calls no block durable. */
 static Status mark_as_backup(Download *download, const Manifest *manifest, const char *folder) {
-    BackupMark mark = {.time_ns = manifest->name.time_ns, .last_block = manifest->last_block};
+    BackupMark mark = {.time_ns = manifest->name.time_ns,
+                       .last_block = manifest->last_block,
+                       .checkpoint = newest_checkpoint(manifest)};
     Super super;
     Status status = super_read(folder, &super, &(bool){0});
     if (status != OK) {
@@ -68,11 +81,8 @@ static Status mark_as_backup(Download *download, const Manifest *manifest, const
     }
     for (size_t i = 0; i < manifest->files.len; i++) {
         const ManifestFile *file = &manifest->files.at[i];
-        uint64_t generation;
         if (manifest_file_segment(file))
             vec_push(&mark.segments, ((MarkedSegment){manifest_file_segment(file), file->bytes}));
-        else if (path_number_of(file->path, "checkpoint.", "", &generation))
-            mark.checkpoint = generation;
     }
     super.durable = super.durable_end = 0;
     status = rewrap(download, &super.key);
@@ -106,16 +116,36 @@ static Status restore_to(Download *download, const char *folder, RestorePoint po
     return backup_restore(folder, download->dir, &point, &download->report);
 }
 
-/* previous has what the store has recycled since, and an older checkpoint. It may be empty. */
+/* Adds what the store has recycled since that backup, and its older checkpoints. If they do not
+ * fit, the latest point does without them. */
+static Status add_previous(Download *download, const Manifest *manifest, const Manifest *previous,
+                           const char *folder) {
+    const Status status = fetch_files(&download->fetch, previous, manifest);
+
+    if (status != ERR_FULL || download->fetch.has_target_failed)
+        return status;
+    if (download->choice.is_latest)
+        return fetch(download, manifest, folder);
+    download->report.why = "that time lies between two backups, and needs room for both. Use a "
+                           "larger volume, or the time of a backup from `holdwater backup --list`";
+    return status;
+}
+
+/* previous may be empty. */
 static Status restore_to_time(Download *download, const Manifest *manifest,
                               const Manifest *previous, const char *folder) {
     RestorePoint point = {.has_time = true, .time_ns = download->choice.time_ns};
-    Status status = OK;
-    if (manifest->parent == previous->name.number) {
-        point.early_block = previous->end_ns <= point.time_ns ? previous->last_block : 0;
-        if (manifest->name.time_ns > point.time_ns)
-            status = fetch_files(&download->fetch, previous, manifest);
+    const bool continues = manifest->parent == previous->name.number;
+
+    if (continues && previous->end_ns <= point.time_ns) {
+        point.early_block = previous->last_block;
+        point.early_checkpoint = newest_checkpoint(previous);
     }
+    Status status = restore_to(download, folder, point);
+    if (status != ERR_RANGE || !continues || manifest->name.time_ns <= point.time_ns)
+        return status;
+    download->report = (RestoreReport){0};
+    status = add_previous(download, manifest, previous, folder);
     return status == OK ? restore_to(download, folder, point) : status;
 }
 

@@ -67,10 +67,11 @@ typedef struct RestorePoint {
     Slice key;      /* of the store, when it was encrypted: needed for a point in time or a block */
     bool needs_key; /* also for the newest state */
     uint64_t early_block; /* the blocks up to it were written before time_ns, whatever they say */
-    int64_t cluster_ns;   /* the point that a member tells the others, without has_time */
+    uint64_t early_checkpoint; /* and so were the checkpoints up to this one */
+    int64_t cluster_ns;        /* the point that a member tells the others, without has_time */
     bool is_latest; /* nobody chose the time: it is the last that the cluster's backups reach */
-    /* The target is a temporary folder in dir, and loses its segments. The caller sets and clears
-     * the file RESTORING. */
+    /* The target is a temporary folder in dir, and loses its segments and index files. The caller
+     * sets and clears the file RESTORING. */
     bool is_download;
     /* The download lacks chunks of these segments. Their missing blocks are damage, and no gap. */
     const uint64_t *damaged_segments;

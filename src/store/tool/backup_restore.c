@@ -55,9 +55,10 @@ typedef struct Restoring {
     uint64_t checkpoint;
     LogPosition floor;
     uint64_t epoch;
-    CipherHead cipher_head;         /* of the segment of the cut, when it is encrypted */
-    int64_t cut_ns, transaction_ns; /* of the first entry, the first transaction left out */
-    bool has_cut_time, has_transaction;
+    CipherHead cipher_head;    /* of the segment of the cut, when it is encrypted */
+    int64_t cut_ns, latest_ns; /* of the first record that is left out, and of the latest */
+    bool has_cut_time;
+    bool needs_finished_checkpoint; /* see changes_state_without_index */
 } Restoring;
 
 /* The longest time that a checkpoint is taken to need. */
@@ -69,16 +70,25 @@ static Status fail(Restoring *restoring, Status status, const char *why) {
     return status;
 }
 
+/* No index tells whether a stream's saved state has such a record: a transaction is an entry of the
+ * catalog, and a replica moves messages by notes. Where one follows the cut closely, only a
+ * checkpoint that was finished before the cut will do. */
+static bool changes_state_without_index(const Record *record) {
+    return record->type == RECORD_TRANSACTION ||
+           (record_is_note(record) && record->type != RECORD_REPLICA &&
+            record->type != RECORD_OUTCOMES);
+}
+
 static void note_after(Restoring *restoring, const Record *record) {
     if (!restoring->has_cut_time)
         restoring->cut_ns = record->time_ns;
     restoring->has_cut_time = true;
-    if (record->type == RECORD_TRANSACTION && !restoring->has_transaction) {
-        restoring->has_transaction = true;
-        restoring->transaction_ns = record->time_ns;
-    }
-    bool is_note = record->index == 0; /* of a replica: a vote, a moved record */
-    if (!is_note && !map64_get(&restoring->after, record->group))
+    if (record->time_ns > restoring->latest_ns)
+        restoring->latest_ns = record->time_ns;
+    if (changes_state_without_index(record) &&
+        restoring->latest_ns - restoring->cut_ns < CHECKPOINT_NS_MAX)
+        restoring->needs_finished_checkpoint = true;
+    if (!record_is_note(record) && !map64_get(&restoring->after, record->group))
         map64_put(&restoring->after, record->group, (void *)(uintptr_t)record->index);
 }
 
@@ -243,14 +253,6 @@ static bool reaches(const Restoring *restoring, LogPosition floor) {
             start == log_position_of(log_position_segment(floor) + 1, 0));
 }
 
-/* A transaction is an entry of the catalog, and no index of a stream tells whether the stream's
- * state has it. Where one follows the cut closely, only a checkpoint that was finished before the
- * cut will do: one before another one that began before it. */
-static bool must_be_finished(const Restoring *restoring) {
-    return restoring->has_transaction &&
-           restoring->transaction_ns - restoring->cut_ns < CHECKPOINT_NS_MAX;
-}
-
 /* A run that did not finish has copied the checkpoint, and not all of its log. */
 static bool is_ahead_of_log(const Restoring *restoring, uint64_t generation, LogPosition floor) {
     const StoreScan *scan = &restoring->scan;
@@ -262,7 +264,7 @@ static bool is_ahead_of_log(const Restoring *restoring, uint64_t generation, Log
 static Status choose_checkpoint(Restoring *restoring) {
     const StoreScan *scan = &restoring->scan;
     LogPosition cut = log_position_of(restoring->cut.segment, restoring->cut.offset);
-    bool is_finished = !must_be_finished(restoring);
+    bool is_finished = !restoring->needs_finished_checkpoint;
     for (size_t i = scan->checkpoints.len; i-- > 0;) {
         Suits suits = {restoring, true};
         LogPosition floor = 0;
@@ -270,8 +272,9 @@ static Status choose_checkpoint(Restoring *restoring) {
         if (checkpoint_read(scan->dir, scan->checkpoints.at[i], scan->cipher,
                             is_cut ? on_state : NULL, &suits, &floor) != OK)
             continue;
-        bool was_finished = is_finished;
-        is_finished |= floor <= cut;
+        bool was_finished =
+            is_finished || scan->checkpoints.at[i] <= restoring->point->early_checkpoint;
+        is_finished |= floor <= cut;              /* the older ones were, before this one began */
         bool began_later = is_cut && floor > cut; /* it may hold notes, which have no index */
         if (!suits.is_good || !was_finished || began_later ||
             is_ahead_of_log(restoring, scan->checkpoints.at[i], floor))
@@ -405,7 +408,10 @@ static Status copy_segment(Restoring *restoring, const char *log, uint64_t numbe
     const Cut *cut = &restoring->cut;
     Buf last = {0};
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
+    CLEANUP(path_free) char *from = store_scan_path(&restoring->scan, number);
     Status status = store_scan_read(&restoring->scan, number);
+    if (status == OK && restoring->point->is_download) /* the copy needs its room */
+        status = disk_remove(from);
     if (status != OK)
         return status;
     Slice bytes = slice_from(restoring->scan.bytes, restoring->scan.bytes_len);
@@ -449,6 +455,20 @@ static Status copy_log(Restoring *restoring) {
                      ? move_segment(restoring, log, scan->segments.at[i])
                      : copy_segment(restoring, log, scan->segments.at[i]);
     return status == OK ? disk_sync_dir(log) : status;
+}
+
+static Status take_index_files(const Restoring *restoring) {
+    CLEANUP(path_free) char *from = path_join(restoring->scan.dir, "idx");
+    CLEANUP(path_free) char *to = path_join(restoring->dir, "idx");
+    uint64_t bytes = 0;
+    Status status = needed_positions_copy(restoring->scan.dir, restoring->dir, &bytes);
+
+    if (status != OK)
+        return status;
+    if (!restoring->point->is_download)
+        return store_scan_copy_folder(&restoring->scan, "idx", restoring->dir, &bytes);
+    status = disk_rename(from, to);
+    return status == OK ? disk_sync_dir(to) : status;
 }
 
 static Status copy_checkpoint(Restoring *restoring) {
@@ -586,11 +606,8 @@ static Status run(Restoring *restoring) {
         status = restore_mark_set(restoring->dir);
     if (status == OK)
         status = copy_log(restoring);
-    uint64_t bytes = 0;
     if (status == OK && restoring->checkpoint)
-        status = store_scan_copy_folder(&restoring->scan, "idx", restoring->dir, &bytes);
-    if (status == OK && restoring->checkpoint)
-        status = needed_positions_copy(restoring->scan.dir, restoring->dir, &bytes);
+        status = take_index_files(restoring);
     if (status == OK)
         status = write_positions(restoring->dir);
     if (status == OK)

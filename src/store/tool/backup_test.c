@@ -98,9 +98,9 @@ static void put(int64_t time_ns, Slice payload) {
 }
 
 /* A replica's vote or the like, in a block of its own. It has no index. */
-static void put_note(int64_t time_ns) {
+static void put_note(RecordType type, int64_t time_ns) {
     WriteBatch *batch = mem_zalloc(sizeof *batch);
-    const Record record = {.type = RECORD_REPLICA, .group = 1, .time_ns = time_ns};
+    const Record record = {.type = type, .group = 1, .time_ns = time_ns};
     batch->home = rig.all[0];
     batch->len = record_bytes(&record);
     batch->bytes = shared_new(batch->len);
@@ -486,11 +486,24 @@ static void a_members_store_is_cut_before_a_note(void **state) {
     (void)state;
     put(1000, LIT("a"));
     put_checkpoint(1);
-    put_note(2000);
+    put_note(RECORD_REPLICA, 2000);
     put_checkpoint(2);
     put(3000, LIT("b"));
     (void)back_up();
     restore_at(2500, 3, 2);
+    restore_at(1500, 2, 1);
+}
+
+/* The second checkpoint begins before the cut, and saves the stream after the cleaner has moved one
+ * of its messages behind the cut. */
+static void a_checkpoint_that_may_know_a_later_move_is_not_taken(void **state) {
+    (void)state;
+    put(1000, LIT("a"));
+    put_checkpoint(1);
+    put_checkpoint(2);
+    put_note(RECORD_REPLICA, 2000);
+    put_note(RECORD_MOVED, 0);
+    (void)back_up();
     restore_at(1500, 2, 1);
 }
 
@@ -751,6 +764,7 @@ int main(void) {
         TEST(a_target_without_a_readable_super_is_not_restored),
         TEST(a_store_that_was_set_back_is_refused_by_its_target_for_good),
         TEST(a_members_store_is_cut_before_a_note),
+        TEST(a_checkpoint_that_may_know_a_later_move_is_not_taken),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),
         TEST(an_index_file_that_is_being_written_is_left_out),
