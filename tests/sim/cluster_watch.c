@@ -307,6 +307,21 @@ static void tell_replicas(void) {
             }
 }
 
+/* A disk counts as slow for some time after its fault, and gets no read replica meanwhile. */
+static bool awaits_slow_disk(void) {
+    bool is_any_slow = false;
+
+    for (unsigned n = 0; n < world.count; n++)
+        is_any_slow |= world.servers[n].all[0]->journal->has_slow_disk;
+    for (unsigned i = 0; is_any_slow && i < ledger.book_count; i++) {
+        const Book *book = &ledger.books[i];
+        const unsigned leader = watch_leader_of(book);
+        if (leader != NOBODY && !regions_has_read_replicas(book, replica_on(leader, book)))
+            return true;
+    }
+    return false;
+}
+
 void watch_until_settled(uint64_t ms_max) {
     enum { LOOKS = 6 }; /* in a row: what was under way has come, acks are overdue */
     if (world.has_damage && world.has_dropped_block) /* it may wait for a store that is gone */
@@ -314,7 +329,7 @@ void watch_until_settled(uint64_t ms_max) {
     const uint64_t start_ms = world.now_ms;
     for (unsigned looks = 0; looks < LOOKS;) {
         world_run(LOOK_MS);
-        if (ms_max < SPREAD_MS && regions_is_restore_spreading_far())
+        if (ms_max < SPREAD_MS && (regions_is_restore_spreading_far() || awaits_slow_disk()))
             ms_max = SPREAD_MS;
         const char *name = "the catalog", *trouble = trouble_of_catalog();
         for (unsigned i = 0; i < ledger.book_count && !trouble; i++) {
