@@ -1,24 +1,20 @@
 """Stored keys as logins: their ports, their end, outages, and the clients of each language."""
 
 import contextlib
-import os
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 from failover_tests import fail_over, until_unreachable
+from key_application import ROOT, WITHOUT_QUORUM, run_application
 from mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
 from regions import SuperCluster
 from rig import ask, healthy_cluster, store
 from run import test
-from server import HANG_S, until
+from server import until
 from stored_key_tests import SYSTEM, with_s3
 from stored_keys import add_s3_port, assert_keys, assert_logins, credentials, key, log_in, run_key, try_login, until_level, verdict
 from web_wire import WebWire, web_port
 
-ROOT = Path(__file__).resolve().parents[2]
-WITHOUT_QUORUM = "max_file: 1GB, keys_without_quorum: true"
 REVOKED, EXPIRED = "-ERR 'User Authentication Revoked'", "-ERR 'User Authentication Expired'"
 
 
@@ -189,32 +185,6 @@ def a_key_logs_in_by_websocket_and_mqtt(context):
             assert browser.until_closed()[-1] == REVOKED
 
 
-def run_application(context, application):
-    """application(run, role) creates its buckets and uses them: first as the writer, then as a reader."""
-    with healthy_cluster(context.binary, room=WITHOUT_QUORUM + ", min_replicas: 3") as cluster, tempfile.TemporaryDirectory() as folder:
-        n1, n2, n3 = cluster
-        until_level(n1, 11)
-        with n1.wire() as admin:
-            ask(admin, "STREAM.CREATE.ORDERS", {"name": "ORDERS", "subjects": ["orders.>"]})
-        Path(folder, "node_modules").symlink_to(ROOT / "examples/javascript/node_modules")
-        Path(folder, "cat").write_bytes(bytes(3 << 20))
-        for member, role, access, more in ((n2, "writer", "rw", "--pub orders.>"), (n3, "reader", "r", "")):
-            printed = run_key(n1, f"create {role} --kv flags:{access} --bucket photos:{access} --stream ORDERS:{access} {more}").stdout
-            env = os.environ | dict(line.split("=") for line in printed.split()) | {"NATS_URL": member.url, "XDG_CONFIG_HOME": folder}
-
-            def run(*words, env=env, cwd=folder):
-                done = subprocess.run(words, env=env, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S)
-                assert done.returncode == 0, done
-                return done.stdout
-
-            application(run, role)
-            with n1.wire() as admin:
-                info = ask(admin, f"CONSUMER.INFO.ORDERS.{role}", wanted=lambda info: info.get("num_ack_pending") == 0)
-                assert info["ack_floor"]["stream_seq"] == 1
-                assert info["config"]["metadata"].get("holdwater.key") == (role if role == "reader" else None)
-        assert [line for member in cluster for line in member.log_text().splitlines() if "Violation" in line] == []
-
-
 PROGRAMS = Path(__file__).with_name("watchers") / "with_key"
 
 
@@ -231,12 +201,6 @@ def the_javascript_client_works_with_a_key(context):
 @test(only_ours=True)
 def the_python_client_works_with_a_key(context):
     run_application(context, lambda run, role: run(sys.executable, PROGRAMS / "app.py", role))
-
-
-@test(only_ours=True)
-def the_java_client_works_with_a_key(context):
-    java = ("java", "-ea", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", ROOT / ".deps/*")
-    run_application(context, lambda run, role: run(*java, PROGRAMS / "App.java", role))
 
 
 @test(only_ours=True)

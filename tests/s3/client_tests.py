@@ -5,6 +5,7 @@ from pathlib import Path
 
 from deployments import PASSWORD, USER
 from full_tests import until_level_11
+from key_application import run_application
 from lifecycle_tests import PAST, keys, put_rules, rule
 from programs import ROOT, Programs
 from run import test
@@ -13,13 +14,19 @@ from version_tests import ONE, history, plain_bucket, put, set_versioning, versi
 from write_tests import read, until_chunks
 
 JNATS = ROOT / ".deps/jnats-2.26.0.jar"
+JAVA = "java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", JNATS
+SOURCES = Path(__file__).with_name("java")
 # Each has a + or a / in base64. The last has a third spelling, in Latin-1.
 REPORT, ASKED, OLD, RENAMED, THREE_FORMS = "tmp/отчёт.pdf", "ab?", "ab>", "ab~", "é?"
 
 
 def java(programs, *steps):
-    source = Path(__file__).with_name("java") / "Objects.java"
-    return programs.run("java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", JNATS, source, *steps)
+    return programs.run(*JAVA, SOURCES / "Objects.java", *steps)
+
+
+@test(servers=(3,))
+def the_Java_client_works_with_a_key(context):
+    run_application(context, lambda run, role: run(*JAVA, "-ea", SOURCES / "App.java", role))
 
 
 @test(servers=(3,))
