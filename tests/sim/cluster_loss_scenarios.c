@@ -413,6 +413,19 @@ static void replica_starts_with_a_message_beyond_repair(void) {
     cluster_finish();
 }
 
+/* The second start has a whole index again, in which the message has no subject. */
+static void replica_restarts_with_a_message_beyond_repair(void) {
+    world.is_never_cleaned = true;
+    begin_with_rot_in_a_message_and_its_index_file(flip_if_index_file);
+    fault_isolate(b);
+    server_start(b);
+    checkpoint(b);
+    restart(b, (ServerEnd)pick(3));
+    if (!journal_is_damaged(&server_stream(b, book->name)->group))
+        seed_fail("the replica takes part with a message that it cannot repair");
+    cluster_finish();
+}
+
 static void message_rots_with_its_index_file(void) {
     begin_with_rot_in_a_message_and_its_index_file(rot_if_index_file);
     fault_back_up(b);
@@ -695,6 +708,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(store_forgets_before_its_witness_file),
     SCENARIO(healed_store_restarts_at_once),
     SCENARIO(replica_starts_with_a_message_beyond_repair),
+    SCENARIO(replica_restarts_with_a_message_beyond_repair),
     SCENARIO(message_rots_with_its_index_file),
     SCENARIO(index_file_rots_and_nobody_leads),
     SCENARIO(index_file_rots_after_a_move),

@@ -582,7 +582,6 @@ static void on_leader(JournalGroup *group) {
 
 static void on_placed(JournalGroup *group) {
     stream_settle_places((Stream *)group);
-    stream_repair_after_recovery((Stream *)group);
 }
 
 static void describe(const JournalGroup *group, Buf *out) {

@@ -30,6 +30,7 @@
 #include "jetstream/object/version/expiry_pass.h"
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/damage.h"
+#include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
@@ -105,6 +106,15 @@ static void mark_lost(const Recovery *recovery) {
         for (size_t at = 0; map64_next(&all[i]->jetstream->streams, &at, &group, &stream);)
             if (!((Stream *)stream)->group.is_memory)
                 damage_mark_lost(stream, recovery->lost.at, recovery->lost.len);
+}
+
+/* Also those whose index is whole: an earlier start may have rebuilt it without some messages. */
+static void check_replicas(Worker **all) {
+    uint64_t group;
+    void *stream;
+    for (unsigned i = 0; i < all[0]->count; i++)
+        for (size_t at = 0; map64_next(&all[i]->jetstream->streams, &at, &group, &stream);)
+            stream_repair_after_recovery(stream);
 }
 
 static void log_lost_index_file(const Stream *stream) {
@@ -213,6 +223,8 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalR
     callbacks->cookie = &recovery;
     status = journal_store_recover(store, callbacks);
     callbacks->cookie = NULL;
+    if (status == OK)
+        check_replicas(all);
     if (status == OK)
         status = read_jump_file(options, all);
     if (status == OK)

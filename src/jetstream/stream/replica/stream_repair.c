@@ -186,15 +186,18 @@ Status stream_repair_check(Stream *stream) {
 
 void stream_repair_after_recovery(Stream *stream) {
     MsgScan scan;
-    uint64_t seq;
-    if (!stream->state.damaged || !stream->group.replica || journal_is_damaged(&stream->group))
+    uint64_t seq, left = stream->state.damaged;
+    if (!left || !stream->group.replica || journal_is_damaged(&stream->group) ||
+        !stream_repair_may_refill(stream))
         return;
     msg_scan_up(&scan, stream->index, 0);
-    for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;)
+    for (const MsgSlot *slot; left && (slot = msg_scan_next_up(&scan, &seq)) != NULL;) {
         if (is_beyond_repair(slot)) {
             stream_repair_all(stream, beyond_repair);
             return;
         }
+        left -= (slot->size & MSG_DAMAGED) != 0;
+    }
 }
 
 static void scan_some(StreamRepair *repair) {
