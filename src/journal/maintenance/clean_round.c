@@ -97,6 +97,7 @@ CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
                     .room_min = order->uses_reserve ? 0 : store_space_budget(store->space).move,
                     .entry_bytes = entry_bytes_max(store),
                     .done = on_moved};
+    task_init(&round->task, run_some);
     timer_init(&round->timer, on_timer);
     round->move.piece_bytes = usual_piece_bytes(store, &round->move);
     round->move.head = log_head(store->log);
@@ -109,6 +110,7 @@ void clean_round_free(CleanRound *round) {
         return;
     if (timer_is_set(&round->timer))
         timer_cancel(round->store->all[round->worker], &round->timer);
+    task_cancel(&round->task);
     vec_done(&round->groups);
     mem_free(round);
 }
@@ -133,7 +135,6 @@ static void on_asked(Worker *here, Mail *mail) {
             vec_push(&round->groups, group);
     }
     journal->round = round;
-    task_init(&round->task, run_some);
     worker_run_next_turn(here, &round->task);
 }
 
