@@ -142,13 +142,24 @@ def damage_beyond_parity_stops_only_its_stream_until_the_next_start(context):
                 assert "503" in str(reply.headers)
                 return
 
+    def is_offline():
+        """Keeps requests in flight: those that meet the stop get an answer too."""
+        inbox = wire.new_inbox()
+        wire.send(f"PUB $JS.API.STREAM.INFO.S {inbox} 0\r\n\r\n" * 20)
+        for left in range(1000, 0, -1):
+            reply = wire.take(lambda op: getattr(op, "subject", None) == inbox)
+            assert reply, "a request got no answer"
+            if left > 20:
+                wire.pub("$JS.API.STREAM.INFO.S", b"", inbox)
+        return b"corrupt beyond its parity" in reply.data
+
     with Server(context.binary, jetstream=LAZY, monitor=True) as server:
         path = fill(server)
         for harm in get_until_refused, lambda: os.truncate(path, 4096):
             with Wire(server.port) as wire:
                 os.truncate(parity_of(path), 4096)
                 harm()
-                until(lambda: "corrupt beyond its parity" in str(wire.api("STREAM.INFO.S")), "offline")
+                until(is_offline, "offline")
                 wire.api("STREAM.CREATE.OTHER", {"name": "OTHER"})
                 assert "error" not in json.loads(wire.request("OTHER", "x").data)
             assert "restart this server" in health_error(server)

@@ -57,10 +57,12 @@ void stream_end_hold(Stream *stream) {
 void stream_end_call(ApiCall *call, WaitEnd end) {
     if (end == WAIT_GONE)
         api_on_stream_gone(call);
-    else if (call->endpoint->flags & API_READS && call->js->api) /* else the server stops */
-        api_on_lead_lost(call, &(Record){0});
-    else
+    else if (!(call->endpoint->flags & API_READS) || !call->js->api) /* the server stops */
         api_drop(call);
+    else if (call->js->retry_unwritten)
+        api_on_lead_lost(call, &(Record){0});
+    else /* a single server has no lead to lose */
+        api_reply_error(call, api_error(JSStreamOfflineErr));
 }
 
 static void on_call_settled(Wait *wait, WaitEnd end) {
