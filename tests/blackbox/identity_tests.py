@@ -168,7 +168,10 @@ def a_web_server_with_accounts_shows_a_certificate(context):
         trust = 'resolver_tls { ca_file: "%s", pinned_certs: ["%s"] }\n'
         with Server(context.binary, conf=web.conf + trust % (certs["ca.pem"], pinned), jetstream=False):
             asked = len(web.asked)
-        for more, why in (("", "certificate problem"), (trust % (certs["ca.pem"], "0" * 64), "certificate not pinned")):
+        # A sanitized server can take longer to read the system's authorities than a fetch may last.
+        other = Certs(folder, "other")["other.pem"]
+        unknown = f'resolver_tls {{ ca_file: "{other}" }}\n' if context.tolerant else ""
+        for more, why in ((unknown, "certificate problem"), (trust % (certs["ca.pem"], "0" * 64), "certificate not pinned")):
             stranger = Server(context.binary, conf=web.conf + more, jetstream=False)
             try:
                 stranger.start()
