@@ -173,11 +173,23 @@ static bool is_archiving(unsigned n) {
     return atomic_count_get(&world.servers[n].store->retired_groups) > 0;
 }
 
-/* A meets the others. It may crash while it archives, or fail to write for a while. */
-static void must_archive(void) {
+static void meet_the_others(void) {
     damage_note_loss(a); /* it differs from the others now */
     watch_forget();
     fault_heal_all();
+}
+
+static void must_have_archive(void) {
+    if (!find_file(a, "backup.json") || is_archiving(a))
+        seed_fail("n%u has no archive", a);
+    unsigned count = count_archived(find_file(a, "stream.arc.s2"));
+    if (count != stored)
+        seed_fail("the archive has %u of %u messages", count, stored);
+}
+
+/* A may crash while it archives, or fail to write for a while. */
+static void must_archive(void) {
+    meet_the_others();
     for (uint64_t until_ms = world.now_ms + 3 * SETTLE_MS; !is_archiving(a); world_step(1))
         if (world.now_ms > until_ms)
             seed_fail("n%u does not archive its replica", a);
@@ -196,20 +208,15 @@ static void must_archive(void) {
     machine_enter(a);
     disk_sim_freeze(NULL);
     world_run(2 * SETTLE_MS);
-    if (!find_file(a, "backup.json") || is_archiving(a))
-        seed_fail("n%u has no archive", a);
+    must_have_archive();
     if (!world.has_reported_archive && !crashes)
         seed_fail("n%u does not report its archive", a);
-    unsigned count = count_archived(find_file(a, "stream.arc.s2"));
-    if (count != stored)
-        seed_fail("the archive has %u of %u messages", count, stored);
     finish_with_t();
 }
 
 /* B loses writes that only A has too, and A is away for longer than B waits. After a restart A does
  * not know that its last entries were committed. */
-void cluster_run_majority_failure(void) {
-    const bool is_rollback = pick(2);
+static void lose_writes_behind_a(bool is_rollback) {
     world.checkpoint_bytes = is_rollback && pick(2)
                                  ? CHECKPOINT_BYTES_MIN /* A may need a snapshot */
                                  : UINT64_C(1) << 30;
@@ -237,7 +244,24 @@ void cluster_run_majority_failure(void) {
         restart(b, (ServerEnd)pick(3));
         world_run(SETTLE_MS);
     }
+}
+
+void cluster_run_majority_failure(void) {
+    lose_writes_behind_a(pick(2));
     must_archive();
+}
+
+/* B repairs its catalog before T has a leader again. From then on its log looks whole to A. */
+static void last_copy_restarts_before_it_meets_a_leader(void) {
+    lose_writes_behind_a(true);
+    meet_the_others();
+    for (unsigned restarts = 1 + pick(2); restarts > 0; restarts--) {
+        world_run(pick(2 * FAILOVER_MS));
+        restart(a, (ServerEnd)pick(3));
+    }
+    world_run(3 * SETTLE_MS);
+    must_have_archive();
+    finish_with_t();
 }
 
 static void given_up_store_returns(void) {
@@ -350,6 +374,7 @@ const ClusterScenario cluster_last_copy_scenarios[] = {
     SCENARIO(unsynced_server_loses_power_beside_a_late_one),
     SCENARIO(unsynced_server_restarts_without_loss),
     {"majority_fails", cluster_run_majority_failure},
+    SCENARIO(last_copy_restarts_before_it_meets_a_leader),
     SCENARIO(given_up_store_returns),
     SCENARIO(deleted_stream_takes_writes),
     SCENARIO(stale_copy_takes_writes),

@@ -14,7 +14,7 @@
  *   of the receiver:  asker, hint: run and last block, as the sender remembers them | is_rejected:
  *                     the sender has not heard from it yet, and wants an answer | commit_term: 1 if
  *                     the sender has voted without hearing from it | index_term: 1 if it has
- *                     given up a dropped block without it */
+ *                     gone on without it, and without a block that was dropped or rolled back */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/raft/witness_private.h"
@@ -200,6 +200,9 @@ static bool remember(Journal *journal, const ConsensusMessage *message) {
     follow_run(witness, peer, message);
     if (is_first && peer->last.heard_in && witness->previous_run)
         peer->was_missed |= peer->last.heard_in != witness->previous_run;
+    /* The peer sees the loss itself only until this store has recovered from it. */
+    if (is_first && peer->was_missed && atomic_count_observe(&witness->is_accused))
+        peer->warning_ms = DROPPED_BLOCK_WAIT_MS;
     peer->contact = message->term ? PEER_RECOVERING : PEER_READY;
     peer->has_answered |= !message->is_rejected;
     peer->last.heard_in = witness->run;

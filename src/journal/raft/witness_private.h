@@ -15,7 +15,7 @@ typedef enum PeerContact {
 
 typedef struct KnownPeer {
     PeerBlock last;
-    /* For so much more time in contact, it is told that a dropped block was given up without it. */
+    /* For so much more time in contact, it is told that a lost block was given up without it. */
     unsigned warning_ms;
     /* In this run. */
     PeerContact contact;

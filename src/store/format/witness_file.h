@@ -47,7 +47,7 @@ typedef struct WitnessFile {
     OwnRuns runs;           /* the oldest first */
     PeerBlocks peers;
     bool has_dropped_block; /* at a start, and not all replicas have caught up since */
-    uint64_t peers_to_warn; /* were absent when such a block was given up: bit (server % 64) */
+    uint64_t peers_to_warn; /* were absent when a lost block was given up: bit (server % 64) */
 } WitnessFile;
 
 /* Appends to out the peers in bytes, which take each_bytes. False: bytes are left over. */
