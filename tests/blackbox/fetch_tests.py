@@ -3,7 +3,9 @@
 import base64
 import contextlib
 import http.server
+import json
 import pathlib
+import signal
 import socket
 import ssl
 import subprocess
@@ -12,11 +14,12 @@ import tempfile
 import threading
 
 from certificate_tests import admits, authority
-from identity import Key, enter
+from identity import Key
 from identity_tests import comes_in
 from responder import Responder
 from run import Skip, test
 from server import HANG_S, Server, free_port
+from wire import Wire
 
 
 @contextlib.contextmanager
@@ -143,18 +146,25 @@ def a_resolver_reaches_an_ipv6_address(context):
 
 @test(heavy=True)
 def a_resolver_fetches_many_accounts_at_a_time(context):
-    accounts, together = Accounts(context), threading.Barrier(30)
-
-    def respond(request):
-        if request.path != "/":
-            together.wait(HANG_S)
-        return accounts.respond(request)
-
-    tokens = [Key("A").user(accounts.user) for _ in range(together.parties)]
-    with web_server(respond) as port, accounts.server(f"http://127.0.0.1:{port}/") as server:
-        for wire in [enter(server.port, accounts.user, token) for token in tokens]:
-            with wire:
-                wire.flush()
+    """A fetch ends after 2 s. So the server finds all logins at once, and the answers are ready."""
+    accounts, keys = Accounts(context), [Key("A") for _ in range(30)]
+    pages = {f"/{key.public}".encode(): accounts.operator.account(key).encode() for key in keys}
+    with contextlib.ExitStack() as stack:
+        port = free_port()
+        server = stack.enter_context(accounts.server(f"http://127.0.0.1:{port}/", f"authorization {{ timeout: {HANG_S} }}"))
+        web = stack.enter_context(socket.create_server(("127.0.0.1", port), backlog=len(keys)))
+        web.settimeout(HANG_S)
+        wires = [stack.enter_context(Wire(server.port, None)) for _ in keys]
+        server.signal(signal.SIGSTOP)
+        for wire, key in zip(wires, keys, strict=True):
+            login = {"verbose": False, "jwt": key.user(accounts.user), "sig": accounts.user.sign(wire.info["nonce"])}
+            wire.send(f"CONNECT {json.dumps(login)}\r\n")
+        server.signal(signal.SIGCONT)
+        for fetch in [stack.enter_context(web.accept()[0]) for _ in keys]:
+            page = pages[fetch.recv(4096).split()[1]]
+            fetch.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(page), page))
+        for wire in wires:
+            wire.flush()
 
 
 @test()
