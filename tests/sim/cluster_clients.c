@@ -504,13 +504,30 @@ Request *client_get(unsigned via, Book *book, unsigned key) {
     return get(via, book, key, "");
 }
 
-/* Of the replica that answers for that server; 0: there is none, or it knows no leader. */
-static uint64_t term_at(unsigned n, const Book *book) {
-    const Stream *stream = server_stream(regions_server_that_reads(n, book), book->name);
-    machine_enter(n);
+/* 0: there is no replica, or it knows no leader. */
+static uint64_t term_of(const Stream *stream, const Book *book) {
     return stream && ledger_book_of(stream) == book && journal_leader(&stream->group)
                ? journal_term(&stream->group)
                : 0;
+}
+
+/* Of the replica that answers for that server. */
+static uint64_t term_at(unsigned n, const Book *book) {
+    const Stream *stream = server_stream(n, book->name);
+    if (!stream)
+        stream = server_stream(regions_server_that_reads(n, book), book->name);
+    machine_enter(n);
+    return term_of(stream, book);
+}
+
+/* A server whose own replica is behind asks its region's read replica too. */
+static bool is_from_leaderless_read_replica(const Request *request, const Answer *answer) {
+    if (!strstr(answer->headers, "HW-No-Leader-Since"))
+        return false;
+    const Book *book = request->book;
+    const Stream *stream = server_stream(regions_server_that_reads(request->via, book), book->name);
+    machine_enter(request->via);
+    return term_of(stream, book) == 0;
 }
 
 /* A status names no stream, so any mirror may have sent it. */
@@ -530,7 +547,8 @@ static void on_plain_get(const Request *request, const Answer *answer) {
             return;
         judged.number = 0;
     }
-    if (!request->term || request->term != term_at(request->via, request->book))
+    if (!request->term || request->term != term_at(request->via, request->book) ||
+        is_from_leaderless_read_replica(request, answer))
         judged.number = 0;
     on_read(&judged, answer);
 }

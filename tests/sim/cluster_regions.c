@@ -199,7 +199,7 @@ unsigned regions_read_server(const Book *book, unsigned region) {
 }
 
 unsigned regions_server_that_reads(unsigned n, const Book *book) {
-    if (!is_used || !world.servers[n].is_up || server_stream(n, book->name))
+    if (!is_used || !world.servers[n].is_up)
         return n;
     JetStream *js = world.servers[n].all[0]->jetstream;
     const RemoteServer *server = read_route_server(

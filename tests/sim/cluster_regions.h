@@ -48,7 +48,7 @@ CatalogFacts regions_catalog_on(unsigned n);
 const char *regions_any_read_replicas(void);
 /* The server of that cluster with a read replica of book, or NOBODY. */
 unsigned regions_read_server(const Book *book, unsigned region);
-/* The server whose replica answers plain gets through n, as far as n knows. */
+/* The server whose read replica n asks if it cannot answer a plain get itself; else n. */
 unsigned regions_server_that_reads(unsigned n, const Book *book);
 /* Each other cluster that its leader's config names has one, and no further cluster has. */
 bool regions_has_read_replicas(const Book *book, const Stream *led);
