@@ -237,26 +237,31 @@ static Status shake_hands(TlsCodec *tls) {
 
 /* ---- records ---- */
 
+static Status end_of_input(TlsCodec *tls) {
+    switch (SSL_get_error(tls->ssl, 0)) {
+    case SSL_ERROR_WANT_READ:
+        return OK;
+    case SSL_ERROR_ZERO_RETURN:
+        return ERR_CLOSED;
+    default:
+        return fail(tls);
+    }
+}
+
+/* Reads also without input, so that it reports the peer's close again. */
 static Status read_records(TlsCodec *tls, Buf *plain) {
     /* What came, and the beginning of a record that came before. */
     (void)buf_reserve(plain, tls->in.len + RECORD_BYTES);
-    for (;;) {
+    if (ERR_peek_error()) /* SSL_get_error needs an empty queue; clearing is slow even then */
+        ERR_clear_error();
+    do {
         size_t len;
         (void)buf_reserve(plain, 1);
-        ERR_clear_error();
-        if (SSL_read_ex(tls->ssl, plain->ptr + plain->len, plain->cap - plain->len, &len) == 1) {
-            plain->len += len;
-            continue;
-        }
-        switch (SSL_get_error(tls->ssl, 0)) {
-        case SSL_ERROR_WANT_READ:
-            return OK;
-        case SSL_ERROR_ZERO_RETURN:
-            return ERR_CLOSED;
-        default:
-            return fail(tls);
-        }
-    }
+        if (SSL_read_ex(tls->ssl, plain->ptr + plain->len, plain->cap - plain->len, &len) != 1)
+            return end_of_input(tls);
+        plain->len += len;
+    } while (tls->in.len || SSL_has_pending(tls->ssl));
+    return OK;
 }
 
 void tls_codec_give_up(ConnCodec *codec) {
@@ -315,7 +320,6 @@ static void encode(ConnCodec *codec, Slice plain, Buf *coded) {
     }
     (void)buf_reserve(coded, plain.len + (plain.len / RECORD_BYTES + 1) * RECORD_MORE_BYTES);
     tls->out = coded;
-    ERR_clear_error();
     if (plain.len && SSL_write_ex(tls->ssl, plain.ptr, plain.len, &written) != 1)
         ERR_clear_error(); /* it has ended: nobody would read it */
 }

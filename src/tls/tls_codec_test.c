@@ -2,6 +2,7 @@
 
 #include "tls/tls_rig.h"
 
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <string.h>
 
@@ -182,9 +183,20 @@ static void who_ends_says_so_and_what_is_cut_off_is_not_heard(void **state) {
     client->ops->end(client, &client->replies);
     assert_int_equal(carry(client, SIZE_MAX), ERR_CLOSED);
     assert_string_equal(buf_text(&heard[0]), "last words");
+    assert_int_equal(server->ops->decode(server, (Slice){0}, &heard[0]), ERR_CLOSED);
     say(server, "still heard"); /* one may close its side alone */
     server->ops->end(server, &server->replies);
     assert_int_equal(carry(server, SIZE_MAX), ERR_CLOSED);
+}
+
+static void an_error_that_another_caller_has_left_ends_nothing(void **state) {
+    (void)state;
+    begin(open_context, nameless_context, "here.example");
+    assert_int_equal(shake_hands(SIZE_MAX), OK);
+    ERR_raise(ERR_LIB_USER, ERR_R_INTERNAL_ERROR);
+    say(client, "hello");
+    assert_int_equal(carry(client, 1), OK);
+    assert_string_equal(buf_text(&heard[0]), "hello");
 }
 
 static void a_changed_byte_ends_it(void **state) {
@@ -494,6 +506,7 @@ int main(void) {
         TEST(computing_waits_for_its_turn),
         TEST(large_ones_go_in_full_records),
         TEST(who_ends_says_so_and_what_is_cut_off_is_not_heard),
+        TEST(an_error_that_another_caller_has_left_ends_nothing),
         TEST(a_changed_byte_ends_it),
         TEST(failures_say_why),
         TEST(a_wildcard_stands_for_a_whole_label_only),
