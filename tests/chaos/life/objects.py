@@ -81,8 +81,14 @@ class Objects(Application):
         return is_done
 
     def mend(self, keys):
-        for key in keys:
-            until(lambda: self.remove(self.nodes[0], key), lambda: f"the removal of {key}: {self.last_error}")
+        """The server refuses to delete a current version while the next older one is corrupt."""
+        left = list(keys)
+
+        def are_removed():
+            left[:] = [key for key in left if not self.remove(self.nodes[0], key)]
+            return not left
+
+        until(are_removed, lambda: f"the removal of {left}: {self.last_error}")
 
     def get(self, node, name, path):
         final = (200, 404, 500, None) if self.model.holes else (200, 404)
