@@ -5,6 +5,7 @@ from pathlib import Path
 
 from run import test
 from server import until
+from stored_keys import until_level
 
 
 def scale_down(servers):
@@ -42,6 +43,28 @@ def objects_behind_a_hole_in_the_log_are_intact(context):
         for number in range(4, len(values)):
             assert s3.get_object(Bucket="files", Key=str(number % 10))["Body"].read() == values[number], number
         s3.put_object(Bucket="files", Key="2", Body=b"again")
+
+
+@test()
+def a_corrupt_version_can_be_deleted_and_then_the_newer_one(context):
+    with context.start() as servers:
+        for member in servers:
+            until_level(member)
+        s3, owner = servers.client(), create_single(servers)
+        s3.put_bucket_versioning(Bucket="files", VersioningConfiguration={"Status": "Enabled"})
+        bodies = "first", "second", "third"
+        ids = [s3.put_object(Bucket="files", Key="k", Body=body, Metadata={"mark": f"of-the-{body}"})["VersionId"] for body in bodies]
+        owner.stop()
+        for path in Path(owner.dir).glob("**/log/*.log"):
+            path.write_bytes(path.read_bytes().replace(b"of-the-second", bytes(13)))
+        owner.start()
+        servers.until_ready()
+        s3 = servers.client()
+        assert [each["VersionId"] for each in s3.list_object_versions(Bucket="files")["Versions"]] == ids[::-1]
+        assert b"Delete that one first" in servers.request("DELETE", f"/files/k?versionId={ids[2]}").body
+        for version in ids[1:]:
+            s3.delete_object(Bucket="files", Key="k", VersionId=version)
+        assert s3.get_object(Bucket="files", Key="k")["Body"].read() == b"first"
 
 
 @test()
