@@ -86,6 +86,40 @@ static void unsynced_server_restarts_without_loss(void) {
     cluster_finish();
 }
 
+/* ---- rescues ---- */
+
+/* Of its last entry. */
+static uint64_t meta_term(unsigned n) {
+    const Replica *seat = catalog_group(world.servers[n].all[0]->jetstream->catalog)->replica;
+    return replica_tail_term(&seat->tail, replica_tail_last(&seat->tail));
+}
+
+/* Returns the server, 0 or 1, as soon as it has written a rescue. */
+static unsigned await_rescuer(unsigned via, const char *request) {
+    const uint64_t term = meta_term(via), until_ms = world.now_ms + SETTLE_MS;
+    (void)client_ask(via, NULL, "$JS.API.META.RESCUE", request);
+    for (; world.now_ms < until_ms; world_step(1))
+        for (unsigned n = 0; n < 2; n++)
+            if (world.servers[n].is_up && meta_term(n) > term)
+                return n;
+    seed_fail("the meta group is not rescued");
+}
+
+static void rescuer_dies_before_anybody_hears_of_it(void) {
+    begin(5);
+    for (unsigned n = 2; n < world.count; n++)
+        server_end(n, END_KILL);
+    world_run(ELECTIONS_MS);
+    const unsigned first = await_rescuer(0, "{\"quorum_needed\":2}");
+    const uint64_t first_term = meta_term(first);
+    fault_isolate(first);
+    world_run(RETRY_MS);
+    server_end(first, END_KILL);
+    world_run(ELECTIONS_MS);
+    if (meta_term(await_rescuer(1 - first, "{\"quorum_needed\":1}")) <= first_term)
+        seed_fail("two rescues have written entries of one term");
+}
+
 /* ---- archives. The ledger does not know the stream T, whose sequences are given twice ---- */
 
 static Book *blank; /* stands for T in the ledger, and stays empty */
@@ -373,6 +407,7 @@ const ClusterScenario cluster_last_copy_scenarios[] = {
     SCENARIO(store_outgrows_its_loss_and_restarts),
     SCENARIO(unsynced_server_loses_power_beside_a_late_one),
     SCENARIO(unsynced_server_restarts_without_loss),
+    SCENARIO(rescuer_dies_before_anybody_hears_of_it),
     {"majority_fails", cluster_run_majority_failure},
     SCENARIO(last_copy_restarts_before_it_meets_a_leader),
     SCENARIO(given_up_store_returns),

@@ -143,6 +143,9 @@ static void rescue(Catalog *catalog, bool is_requested) {
                                                 .time_ns = clock_wall_ns(),
                                                 .payload = slice_from(change, sizeof *change)};
     }
+    /* A server that is left out may have written a rescue of its own, which nobody has heard of.
+     * That one left fewer out, and its entries must not have the same term as these. */
+    forced.term += (uint64_t)RESCUE_TERM_GAP * forced.draft_count;
     if (journal_force_members(&catalog->group, &forced) != OK)
         return;
     catalog->seat.rescue_due_ns = 0;
