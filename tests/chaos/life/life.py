@@ -237,6 +237,8 @@ class Life:
         for node in self.running():
             with contextlib.suppress(OSError):
                 self.tell(self.usage(node))
+                with open(f"{node.dir}/jsz.json", "w") as file:
+                    json.dump(node.get("/jsz?streams=true&raft=true"), file)
         for node in self.site.hosts:
             node.kill()
         for node in self.site.hosts:
