@@ -16,6 +16,8 @@ enum {
     WORKING_SHARE = 64,
     LARGEST_SEGMENT_SHARE = 8,
     RETAINED_SHARE = 10,
+    /* For the messages in flight, for deletes and checkpoints, and for cleaning one segment. */
+    ALLOCATED_STEPS = 3,
     LAST_MAX = 256 * 1024,
     /* What several streams can have uncommitted without a window. */
     WINDOW_AHEAD = 256 * MIB,
@@ -29,6 +31,10 @@ static uint64_t most(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
+static uint64_t step_for(uint64_t capacity) {
+    return most(least(capacity / SMALL_STEPS, SMALL_STEP_MAX), least(capacity / STEPS, STEP_MAX));
+}
+
 /* A power of two, so that recycled segments still fit when the capacity changes a little. */
 static uint64_t segment_for(uint64_t step, uint64_t max) {
     uint64_t bytes = SEGMENT_MIN;
@@ -39,8 +45,7 @@ static uint64_t segment_for(uint64_t step, uint64_t max) {
 
 SpaceBudget space_budget(const SpaceFacts *facts) {
     const uint64_t capacity = facts->capacity;
-    const uint64_t step =
-        most(least(capacity / SMALL_STEPS, SMALL_STEP_MAX), least(capacity / STEPS, STEP_MAX));
+    const uint64_t step = step_for(capacity);
     const uint64_t working = capacity / WORKING_SHARE;
     const uint64_t cleaning =
         most(step, least(facts->largest_segment, capacity / LARGEST_SEGMENT_SHARE));
@@ -49,6 +54,8 @@ SpaceBudget space_budget(const SpaceFacts *facts) {
     budget.checkpoint_free = facts->checkpoint_bytes + step / 8;
     budget.merge_free = budget.checkpoint_free + step / 2;
     budget.spare_free = budget.merge_free + step + facts->merge_bytes;
+    /* Without free space, the capacity is little more than the log. */
+    budget.allocated = ALLOCATED_STEPS * least(step_for(facts->used), budget.segment);
 
     budget.last = least(least(step, budget.segment) / 4, LAST_MAX);
     budget.deletion = least(step, budget.segment) / 2;

@@ -9,6 +9,7 @@
 
 typedef struct SpaceFacts {
     uint64_t capacity;         /* the log's files and the free space */
+    uint64_t used;             /* of the log, without spare segments */
     uint64_t live;             /* of records in the log */
     uint64_t segment_max;      /* the option segment_bytes */
     uint64_t largest_segment;  /* in the log; it may stem from a larger volume or an old release */
@@ -23,7 +24,10 @@ typedef struct SpaceBudget {
     /* Free space on the volume. */
     uint64_t checkpoint_free; /* the log never takes it, so it is no part of the room */
     uint64_t merge_free;      /* a merge leaves it */
-    uint64_t spare_free;      /* below it the log keeps only one spare segment */
+    uint64_t spare_free;      /* below it the log keeps no more spare segments than it must */
+
+    /* Of spare segments: the room that is left if another program takes all free space. */
+    uint64_t allocated;
 
     /* Levels of room, in descending order. Purges, acks and Raft's votes pass at any level. */
     uint64_t tight;    /* below it cleaning runs without pauses */

@@ -69,11 +69,25 @@ static void a_volume_of_live_records_keeps_no_log_for_followers(void **state) {
     assert_int_equal(space_budget(&facts).retained, 0);
 }
 
+static void the_spares_suffice_for_deletes_and_cleaning_without_free_space(void **state) {
+    (void)state;
+    for (uint64_t used = 32 * MIB; used < 1000 * GIB; used += used / 7) {
+        SpaceFacts facts = {.capacity = 2 * used, .used = used, .segment_max = 64 * MIB};
+        const uint64_t allocated = space_budget(&facts).allocated;
+
+        facts.capacity = used + allocated;
+        const SpaceBudget full = space_budget(&facts);
+        assert_true(allocated > full.window + full.deletion + full.segment);
+        assert_true(allocated < used / 10);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_levels_follow_the_volume_its_segments_and_its_merges),
         cmocka_unit_test(every_volume_holds_the_default_limit_and_can_clean_a_segment),
         cmocka_unit_test(a_volume_of_live_records_keeps_no_log_for_followers),
+        cmocka_unit_test(the_spares_suffice_for_deletes_and_cleaning_without_free_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -62,6 +62,7 @@ static uint64_t open_claim(const StoreSpace *space) {
 SpaceBudget store_space_budget(const StoreSpace *space) {
     const Log *log = space->store->log;
     const SpaceFacts facts = {.capacity = log_capacity(log),
+                              .used = log_bytes_used(log),
                               .live = atomic_count_get(&space->live),
                               .segment_max = log_segment_bytes(log),
                               .largest_segment = atomic_count_get(&space->largest_segment),
@@ -154,6 +155,7 @@ void store_space_plan(StoreSpace *space) {
     log_set_limits(log, &(LogLimits){.segment_bytes = budget.segment,
                                      .free_min = budget.checkpoint_free,
                                      .free_for_spares = budget.spare_free,
+                                     .spare_bytes_min = budget.allocated,
                                      .tight_room = budget.tight});
     set_headroom(space,
                  log_room(log) >= budget.wanted ? UINT64_MAX : atomic_count_get(&space->headroom));

@@ -9,7 +9,7 @@ from replicated import call, create, lead
 from rig import ACCOUNTS, Cluster
 from run import Skip, test
 from server import until
-from volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, volume
+from volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, occupy, volume
 
 SIZE, VALUE = 96 * MIB, 100_000
 NO_LIMIT = "max_file_store: 10GB"
@@ -99,6 +99,42 @@ def check_room_returns(cluster, remove, at_once):
     check_replicas(cluster, kept)
 
 
+def delete_keys(member, bucket):
+    with member.wire() as wire:
+        def delete(key):
+            answer = wire.request(f"$KV.{bucket.name}.{key}", headers={"KV-Operation": "DEL"}, timeout=ANSWER_S)
+            return answer and answer.data and b"error" not in answer.data
+
+        for key in bucket.values:
+            until(lambda key=key: delete(key), lambda: f"a delete: {member.get('/jsz')['hw_store']}")
+
+
+@test(only_ours=True)
+def another_program_cannot_take_the_room_for_deletes(context):
+    """It also takes what each server frees for its first checkpoints, and its files stay."""
+    with on_volumes(context, sizes=[2 * SIZE] * 3) as cluster, cluster["n1"].wire() as wire:
+        kept, removed = create_bucket(cluster, "kept"), create_bucket(cluster, "removed")
+        removed.filler *= 4
+        for key in range(220):
+            put_all(wire, kept, [key])
+            put_all(wire, removed, [key])
+        check_replicas(cluster, kept)
+        keys = itertools.count(1000)
+
+        def is_full():
+            for member in cluster:
+                occupy(f"{member.dir}/store")
+            return not put(wire, removed, [next(keys)]) and sum(m.log_text().count("checkpoint not") for m in cluster) >= 6
+
+        until(is_full, "checkpoints fail")
+        for member in cluster:
+            occupy(f"{member.dir}/store")
+        delete_keys(cluster["n2"], removed)
+        for key in range(-200, 0):
+            until(lambda key=key: put(wire, kept, [key]), lambda: [member.get("/jsz")["hw_store"] for member in cluster])
+        check_replicas(cluster, kept)
+
+
 @test(only_ours=True)
 def three_full_servers_restart_and_take_the_deletes_of_keys(context):
     def remove(bucket):
@@ -106,13 +142,7 @@ def three_full_servers_restart_and_take_the_deletes_of_keys(context):
             member.kill()
         for member in cluster:
             member.start()
-        with cluster["n3"].wire() as wire:
-            def delete(key):
-                answer = wire.request(f"$KV.removed.{key}", headers={"KV-Operation": "DEL"}, timeout=ANSWER_S)
-                return answer and answer.data and b"error" not in answer.data
-
-            for key in bucket.values:
-                until(lambda key=key: delete(key), "a delete")
+        delete_keys(cluster["n3"], bucket)
 
     with on_volumes(context, f'{NO_LIMIT}, key: "secret"') as cluster:
         check_room_returns(cluster, remove, 4)

@@ -25,6 +25,16 @@ def volume(folder: str, size: int) -> Iterator[None]:
         subprocess.run(["umount", "--lazy", folder], check=True)
 
 
+def occupy(folder: str) -> None:
+    """Another program takes the free space of a small volume."""
+    assert os.path.ismount(folder)
+    with open(f"{folder}/foreign", "ab") as file:
+        for size in (16 * MIB, MIB, 4096):
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
+
+
 class Bucket:
     """Values of one size, all different. It knows which one each key must have."""
 

@@ -335,7 +335,9 @@ static void roll(Cleaner *cleaner, uint64_t bytes) {
 /* Spare segments that only writing clients have use for. */
 static bool trim(Cleaner *cleaner) {
     Log *log = cleaner->store->log;
-    if (log_spare_bytes(log) <= 2 * log_usual_segment_bytes(log))
+    const uint64_t usual = log_usual_segment_bytes(log);
+    const uint64_t allocated = store_space_budget(cleaner->store->space).allocated;
+    if (log_spare_bytes(log) <= usual + (allocated > usual ? allocated : usual))
         return false;
     log_trim_spares(log);
     return true;

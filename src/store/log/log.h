@@ -173,10 +173,10 @@ bool log_segment_at(const Log *log, uint64_t from, LogSegment *out_segment);
 uint64_t log_room(const Log *log);
 /* Of files of spare segments. Any thread. */
 uint64_t log_spare_bytes(const Log *log);
-/* Nobody writes: of more than two spare files the others are removed. Any thread. */
+/* Nobody writes: only two spare files stay, or LogLimits.spare_bytes_min. Any thread. */
 void log_trim_spares(Log *log);
-/* A checkpoint finds no space, without which none comes back: the disk gets half of what is kept
- * for the log's next blocks. Any thread. */
+/* A checkpoint finds no space, without which none comes back: the disk gets a part of what is
+ * kept for the log's next blocks. Any thread. */
 void log_lend_space(Log *log);
 /* The next block goes to a new segment of about that size; larger spare files are removed. Any
  * thread. */

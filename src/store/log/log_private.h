@@ -145,7 +145,7 @@ struct Log {
     AtomicCount records; /* read by this life's recovery and written since */
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_failed;
     AtomicCount file_bytes, capacity; /* as last measured; the second with the free space */
-    AtomicCount segment_max, free_min, free_for_spares, tight_room; /* LogLimits */
+    AtomicCount segment_max, free_min, free_for_spares, spare_bytes_min, tight_room; /* LogLimits */
     AtomicCount last_block, is_end_asked;
     AtomicCount size_goal;       /* 0: none */
     AtomicCount wasteful_bytes;  /* a log of this size is mostly dead; 0: not known */
@@ -200,7 +200,7 @@ void log_cut_head(Log *log, uint64_t bytes);
 void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
 /* log_space.c: how many spares stay while clients write. */
 size_t log_spares_max(const Log *log);
-/* max: how many stay at most. */
+/* max: how many stay, unless LogLimits.spare_bytes_min takes more. */
 void log_remove_spares(Log *log, size_t max);
 
 /* The two steps from a segment's file to a spare. */

@@ -236,6 +236,7 @@ Status log_make_room(Log *log, uint64_t need) {
     }
     log_recycle(log);
     count_spares(log);
+    log->space_checked_ns = 0; /* fast writers would use up all spares before the next check */
     if (log->spares.len == 0 && log->is_threaded)
         log_ask_for_spare(log, 0);
     return OK;
@@ -393,10 +394,23 @@ void log_remove_old_segments(Log *log) {
         LOG_WARNING("removal of old segments not synced", "dir=%s", log->dir);
 }
 
-static void remove_spare(Log *log, size_t i) {
-    Segment spare = log->spares.at[i];
-    vec_remove_unordered(&log->spares, i);
-    log_submit_remove(log, spare);
+/* False: the others have less than LogLimits.spare_bytes_min. Then it keeps what they lack, and no
+ * less than next_bytes. */
+static bool remove_spare(Log *log, size_t i, uint64_t next_bytes) {
+    const Segment spare = log->spares.at[i];
+    count_spares(log);
+    const uint64_t lack =
+        minus_or_zero(atomic_count_get(&log->spare_bytes_min), log_spare_bytes(log) - spare.bytes);
+    if (lack == 0 || spare.bytes == 0) {
+        vec_remove_unordered(&log->spares, i);
+        log_submit_remove(log, spare);
+        return true;
+    }
+    const uint64_t kept = (lack + next_bytes - 1) / next_bytes * next_bytes;
+    /* A segment that a power cut renames back must be whole. */
+    if (kept < spare.bytes && disk_sync_dir(log->log_dir) == OK)
+        log_cut_spare(log, &log->spares.at[i], kept);
+    return false;
 }
 
 /* Size of the segment after the head. */
@@ -422,13 +436,14 @@ void log_remove_spares(Log *log, size_t max) {
     for (size_t i = log->spares.len; i-- > 0;)
         if (log->spares.at[i].bytes < least ||
             (log->spares.at[i].bytes > next && (log->spares.len > 1 || log->shrink_bytes)))
-            remove_spare(log, i);
+            (void)remove_spare(log, i, next);
     while (log->spares.len > max) {
         size_t smallest = 0;
         for (size_t i = 1; i < log->spares.len; i++)
             if (log->spares.at[i].bytes < log->spares.at[smallest].bytes)
                 smallest = i;
-        remove_spare(log, smallest);
+        if (!remove_spare(log, smallest, next))
+            break;
     }
     count_spares(log);
 }
@@ -473,6 +488,13 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min) {
     log_submit_make(log, spare, log_zeros_for_spare(log));
 }
 
+/* A further spare must leave enough free space for index files. */
+static bool wants_more_spares(const Log *log, uint64_t free_bytes) {
+    return log->is_threaded && !log->is_stopping && log->wipe.queue.len == 0 &&
+           log_spare_bytes(log) < atomic_count_get(&log->spare_bytes_min) &&
+           free_bytes >= atomic_count_get(&log->free_for_spares) + log_next_bytes(log);
+}
+
 void log_check_space(Log *log) {
     uint64_t now = clock_mono_ns();
     if (log_is_failed(log))
@@ -489,7 +511,8 @@ void log_check_space(Log *log) {
     const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
     if (free_bytes < atomic_count_get(&log->free_for_spares) && log->spares.len > 1)
         log_remove_spares(log, log->spares.len / 2);
-    if (was_full && log->spares.len == 0 && may_try_to_make(log))
+    if (((was_full && log->spares.len == 0) || wants_more_spares(log, free_bytes)) &&
+        may_try_to_make(log))
         log_ask_for_spare(log, 0);
     atomic_count_set(&log->is_full, free_bytes < atomic_count_get(&log->free_min) ||
                                         (was_full && log->spares.len == 0));
@@ -498,7 +521,7 @@ void log_check_space(Log *log) {
 void log_on_spare_made(Log *log, Segment spare, Status status) {
     log->is_spare_coming = false;
     if (status == OK) {
-        log->spare_failed_ns = 0;
+        log->spare_failed_ns = log->space_checked_ns = 0;
         vec_push(&log->spares, spare);
         count_spares(log);
         return;

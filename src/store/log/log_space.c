@@ -14,6 +14,8 @@ enum {
     WASTEFUL_BYTES_MIN = 2 * LOG_SEGMENT_BYTES,
     RECLAIM_STEPS = 16,
     USUAL_SEGMENT_BYTES_MIN = 2 * LOG_BLOCK_BYTES_MAX,
+    LOAN_BYTES_MIN = 128 * 1024,
+    LOAN_PER_FREE_BYTE = 7,
 };
 
 /* --- any thread --- */
@@ -23,6 +25,7 @@ void log_set_limits(Log *log, const LogLimits *limits) {
     atomic_count_set(&log->segment_max, limits->segment_bytes);
     atomic_count_set(&log->free_min, limits->free_min);
     atomic_count_set(&log->free_for_spares, limits->free_for_spares);
+    atomic_count_set(&log->spare_bytes_min, limits->spare_bytes_min);
     atomic_count_set(&log->tight_room, limits->tight_room);
     if (!was_tight && log_is_tight(log)) /* it watches the free space from now on */
         log_wake(log);
@@ -210,8 +213,12 @@ void log_trim_spares(Log *log) {
     mailbox_post(log->box, &trim->mail);
 }
 
-static uint64_t half_in_pages(uint64_t bytes) {
-    return bytes / 2 & ~(uint64_t)(BLOCK_ALIGN - 1);
+/* What stays of so many unused bytes, half at least. The loan grows with the free space that was
+ * not enough, so it stays small while another program takes each one. */
+static uint64_t rest_after_loan(const Log *log, uint64_t bytes) {
+    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
+    const uint64_t loan = LOAN_BYTES_MIN + LOAN_PER_FREE_BYTE * free_bytes;
+    return (loan < bytes / 2 ? bytes - loan : bytes / 2) & ~(uint64_t)(BLOCK_ALIGN - 1);
 }
 
 static Segment *largest_spare(Log *log) {
@@ -229,12 +236,13 @@ static void on_lend(Worker *here, Mail *mail) {
     mem_free(mail);
     if (log_is_failed(log) || log->segments.len == 0)
         return; /* the helper may have the spares */
+    log_measure_space(log);
     Segment *spare = largest_spare(log);
     uint64_t left = log_head_segment(log)->bytes - log->offset;
     if (!spare || spare->bytes < left)
-        log_cut_head(log, log->offset + half_in_pages(left));
+        log_cut_head(log, log->offset + rest_after_loan(log, left));
     else
-        log_cut_spare(log, spare, half_in_pages(spare->bytes));
+        log_cut_spare(log, spare, rest_after_loan(log, spare->bytes));
     log_check_space(log);
 }
 

@@ -11,6 +11,7 @@ import tempfile
 from pathlib import Path
 
 from server import until
+from volume import occupy
 
 SECTOR, BLOCK, MIB = 512, 4096, 1 << 20
 FIBMAP, SYS_PROCESS_MADVISE, MADV_PAGEOUT = 1, 440, 21
@@ -66,14 +67,7 @@ class Volume:
         return shutil.disk_usage(self.path).free
 
     def occupy(self):
-        """Another program takes the free space."""
-        with open(self.path / "foreign", "ab") as file:
-            for size in (16 * MIB, MIB, BLOCK):
-                try:
-                    while True:
-                        os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
-                except OSError:
-                    pass
+        occupy(self.path)
 
     def vacate(self):
         (self.path / "foreign").unlink(missing_ok=True)
