@@ -276,8 +276,9 @@ void packer_note(Packer *packer, const CleanOrder *order, const GroupMove *move,
 /* PACK_ROLL could not be: the head is small. */
 void packer_note_unrolled(Packer *packer);
 
-/* clean_erase.c: gives up the segments that hold erased messages. On all[0]; part of the cleaner.
- */
+/* clean_erase.c: gives up the segments that hold erased messages or corrupt blocks. On all[0]; part
+ * of the cleaner. */
+typedef enum EraseCause { ERASE_FOR_MESSAGES, ERASE_FOR_CORRUPTION } EraseCause;
 typedef enum EraseStage {
     ERASE_IDLE,
     ERASE_LEAVING,  /* the log leaves the head */
@@ -287,6 +288,8 @@ typedef enum EraseStage {
     ERASE_WIPING,
 } EraseStage;
 typedef struct Eraser {
+    SegmentNumbers corrupt; /* that wait for a pass */
+    EraseCause cause;
     EraseStage stage;
     unsigned looks;   /* in this stage */
     uint64_t erasure; /* the last one that the pass covers */
@@ -307,8 +310,9 @@ typedef enum EraseStep {
 /* At each look at which no round and no checkpoint is under way. */
 EraseStep eraser_step(Eraser *eraser, JournalStore *store, uint64_t interval_ns,
                       CleanOrder *out_order);
-/* A pass is under way, or a new erasure waits for one; and the disk allows it. */
+/* A pass is under way, or something new waits for one; and the disk allows it. */
 bool eraser_has_work(const Eraser *eraser, const JournalStore *store);
+void eraser_add_corrupt(Eraser *eraser, uint64_t segment);
 void eraser_done(Eraser *eraser);
 
 /* Room for count records of a replicated group in the open batch of the log, to be filled at once,

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/health/server_summary.h"
+#include "journal/maintenance/scrubber.h"
 #include "proto/json_members.h"
 #include "server/backup/backup_thread.h"
 #include "server/backup/membership.h"
@@ -45,7 +46,7 @@ typedef struct ServerBackup {
 
     /* Each tick visits the catalog's worker, which owns these meanwhile. */
     Gather visit;
-    bool is_visiting;
+    bool is_visiting, wants_scrub;
     Buf shared; /* for the other servers */
     BackupIdentity identity;
     Buf members; /* of identity */
@@ -129,6 +130,12 @@ static void log_outcome(const ServerBackup *backup, const BackupOutcome *outcome
                     "why=\"%s\"", status_text(outcome->saved));
 }
 
+/* Damage that a scrub cannot repair must not start one at each backup. */
+static bool has_new_damage(const ServerBackup *backup, const BackupOutcome *outcome) {
+    const BackupOutcome *last = backup->last ? backup_thread_outcome(backup->last) : NULL;
+    return outcome->code == STORE_DAMAGED && !(last && last->code == STORE_DAMAGED);
+}
+
 static void take_outcome(ServerBackup *backup) {
     const BackupOutcome *outcome = backup->running ? backup_thread_outcome(backup->running) : NULL;
     const int64_t every_ns = backup->status.every_ns; /* a reload may have changed it */
@@ -136,6 +143,7 @@ static void take_outcome(ServerBackup *backup) {
     if (!outcome)
         return;
     log_outcome(backup, outcome);
+    backup->wants_scrub = has_new_damage(backup, outcome);
     backup_status_copy(&backup->status, &outcome->status);
     backup->status.every_ns = every_ns;
     (void)backup_thread_free(backup->last);
@@ -176,6 +184,8 @@ static void visit_catalog(Gather *visit, Worker *here) {
     ServerBackup *backup = CONTAINER_OF(visit, ServerBackup, visit);
     const Catalog *catalog = here->jetstream ? here->jetstream->catalog : NULL;
 
+    if (backup->wants_scrub && here->index == 0)
+        (void)journal_scrub_now(backup->server->store);
     if (!catalog)
         return;
     backup->identity = membership_identity(catalog, &backup->members);
@@ -197,7 +207,7 @@ static void on_visited(Gather *visit) {
     const Server *server = backup->server;
     const int64_t now_ns = clock_wall_ns();
 
-    backup->is_visiting = false;
+    backup->is_visiting = backup->wants_scrub = false;
     const bool is_blocked = collect_stopped(backup);
     if (backup->is_closed || server->is_stopping || !backup->status.target.len)
         return;

@@ -13,6 +13,7 @@ import urllib.request
 from pathlib import Path
 
 from run import Skip, test
+from scrub_tests import find_in, flip
 from server import HANG_S, Server, free_port, until
 from wire import Wire
 
@@ -252,3 +253,38 @@ def a_key_change_without_a_schedule_warns_until_a_backup(context):
             assert "previous store key" in until_status(server, "last_error")
         back_up(server)
         assert "last_error" not in status(server)
+
+
+def check_backups_recover(context, later_messages):
+    with tempfile.TemporaryDirectory() as folder, serve(context, f'to: "{folder}", every: off') as server:
+        write(server, 20, 20_000)
+        with Wire(server.port) as wire:
+            lost = json.loads(wire.request("S", b"<lost>" + bytes(1000)).data)["seq"]
+        write(server, later_messages, 20_000)
+        log = f"{server.dir}/store/jetstream/log/1.log"
+        flip(log, find_in(log, b"<lost>") + 500)
+        back_up(server, 1)
+        until(lambda: "corrupt log segments are still needed" in server.log_text(), server.log_text)
+        back_up(server, 1)
+        with Wire(server.port) as wire, Wire(server.port, {"user": "sys", "pass": "sys"}) as system:
+            assert wire.api("STREAM.INFO.S")["state"]["lost"]["msgs"] == [lost]
+            assert wire.api("STREAM.MSG.DELETE.S", {"seq": lost, "no_erase": True})["success"]
+            system.request("$SYS.REQ.SERVER.PING.SCRUB")
+        until(lambda: not os.path.exists(log), server.log_text)
+        back_up(server)
+        drill = subprocess.run([context.binary, "backup", "--drill", folder], capture_output=True, text=True)
+        assert drill.returncode == 0, drill
+        server.kill()
+        with Wire(server.start().port) as wire:
+            readable = [seq for seq in range(1, lost + later_messages + 1) if "message" in wire.api("STREAM.MSG.GET.S", {"seq": seq})]
+            assert len(readable) == 20 + later_messages
+
+
+@test()
+def backups_are_whole_again_when_a_corrupt_message_is_deleted(context):
+    check_backups_recover(context, 300)
+
+
+@test()
+def backups_are_whole_again_after_damage_in_the_newest_segment(context):
+    check_backups_recover(context, 10)

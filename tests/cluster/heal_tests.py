@@ -111,6 +111,27 @@ def what_the_scrubber_finds_is_repaired_unasked(context):
         assert contents(cluster["n3"], "S") == wanted
 
 
+@test(only_ours=True)
+def a_segment_is_recycled_after_its_repair(context):
+    system = 'accounts { "$SYS": { users: [{ user: admin, password: admin }] } }\n'
+    with three(context, "", system) as cluster:
+        member = cluster["n3"]
+        create(cluster, "S")
+        with cluster["n1"].wire() as wire:
+            publish_many(wire, numbered(0, 500))
+        wanted = contents(member, "S")
+        ((path, _),) = places_of(member, 5)
+        rot(member, 5)
+        with member.wire(user="admin", **{"pass": "admin"}) as admin:
+            admin.request("$SYS.REQ.SERVER.PING.SCRUB")
+        until(lambda: not path.exists(), member.log_text)
+        member.kill()
+        checked = subprocess.run([context.binary, "check-store", store_of(member)], capture_output=True, text=True)
+        assert checked.returncode == 0, checked
+        member.start()
+        assert contents(member, "S") == wanted
+
+
 def with_unread_index_file(cluster, member):
     with cluster["n1"].wire() as wire:
         publish_many(wire, [(f"S.{n}", b"") for n in range(9215)])  # whole pages: a start looks nothing up

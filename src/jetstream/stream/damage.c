@@ -305,11 +305,13 @@ static void end_walk(Walk *walk) {
      * the new marks. */
     if (!is_segment || walk->messages || end > log_floor(journal_log(watch->first->journal)))
         journal_request_checkpoints(store);
-    if (is_segment)
+    if (is_segment) {
         LOG_WARNING("streams were checked for corrupt messages",
                     "segment=%llu offset=%llu streams=%llu messages=%llu",
                     (unsigned long long)damage->file.number, (unsigned long long)damage->offset,
                     (unsigned long long)walk->streams, (unsigned long long)walk->messages);
+        journal_clean_corrupt_segment(store, damage->file.number);
+    }
     watch->under_way = NULL;
     walk_free(walk);
     start_next(watch);

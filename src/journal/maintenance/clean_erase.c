@@ -4,8 +4,9 @@
  * due, makes checkpoints until the floor has passed the due segments, moves their live records out,
  * makes checkpoints until the log has given them up, and has the log wipe its files. The pause
  * after a pass grows with what the pass wrote, so a client that erases in a loop costs a fixed
- * rate. */
+ * rate. Segments with corrupt blocks get passes of their own, without the wipe and the pause. */
 #include "base/log.h"
+#include "base/sort.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/erase.h"
@@ -38,7 +39,15 @@ bool journal_store_is_erasing(const JournalStore *store) {
     return log_has_pending_erasures(store->log);
 }
 
+void eraser_add_corrupt(Eraser *eraser, uint64_t segment) {
+    for (size_t i = 0; i < eraser->corrupt.len; i++)
+        if (eraser->corrupt.at[i] == segment)
+            return;
+    vec_push(&eraser->corrupt, segment);
+}
+
 void eraser_done(Eraser *eraser) {
+    vec_done(&eraser->corrupt);
     vec_done(&eraser->due);
 }
 
@@ -46,7 +55,8 @@ bool eraser_has_work(const Eraser *eraser, const JournalStore *store) {
     if (store_space_is_low(store->space) || log_is_failed(store->log) ||
         journal_store_needs_repair(store))
         return false;
-    return eraser->stage != ERASE_IDLE || eraser->erasure != log_erasures_asked(store->log);
+    return eraser->stage != ERASE_IDLE || eraser->corrupt.len ||
+           eraser->erasure != log_erasures_asked(store->log);
 }
 
 static EraseStep enter(Eraser *eraser, EraseStage stage) {
@@ -68,11 +78,35 @@ static size_t count_left(const Eraser *eraser, const Log *log) {
 
 /* --- the stages of a pass --- */
 
+static EraseStep begin_with_corrupt(Eraser *eraser) {
+    vec_done(&eraser->due);
+    eraser->due = eraser->corrupt;
+    eraser->corrupt = (SegmentNumbers){0};
+    sort_vec(&eraser->due, compare_u64);
+    eraser->cause = ERASE_FOR_CORRUPTION;
+    eraser->next = 0;
+    return enter(eraser, ERASE_LEAVING);
+}
+
+static EraseStep end_with_corrupt(Eraser *eraser, const JournalStore *store) {
+    if (eraser->left)
+        LOG_WARNING("corrupt log segments are still needed",
+                    "dir=%s segments=%zu next=\"start offline servers, delete the messages that "
+                    "stream info lists as lost, and scrub again\"",
+                    store->dir, eraser->left);
+    else
+        LOG_INFO("corrupt log segments are recycled", "dir=%s segments=%zu", store->dir,
+                 eraser->due.len);
+    eraser->stage = ERASE_IDLE;
+    return ERASE_NOTHING;
+}
+
 static EraseStep begin(Eraser *eraser, JournalStore *store) {
     bool is_new = eraser->erasure != log_erasures_asked(store->log);
     if (!log_has_pending_erasures(store->log) ||
         clock_mono_ns() < (is_new ? eraser->pause_end_ns : eraser->retry_ns))
-        return ERASE_NOTHING;
+        return eraser->corrupt.len ? begin_with_corrupt(eraser) : ERASE_NOTHING;
+    eraser->cause = ERASE_FOR_MESSAGES;
     eraser->erasure = log_begin_erasing(store->log, &eraser->due);
     eraser->next = 0;
     eraser->written = atomic_count_get(&store->index_bytes); /* moves have them written anew */
@@ -128,6 +162,8 @@ static EraseStep drop(Eraser *eraser, JournalStore *store) {
     eraser->left = count_left(eraser, store->log);
     if (eraser->left && eraser->looks++ < STAGE_LOOKS)
         return make_checkpoints(eraser, store, eraser->looks == 1 ? DROP_CHECKPOINTS : 1);
+    if (eraser->cause == ERASE_FOR_CORRUPTION)
+        return end_with_corrupt(eraser, store);
     eraser->wipe = log_wipe(store->log);
     return enter(eraser, ERASE_WIPING);
 }

@@ -17,6 +17,7 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "journal/maintenance/cleaner_private.h"
+#include "journal/maintenance/scrubber.h"
 #include "journal/maintenance/share.h"
 #include "store/log/log_space.h"
 
@@ -85,6 +86,12 @@ void journal_request_share(Journal *journal) {
     AtomicCount *requests = journal_share_requests(journal);
     if (requests)
         (void)atomic_count_add(requests, 1);
+}
+
+void journal_clean_corrupt_segment(JournalStore *store, uint64_t segment) {
+    if (store->cleaner)
+        eraser_add_corrupt(&store->cleaner->eraser, segment);
+    cleaner_consider(store->cleaner);
 }
 
 /* --- looking --- */

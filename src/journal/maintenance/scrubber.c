@@ -226,7 +226,7 @@ static void next_file(Scrubber *scrubber) {
                scrubber->segment_next) {
         submit(scrubber, JOB_SAVE);
     } else if (scrub_next_segment(scrubber->store->log, scrubber->segment_next, &segment) &&
-               segment.number < scrubber->segment_end) {
+               segment.number <= scrubber->segment_end) {
         status->position = segment;
         scrubber->segment_next = segment.number;
         submit(scrubber, JOB_BEGIN);

@@ -34,6 +34,10 @@ void journal_on_damage(JournalStore *store, void (*told)(void *cookie, const Scr
 bool journal_scrub_now(JournalStore *store);
 void journal_scrub_status(const JournalStore *store, ScrubStatus *out_status);
 
+/* On all[0]: the cleaner moves the intact records out of a segment with damage, so that the log
+ * recycles it. It stays while a stream has a corrupt message there. */
+void journal_clean_corrupt_segment(JournalStore *store, uint64_t segment);
+
 /* On all[0]: two checkpoints as soon as may be, so that nothing but them is needed of what lies in
  * the log now, except live messages. */
 void journal_request_checkpoints(JournalStore *store);

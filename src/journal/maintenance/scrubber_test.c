@@ -129,7 +129,7 @@ static int make_dir(void **state) {
     return rig_make_dir(state);
 }
 
-static void a_pass_reads_every_closed_segment_and_no_faster_than_it_may(void **state) {
+static void a_pass_reads_every_segment_and_no_faster_than_it_may(void **state) {
     (void)state;
     open_store();
     fill();
@@ -138,7 +138,7 @@ static void a_pass_reads_every_closed_segment_and_no_faster_than_it_may(void **s
     uint64_t began_ns = clock_mono_ns();
     ScrubStatus status = run_pass();
     uint64_t took_ns = clock_mono_ns() - began_ns;
-    assert_int_equal(status.segments, closed);
+    assert_int_equal(status.segments, closed + 1);
     assert_true(status.bytes >= closed * SEGMENT);
     assert_true(took_ns >= (closed * SEGMENT - closed * SCRUB_PIECE_BYTES) * NS_PER_S / RATE);
     assert_int_equal(status.damages, 0);
@@ -152,7 +152,7 @@ static void a_pass_leaves_later_segments_to_the_next_one(void **state) {
     open_store();
     fill();
     uint64_t closed = log_position_segment(log_head(journal_log(all[0]->journal))) - 1;
-    assert_int_equal(run_pass_beside(fill).segments, closed);
+    assert_int_equal(run_pass_beside(fill).segments, closed + 1);
     close_store();
 }
 
@@ -208,7 +208,7 @@ static void damage_is_told_each_pass_and_forgotten_when_it_is_gone(void **state)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(a_pass_reads_every_closed_segment_and_no_faster_than_it_may),
+        TEST(a_pass_reads_every_segment_and_no_faster_than_it_may),
         TEST(a_pass_leaves_later_segments_to_the_next_one),
         TEST(the_last_pass_is_known_after_a_restart),
         TEST(damage_is_told_each_pass_and_forgotten_when_it_is_gone),

@@ -86,12 +86,18 @@ Status scrub_list(Scrub *scrub, ScrubFiles *out_files) {
 }
 
 bool scrub_next_segment(const Log *log, uint64_t from, ScrubFile *out_file) {
-    const uint64_t head = log_position_segment(log_head(log));
+    const LogPosition head = log_head(log);
     LogSegment segment;
-    if (!log_segment_at(log, from, &segment) || segment.number >= head)
+    if (!log_segment_at(log, from, &segment) || log_position_of(segment.number, 0) >= head)
         return false;
-    *out_file =
-        (ScrubFile){.kind = SCRUB_SEGMENT, .number = segment.number, .bytes = segment.bytes};
+    const bool is_growing =
+        segment.number == log_position_segment(head) && log_position_offset(head) < segment.bytes;
+    if (is_growing && log_is_failed(log))
+        return false; /* its last blocks may be written again */
+    *out_file = (ScrubFile){.kind = SCRUB_SEGMENT,
+                            .number = segment.number,
+                            .bytes = is_growing ? log_position_offset(head) : segment.bytes,
+                            .is_growing = is_growing};
     return true;
 }
 
@@ -249,6 +255,8 @@ static Status open_file(Scrub *scrub) {
     if (status == OK && scrub->current.kind == SCRUB_SEGMENT &&
         log_size_of(scrub->log, scrub->current.number) < scrub->size)
         scrub->size = log_size_of(scrub->log, scrub->current.number);
+    if (status == OK && scrub->current.is_growing && scrub->current.bytes < scrub->size)
+        scrub->size = scrub->current.bytes;
     return status;
 }
 

@@ -27,6 +27,7 @@ typedef struct ScrubFile {
     uint64_t number; /* of the segment; generation of a checkpoint or run */
     uint64_t group;  /* of an index file */
     uint64_t bytes;  /* 0 = not looked at */
+    bool is_growing; /* the log's head segment: bytes is the end of its last block */
 } ScrubFile;
 
 typedef VEC(ScrubFile) ScrubFiles;
@@ -40,14 +41,14 @@ typedef struct ScrubDamage {
 
 typedef VEC(ScrubDamage) ScrubDamages;
 
-/* log gives the store's identity and says which segments are closed; it outlives scrub. NULL: no
+/* log gives the store's identity and says how far segments are written; it outlives scrub. NULL: no
  * segments are read. */
 Scrub *scrub_new(Log *log, const char *dir);
 /* NULL-safe. */
 void scrub_free(Scrub *scrub);
 
-/* What there is to read now: all files but the segments; the next closed segment whose number is at
- * least `from`, false when there is none (any thread). */
+/* What there is to read now: all files but the segments; the next segment whose number is at least
+ * `from`, false when there is none (any thread). */
 MUST_CHECK Status scrub_list(Scrub *scrub, ScrubFiles *out_files);
 bool scrub_next_segment(const Log *log, uint64_t from, ScrubFile *out_file);
 

@@ -220,6 +220,9 @@ bool scrub_segment_step(Scrub *scrub, uint64_t *out_bytes) {
     *out_bytes = len;
     if (scrub->at + BLOCK_ALIGN <= scrub->size)
         return false;
-    end_segment(scrub);
+    if (!scrub->current.is_growing)
+        end_segment(scrub);
+    else if (scrub->segment.expected < scrub->size)
+        note_hole(scrub, scrub->segment.expected, scrub->size);
     return true;
 }

@@ -158,7 +158,8 @@ static void a_whole_store_is_read_and_nothing_is_said(void **state) {
     uint64_t bytes;
     ScrubDamages damages = pass(&bytes);
     assert_int_equal(damages.len, 0);
-    assert_int_equal(bytes, 2 * 1024 * 1024 + 8192); /* two closed segments, SUPER */
+    /* Two closed segments, SUPER, and the written part of the head. */
+    assert_int_equal(bytes, 2 * 1024 * 1024 + 8192 + log_position_offset(log_head(log_)));
     scrub_damages_done(&damages);
 }
 
