@@ -2,6 +2,8 @@
 
 import contextlib
 import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from clocks import give_clock
 from handoff_tests import delay_syncs
@@ -109,9 +111,27 @@ def delete_keys(member, bucket):
             until(lambda key=key: delete(key), lambda: f"a delete: {member.get('/jsz')['hw_store']}")
 
 
+@contextlib.contextmanager
+def another_program(cluster):
+    """It takes all space that becomes free meanwhile. Its files stay."""
+    stop = threading.Event()
+
+    def work():
+        while not stop.wait(0.001):
+            for member in cluster:
+                occupy(f"{member.dir}/store")
+
+    with ThreadPoolExecutor(1) as pool:
+        working = pool.submit(work)
+        try:
+            yield
+        finally:
+            stop.set()
+        working.result()
+
+
 @test(only_ours=True)
 def another_program_cannot_take_the_room_for_deletes(context):
-    """It also takes what each server frees for its first checkpoints, and its files stay."""
     with on_volumes(context, sizes=[2 * SIZE] * 3) as cluster, cluster["n1"].wire() as wire:
         kept, removed = create_bucket(cluster, "kept"), create_bucket(cluster, "removed")
         removed.filler *= 4
@@ -119,17 +139,10 @@ def another_program_cannot_take_the_room_for_deletes(context):
             put_all(wire, kept, [key])
             put_all(wire, removed, [key])
         check_replicas(cluster, kept)
-        keys = itertools.count(1000)
-
-        def is_full():
-            for member in cluster:
-                occupy(f"{member.dir}/store")
-            return not put(wire, removed, [next(keys)]) and sum(m.log_text().count("checkpoint not") for m in cluster) >= 6
-
-        until(is_full, "checkpoints fail")
-        for member in cluster:
-            occupy(f"{member.dir}/store")
-        delete_keys(cluster["n2"], removed)
+        with another_program(cluster):
+            keys = itertools.count(1000)
+            until(lambda: not put(wire, removed, [next(keys) for _ in range(4)]), "a refusal")
+            delete_keys(cluster["n2"], removed)
         for key in range(-200, 0):
             until(lambda key=key: put(wire, kept, [key]), lambda: [member.get("/jsz")["hw_store"] for member in cluster])
         check_replicas(cluster, kept)
