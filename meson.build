@@ -40,10 +40,12 @@ if get_option('buildtype') == 'release'
 endif
 
 if get_option('fuzz') # a fuzzer is guided only by code that counts its branches
+  # A copy, since an absolute path would keep checkouts from sharing a compiler cache.
+  configure_file(input: 'fuzz/uninstrumented.txt', output: 'uninstrumented.txt', copy: true)
   add_project_arguments(
     '-fsanitize=fuzzer-no-link',
     '-fno-sanitize-recover=all', # which halves the time to compile
-    '-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'fuzz/uninstrumented.txt',
+    '-fsanitize-coverage-ignorelist=uninstrumented.txt',
     language: 'c',
   )
 endif

@@ -5,11 +5,11 @@
   ./check --all           those, then more tools are installed and the other steps run; CI runs this
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
-  ./check --suites        --all, with the client projects' whole suites instead of an eighth, five
-                          times the seeds, and more tests under sanitizers; before a release
+  ./check --suites        --all, with the client projects' whole suites instead of an eighth, all
+                          tests under ASan instead of a quarter, TSan, and more seeds and lives
   ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
-                          (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 2,000
+                          (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 600
                           seeds that change with the C code
   ./check search-lives    LIVES (6) fresh lives of a cluster. ./check search runs them too
 
@@ -88,7 +88,9 @@ def choose(context: Context, words: list[str]) -> list[str]:
     if "--changed" in words:
         names += changes.select(context)
     elif "--all" in words or words == ["--suites"]:
-        names += [name for name in STEPS if name not in steps.ON_REQUEST]
+        left_out = steps.ON_REQUEST + (() if context.is_long else steps.ONLY_WHEN_LONG)
+        names += [name for name in STEPS if name not in left_out]
+        context.asan_parts = 1 if context.is_long else steps.ASAN_PARTS_OF_ALL
     if "--suites" in words:
         names = [name for name in names if name != "quick"] + ["suites"]
     if "genuine" not in names and any(word.startswith("--") for word in words):

@@ -30,10 +30,9 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--binary", required=True)
     parser.add_argument("--tolerant", action="store_true")
-    parser.add_argument("--without", action="append", default=[], metavar="FILE", help="leave out this module's tests")
     options = runner.parse(parser, jobs=6)
     runner.load(HERE)
-    return runner.run(options, lambda test: test.file not in options.without and not (test.traits["heavy"] and options.tolerant))
+    return runner.run(options, lambda test: not (test.traits["heavy"] and options.tolerant))
 
 
 if __name__ == "__main__":

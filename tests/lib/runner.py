@@ -66,6 +66,7 @@ def parse(parser, jobs):
     parser.add_argument("--jobs", type=int, default=jobs, help="tests at a time: they mostly wait")
     parser.add_argument("--limit", type=float, default=max(720, 3 * HANG_S), help="seconds after which a test counts as stuck")
     parser.add_argument("words", nargs="*", help="only tests whose names have one of them")
+    parser.add_argument("--part", type=int, nargs=2, default=(0, 1), metavar=("K", "N"), help="every Nth test, from K < N on")
     results.add_options(parser)
     return parser.parse_args()
 
@@ -74,6 +75,8 @@ def run(options, wanted=lambda test: True):
     """Runs the added tests that the options choose, first those that share most words with FIRST_WORDS in the
     environment, then those with the trait `heavy`. Returns the exit code."""
     waiting = [test for test in TESTS if wanted(test) and results.is_chosen(options, test.name, test.file)]
+    if not options.only:
+        waiting = waiting[options.part[0] :: options.part[1]]
     first = set(os.environ.get("FIRST_WORDS", "").split())
     waiting.sort(key=lambda test: (-sum(word in first for word in test.words()), not test.traits.get("heavy")))
     asserts.show_values()

@@ -100,16 +100,16 @@ class Build:
         command = ["ninja", "-k", "0", "-C", self.name, *targets]
         return self._set_up() and self._run("build", command)
 
-    def tests(self, wanted: Callable[[set[str]], bool]) -> list[str]:
-        """Targets of the tests whose suites are wanted."""
+    def tests(self, wanted: Callable[[set[str]], bool]) -> dict[str, str]:
+        """Targets of the tests whose suites are wanted, by the tests' names."""
         if not self.set_up():
-            return []
+            return {}
         told = run(["meson", "introspect", "--tests", self.name])
-        return [
-            os.path.relpath(test["cmd"][0], self.folder)
+        return {
+            test["name"]: os.path.relpath(test["cmd"][0], self.folder)
             for test in json.loads(told.output)
             if wanted({suite.split(":")[-1] for suite in test["suite"]})
-        ]
+        }
 
     def server(self) -> str | None:
         """The binary, made when it is not there."""

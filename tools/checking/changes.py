@@ -15,6 +15,7 @@ RULES: dict[str, tuple[str, ...]] = {
     r".*\.(py|rs|toml)|.*Cargo\.lock|console/.*": ("lint",),
     r".*\.[ch]": ("format", "analyse", "arm64"),
     r"(src|tests/(lib|rig|sim|takeover))/.*|meson.*": OF_THE_SERVER,
+    r"src/(io/.*|base/(shared|log)\..)": ("tsan",),
     r"src/(io|store|journal)/.*": ("crash", "faults"),
     r"(src/(consensus|cluster|journal|store|jetstream/catalog)|tests/(upgrade|cluster))/.*": (
         "rolling",

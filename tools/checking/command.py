@@ -18,6 +18,9 @@ ENV = {
     **os.environ,
     "PATH": f"{DEPS / 'venv/bin'}:{os.environ['PATH']}:/usr/sbin:/sbin",
     "PYTHONDONTWRITEBYTECODE": "1",
+    # Checkouts share compiled files, and a miss does not run the preprocessor twice.
+    "CCACHE_NOHASHDIR": "1",
+    "CCACHE_DEPEND": "1",
 }
 # Ends what hangs. No slow machine reaches it.
 LIMIT_S = 3 * 3600

@@ -25,6 +25,7 @@ class Context:
     builds: Builds
     seed: int  # of all tests that have no fixed ones
     is_long: bool = False  # --suites: what does not fit into the hour of --all
+    asan_parts: int = 1  # one of so many parts of the tests runs under ASan
     changed: list[str] = field(default_factory=list)  # files that count; empty: all
     first_words: list[str] = field(default_factory=list)  # tests that have them run first
     parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count

@@ -21,20 +21,15 @@ from checking.tally import say
 
 GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
-LONG_FACTOR = 5  # of the seeds of a long run
+ASAN_PARTS_OF_ALL = 4
 SEARCH_BATCH = 20
 # Each seed is a new process. Huge pages and larger malloc caches save a quarter of its CPU.
 SEARCH_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
-LIFE_SEEDS = (37, 86, 59, 159, 98)  # together they have each event, and one, three and five servers
-SEARCH_SEEDS_OF_ALL = 2000  # about three minutes of CPU
+LIFE_SEEDS = (59, 98, 37, 86, 159)  # together they have each event, and one, three and five servers
 ROLLING_FROM = RELEASES[-2:]
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
-# Black-box tests of commands, options and the start, which leave little for threads to race on.
-TSAN_ONLY_WHEN_LONG = """catalog_damage check cipher config config_warning cost install leaf_option
-    loss lost_end manual mistake platform recovery restore store_access store_command takeover
-    training"""
 # Older files in which clang-tidy has harmless findings. Add none.
 NOT_ANALYSED = """base/assert.h base/list.h call/api_error.h config/consumer_config.h
     config/stream_config.h sim/replica_sim_test.c sim/whole_look.c"""
@@ -161,7 +156,7 @@ def _make_tests(context: Context) -> bool:
     """The server first: other steps wait for it."""
     build = context.builds.plain
     mutations = ["tests/sim/mutation_sim_test"] if context.changed else []
-    return bool(build.server()) and build.make(*mutations, *build.tests(lambda suites: True))
+    return bool(build.server()) and build.make(*mutations, *build.tests(lambda _: True).values())
 
 
 def unit(context: Context) -> None:
@@ -187,8 +182,14 @@ def sim(context: Context) -> None:
         meson(context, "sim", context.builds.plain, ["--suite", "sim"])
 
 
-def _scaled(context: Context, seeds: int) -> int:
-    return seeds * LONG_FACTOR if context.is_long else seeds
+def _count(context: Context, usual: int, long: int) -> int:
+    return long if context.is_long else usual
+
+
+def _code_checksum() -> int:
+    """Chooses seeds and tests anew after each change of the C code. The same code gets the same
+    ones, so CI finds what a developer's run finds, and a repeat hides nothing."""
+    return zlib.crc32(b"".join((ROOT / file).read_bytes() for file in c_files(".c", ".h")))
 
 
 def sim_seeds(context: Context) -> None:
@@ -196,7 +197,7 @@ def sim_seeds(context: Context) -> None:
     build = context.builds.plain
     if not (_make_tests(context) and build.make()):
         return
-    half = int(os.environ.get("SIM_SEEDS", _scaled(context, 4000))) // 2
+    half = int(os.environ.get("SIM_SEEDS", _count(context, 1000, 20_000))) // 2
     seeds = _seeds(
         build,
         {
@@ -216,14 +217,12 @@ def sim_seeds(context: Context) -> None:
 
 
 def sim_search(context: Context) -> None:
-    """Seeds of the cluster simulation that are fresh after each change of the C code. The same code
-    gets the same seeds, so CI finds what a developer's run finds, and a repeat hides nothing."""
+    """Seeds of the cluster simulation: up to three minutes of CPU, unless the run is long."""
     build = context.builds.plain
     if not build.make("tests/sim/cluster_sim_test"):
         return
-    code = b"".join((ROOT / file).read_bytes() for file in c_files(".c", ".h"))
-    first = zlib.crc32(code) * 1_000_000
-    starts = range(first, first + _scaled(context, SEARCH_SEEDS_OF_ALL), SEARCH_BATCH)
+    first = _code_checksum() * 1_000_000
+    starts = range(first, first + _count(context, 600, 10_000), SEARCH_BATCH)
     batches = [(start, SEARCH_BATCH) for start in starts]
     commands(context, "sim-search", _seeds(build, {"cluster": batches}), SEARCH_ENV)
 
@@ -407,7 +406,7 @@ def _lives(context: Context, step: str, *which: str) -> None:
 
 def lives(context: Context) -> None:
     """The fixed lives of a cluster, and a few seeds."""
-    seeds = () if context.changed else LIFE_SEEDS
+    seeds = () if context.changed else LIFE_SEEDS[: _count(context, 2, len(LIFE_SEEDS))]
     _lives(context, "lives", "--fixed", *(f"--seed={seed}" for seed in seeds))
 
 
@@ -457,9 +456,12 @@ def suites(context: Context) -> None:
 
 def asan(context: Context) -> None:
     build = context.builds.asan
-    if build.server() and build.make(*build.tests(lambda suites: "sim" not in suites)):
-        seeds = dict.fromkeys(("SEEDS", "STREAM_SEEDS"), str(_scaled(context, 300)))  # of models
-        meson(context, "asan", build, ["--no-suite", "sim"], {**SANITIZE, **seeds})
+    parts = context.asan_parts
+    tests = build.tests(lambda suites: "sim" not in suites)
+    names = sorted(tests)[_code_checksum() % parts :: parts]
+    if build.server() and build.make(*(tests[name] for name in names)):
+        seeds = dict.fromkeys(("SEEDS", "STREAM_SEEDS"), str(_count(context, 300, 1500)))
+        meson(context, "asan", build, names, {**SANITIZE, **seeds})
 
 
 def asan_sim(context: Context) -> None:
@@ -475,19 +477,19 @@ def asan_sim(context: Context) -> None:
 
 def tsan(context: Context) -> None:
     build = context.builds.tsan
-    if build.server() and build.make(*build.tests(lambda suites: "threads" in suites)):
+    if build.server() and build.make(*build.tests(lambda suites: "threads" in suites).values()):
         meson(context, "tsan", build, ["--suite", "threads"], SANITIZE)
 
 
 def _sanitized_servers(
-    context: Context, step: str, build: Build, s3_files: str, blackbox_without: str = ""
+    context: Context, step: str, build: Build, s3_files: str, parts: int = 1
 ) -> None:
     binary = build.server()
     if not binary:
         return
     lines = (ROOT / "tests/sanitized.txt").read_text().splitlines()
     files = [f"--file={name}_tests" for name in s3_files.split()]
-    without = [f"--without={name}_tests" for name in blackbox_without.split()]
+    part = ["--part", str(_code_checksum() % parts), str(parts)]
 
     def listed(ending: str) -> list[str]:
         return [f"--only={line}" for line in lines if line.endswith(ending)]
@@ -495,19 +497,19 @@ def _sanitized_servers(
     for words in (
         ["tests/cluster/run.py", "--jobs=3", *listed("(ours)"), "--ours"],
         ["tests/s3/run.py", "--jobs=2", *listed("(3)"), "--binary"],
-        ["tests/s3/run.py", "--jobs=3", "--servers=1", *files, "--binary"],
-        ["tests/blackbox/run.py", "--jobs=4", "--tolerant", *without, "--binary"],
+        ["tests/s3/run.py", "--jobs=3", "--servers=1", *files, *part, "--binary"],
+        ["tests/blackbox/run.py", "--jobs=4", "--tolerant", *part, "--binary"],
     ):
         runner(context, step, [PYTHON, *words, binary], SANITIZE)
 
 
 def asan_servers(context: Context) -> None:
-    _sanitized_servers(context, "asan-servers", context.builds.asan, ASAN_S3_FILES)
+    build = context.builds.asan
+    _sanitized_servers(context, "asan-servers", build, ASAN_S3_FILES, context.asan_parts)
 
 
 def tsan_servers(context: Context) -> None:
-    without = "" if context.is_long else TSAN_ONLY_WHEN_LONG
-    _sanitized_servers(context, "tsan-servers", context.builds.tsan, "write read", without)
+    _sanitized_servers(context, "tsan-servers", context.builds.tsan, "write read")
 
 
 def run_fuzzers(context: Context, programs: Sequence[Path], cpu_s: float) -> None:
@@ -567,3 +569,4 @@ NEED_NO_MORE_TOOLS = (
     *("tidy", "sim-seeds", "sim-search", "search", "releases", "lives", "search-lives"),
 )
 ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all
+ONLY_WHEN_LONG = ("asan-sim", "tsan", "tsan-servers")  # part of --suites
