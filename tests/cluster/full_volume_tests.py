@@ -101,14 +101,15 @@ def check_room_returns(cluster, remove, at_once):
     check_replicas(cluster, kept)
 
 
+def delete(wire, bucket, key):
+    answer = wire.request(f"$KV.{bucket.name}.{key}", headers={"KV-Operation": "DEL"}, timeout=ANSWER_S)
+    return answer and answer.data and b"error" not in answer.data
+
+
 def delete_keys(member, bucket):
     with member.wire() as wire:
-        def delete(key):
-            answer = wire.request(f"$KV.{bucket.name}.{key}", headers={"KV-Operation": "DEL"}, timeout=ANSWER_S)
-            return answer and answer.data and b"error" not in answer.data
-
         for key in bucket.values:
-            until(lambda key=key: delete(key), lambda: f"a delete: {member.get('/jsz')['hw_store']}")
+            until(lambda key=key: delete(wire, bucket, key), lambda: f"a delete: {member.get('/jsz')['hw_store']}")
 
 
 @contextlib.contextmanager
@@ -142,7 +143,10 @@ def another_program_cannot_take_the_room_for_deletes(context):
         with another_program(cluster):
             keys = itertools.count(1000)
             until(lambda: not put(wire, removed, [next(keys) for _ in range(4)]), "a refusal")
-            delete_keys(cluster["n2"], removed)
+            for key in range(80):  # the operator has not stopped it yet
+                if not delete(wire, removed, key):
+                    break
+        delete_keys(cluster["n2"], removed)
         for key in range(-200, 0):
             until(lambda key=key: put(wire, kept, [key]), lambda: [member.get("/jsz")["hw_store"] for member in cluster])
         check_replicas(cluster, kept)

@@ -158,6 +158,14 @@ static void count_spares(Log *log) {
     atomic_count_set(&log->spare_bytes, bytes);
 }
 
+/* What the other spares lack of LogLimits.spare_bytes_min, in multiples of unit. */
+static uint64_t needed_of_spare(Log *log, const Segment *spare, uint64_t unit) {
+    count_spares(log);
+    const uint64_t lack =
+        minus_or_zero(atomic_count_get(&log->spare_bytes_min), log_spare_bytes(log) - spare->bytes);
+    return (lack + unit - 1) / unit * unit;
+}
+
 void log_cut_spare(Log *log, Segment *spare, uint64_t bytes) {
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
     DiskFile *file;
@@ -211,6 +219,8 @@ static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
         bytes =
             least_nonzero(bytes, head > LOG_SEGMENT_BYTES_FIRST ? head : LOG_SEGMENT_BYTES_FIRST);
     }
+    if (bytes && log_is_full(log)) /* another program may take what is cut off */
+        bytes += needed_of_spare(log, spare, BLOCK_ALIGN);
     if (need <= bytes && bytes < spare->bytes)
         log_cut_spare(log, spare, bytes);
 }
@@ -398,15 +408,12 @@ void log_remove_old_segments(Log *log) {
  * less than next_bytes. */
 static bool remove_spare(Log *log, size_t i, uint64_t next_bytes) {
     const Segment spare = log->spares.at[i];
-    count_spares(log);
-    const uint64_t lack =
-        minus_or_zero(atomic_count_get(&log->spare_bytes_min), log_spare_bytes(log) - spare.bytes);
-    if (lack == 0 || spare.bytes == 0) {
+    const uint64_t kept = needed_of_spare(log, &spare, next_bytes);
+    if (kept == 0 || spare.bytes == 0) {
         vec_remove_unordered(&log->spares, i);
         log_submit_remove(log, spare);
         return true;
     }
-    const uint64_t kept = (lack + next_bytes - 1) / next_bytes * next_bytes;
     /* A segment that a power cut renames back must be whole. */
     if (kept < spare.bytes && disk_sync_dir(log->log_dir) == OK)
         log_cut_spare(log, &log->spares.at[i], kept);

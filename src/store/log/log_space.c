@@ -14,8 +14,6 @@ enum {
     WASTEFUL_BYTES_MIN = 2 * LOG_SEGMENT_BYTES,
     RECLAIM_STEPS = 16,
     USUAL_SEGMENT_BYTES_MIN = 2 * LOG_BLOCK_BYTES_MAX,
-    LOAN_BYTES_MIN = 128 * 1024,
-    LOAN_PER_FREE_BYTE = 7,
 };
 
 /* --- any thread --- */
@@ -211,46 +209,6 @@ void log_trim_spares(Log *log) {
     trim->mail.arrive = on_trim;
     trim->log = log;
     mailbox_post(log->box, &trim->mail);
-}
-
-/* What stays of so many unused bytes, half at least. The loan grows with the free space that was
- * not enough, so it stays small while another program takes each one. */
-static uint64_t rest_after_loan(const Log *log, uint64_t bytes) {
-    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
-    const uint64_t loan = LOAN_BYTES_MIN + LOAN_PER_FREE_BYTE * free_bytes;
-    return (loan < bytes / 2 ? bytes - loan : bytes / 2) & ~(uint64_t)(BLOCK_ALIGN - 1);
-}
-
-static Segment *largest_spare(Log *log) {
-    Segment *largest = NULL;
-    for (size_t i = 0; i < log->spares.len; i++)
-        if (!largest || log->spares.at[i].bytes > largest->bytes)
-            largest = &log->spares.at[i];
-    return largest;
-}
-
-/* A spare segment is as good with half of its size, and so is the head. */
-static void on_lend(Worker *here, Mail *mail) {
-    (void)here;
-    Log *log = ((ShrinkMail *)mail)->log;
-    mem_free(mail);
-    if (log_is_failed(log) || log->segments.len == 0)
-        return; /* the helper may have the spares */
-    log_measure_space(log);
-    Segment *spare = largest_spare(log);
-    uint64_t left = log_head_segment(log)->bytes - log->offset;
-    if (!spare || spare->bytes < left)
-        log_cut_head(log, log->offset + rest_after_loan(log, left));
-    else
-        log_cut_spare(log, spare, rest_after_loan(log, spare->bytes));
-    log_check_space(log);
-}
-
-void log_lend_space(Log *log) {
-    ShrinkMail *lend = mem_zalloc(sizeof *lend);
-    lend->mail.arrive = on_lend;
-    lend->log = log;
-    mailbox_post(log->box, &lend->mail);
 }
 
 void log_shrink(Log *log, uint64_t segment_bytes) {

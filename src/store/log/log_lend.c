@@ -1,0 +1,75 @@
+/* Gives a checkpoint space on a full volume, by truncating a spare segment or the head's unused
+ * end. That is also the room for deletes, and another program may take each loan. So loans are
+ * small and ever rarer while no space stays free, and grow quickly while it does. */
+#include "base/mem.h"
+#include "io/clock.h"
+#include "store/log/log_private.h"
+
+enum {
+    LOAN_BYTES_MIN = 128 * 1024,
+    LOAN_PER_FREE_BYTE = 3,
+    /* After a loan to a volume without free space. It doubles with each, until one is long ago. */
+    PAUSE_MS_FIRST = 125,
+    PAUSE_MS_MAX = 8000,
+    PAUSE_RESET_MS = 30 * 1000,
+};
+
+typedef struct LendMail {
+    Mail mail; /* first */
+    Log *log;
+} LendMail;
+
+/* False: the last pause has not ended. */
+static bool begin_pause(Log *log) {
+    const uint64_t now_ns = clock_mono_ns(), since_ms = (now_ns - log->lent_ns) / NS_PER_MS;
+
+    if (since_ms < log->loan_pause_ms)
+        return false;
+    if (log->loan_pause_ms == 0 || since_ms >= PAUSE_RESET_MS)
+        log->loan_pause_ms = PAUSE_MS_FIRST;
+    else if (log->loan_pause_ms < PAUSE_MS_MAX)
+        log->loan_pause_ms *= 2;
+    log->lent_ns = now_ns;
+    return true;
+}
+
+/* Half of the bytes stay at least. */
+static uint64_t rest_after(uint64_t bytes, uint64_t loan) {
+    return (loan < bytes / 2 ? bytes - loan : bytes / 2) & ~(uint64_t)(BLOCK_ALIGN - 1);
+}
+
+static Segment *largest_spare(Log *log) {
+    Segment *largest = NULL;
+    for (size_t i = 0; i < log->spares.len; i++)
+        if (!largest || log->spares.at[i].bytes > largest->bytes)
+            largest = &log->spares.at[i];
+    return largest;
+}
+
+static void on_lend(Worker *here, Mail *mail) {
+    (void)here;
+    Log *log = ((LendMail *)mail)->log;
+    mem_free(mail);
+    if (log_is_failed(log) || log->segments.len == 0)
+        return; /* the helper may have the spares */
+    uint64_t free_bytes, total;
+    if (disk_free_bytes(log->dir, &free_bytes, &total) != OK)
+        free_bytes = 0;
+    if (free_bytes < LOAN_BYTES_MIN / 2 && !begin_pause(log))
+        return;
+    const uint64_t loan = LOAN_BYTES_MIN + LOAN_PER_FREE_BYTE * free_bytes;
+    const uint64_t unused = log_head_segment(log)->bytes - log->offset;
+    Segment *spare = largest_spare(log);
+    if (!spare || spare->bytes < unused)
+        log_cut_head(log, log->offset + rest_after(unused, loan));
+    else
+        log_cut_spare(log, spare, rest_after(spare->bytes, loan));
+    log_check_space(log);
+}
+
+void log_lend_space(Log *log) {
+    LendMail *lend = mem_zalloc(sizeof *lend);
+    lend->mail.arrive = on_lend;
+    lend->log = log;
+    mailbox_post(log->box, &lend->mail);
+}
