@@ -1,5 +1,6 @@
 """A network between two places that is not loopback: it has a rate and a delay."""
 
+import _thread
 import contextlib
 import queue
 import socket
@@ -116,7 +117,8 @@ class Line:
 
 
 def spawn(work: Callable[[], None]) -> None:
-    threading.Thread(target=work, daemon=True).start()
+    """Thread.start() waits until the thread runs. On a busy machine, that outlasts a server's handshake."""
+    _thread.start_new_thread(work, ())
 
 
 def sleep_until(moment: float) -> None:

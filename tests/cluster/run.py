@@ -38,7 +38,7 @@ def main():
     parser.add_argument("--genuine")
     parser.add_argument("--layer", help="for the tests that set clocks")
     parser.add_argument("--kind", choices=("ours", "genuine"), help="only the runs with these servers")
-    options = runner.parse(parser, jobs=8)
+    options = runner.parse(parser, jobs=6)
     options.binaries = {"ours": os.path.abspath(options.ours), "layer": options.layer}
     if options.genuine:
         options.binaries["genuine"] = os.path.abspath(options.genuine)
