@@ -122,7 +122,7 @@ if has_clusters
     c_args: get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10'],
     dependencies: [cluster_dep],
   )
-  test('cluster_sim_test scenarios', cluster_sim_test, args: 'scenarios', suite: 'sim')
+  test('cluster_sim_test scenarios', cluster_sim_test, args: ['scenarios', '2'], suite: 'sim')
   test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
 endif
 mutated_sources = [sims['delivery'], sims['timed'], sims['whole']]

@@ -209,6 +209,8 @@ def sim_seeds(context: Context) -> None:
             "cluster": [(101, half // 20), (101 + half, half // 20)],
         },
     )
+    if context.is_long:
+        seeds["cluster scenarios"] = [str(build.folder / "tests/sim/cluster_sim_test"), "scenarios"]
     mutations = {
         "mutations": [str(build.folder / "tests/sim/mutation_sim_test")],
         "mutations of clusters": [str(build.folder / "tests/sim/cluster_sim_test"), "mutations"],
