@@ -91,8 +91,8 @@ static EraseStep begin_with_corrupt(Eraser *eraser) {
 static EraseStep end_with_corrupt(Eraser *eraser, const JournalStore *store) {
     if (eraser->left)
         LOG_WARNING("corrupt log segments are still needed",
-                    "dir=%s segments=%zu next=\"start offline servers, delete the messages that "
-                    "stream info lists as lost, and scrub again\"",
+                    "dir=%s segments=%zu next=\"start offline servers; only in streams with one "
+                    "replica, delete the messages listed as lost; then scrub again\"",
                     store->dir, eraser->left);
     else
         LOG_INFO("corrupt log segments are recycled", "dir=%s segments=%zu", store->dir,
