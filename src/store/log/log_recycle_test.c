@@ -1,4 +1,4 @@
-/* A checkpoint raises the floor while the log thread recycles. */
+/* Recycling leaves a log that a start can read, whenever the power fails. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +9,7 @@
 
 #include "rig/wrap.h"
 #include "store/log/log_private.h"
+#include "store/log/log_space.h"
 
 enum { SEGMENT_BYTES = 64 * 1024, SEGMENTS = 4 };
 
@@ -19,6 +20,24 @@ WRAP(Status, super_write, const char *dir, Super *super, bool is_first) {
         log_set_floor(raised, log_head(raised));
     raised = NULL;
     return __real_super_write(dir, super, is_first);
+}
+
+static unsigned unsynced_renames, cuts;
+
+WRAP(Status, disk_rename, const char *from, const char *to) {
+    unsynced_renames++;
+    return __real_disk_rename(from, to);
+}
+
+WRAP(Status, disk_sync_dir, const char *path) {
+    unsynced_renames = 0;
+    return __real_disk_sync_dir(path);
+}
+
+WRAP(Status, disk_cut, DiskFile *file, uint64_t bytes) {
+    assert_int_equal(unsynced_renames, 0);
+    cuts++;
+    return __real_disk_cut(file, bytes);
 }
 
 static void visit(void *cookie, const Record *record, LogPosition at, uint64_t damaged_bytes) {
@@ -52,12 +71,25 @@ static void fill_a_segment(Log *log) {
     shared_unref(batch.bytes);
 }
 
-static void a_start_misses_no_segment_that_was_recycled(void **state) {
-    char dir[] = "/tmp/log_recycle_test.XXXXXX", command[100];
-    assert_non_null(mkdtemp(dir));
-    Log *log = open_log(dir);
+static Log *make_filled_log(char *dir_template) {
+    assert_non_null(mkdtemp(dir_template));
+    Log *log = open_log(dir_template);
     for (int i = 0; i < SEGMENTS; i++)
         fill_a_segment(log);
+    return log;
+}
+
+static void remove_log(Log *log, const char *dir) {
+    char command[100];
+    log_close(log);
+    (void)snprintf(command, sizeof command, "rm -r %s", dir);
+    assert_int_equal(system(command), 0);
+}
+
+/* A checkpoint raises the floor while the log thread recycles. */
+static void a_start_misses_no_segment_that_was_recycled(void **state) {
+    char dir[] = "/tmp/log_recycle_test.XXXXXX";
+    Log *log = make_filled_log(dir);
     raised = log;
     log_set_floor(log, log_position_of(2, 0));
     log_commit_now(log);
@@ -65,14 +97,41 @@ static void a_start_misses_no_segment_that_was_recycled(void **state) {
 
     log = open_log(dir);
     assert_int_equal(log_size_of(log, SEGMENTS - 1), 0);
-    log_close(log);
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    assert_int_equal(system(command), 0);
+    remove_log(log, dir);
+}
+
+/* Else a power cut could bring it back as a segment that lacks its end. */
+static void check_cut_of_new_spare(void (*cut)(Log *log)) {
+    char dir[] = "/tmp/log_recycle_test.XXXXXX";
+    Log *log = make_filled_log(dir);
+    log_set_floor(log, log_position_of(2, 0));
+    log_commit_now(log);
+    assert_int_equal(unsynced_renames, 1);
+    cuts = 0;
+    cut(log);
+    log_commit_now(log);
+    assert_int_equal(cuts, 1);
+    remove_log(log, dir);
+}
+
+static void roll_to_a_smaller_segment(Log *log) {
+    log_set_limits(log, &(LogLimits){.segment_bytes = SEGMENT_BYTES - BLOCK_ALIGN});
+    fill_a_segment(log);
+}
+
+static void a_loan_truncates_a_spare_only_after_its_rename_is_synced(void **state) {
+    check_cut_of_new_spare(log_lend_space);
+}
+
+static void a_roll_truncates_a_spare_only_after_its_rename_is_synced(void **state) {
+    check_cut_of_new_spare(roll_to_a_smaller_segment);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_start_misses_no_segment_that_was_recycled),
+        cmocka_unit_test(a_loan_truncates_a_spare_only_after_its_rename_is_synced),
+        cmocka_unit_test(a_roll_truncates_a_spare_only_after_its_rename_is_synced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

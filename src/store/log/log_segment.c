@@ -169,7 +169,8 @@ static uint64_t needed_of_spare(Log *log, const Segment *spare, uint64_t unit) {
 void log_cut_spare(Log *log, Segment *spare, uint64_t bytes) {
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
     DiskFile *file;
-    if (disk_open(path, DISK_WRITE, &file) != OK)
+    /* A segment that a power cut renames back must be whole. */
+    if (disk_sync_dir(log->log_dir) != OK || disk_open(path, DISK_WRITE, &file) != OK)
         return;
     if (disk_cut(file, bytes) == OK)
         spare->bytes = bytes;
@@ -414,8 +415,7 @@ static bool remove_spare(Log *log, size_t i, uint64_t next_bytes) {
         log_submit_remove(log, spare);
         return true;
     }
-    /* A segment that a power cut renames back must be whole. */
-    if (kept < spare.bytes && disk_sync_dir(log->log_dir) == OK)
+    if (kept < spare.bytes)
         log_cut_spare(log, &log->spares.at[i], kept);
     return false;
 }

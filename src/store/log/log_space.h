@@ -9,8 +9,8 @@ typedef struct Log Log;
 typedef struct LogLimits {
     uint64_t segment_bytes; /* of new segments, unless a block needs more; 0 = as the options say */
     uint64_t free_min;      /* of the volume: no segment takes it */
-    uint64_t free_for_spares; /* with less, spare segments go, down to one and to: */
-    uint64_t spare_bytes_min; /* only checkpoints may take these */
+    uint64_t free_for_spares; /* with less free space, spare segments are removed */
+    uint64_t spare_bytes_min; /* so much stays in spares, unless a checkpoint borrows it */
     uint64_t tight_room;      /* see log_is_tight */
 } LogLimits;
 void log_set_limits(Log *log, const LogLimits *limits);
