@@ -10,6 +10,7 @@ from replicas import (
     configure,
     create_filled,
     error_of,
+    lead_catalog_from,
     lead_from,
     messages_of,
     until_meta,
@@ -301,3 +302,18 @@ def each_server_of_a_new_cluster_answers_a_rescue(context):
                 wire.pub("$JS.API.META.RESCUE", "", inbox)
                 answers = [wire.take(lambda op, to=inbox: getattr(op, "subject", "") == to) for _ in cluster]
                 assert {json.loads(answer.data)["server"] for answer in answers} == {"n1", "n2", "n3"}
+
+
+@test(only_ours=True)
+def the_meta_leader_answers_a_rescue_before_the_others_refuse(context):
+    """`nats request` prints only the first answer, and the leader may have accepted."""
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire(**SYSTEM) as wire:
+        cluster.until_whole()
+        lead_catalog_from(cluster["n1"])
+        until(lambda: all(member.get("/jsz")["meta_cluster"].get("leader") == "n1" for member in cluster), "all follow n1")
+        inbox = wire.new_inbox()
+        wire.pub("$JS.API.META.RESCUE", '{"quorum_needed":1}', inbox)
+        answers = [json.loads(wire.take(lambda op: getattr(op, "subject", "") == inbox).data) for _ in cluster]
+        assert answers[0]["server"] == "n1", answers
+        assert {answer["server"] for answer in answers} == {"n1", "n2", "n3"}
+        assert all("leader is known" in answer["error"]["description"] for answer in answers), answers

@@ -236,10 +236,10 @@ static void send_answer(RemoteAsk *ask) {
     HeldAnswer *held = CONTAINER_OF(ask, HeldAnswer, ask);
     Buf out;
 
-    ask->catalog->seat.rescue_answer = 0;
     if (held->refusal.len) {
         refuse(held->call, held->refusal, buf_slice(&held->fields));
     } else {
+        ask->catalog->seat.rescue_answer = 0;
         api_begin(held->call, &out);
         buf_append(&out, buf_slice(&held->fields));
         api_finish(held->call, &out);
@@ -248,18 +248,27 @@ static void send_answer(RemoteAsk *ask) {
     mem_free(held);
 }
 
-/* Takes call. The operator's next command needs a meta leader, so the answer waits for one. A
- * client may read only the first answer, which must not be another server's refusal. */
+/* Takes call. The operator's next command needs a meta leader, so an acceptance waits for one. A
+ * refusal waits longer than any acceptance, because a client may read only the first answer. */
 static void hold_answer(ApiCall *call, Slice refusal, Slice fields) {
     Catalog *catalog = call->js->catalog;
     HeldAnswer *held = mem_alloc(sizeof *held);
 
-    release_answer(catalog);
     *held = (HeldAnswer){.ask.end = send_answer, .call = call, .refusal = refusal};
     buf_append(&held->fields, fields);
     remote_ask_add(&held->ask, NULL);
-    catalog->seat.rescue_answer =
-        remote_ask_await(&held->ask, catalog, refusal.len ? REFUSAL_NS : ANSWER_NS);
+    if (refusal.len) {
+        (void)remote_ask_await(&held->ask, catalog, REFUSAL_NS);
+        return;
+    }
+    release_answer(catalog);
+    catalog->seat.rescue_answer = remote_ask_await(&held->ask, catalog, ANSWER_NS);
+}
+
+/* The meta leader may; without one, the server that the client has asked. */
+static bool may_refuse_at_once(const ApiCall *call) {
+    const Catalog *catalog = call->js->catalog;
+    return journal_leader(&catalog->group) ? catalog_is_leading(catalog) : call->hops == 0;
 }
 
 typedef struct RescueRequest {
@@ -298,7 +307,7 @@ static void answer(ApiCall *call) {
     json_add_text(&fields, "server_id", js->options->server_id);
     if (json_is_empty_object(call->body)) {
         api_reply_error_with(call, api_error(JSBadRequestErr), buf_slice(&fields));
-    } else if (why.len && call->hops && !journal_leader(&js->catalog->group)) {
+    } else if (why.len && !may_refuse_at_once(call)) {
         hold_answer(call, why, buf_slice(&fields));
     } else if (why.len) {
         refuse(call, why, buf_slice(&fields));
