@@ -75,6 +75,7 @@ server_sources = files(
   'server_reload.c',
   'server_s3.c',
   'server_shutdown.c',
+  'server_storage_limit.c',
   'server_store.c',
   'server_takeover.c',
   'server_tls.c',

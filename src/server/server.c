@@ -216,6 +216,8 @@ static void stop(Server *server) {
     if (server->workers_run)
         workers_join(server->all);
     server_stop_buckets(server);
+    if (timer_is_set(&server->limit_check))
+        timer_cancel(server->main, &server->limit_check);
     s3_port_close(server->s3);
     dial_give_up_lookups();
     offload_stop(server->lookups);

@@ -87,6 +87,8 @@ struct Server {
     Status store_status;
     AtomicCount is_store_unwanted; /* the server stops before the store is open */
     uint64_t store_began_ns;
+    Timer limit_check;       /* of the default max_file_store */
+    uint64_t limit_capacity; /* the log's files and the free space, when that was derived */
     bool is_store_temporary, is_ready;
     bool is_late_store; /* a reload switched JetStream on: its store is being opened */
 
@@ -132,6 +134,7 @@ void server_tell_clients(Server *server);
 /* server_rearrange.c: accounts, and what JetStream and they may do, as now says. ERR_IO: the server
  * ends. */
 MUST_CHECK Status server_rearrange(Server *server, const Options *now);
+void server_change_storage_limit(Server *server, int64_t max_file);
 /* Leafnodes hear the name that the cluster has now. */
 void server_rename_for_leafnodes(Server *server);
 /* Opens the store when the options want JetStream and there is none yet; on the main thread,
@@ -140,6 +143,7 @@ void server_open_jetstream(Server *server);
 void server_on_late_store(Server *server);
 /* While the workers do not run: new limits, accounts that were added. */
 void server_refresh_jetstream(Server *server, const Options *now);
+void server_derive_storage_limit(Server *server);
 void server_refresh_leafnodes(Server *server, const Options *now);
 /* What workers know of accounts besides their limits: mappings, imports, traces. */
 void server_send_accounts(Server *server);

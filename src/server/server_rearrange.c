@@ -54,6 +54,12 @@ Status server_rearrange(Server *server, const Options *now) {
     return let_go_on(server);
 }
 
+void server_change_storage_limit(Server *server, int64_t max_file) {
+    workers_join(server->all);
+    server->jetstream_options.max_file = max_file;
+    (void)let_go_on(server);
+}
+
 void server_rename_for_leafnodes(Server *server) {
     bool runs = server->workers_run && server->is_ready;
     if (slice_equal(server->leaf_facts.cluster, server->facts.cluster))

@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "io/disk.h"
 #include "io/path_check.h"
 #include "io/process.h"
 #include "io/service_manager.h"
@@ -21,7 +20,6 @@
 #include "server/store_dir.h"
 #include "store/format/server_file.h"
 #include "store/index_file/index_link.h"
-#include "store/log/log_space.h"
 
 static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
 
@@ -39,16 +37,6 @@ const char *server_os_error(char reason[128]) {
 }
 
 /* What is not configured follows from the machine: three quarters of what there is. */
-static void derive_storage(Server *server) {
-    JetStreamOptions *js = &server->jetstream_options;
-    uint64_t available = 0, total = 0;
-
-    log_set_size_goal(journal_log(server->all[0]->journal),
-                      js->max_file < 0 ? UINT64_MAX : (uint64_t)js->max_file);
-    if (js->max_file < 0 && disk_free_bytes(js->journal.log.dir, &available, &total) == OK)
-        js->max_file = (int64_t)((available + journal_store_bytes(server->store)) / 4 * 3);
-}
-
 static void derive_memory(JetStreamOptions *js) {
     if (js->max_memory < 0)
         js->max_memory = (int64_t)(process_heap_bytes_max() / 4 * 3);
@@ -78,7 +66,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     for (size_t i = 0; i < now->accounts.len; i++)
         js->account_is_enabled[i] &= now->jetstream.is_enabled;
     derive_memory(js);
-    derive_storage(server);
+    server_derive_storage_limit(server);
 }
 
 /* Retries while the store is locked: the process that holds the lock may be about to exit. */
@@ -165,7 +153,7 @@ static void on_recovered(Worker *here, Mail *mail) {
     (void)here;
     Server *server = CONTAINER_OF(mail, Server, recovered);
     if (server->store_status == OK) {
-        derive_storage(server);
+        server_derive_storage_limit(server);
         server_log_jetstream(server);
         LOG_INFO("Took", "%.3fms to start JetStream",
                  (double)(clock_mono_ns() - server->store_began_ns) / 1e6);

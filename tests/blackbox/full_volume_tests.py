@@ -311,3 +311,22 @@ def segments_of_blobs_that_do_not_fit_the_room_are_cleaned_in_parts(context):
 @test()
 def encrypted_segments_that_do_not_fit_the_room_are_cleaned_in_parts(context):
     check_segments_that_do_not_fit(context, 20_000, f'key: "{KEY}"\n')
+
+
+@test()
+def the_default_limit_rises_when_the_space_of_another_program_comes_back(context):
+    with on_a_volume(context) as server:
+        limit = server.get("/jsz")["config"]["max_storage"]
+        with Wire(server.port) as wire:
+            bucket = create(wire, "b", 200_000)
+            assert not bucket.put(wire, range(200))
+        server.stop()
+        foreign = f"{server.dir}/store/foreign"
+        with open(foreign, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(foreign).free)
+        with Wire(server.start().port) as wire:
+            assert server.get("/jsz")["config"]["max_storage"] < limit * 0.7
+            os.remove(foreign)
+            until(lambda: server.get("/jsz")["config"]["max_storage"] > limit * 0.96, lambda: server.get("/jsz")["config"])
+            refill(server, wire, bucket, 200)
+            bucket.check(wire)
