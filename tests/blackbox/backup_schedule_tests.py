@@ -288,3 +288,20 @@ def backups_are_whole_again_when_a_corrupt_message_is_deleted(context):
 @test()
 def backups_are_whole_again_after_damage_in_the_newest_segment(context):
     check_backups_recover(context, 10)
+
+
+@test()
+def a_corrupt_segment_is_not_kept_for_the_next_backup(context):
+    with tempfile.TemporaryDirectory() as folder, serve(context, f'to: "{folder}", {NEVER}') as server:
+        write(server), back_up(server)
+        with Wire(server.port) as wire, Wire(server.port, {"user": "sys", "pass": "sys"}) as system:
+            seq = json.loads(wire.request("S", b"<lost>" + bytes(1000)).data)["seq"]
+            assert wire.api("STREAM.MSG.DELETE.S", {"seq": seq, "no_erase": True})["success"]
+            write(server, 20, 20_000)
+            log = f"{server.dir}/store/jetstream/log/1.log"
+            flip(log, find_in(log, b"<lost>") + 500)
+            system.request("$SYS.REQ.SERVER.PING.SCRUB")
+        until(lambda: not os.path.exists(log), server.log_text)
+        assert "a segment is corrupt" in server.log_text()
+        back_up(server)
+        subprocess.run([context.binary, "backup", "--drill", folder], capture_output=True, check=True)

@@ -10,6 +10,7 @@
 #include "io/clock.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/erase.h"
+#include "store/log/log_hold.h"
 #include "store/log/log_wipe.h"
 
 enum {
@@ -89,6 +90,9 @@ static EraseStep begin_with_corrupt(Eraser *eraser) {
 }
 
 static EraseStep end_with_corrupt(Eraser *eraser, const JournalStore *store) {
+    for (size_t i = 0; i < eraser->due.len; i++)
+        if (log_size_of(store->log, eraser->due.at[i]) == 0)
+            log_hold_note_corrupt(store->log, eraser->due.at[i]);
     if (eraser->left)
         LOG_WARNING("corrupt log segments are still needed",
                     "dir=%s segments=%zu next=\"start offline servers; only in streams with one "

@@ -15,6 +15,11 @@ void log_hold_from(Log *log, uint64_t segment, uint64_t bytes_max) {
         log_wake(log);
 }
 
+void log_hold_note_corrupt(Log *log, uint64_t segment) {
+    if (atomic_count_raise(&log->hold.last_corrupt, segment))
+        log_wake(log);
+}
+
 bool log_hold_is_broken(const Log *log) {
     return atomic_count_get(&log->hold.last_recycled) >= atomic_count_get(&log->hold.from);
 }
@@ -49,6 +54,8 @@ static const char *reason_to_break(const Log *log) {
 
     if (log_hold_count_due(log))
         return "a message is erased";
+    if (atomic_count_get(&hold->last_corrupt) >= atomic_count_get(&hold->from))
+        return "a segment is corrupt";
     if (log_held_bytes(log) > atomic_count_get(&hold->bytes_max))
         return "it exceeds backup { max_unsent_log }";
     if (log_held_bytes(log) > log_size_goal(log) / SIZE_GOAL_SHARE)

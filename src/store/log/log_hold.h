@@ -1,8 +1,9 @@
 /* Hold: dead segments that no backup has yet keep their files, so that the next backup sends them.
  *
  * For everything else they are recycled: the cleaner does not see them, and they count as room,
- * like spares. After a restart they are dead segments again. When a limit is reached, or an erasure
- * needs one, the hold breaks: the backups then have a gap anyway, so all are released. */
+ * like spares. After a restart they are dead segments again. When a limit is reached, an erasure
+ * needs one or one is corrupt, the hold breaks: the backups then have a gap anyway, so all are
+ * released. */
 #pragma once
 
 #include <stdbool.h>
@@ -13,6 +14,8 @@ typedef struct Log Log;
 /* Any thread. Holds the segments from that number on, and releases earlier ones. Each call makes
  * the log check the limits. With 0 for either, nothing is held. */
 void log_hold_from(Log *log, uint64_t segment, uint64_t bytes_max);
+/* Any thread. That dead segment would make the next backup a damaged one. */
+void log_hold_note_corrupt(Log *log, uint64_t segment);
 /* One of those segments was recycled, and none is held until a later one is named. */
 bool log_hold_is_broken(const Log *log);
 uint64_t log_held_bytes(const Log *log);

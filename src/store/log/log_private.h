@@ -63,7 +63,7 @@ typedef struct DeadSegment {
 
 typedef struct LogHold {
     VEC(DeadSegment) segments;
-    AtomicCount from, bytes_max, bytes, last_recycled; /* any thread */
+    AtomicCount from, bytes_max, bytes, last_recycled, last_corrupt; /* any thread */
 } LogHold;
 
 typedef struct LogWipe {
