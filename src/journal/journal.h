@@ -137,6 +137,8 @@ typedef struct GroupOps {
      * It has no subject and place when only its index is known, and type 0 when its kind is unknown
      * too. */
     void (*lost)(JournalGroup *group, const Record *record, LogPosition place);
+    /* Optional, for the only replica: a peer remembers more of the log than the start has found. */
+    void (*rolled_back)(JournalGroup *group);
 
     /* Writes the state with every applied entry, for a checkpoint. */
     void (*save)(JournalGroup *group, Buf *out);

@@ -10,8 +10,9 @@ from pathlib import Path
 from erase_tests import tool
 from line import Line
 from line_tests import put_behind
+from replicas import create_filled
 from replicated import call, contents, create, lead, messages_of, publish, store_of, three
-from rig import Cluster, hold_port
+from rig import Cluster, healthy_cluster, hold_port
 from run import test
 from server import HANG_S, Server, until
 from wire import Wire
@@ -176,3 +177,18 @@ def a_restore_of_all_servers_logs_its_progress_and_no_error(context):
             assert not errors, errors
             assert not list(store_of(member).glob("bad/stream-*"))
         assert len(contents(n3, "S")[1]) == 1
+
+
+@test(only_ours=True)
+def a_rolled_back_server_names_its_streams_with_one_replica(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1, n2, _ = cluster
+        create(cluster, "S")
+        with n1.wire() as wire:
+            create_filled(wire, "ONE", 1, ["on:n1"])
+        roll_back_behind_n2(cluster, [b"precious"])
+        assert "may have lost" not in n1.log_text()
+        n1.start()
+        n2.start()
+        until(lambda: "may have lost writes" in n1.health()[1].get("warning", ""), n1.health)
+        assert re.findall(r"may have lost its last writes .*stream=(\S+)", n1.log_text()) == ["ONE"]

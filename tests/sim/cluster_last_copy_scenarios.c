@@ -54,6 +54,26 @@ static void store_outgrows_its_loss_and_restarts(void) {
     cluster_finish();
 }
 
+/* The snapshot shows a run that has heard no peer, and has not voted either. Peers that were warned
+ * would give up each replica that needs a snapshot. */
+static void snapshot_from_a_start_warns_nobody(void) {
+    begin(3);
+    world_run(FAILOVER_MS);
+    restart(b, END_STOP);
+    fault_back_up(b);
+    watch_until_settled(SETTLE_MS);
+    publish(b, book, 6);
+    world_run(FAILOVER_MS);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+    must_notice_loss();
+    watch_until_settled(SETTLE_MS);
+    if (witness_blind_voters(world.servers[a].store->witness))
+        seed_fail("n%u is warned, though n%u has not voted without it", a, b);
+    cluster_finish();
+}
+
 /* C cannot tell B of its loss, as it has restarted. */
 static void unsynced_server_loses_power_beside_a_late_one(void) {
     world.sync_interval_ns = (uint64_t)3600 * NS_PER_S;
@@ -405,6 +425,7 @@ static void once_scaled_stream_goes_on_behind_damage(void) {
 const ClusterScenario cluster_last_copy_scenarios[] = {
     SCENARIO(witness_crashes_before_its_file_is_written),
     SCENARIO(store_outgrows_its_loss_and_restarts),
+    SCENARIO(snapshot_from_a_start_warns_nobody),
     SCENARIO(unsynced_server_loses_power_beside_a_late_one),
     SCENARIO(unsynced_server_restarts_without_loss),
     SCENARIO(rescuer_dies_before_anybody_hears_of_it),

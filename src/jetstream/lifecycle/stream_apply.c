@@ -584,6 +584,16 @@ static void on_placed(JournalGroup *group) {
     stream_settle_places((Stream *)group);
 }
 
+static void on_rolled_back(JournalGroup *group) {
+    const Stream *stream = (Stream *)group;
+
+    stream->js->losses++;
+    LOG_ERR("stream with one replica may have lost its last writes",
+            "account=%.*s stream=%.*s "
+            "next=\"check the disk, and the messages from just before this start\"",
+            SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
+}
+
 static void describe(const JournalGroup *group, Buf *out) {
     const Stream *stream = (const Stream *)group;
     buf_printf(out, "account=%.*s stream=%.*s", SLICE_ARG(account_name(stream->account)),
@@ -604,6 +614,7 @@ const GroupOps stream_group_ops = {
     .place = stream_place,
     .placed = on_placed,
     .lost = stream_lost,
+    .rolled_back = on_rolled_back,
     .save = stream_save,
     .freeze = stream_freeze,
     .index_files = stream_state_index_files,

@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/raft/witness_private.h"
+#include "journal/retire.h"
 
 enum {
     SAVE_MS = 1000,
@@ -96,11 +97,21 @@ bool witness_is_catalog_damaged(const Witness *witness) {
     return atomic_count_observe(&witness->is_catalog_damaged);
 }
 
+static void tell_only_replicas(Journal *journal) {
+    LIST_FOR_EACH(link, &journal->groups) {
+        JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
+        if (link != journal->marker && !group->is_memory && group->ops->rolled_back &&
+            journal_is_only_replica(group))
+            group->ops->rolled_back(group);
+    }
+}
+
 void witness_check(Journal *journal) {
     if (journal->fills.has_forgotten ||
         !atomic_count_observe(&journal->store->witness->has_forgotten))
         return;
     journal->fills.has_forgotten = true;
+    tell_only_replicas(journal);
     LIST_FOR_EACH(link, &journal->replicas)
     replica_forgot(CONTAINER_OF(link, Replica, link), "the store has lost the end of its log");
     (void)journal_want_checkpoint(journal); /* it also wakes the first worker for save_loss */
@@ -190,6 +201,22 @@ static void follow_run(Witness *witness, KnownPeer *peer, const ConsensusMessage
     }
 }
 
+/* The last block that the store has of an earlier run. A run that the file lacks ended before the
+ * first one that it has, unless it was rolled back. */
+static uint64_t end_of_run(const Witness *witness, uint64_t run) {
+    const OwnRuns *runs = &witness->runs;
+    for (size_t i = 1; i < runs->len; i++)
+        if (runs->at[i - 1].id == run)
+            return runs->at[i].start_block;
+    return run & RUN_UNSAVED || runs->len == 0 ? witness->start_block : runs->at[0].start_block;
+}
+
+/* In a later run than that, and before this one. A vote takes a block. */
+static bool may_have_voted_after(const Witness *witness, uint64_t run) {
+    return witness->previous_run && run != witness->previous_run &&
+           (run & RUN_UNSAVED || end_of_run(witness, run) != witness->start_block);
+}
+
 /* True: this is the sender's first message in this run. */
 static bool remember(Journal *journal, const ConsensusMessage *message) {
     Witness *witness = journal->store->witness;
@@ -198,8 +225,8 @@ static bool remember(Journal *journal, const ConsensusMessage *message) {
     const KnownPeer before = *peer;
     const bool is_first = before.contact == PEER_UNHEARD;
     follow_run(witness, peer, message);
-    if (is_first && peer->last.heard_in && witness->previous_run)
-        peer->was_missed |= peer->last.heard_in != witness->previous_run;
+    if (is_first && peer->last.heard_in)
+        peer->was_missed |= may_have_voted_after(witness, peer->last.heard_in);
     /* The peer sees the loss itself only until this store has recovered from it. */
     if (is_first && peer->was_missed && atomic_count_observe(&witness->is_accused))
         peer->warning_ms = DROPPED_BLOCK_WAIT_MS;
@@ -213,16 +240,6 @@ static bool remember(Journal *journal, const ConsensusMessage *message) {
     }
     lock_give(&witness->lock);
     return is_first;
-}
-
-/* The last block that the store has of an earlier run. A run that the file lacks ended before the
- * first one that it has, unless it was rolled back. */
-static uint64_t end_of_run(const Witness *witness, uint64_t run) {
-    const OwnRuns *runs = &witness->runs;
-    for (size_t i = 1; i < runs->len; i++)
-        if (runs->at[i - 1].id == run)
-            return runs->at[i].start_block;
-    return run & RUN_UNSAVED || runs->len == 0 ? witness->start_block : runs->at[0].start_block;
 }
 
 static void check_own_block(const Replica *replica, const ConsensusMessage *message) {
