@@ -102,7 +102,7 @@ static bool read_flag(Arguments *arguments, const char *text, const char *next) 
     else if (!flag->value && equals)
         fail(arguments, "--%s takes no value", flag->name);
     vec_push(&arguments->flags, ((GivenFlag){flag, flag->value && value ? value : ""}));
-    return flag->value && !equals;
+    return flag->value && !equals && next;
 }
 
 /* A surplus word is not quoted: it may be a URL with a password. */
@@ -123,6 +123,11 @@ static bool is_only_help(int argc, char **argv) {
     return argc == 3 && (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
 }
 
+/* NULL: there is none. "init --hosts --help" asks about that form, and names no host. */
+static const char *value_after(int i, int argc, char **argv) {
+    return i + 1 == argc || (argc == 4 && strcmp(argv[3], "--help") == 0) ? NULL : argv[i + 1];
+}
+
 /* Goes on after a mistake, to learn whether this form was meant. */
 static Arguments parse_as(const Command *form, int argc, char **argv) {
     Arguments read = {form};
@@ -134,7 +139,7 @@ static Arguments parse_as(const Command *form, int argc, char **argv) {
         else if (strcmp(argv[i], "--") == 0)
             takes_flags = false;
         else
-            i += read_flag(&read, argv[i], i + 1 < argc ? argv[i + 1] : NULL);
+            i += read_flag(&read, argv[i], value_after(i, argc, argv));
     }
     if (form->if_word && read.words.len && strcmp(read.words.at[0], form->if_word) == 0) {
         vec_remove_ordered(&read.words, 0);

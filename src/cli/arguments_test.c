@@ -155,11 +155,23 @@ static void each_row_can_be_selected(void **state) {
     }
 }
 
+static void each_row_has_help(void **state) {
+    for (const Command *form = COMMANDS; form->name; form++) {
+        if (!form->if_flag)
+            continue;
+        Line line = parse("%s --%s --help", form->name, form->if_flag);
+        assert_ptr_equal(line.read.command, form);
+        assert_true(flag_is_given(&line.read, "help"));
+        line_done(&line);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_released_spelling_keeps_its_meaning),
         cmocka_unit_test(a_mistake_is_named),
         cmocka_unit_test(each_row_can_be_selected),
+        cmocka_unit_test(each_row_has_help),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
