@@ -228,6 +228,8 @@ static const char *hint_for(const Side *side, natsStatus status) {
     if (status == NATS_CONNECTION_CLOSED || status == NATS_TIMEOUT)
         return ". This command cannot begin with the TLS handshake: if the server has "
                "handshake_first: true, set it to \"auto\" and reload";
+    if (status == NATS_ERR && side->creds)
+        return ". Check that --creds names a readable file with a user's JWT and seed";
     if (status != NATS_SSL_ERROR && strchr(side->urls, '@') && strpbrk(side->urls, ", "))
         return ". In a password, write a comma as %2C and a space as %20";
     return "";

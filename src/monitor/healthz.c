@@ -235,7 +235,7 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     if (all && all->damaged_bytes)
         buf_printf(&warning,
                    "%sJetStream store has %llu damaged bytes on disk, by its last scrub: check the "
-                   "disk, then scrub again",
+                   "disk and the log, then scrub again",
                    warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);
     else if (all && all->has_losses)
         buf_printf(&warning,

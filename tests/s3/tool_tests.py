@@ -258,6 +258,7 @@ def a_key_that_appends_lets_restic_prune_but_destroys_no_version(context):
         for next_status in "Suspended", "Enabled":
             assert error_of(job.put_object, **KEY) == error_of(job.delete_object, **KEY) == "AccessDenied"
             set_versioning(owner, next_status)
+        servers[1].until_logged("is enough if you enable the bucket's versioning")
 
         version = put(job, b"put")
         job.copy_object(**KEY, CopySource=KEY | {"VersionId": "null"})

@@ -178,10 +178,17 @@ static void report_missing_grant(const ObjectAccess *access, ObjectRight right) 
     const Slice name =
         access->principal.user.len ? access->principal.user : access->principal.key_id;
 
-    if (user && user->ops->rights && user->ops->rights->on_refused)
-        user->ops->rights->on_refused(
-            user, restriction_lack(user->home, name,
-                                   bucket_object_stream(user->home->turn, access->bucket), needed));
+    if (!user || !user->ops->rights || !user->ops->rights->on_refused)
+        return;
+    Buf why = {0};
+    buf_append(&why,
+               restriction_lack(user->home, name,
+                                bucket_object_stream(user->home->turn, access->bucket), needed));
+    if (right == MAY_WRITE && !access->version &&
+        bucket_grants_find(access->grants, access->bucket) & BUCKET_ACCESS_APPEND)
+        buf_append_lit(&why, "; its access a is enough if you enable the bucket's versioning");
+    user->ops->rights->on_refused(user, buf_slice(&why));
+    buf_done(&why);
 }
 
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name) {

@@ -339,10 +339,10 @@ static Status back_up(Run *run) {
         result->last_segment = manifest_last_segment(&manifest);
     }
     if (result->code == STORE_DAMAGED)
-        buf_printf(&result->error,
-                   "the store is damaged, and so is this backup; the earlier ones are kept. "
-                   "`holdwater check-store %s` names the streams",
-                   run->job->dir);
+        buf_append_lit(
+            &result->error,
+            "the store is damaged, and so is this backup; the earlier ones are kept. "
+            "`holdwater check-store -c` with the server's configuration names the streams");
     if (status == OK) {
         report_earlier_origin(run);
         report_lost(run);
