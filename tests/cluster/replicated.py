@@ -49,11 +49,14 @@ def call(wire, subject, body=None):
     answers = []
 
     def is_done():
-        answers[:] = [wire.api(subject, body, timeout=3)]
-        return answers[0] and "error" not in answers[0]
+        answers.append(answer := wire.api(subject, body, timeout=3))
+        if not answer or "error" not in answer:
+            return answer
+        # A delete that got no answer in time may have happened.
+        return ".DELETE." in subject and None in answers and re.search("not found|no message found", answer["error"]["description"])
 
-    until(is_done, lambda: (subject, answers))
-    return answers[0]
+    until(is_done, lambda: (subject, answers[-1]))
+    return answers[-1]
 
 
 def lead(member, stream):
