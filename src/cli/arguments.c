@@ -125,7 +125,7 @@ static bool is_only_help(int argc, char **argv) {
 
 /* NULL: there is none. "init --hosts --help" asks about that form, and names no host. */
 static const char *value_after(int i, int argc, char **argv) {
-    return i + 1 == argc || (argc == 4 && strcmp(argv[3], "--help") == 0) ? NULL : argv[i + 1];
+    return i + 1 == argc || strcmp(argv[i + 1], "--help") == 0 ? NULL : argv[i + 1];
 }
 
 /* Goes on after a mistake, to learn whether this form was meant. */

@@ -159,7 +159,7 @@ static void each_row_has_help(void **state) {
     for (const Command *form = COMMANDS; form->name; form++) {
         if (!form->if_flag)
             continue;
-        Line line = parse("%s --%s --help", form->name, form->if_flag);
+        Line line = parse("%s word --%s --help", form->name, form->if_flag);
         assert_ptr_equal(line.read.command, form);
         assert_true(flag_is_given(&line.read, "help"));
         line_done(&line);
