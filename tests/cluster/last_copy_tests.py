@@ -21,12 +21,12 @@ DEPS = Path(__file__).absolute().parents[2] / ".deps"
 ARCHIVED = "replica was archived before it was discarded"
 
 
-def roll_back_behind_n2(cluster, payloads):
+def roll_back_behind_n2(cluster, payloads, left_out=("WITNESS",)):
     """Only n1 and n3 acknowledge the payloads, and n1 loses them. n1 and n2 are down then."""
     n1, n2, _ = cluster
     n2.stop()
     n1.stop()
-    shutil.copytree(store_of(n1), f"{n1.dir}/snapshot", ignore=shutil.ignore_patterns("WITNESS"))
+    shutil.copytree(store_of(n1), f"{n1.dir}/snapshot", ignore=shutil.ignore_patterns(*left_out))
     with n1.start().wire() as wire:
         for payload in payloads:  # one by one: retries during the election would change their order
             publish(wire, "S.x", payload)
@@ -179,16 +179,25 @@ def a_restore_of_all_servers_logs_its_progress_and_no_error(context):
         assert len(contents(n3, "S")[1]) == 1
 
 
-@test(only_ours=True)
-def a_rolled_back_server_names_its_streams_with_one_replica(context):
+def check_warning_for_one_replica(context, left_out):
     with healthy_cluster(context.binary) as cluster:
         n1, n2, _ = cluster
         create(cluster, "S")
         with n1.wire() as wire:
             create_filled(wire, "ONE", 1, ["on:n1"])
-        roll_back_behind_n2(cluster, [b"precious"])
+        roll_back_behind_n2(cluster, [b"precious"], left_out)
         assert "may have lost" not in n1.log_text()
         n1.start()
         n2.start()
         until(lambda: "may have lost writes" in n1.health()[1].get("warning", ""), n1.health)
         assert re.findall(r"may have lost its last writes .*stream=(\S+)", n1.log_text()) == ["ONE"]
+
+
+@test(only_ours=True)
+def a_rolled_back_server_names_its_streams_with_one_replica(context):
+    check_warning_for_one_replica(context, ["WITNESS"])
+
+
+@test(only_ours=True)
+def an_old_copy_of_a_store_names_its_streams_with_one_replica(context):
+    check_warning_for_one_replica(context, [])

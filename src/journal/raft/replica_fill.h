@@ -99,6 +99,7 @@ typedef struct JournalFills {
     Timer patrol;
     List patrolled;          /* replicas that are awake, or were a moment ago */
     bool has_forgotten;      /* its replicas know that the store has lost blocks */
+    bool has_told_rollback;  /* to the groups without another replica */
     VEC(uint32_t) witnessed; /* servers that were sent MESSAGE_WITNESS in this turn */
     PeerBlocks heard;        /* by this worker, and not in the log yet */
 } JournalFills;

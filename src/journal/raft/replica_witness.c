@@ -98,6 +98,10 @@ bool witness_is_catalog_damaged(const Witness *witness) {
 }
 
 static void tell_only_replicas(Journal *journal) {
+    if (journal->fills.has_told_rollback ||
+        !atomic_count_observe(&journal->store->witness->is_rolled_back))
+        return;
+    journal->fills.has_told_rollback = true;
     LIST_FOR_EACH(link, &journal->groups) {
         JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
         if (link != journal->marker && !group->is_memory && group->ops->rolled_back &&
@@ -107,11 +111,11 @@ static void tell_only_replicas(Journal *journal) {
 }
 
 void witness_check(Journal *journal) {
+    tell_only_replicas(journal);
     if (journal->fills.has_forgotten ||
         !atomic_count_observe(&journal->store->witness->has_forgotten))
         return;
     journal->fills.has_forgotten = true;
-    tell_only_replicas(journal);
     LIST_FOR_EACH(link, &journal->replicas)
     replica_forgot(CONTAINER_OF(link, Replica, link), "the store has lost the end of its log");
     (void)journal_want_checkpoint(journal); /* it also wakes the first worker for save_loss */
@@ -244,9 +248,13 @@ static bool remember(Journal *journal, const ConsensusMessage *message) {
 
 static void check_own_block(const Replica *replica, const ConsensusMessage *message) {
     Witness *witness = replica->journal->store->witness;
-    if (message->asker == witness->run || atomic_count_observe(&witness->has_forgotten) ||
-        (message->hint <= witness->start_block &&
-         message->hint <= end_of_run(witness, message->asker)))
+    if (message->asker == witness->run || (message->hint <= witness->start_block &&
+                                           message->hint <= end_of_run(witness, message->asker)))
+        return;
+    /* A restore has reported its loss. The checkpoint makes each worker call witness_check. */
+    if (!witness->backup_ns && atomic_count_raise(&witness->is_rolled_back, true))
+        (void)journal_want_checkpoint(replica->journal);
+    if (atomic_count_observe(&witness->has_forgotten))
         return;
     LOG_AT(replica_damage_level(replica, LOG_ERROR),
            "the store is older than another server remembers it", "dir=%s server=%.*s",

@@ -34,7 +34,8 @@ struct Witness {
     OwnRuns runs; /* the earlier ones, and this one */
 
     AtomicCount has_forgotten, is_catalog_damaged, is_waiting, is_restoring;
-    AtomicCount is_accused; /* a peer remembers more than the store has */
+    AtomicCount is_accused;     /* a peer remembers more than the store has */
+    AtomicCount is_rolled_back; /* the same, also if it was known to be a copy or damaged */
     AtomicCount blind_voters;
     /* This start or an earlier one has, and the block is neither made up for nor given up. */
     AtomicCount has_dropped_block;
