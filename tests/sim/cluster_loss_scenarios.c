@@ -426,6 +426,33 @@ static void replica_restarts_with_a_message_beyond_repair(void) {
     cluster_finish();
 }
 
+/* A new replica knows no voters until its snapshot is installed. */
+static void first_snapshot_rots_with_its_index_file(void) {
+    Stream *stream;
+    world.is_never_cleaned = true;
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    publish(a, book, 3 * INDEX_FILE_PAGE_SLOTS);
+    server_end(b, END_STOP);
+    fault_wipe(b);
+    server_start(b);
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS;
+         !(stream = server_stream(b, book->name)) || stream->state.last_seq < INDEX_FILE_PAGE_SLOTS;
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("no snapshot comes");
+    journal_fill_failed(&stream->group);
+    fault_isolate(b);
+    stream->group.wants_index_file = true;
+    checkpoint(b);
+    checkpoint(b);
+    const LogPosition place = msg_index_get(stream->index, 3)->place;
+    server_end(b, END_STOP);
+    fault_rot_at(b, place);
+    files_harm_all(flip_if_index_file);
+    server_start(b);
+    cluster_finish();
+}
+
 static void message_rots_with_its_index_file(void) {
     begin_with_rot_in_a_message_and_its_index_file(rot_if_index_file);
     fault_back_up(b);
@@ -709,6 +736,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(healed_store_restarts_at_once),
     SCENARIO(replica_starts_with_a_message_beyond_repair),
     SCENARIO(replica_restarts_with_a_message_beyond_repair),
+    SCENARIO(first_snapshot_rots_with_its_index_file),
     SCENARIO(message_rots_with_its_index_file),
     SCENARIO(index_file_rots_and_nobody_leads),
     SCENARIO(index_file_rots_after_a_move),

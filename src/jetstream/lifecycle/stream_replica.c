@@ -61,10 +61,11 @@ static uint64_t position(const JournalGroup *group) {
     return ((const Stream *)group)->state.last_seq;
 }
 
+/* A part of a snapshot may always be dropped. A new replica knows no voters until the end. */
 static Status check(JournalGroup *group) {
     Stream *stream = (Stream *)group;
     stream_settle_places(stream);
-    return stream_repair_may_refill(stream) ? stream_repair_check(stream) : OK;
+    return group->fill_index || stream_repair_may_refill(stream) ? stream_repair_check(stream) : OK;
 }
 
 static uint64_t digest(const JournalGroup *group) {
