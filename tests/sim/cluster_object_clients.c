@@ -302,10 +302,17 @@ static void on_completed(void *cookie, ObjectResult result, const MultipartAnswe
     end_write(cookie, result);
 }
 
+static uint64_t last_completion_ms;
+
+uint64_t objects_last_completion_ms(void) {
+    return last_completion_ms;
+}
+
 static void complete(ObjectRequest *request) {
     const Completion completion = {request->listed, request->part_count, request->condition};
 
     seed_tell("@%u completes %u parts\n", number_of(request), request->part_count);
+    last_completion_ms = world.now_ms;
     begin_write(request, number_of(request));
     multipart_free(request->multipart);
     request->multipart =

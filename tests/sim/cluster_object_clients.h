@@ -41,6 +41,8 @@ ObjectStatus objects_wait(const ObjectRequest *request);
 void objects_expect(const ObjectRequest *request, ObjectStatus status);
 /* Few enough requests are open, and the key's history has room for more and for the audit. */
 bool objects_have_room(unsigned key);
+/* When a client last asked to complete an upload. Uploads go on after the last fault. */
+uint64_t objects_last_completion_ms(void);
 /* Its open requests get no answer. */
 void objects_on_server_end(unsigned n);
 /* After the last fault: each request ends, each server serves each key, and the histories are

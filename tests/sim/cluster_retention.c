@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/stream_parts.h"
 #include "journal/offline.h"
 #include "journal/raft/replica_renew.h"
 #include "machine_sim.h"
@@ -34,7 +35,12 @@ static Slice subject_at(Stream *stream, uint64_t seq) {
 
 static bool is_expired(Stream *stream, uint64_t seq) {
     int64_t now_ns = applying ? applying->time_ns : stream->clock_ns;
-    return ledger_is_expired(fate_of(stream, seq), stream->config->max_age_ns, now_ns);
+    const Fate *fate = fate_of(stream, seq);
+
+    /* The stream's clock was set back, and the message ages from then on. */
+    if (stream->parts->clock_step.at_ns && now_ns + CLOCK_STEP_NS_MIN < fate->stored_ns)
+        now_ns = fate->stored_ns + (now_ns - stream->parts->clock_step.at_ns);
+    return ledger_is_expired(fate, stream->config->max_age_ns, now_ns);
 }
 
 static bool exceeds(uint64_t count, int64_t limit) {

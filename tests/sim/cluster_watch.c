@@ -8,6 +8,7 @@
 #include "cluster_damage.h"
 #include "cluster_followers.h"
 #include "cluster_healing.h"
+#include "cluster_object_clients.h"
 #include "cluster_regions.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
@@ -337,7 +338,10 @@ void watch_until_settled(uint64_t ms_max) {
             trouble = trouble_of(&ledger.books[i]);
         }
         looks = trouble ? 0 : looks + 1;
-        if (trouble && world.now_ms > start_ms + ms_max) {
+        const bool is_in_use =
+            strcmp(name, OBJECTS_STREAM) == 0 && objects_last_completion_ms() > start_ms;
+        if (trouble &&
+            world.now_ms > (is_in_use ? objects_last_completion_ms() : start_ms) + ms_max) {
             tell_replicas();
             seed_fail("%" PRIu64 " ms after the last fault %s %s", ms_max, name, trouble);
         }
