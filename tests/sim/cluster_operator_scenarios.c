@@ -144,6 +144,39 @@ static void delay_replicas_of(unsigned leader, unsigned delay_ms) {
             link_sim_set_path(leader, n, (LinkPath){.delay_ms = delay_ms});
 }
 
+/* Now the journal refuses: the old leader remembers that its followers are full. */
+static void deposed_leader_lacks_room(void) {
+    unsigned outsider = 0;
+
+    begin(4);
+    while (!stream_is_file(server_stream(a, book->name)))
+        make_book(BOOK_LOG);
+    while (server_stream(outsider, book->name))
+        outsider++;
+    for (unsigned n = 0; n < world.count; n++) {
+        machine_enter(n);
+        if (n == b || n == c)
+            disk_sim_set_capacity(disk_sim_used() + 1);
+    }
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS;
+         !replica_majority_is_full(server_stream(a, book->name)->group.replica);
+         world_run(RETRY_MS)) {
+        if (world.now_ms > until_ms)
+            seed_fail("the leader does not learn that its followers are full");
+        (void)client_publish(a, book);
+    }
+    world.servers[a].is_paused = true;
+    fault_heal(b);
+    fault_heal(c);
+    delay_replicas_of(a, SETTLE_MS); /* the publishes reach it before the new term */
+    publish_within(outsider, book, SETTLE_MS);
+    world.servers[a].is_paused = false;
+    world_run(RETRY_MS);
+    delay_replicas_of(a, 0);
+    world_run(SETTLE_MS);
+    cluster_finish();
+}
+
 /* The old leader wakes up with a committed update that it has yet to apply. The competitor of that
  * update came later, and the new leader has answered it. */
 static void deposed_leader_ends_a_race(void) {
@@ -341,6 +374,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(second_voter_lacks_its_promotion),
     SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),
+    SCENARIO(deposed_leader_lacks_room),
     SCENARIO(deposed_leader_ends_a_race),
     SCENARIO(leader_loses_its_unwitnessed_block),
     SCENARIO(deciding_stream_loses_its_store),

@@ -413,6 +413,18 @@ static bool is_told(Status why) {
     return why != ERR_CLOSED && why != ERR_LEAD_LOST;
 }
 
+/* A successor may have room for the message, so that refusal needs a confirmed lead. */
+static void refuse_publish(Stream *stream, Slice reply, Status why) {
+    Intake *intake = &stream->parts->intake;
+    const bool was_checking = intake->is_checking;
+
+    if (!is_told(why) || (why == ERR_FULL && stream->group.replica && !stream->is_started))
+        return;
+    intake->is_checking |= why == ERR_FULL;
+    puback_refuse(stream, reply, refusal(stream, why));
+    intake->is_checking = was_checking;
+}
+
 static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Status why) {
     /* The catalog has decided an update, so the next leader may store its config and answer. */
     bool is_repeatable = record->type == RECORD_STREAM_CONFIG && stream->js->api;
@@ -473,8 +485,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
         stream_note_completed(stream, &whole);
         if (record->flags & RECORD_COUNTED)
             counters_completed(stream, record);
-        if (is_told(why))
-            puback_refuse(stream, context->data, refusal(stream, why));
+        refuse_publish(stream, context->data, why);
         stream_tell_trace(stream, context, record, NULL,
                           &(PubVerdict){.error = refusal(stream, why)});
         if (why != ERR_CLOSED)
@@ -483,8 +494,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
     case PROPOSED_BATCH:
         stream_note_completed(stream, record);
         counters_completed_batch(stream, record);
-        if (is_told(why))
-            puback_refuse(stream, context->data, refusal(stream, why));
+        refuse_publish(stream, context->data, why);
         stream_tell_batch_trace(stream, context->pointer,
                                 &(BatchVerdict){.verdict.error = refusal(stream, why)});
         break;
