@@ -650,7 +650,8 @@ static void on_delivery(const Message *message) {
     if (message->payload.len == 0) /* the server has made it */
         return;
     Value *value = ledger_value_of(message->subject, message->payload);
-    if (value->book->is_written_off)
+    /* A push consumer in a lost region goes on with the messages that the failover has given up. */
+    if (value->book->is_written_off || world.servers[machine_entered()].has_no_clients)
         return;
     ledger_note_stored(value, client_token(message->reply, 5));
     if (is_draining && value->acked == YES)

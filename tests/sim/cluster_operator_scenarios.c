@@ -153,16 +153,16 @@ static void deposed_leader_lacks_room(void) {
         make_book(BOOK_LOG);
     while (server_stream(outsider, book->name))
         outsider++;
-    for (unsigned n = 0; n < world.count; n++) {
-        machine_enter(n);
-        if (n == b || n == c)
-            disk_sim_set_capacity(disk_sim_used() + 1);
-    }
     for (const uint64_t until_ms = world.now_ms + SETTLE_MS;
          !replica_majority_is_full(server_stream(a, book->name)->group.replica);
          world_run(RETRY_MS)) {
         if (world.now_ms > until_ms)
             seed_fail("the leader does not learn that its followers are full");
+        for (unsigned n = 0; n < world.count; n++) { /* each time: cleaning makes room */
+            machine_enter(n);
+            if (n == b || n == c)
+                disk_sim_set_capacity(disk_sim_used() + 1);
+        }
         (void)client_publish(a, book);
     }
     world.servers[a].is_paused = true;
