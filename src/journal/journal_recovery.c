@@ -477,6 +477,9 @@ static Status load_checkpoint(Replay *replay) {
     if (replay->is_log_needed ||
         replay->rebuilt_end) /* until neither of the two that are kept needs the log */
         checkpointer_request(store->checkpointer, 2);
+    /* As after a restore to a time: one bad sector would lose the list of streams. */
+    if (!is_absent && is_whole && !has_more)
+        checkpointer_request(store->checkpointer, 1);
     return OK;
 }
 

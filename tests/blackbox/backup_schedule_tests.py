@@ -305,3 +305,32 @@ def a_corrupt_segment_is_not_kept_for_the_next_backup(context):
         assert "a segment is corrupt" in server.log_text()
         back_up(server)
         subprocess.run([context.binary, "backup", "--drill", folder], capture_output=True, check=True)
+
+
+@test()
+def a_restored_store_soon_survives_a_corrupt_checkpoint(context):
+    small = "segment_bytes: 256KB, checkpoint_bytes: 64KB\n"
+    with tempfile.TemporaryDirectory() as folder, serve(context, f'to: "{folder}", every: off', jetstream=small) as server:
+        store = Path(server.dir, "store/jetstream")
+        write(server, 30, 20_000)
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.PURGE.S")["success"]
+            until(lambda: write(server, 5, 20_000) or not (store / "log/1.log").exists(), "the log's beginning is recycled")
+            count = wire.api("STREAM.INFO.S")["state"]["messages"]
+        back_up(server)
+        server.stop()
+        store.rename(store.with_name("old"))
+        subprocess.run([context.binary, "restore", "-c", f"{server.dir}/server.conf"], capture_output=True, check=True)
+
+        def checkpoints():
+            return sorted(store.glob("checkpoint.*[0-9]"), key=lambda path: int(path.suffix[1:]))
+
+        for older in checkpoints()[:-1]:  # as when the newer one is after the time of --at
+            older.unlink()
+        server.jetstream = True
+        server.start()
+        until(lambda: len(checkpoints()) == 2, checkpoints)
+        server.kill()
+        checkpoints()[-1].write_bytes(bytes(4096))
+        with Wire(server.start().port) as wire:
+            assert wire.api("STREAM.INFO.S")["state"]["messages"] == count
