@@ -13,12 +13,6 @@ def report(life, *words):
     return json.loads(life.holdwater(*words, "--json", "-c", life.nodes[0].conf_path, codes=life.store_codes(life.nodes)).stdout)
 
 
-def await_watchers(life):
-    """One that is behind the restored point needs a restart: docs/operations/sequences.md."""
-    last = max(write.seq for write in life.watchers.bucket.model.sure.values())
-    life.until_clients(lambda: [f"the watcher on {name} is behind" for name, watch in life.watchers.watches.items() if watch.seq < last])
-
-
 def back_up(life):
     """Under load. Returns the model of what the backup holds, for each application."""
     with life.paused():
@@ -29,7 +23,6 @@ def back_up(life):
     with life.paused():
         for each in saved:
             each.model.backup = None
-        await_watchers(life)
     life.work()
     return saved
 
@@ -44,7 +37,6 @@ def restore_to_a_time(life):
     time = report(life, "restore", "--plan")["time"]
     with life.paused():
         between, moment = {each: each.model.copy() for each in life.applications}, datetime.now(UTC)
-        await_watchers(life)
     life.work()
     back_up(life)
     if all(datetime.fromisoformat(gap["to"]) < moment for gap in report(life, "backup", "--list")["gaps"]):
