@@ -87,23 +87,29 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         assert messages_of(wire, "ORDERS") == ["new"]
 
 
+def restart_with(stores, cluster, runbook):
+    """Returns the messages in the backup."""
+    with cluster["n1"].wire() as wire:
+        messages = create_filled(wire, "ORDERS", 3)
+        until_on(wire, "ORDERS", 3)
+        runbook.shell("holdwater backup --cluster")
+        store(wire, "ORDERS", "later")
+        until_on(wire, "ORDERS", 3)
+    for member in cluster:
+        member.kill()
+    for member, kind in zip(cluster, stores, strict=True):
+        if kind != "intact":
+            wipe(member)
+        if kind == "restored":
+            runbook.run_on(member, "Restore from backups")
+        member.start()
+    return messages
+
+
 def recovers_from(stores):
     def run(context):
         with on_call(context) as (cluster, runbook):
-            with cluster["n1"].wire() as wire:
-                messages = create_filled(wire, "ORDERS", 3)
-                until_on(wire, "ORDERS", 3)
-                runbook.shell("holdwater backup --cluster")
-                store(wire, "ORDERS", "later")
-                until_on(wire, "ORDERS", 3)
-            for member in cluster:
-                member.kill()
-            for member, kind in zip(cluster, stores, strict=True):
-                if kind != "intact":
-                    wipe(member)
-                if kind == "restored":
-                    runbook.run_on(member, "Restore from backups")
-                member.start()
+            messages = restart_with(stores, cluster, runbook)
             if stores.count("empty") == 2:
                 runbook.until_symptom("The cluster has no majority")
                 with cluster["n3"].wire(user="sys") as wire:
@@ -123,6 +129,17 @@ def recovers_from(stores):
 for mix in itertools.combinations_with_replacement(("intact", "restored", "empty"), 3):
     if mix[0] != "empty":
         test(only_ours=True)(recovers_from(mix))
+
+
+@test(only_ours=True)
+def a_rescue_through_a_server_without_a_vote_is_reported_as_accepted(context):
+    with on_call(context) as (cluster, runbook):
+        restart_with(("intact", "restored", "empty"), cluster, runbook)
+        with cluster["n2"].wire(user="sys") as wire:
+            runbook.until_symptom("$JS.API.META.RESCUE")
+            answer = wire.api("META.RESCUE", {"quorum_needed": 1})
+        assert answer.get("new_quorum") == 1, answer
+        runbook.until_over()
 
 
 @test(only_ours=True)

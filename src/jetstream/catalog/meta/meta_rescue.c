@@ -265,12 +265,6 @@ static void hold_answer(ApiCall *call, Slice refusal, Slice fields) {
     catalog->seat.rescue_answer = remote_ask_await(&held->ask, catalog, ANSWER_NS);
 }
 
-/* The meta leader may; without one, the server that the client has asked. */
-static bool may_refuse_at_once(const ApiCall *call) {
-    const Catalog *catalog = call->js->catalog;
-    return journal_leader(&catalog->group) ? catalog_is_leading(catalog) : call->hops == 0;
-}
-
 typedef struct RescueRequest {
     int64_t quorum;
 } RescueRequest;
@@ -307,7 +301,7 @@ static void answer(ApiCall *call) {
     json_add_text(&fields, "server_id", js->options->server_id);
     if (json_is_empty_object(call->body)) {
         api_reply_error_with(call, api_error(JSBadRequestErr), buf_slice(&fields));
-    } else if (why.len && !may_refuse_at_once(call)) {
+    } else if (why.len && !catalog_is_leading(js->catalog)) { /* another server may accept */
         hold_answer(call, why, buf_slice(&fields));
     } else if (why.len) {
         refuse(call, why, buf_slice(&fields));
