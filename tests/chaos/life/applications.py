@@ -279,8 +279,10 @@ class Watchers:
         self.watches.update((node.name, Watch(self.bucket)) for node in nodes)
 
     def allow_rewind(self):
+        """Returns the position of each, by the name of its server."""
         for watch in self.watches.values():
             watch.may_rewind = True
+        return {name: watch.seq for name, watch in self.watches.items()}
 
     def step(self, wire, client):
         watch, old = self.watches[client], self.running.get(client)

@@ -67,11 +67,23 @@ def restore_servers(life, whom, saved, *flags, replace=lambda node: node.volume.
             for each in saved:
                 each.model = saved[each]
             if life.has("jumps"):
-                life.watchers.allow_rewind()
+                settle_with_watchers(life)
             else:
                 life.watchers.restart(life.nodes)
-            life.settle()
+                life.settle()
             life.check_content()
+
+
+def settle_with_watchers(life):
+    """Those that have seen a lost write must recover by themselves. The server cannot tell the
+    others from new ones, so they are restarted: docs/operations/sequences.md."""
+    positions = life.watchers.allow_rewind()
+    life.settle()
+    restored = life.nodes.ask(f"STREAM.INFO.{life.flags.stream}")["state"]["last_seq"]
+    for node in life.nodes:
+        if positions[node.name] <= restored:
+            life.tell(f"  the watcher on {node.name} was at {positions[node.name]} of {restored}, and is restarted")
+            life.watchers.restart([node])
 
 
 def restore_stream(life):
