@@ -44,7 +44,7 @@ typedef struct Healthz {
     bool has_stream, has_consumer;
     Status journal;
     uint64_t damaged_bytes; /* that the scrubber knows of */
-    Buf offline;            /* with a full store: the streams that keep it so */
+    Buf offline;            /* for readiness and a full store: the streams that are offline */
     bool needs_repair, has_losses;
     bool is_over_limit[2]; /* by Storage; only in a cluster */
     int64_t clock_skew_ns;
@@ -79,7 +79,7 @@ static void visit(Gather *gather, Worker *here) {
         all->dir = log_dir(journal_log(js->journal));
         all->failure = log_failure_text(journal_log(js->journal));
     }
-    if (status == ERR_FULL)
+    if (status == ERR_FULL || all->probe == PROBE_READINESS)
         health_write_offline(js, &all->offline);
     all->has_losses |= js->losses > 0;
     if (here->index == 0) {
@@ -100,8 +100,6 @@ static void visit(Gather *gather, Worker *here) {
     if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
         diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),
                                 buf_slice(&all->stream));
-    if (all->probe == PROBE_READINESS)
-        health_write_offline(js, &all->diagnosis);
     if (js->catalog && all->details)
         archive_watch_write_warning(js->catalog, &all->diagnosis);
     if (account == NULL || all->stream.len == 0)
@@ -250,11 +248,16 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
                    warning.len ? "; " : "", (double)all->clock_skew_ns / NS_PER_S);
     cluster_write_missing_links(page->home->cluster, &warning);
     duplicate_name_write_warning(page->home->cluster, &warning);
+    if (all && all->offline.len)
+        buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
+                   SLICE_ARG(buf_slice(&all->offline)));
     if (all && all->diagnosis.len)
         buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
                    SLICE_ARG(buf_slice(&all->diagnosis)));
     buf_append_lit(&page->body, "{\"status\":\"ok\"");
     json_add_text_unless_empty(&page->body, "warning", buf_slice(&warning));
+    if (all && all->details && all->offline.len)
+        buf_append_lit(&page->body, ",\"hw_streams_offline\":true");
     buf_append_char(&page->body, '}');
     buf_done(&warning);
     page_finish(page);

@@ -3,12 +3,13 @@
 import contextlib
 import json
 import os
+import subprocess
 import urllib.error
 from pathlib import Path
 from unittest import mock
 
 from run import test
-from server import Server, until
+from server import HANG_S, Server, until
 from wire import Wire
 
 PAGE = 4096
@@ -327,6 +328,24 @@ def only_the_system_account_accepts_the_loss_of_a_server_with_accounts(context):
             with Wire(server.start().port) as wire:
                 assert ("error" in wire.api("SERVER.ACCEPT_LOSS")) == (user == "app")
             assert ("ACCEPT_LOSS" in str(server.get("/healthz?js-server-only=true"))) == (user == "app")
+
+
+@test()
+def status_calls_offline_streams_of_a_single_server_an_outage(context):
+    def status():
+        words = [context.binary, "status", "--json", "--server", server.url.replace("//", "//sys:p@")]
+        done = subprocess.run(words, capture_output=True, timeout=HANG_S)
+        return done.returncode, json.loads(done.stdout)["status"]
+
+    for damage, remedy in (lost_creation(context), "SERVER.ACCEPT_LOSS"), (uncertain(context, JUMPING), "STREAM.ACCEPT_LOSS.S"):
+        with damage as (server, _, _):
+            server.stop()
+            server.conf = "accounts { $SYS { users: [{user: sys, password: p}] } }\n"
+            server.start()
+            assert status() == (3, "outage")
+            with Wire(server.port) as wire:
+                assert wire.api(remedy)["success"]
+            assert status()[1] in ("ok", "warning")
 
 
 def damage_end(path):

@@ -262,6 +262,11 @@ static bool has_risk_to_warn_of(const json_t *report) {
     return false;
 }
 
+static bool serves_all(const json_t *health) {
+    return has_text(health, "status", "ok") &&
+           !json_is_true(json_object_get(health, "hw_streams_offline"));
+}
+
 json_t *status_report_take(Side *side) {
     json_auto_t *view = status_ask_for_view(side);
     if (!view)
@@ -276,7 +281,7 @@ json_t *status_report_take(Side *side) {
     for (size_t i = 0; i < json_array_size(servers); i++) {
         const json_t *server = json_array_get(servers, i);
         add_warnings(warnings, server);
-        are_all_ready &= has_text(json_object_get(server, "health"), "status", "ok");
+        are_all_ready &= serves_all(json_object_get(server, "health"));
     }
     status_warn_of_logins(warnings, servers);
     const bool is_settled = has_text(report, "status", "ok");
