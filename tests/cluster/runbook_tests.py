@@ -143,6 +143,17 @@ def a_rescue_through_a_server_without_a_vote_is_reported_as_accepted(context):
 
 
 @test(only_ours=True)
+def a_server_with_an_empty_store_does_not_refuse_a_rescue_first(context):
+    with on_call(context) as (cluster, runbook):
+        restart_with(("intact", "empty", "empty"), cluster, runbook)
+        until(lambda: "empty or different stores" in str(cluster["n1"].health("?details=true")), "n1 hears both")
+        with cluster["n1"].wire(user="sys") as wire:
+            answer = wire.api("META.RESCUE", {"quorum_needed": 1})
+        assert answer.get("new_quorum") == 1, answer
+        runbook.until_over()
+
+
+@test(only_ours=True)
 def runbook_for_a_server_with_streams_of_its_own(context):
     with on_call(context) as (cluster, runbook):
         n3 = cluster["n3"]

@@ -301,7 +301,7 @@ static void answer(ApiCall *call) {
     json_add_text(&fields, "server_id", js->options->server_id);
     if (json_is_empty_object(call->body)) {
         api_reply_error_with(call, api_error(JSBadRequestErr), buf_slice(&fields));
-    } else if (why.len && !catalog_is_leading(js->catalog)) { /* another server may accept */
+    } else if (why.len && !atomic_count_get(&js->leads_catalog)) { /* another one may accept */
         hold_answer(call, why, buf_slice(&fields));
     } else if (why.len) {
         refuse(call, why, buf_slice(&fields));
