@@ -338,8 +338,9 @@ void watch_until_settled(uint64_t ms_max) {
             trouble = trouble_of(&ledger.books[i]);
         }
         looks = trouble ? 0 : looks + 1;
-        const bool is_in_use =
-            strcmp(name, OBJECTS_STREAM) == 0 && objects_last_completion_ms() > start_ms;
+        const bool is_in_use = trouble && strcmp(trouble, "has no leader") != 0 &&
+                               strcmp(name, OBJECTS_STREAM) == 0 &&
+                               objects_last_completion_ms() > start_ms;
         if (trouble &&
             world.now_ms > (is_in_use ? objects_last_completion_ms() : start_ms) + ms_max) {
             tell_replicas();
