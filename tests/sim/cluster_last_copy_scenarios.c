@@ -1,6 +1,7 @@
 /* Runs in which one server has the last copy of acknowledged messages. The cluster must go on from
  * that copy, or the server must archive it. */
 #include "cluster_stage.h"
+#include "journal/raft/witness_private.h"
 #include "proto/archive.h"
 
 /* ---- witnesses that must speak up ---- */
@@ -71,6 +72,33 @@ static void snapshot_from_a_start_warns_nobody(void) {
     watch_until_settled(SETTLE_MS);
     if (witness_blind_voters(world.servers[a].store->witness))
         seed_fail("n%u is warned, though n%u has not voted without it", a, b);
+    cluster_finish();
+}
+
+/* A server without a replica warns C, which then needs a snapshot. */
+static void warning_spares_the_streams_of_other_servers(void) {
+    unsigned outsider = 0;
+
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(4);
+    while (server_stream(outsider, book->name))
+        outsider++;
+    const uint64_t replica = journal_replica(&server_stream(c, book->name)->group);
+    server_end(c, END_STOP);
+    world_run(ELECTIONS_MS);
+    publish(a, book, 200);
+    restart(a, END_STOP);
+    restart(b, END_STOP);
+    world_run(ELECTIONS_MS);
+    machine_enter(outsider);
+    witness_give_up_block(witness_catalog(world.servers[outsider].store->witness));
+    server_start(c);
+    watch_until_settled(SETTLE_MS);
+    if (!witness_blind_voters(world.servers[c].store->witness))
+        seed_fail("n%u is not warned", c);
+    const Stream *stream = server_stream(c, book->name);
+    if (!stream || journal_replica(&stream->group) != replica)
+        seed_fail("n%u has given up its replica", c);
     cluster_finish();
 }
 
@@ -426,6 +454,7 @@ const ClusterScenario cluster_last_copy_scenarios[] = {
     SCENARIO(witness_crashes_before_its_file_is_written),
     SCENARIO(store_outgrows_its_loss_and_restarts),
     SCENARIO(snapshot_from_a_start_warns_nobody),
+    SCENARIO(warning_spares_the_streams_of_other_servers),
     SCENARIO(unsynced_server_loses_power_beside_a_late_one),
     SCENARIO(unsynced_server_restarts_without_loss),
     SCENARIO(rescuer_dies_before_anybody_hears_of_it),

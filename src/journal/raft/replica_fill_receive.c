@@ -278,13 +278,35 @@ static bool is_ahead_of_leader(const FillReceiver *receiver, const ConsensusMess
     return receiver->is_healing && message->index && message->index <= group->index_applied;
 }
 
+static bool has_blind_voter(const Replica *replica, const MemberList *members) {
+    for (size_t i = 0; i < members->len; i++)
+        if (witness_is_blind_voter(replica->journal->store->witness, members->at[i].replica))
+            return true;
+    return false;
+}
+
+/* What a server has forgotten matters only in the groups in which it has voted. */
+static bool doubts_snapshot(const FillReceiver *receiver) {
+    const Replica *replica = receiver->replica;
+    MemberList last = {0};
+
+    if (!replica_doubts_leader(replica))
+        return false;
+    replica_last_members(replica, &last);
+    const bool doubts = has_blind_voter(replica, &replica->members) ||
+                        has_blind_voter(replica, &last) ||
+                        has_blind_voter(replica, &receiver->members);
+    vec_done(&last);
+    return doubts;
+}
+
 /* The snapshot that begins with chunk may overwrite messages that its leader has never had. */
 static bool may_destroy_data(const FillReceiver *receiver, const Record *chunk) {
     const Replica *replica = receiver->replica;
     const JournalGroup *group = replica->group;
     if (!group->ops->fill || group->fill_index || replica->fills.is_worthless)
         return false;
-    return replica_doubts_leader(replica) ||
+    return doubts_snapshot(receiver) ||
            (receiver->position && !group->ops->fill->fits(group, chunk));
 }
 

@@ -184,6 +184,10 @@ uint64_t witness_blind_voters(const Witness *witness) {
     return atomic_count_observe(&witness->blind_voters);
 }
 
+bool witness_is_blind_voter(Witness *witness, uint64_t member) {
+    return known_of(witness, member).blind_run != 0;
+}
+
 /* A new run counts only when its server has heard what is remembered of the old one. A sender that
  * has lost blocks may restart before its own disk says so. So it counts as behind in each run,
  * until it has recovered. */
