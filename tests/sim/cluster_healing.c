@@ -44,8 +44,8 @@ bool healing_undo_evacuations(void) {
     return false;
 }
 
-void healing_evacuate_as_level_10(unsigned n) {
-    const ServerChange change = {members_own_number(catalog_on(n)->members), SERVER_EVACUATE};
+static void propose_change(unsigned n, ServerChangeKind kind) {
+    const ServerChange change = {members_own_number(catalog_on(n)->members), (uint8_t)kind};
 
     for (unsigned leader = 0; leader < world.count; leader++) {
         if (!catalog_is_leading(catalog_on(leader)))
@@ -54,6 +54,14 @@ void healing_evacuate_as_level_10(unsigned n) {
         server_change_propose(catalog_on(leader), change, NULL);
         world.servers[leader].due = UINT32_MAX;
     }
+}
+
+void healing_evacuate_as_level_10(unsigned n) {
+    propose_change(n, SERVER_EVACUATE);
+}
+
+void healing_propose_removal(unsigned n) {
+    propose_change(n, SERVER_REMOVE);
 }
 
 /* A plan is also a valid request for its moves. */

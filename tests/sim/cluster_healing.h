@@ -14,6 +14,8 @@ size_t healing_balance(unsigned via);
 bool healing_undo_evacuations(void);
 /* With the entry of level 10, which drops the replicas even if no server is spare. */
 void healing_evacuate_as_level_10(unsigned n);
+/* The last entry of a removal, without the wait for its replicas to move. */
+void healing_propose_removal(unsigned n);
 
 /* In the catalog of server n, which knows the stream. */
 const Assignment *healing_assignment_on(unsigned n, const Book *book);

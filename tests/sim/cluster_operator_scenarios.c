@@ -47,6 +47,30 @@ static void replacement_follows_a_removal(void) {
     cluster_finish();
 }
 
+/* The meta leader places a stream on the empty server while its removal is not applied yet. */
+static void creation_follows_a_removal_in_the_log(void) {
+    unsigned leader = 0;
+
+    begin(3);
+    world_grow();
+    operator_await_health(3);
+    watch_until_settled(SETTLE_MS);
+    while (!leads_catalog(leader))
+        leader++;
+    healing_propose_removal(3);
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].is_paused = n != leader;
+    Book *late = client_new_book(BOOK_LOG, 1 + pick(2));
+    (void)client_create(leader, late);
+    world_run(RETRY_MS);
+    server_end(3, END_KILL);
+    world.count--;
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    publish_within(leader, late, SETTLE_MS);
+    cluster_finish();
+}
+
 static bool has_two_voters(unsigned n) {
     const Stream *stream = server_stream(n, book->name);
     ConsensusMember members[2];
@@ -369,6 +393,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(only_witness_is_far),
     SCENARIO(only_witness_crashes),
     SCENARIO(replacement_follows_a_removal),
+    SCENARIO(creation_follows_a_removal_in_the_log),
     SCENARIO(replacement_follows_a_scaling),
     SCENARIO(restore_follows_a_scaling),
     SCENARIO(second_voter_lacks_its_promotion),

@@ -72,18 +72,27 @@ bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
     return planner_can_add_voter(&planner, &stream);
 }
 
-/* True: it has proposed to give up the only replica of a memory stream. */
-static bool give_up_memory(Catalog *catalog, Asset *asset) {
-    uint32_t server = replica_server(asset->assignment.replicas[0]);
+/* A removal gives up the voters that it finds. But an entry that was proposed before it was applied
+ * may place another one there. */
+static bool is_gone_for_good(const Catalog *catalog, const Asset *asset, uint32_t server) {
     const Member *member = members_find(catalog->members, server);
+    return member &&
+           (ends_with_its_server(asset) ? member_is_gone(member) : member->state == MEMBER_REMOVED);
+}
 
-    if (!ends_with_its_server(asset) || !member || !member_is_gone(member) ||
-        asset->assignment.marks[0] & MARK_ABANDONED)
-        return false;
-    Assignment next = next_of(asset);
-    assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | MARK_ABANDONED);
-    reassign_propose(catalog, asset, &next, NULL, NULL);
-    return true;
+/* True: it has proposed to give up a voter that cannot come back. */
+static bool give_up_voter(Catalog *catalog, Asset *asset) {
+    for (size_t i = 0; i < asset->assignment.count; i++) {
+        const uint32_t server = replica_server(asset->assignment.replicas[i]);
+        if (asset->assignment.marks[i] & (MARK_ABANDONED | MARK_READ) ||
+            !is_gone_for_good(catalog, asset, server))
+            continue;
+        Assignment next = next_of(asset);
+        assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | MARK_ABANDONED);
+        reassign_propose(catalog, asset, &next, NULL, NULL);
+        return true;
+    }
+    return false;
 }
 
 /* A voter of a lost cluster is replaced only under a leader, and unless it is just coming back. */
@@ -108,7 +117,7 @@ static void consider_rescue(Catalog *catalog, Asset *asset);
 bool repair_placement(Catalog *catalog, Planner *planner, Asset *asset) {
     if (!repair_may_propose(catalog, asset) || awaits_lost_server(catalog, asset) ||
         (asset->config->num_replicas == 1 && awaits_its_store(catalog, asset)) ||
-        give_up_memory(catalog, asset))
+        give_up_voter(catalog, asset))
         return false;
     if (!assignment_survivor(&asset->assignment)) {
         consider_rescue(catalog, asset);
