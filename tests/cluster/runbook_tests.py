@@ -134,23 +134,27 @@ for mix in itertools.combinations_with_replacement(("intact", "restored", "empty
 @test(only_ours=True)
 def a_rescue_through_a_server_without_a_vote_is_reported_as_accepted(context):
     with on_call(context) as (cluster, runbook):
-        restart_with(("intact", "restored", "empty"), cluster, runbook)
+        messages = restart_with(("intact", "restored", "empty"), cluster, runbook)
         with cluster["n2"].wire(user="sys") as wire:
             runbook.until_symptom("$JS.API.META.RESCUE")
             answer = wire.api("META.RESCUE", {"quorum_needed": 1})
         assert answer.get("new_quorum") == 1, answer
         runbook.until_over()
+        with cluster["n3"].wire() as wire:
+            assert messages_of(wire, "ORDERS") == [*messages, "later"]
 
 
 @test(only_ours=True)
 def a_server_with_an_empty_store_does_not_refuse_a_rescue_first(context):
     with on_call(context) as (cluster, runbook):
-        restart_with(("intact", "empty", "empty"), cluster, runbook)
+        messages = restart_with(("intact", "empty", "empty"), cluster, runbook)
         until(lambda: "empty or different stores" in str(cluster["n1"].health("?details=true")), "n1 hears both")
         with cluster["n1"].wire(user="sys") as wire:
             answer = wire.api("META.RESCUE", {"quorum_needed": 1})
         assert answer.get("new_quorum") == 1, answer
         runbook.until_over()
+        with cluster["n3"].wire() as wire:
+            assert messages_of(wire, "ORDERS") == [*messages, "later"]
 
 
 @test(only_ours=True)
