@@ -132,6 +132,27 @@ static void two_servers_start_and_their_clocks_differ(void) {
     cluster_finish();
 }
 
+/* The new stream's message must outlast the correction of the time. */
+static void stream_is_created_while_two_clocks_differ(void) {
+    begin_with_b_alone();
+    server_end(b, END_KILL);
+    fault_set_clock(pick(2) ? a : b, -DAY_S);
+    server_start(a);
+    server_start(b);
+    publish_within(a, book, SETTLE_MS);
+    world_run(ELECTIONS_MS);
+    Book *created = client_new_book(BOOK_LOG, 2);
+    created->storage = book->storage;
+    must(client_create(a, created), "a create");
+    publish_within(a, created, SETTLE_MS);
+    server_start(c);
+    expect_expiry_in_time(c);
+    publish_within(a, created, SETTLE_MS);
+    if (server_stream(watch_leader_of(created), created->name)->state.first_seq != 1)
+        seed_fail("a message of the new stream expires early");
+    cluster_finish();
+}
+
 /* B reads the answers that have waited for it: they are minutes old. */
 static void paused_server_keeps_the_time(void) {
     enum { PAUSE_MS = 200 * 1000 };
@@ -193,6 +214,7 @@ const ClusterScenario cluster_clock_scenarios[] = {
     SCENARIO(votes_come_before_the_time),
     SCENARIO(no_clock_is_ever_heard),
     SCENARIO(two_servers_start_and_their_clocks_differ),
+    SCENARIO(stream_is_created_while_two_clocks_differ),
     SCENARIO(paused_server_keeps_the_time),
     SCENARIO(all_clocks_were_ahead),
     SCENARIO(all_clocks_were_behind),

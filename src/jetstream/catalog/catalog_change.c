@@ -22,6 +22,7 @@
 #include "jetstream/config/audit.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/versioning.h"
+#include "jetstream/message/stream_read.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/usage.h"
 #include "proto/headers.h"
@@ -527,8 +528,27 @@ void catalog_on_account_purge(ApiCall *call) {
         api_reply_success(call);
 }
 
+/* A stream's time goes back only if most clocks say so. While they are split, a new stream begins
+ * no earlier than the others did; else its messages would expire when the time is corrected. */
+static int64_t time_for_new_stream(const JetStream *js) {
+    const int64_t now_ns = jetstream_now_ns(js), latest_ns = cluster_clock_latest_ns(js->clock);
+    int64_t newest_ns = now_ns;
+    uint64_t group;
+    void *value;
+
+    if (latest_ns - now_ns <= CLOCK_STEP_NS_MIN)
+        return now_ns;
+    for (size_t at = 0; map64_next(&js->catalog->by_group, &at, &group, &value);) {
+        const Asset *asset = value;
+        if (asset->created_ns > newest_ns && asset->created_ns <= latest_ns)
+            newest_ns = asset->created_ns;
+    }
+    /* The fraction tells a stream from a deleted one of the same name. */
+    return newest_ns == now_ns ? now_ns : newest_ns + now_ns % NS_PER_S;
+}
+
 int64_t catalog_creation_time(const JetStream *js, const StreamConfig *config) {
-    int64_t now_ns = jetstream_now_ns(js), then_ns;
+    int64_t now_ns = time_for_new_stream(js), then_ns;
 
     for (size_t i = 0; i < config->metadata_count; i++)
         if (slice_equal(config->metadata[i].key, LIT("holdwater.unfinished")) &&
