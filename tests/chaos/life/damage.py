@@ -125,6 +125,8 @@ def bad_sector(life, file, server, sectors, fill):
             break
         life.settle()
         life.pages.put(life.pages.keys * 3)  # towards the next checkpoint
+        if node not in (holders := life.nodes.group(life.pages.stream)):  # its log has not grown
+            node = next(other for other in life.nodes.group(life.flags.stream) if other in holders)
     else:
         raise AssertionError(f"{node.name} keeps no {file} file")
     if life.holes and node.is_down:
