@@ -12,6 +12,7 @@ from runner import Skip
 
 MIB = 1 << 20
 OUT_OF_SPACE = 10047
+NO_ANSWER = {"err_code": 0}
 
 
 @contextlib.contextmanager
@@ -51,13 +52,16 @@ class Bucket:
         return self.chance.choices(list(self.values), k=count)
 
     def put(self, wire: Any, keys: Iterable[int], at_once: int = 8, timeout: float | None = None) -> dict[str, Any] | None:
-        """Stops at the first refusal, and returns it. A put without an answer counts as {"err_code": 0}."""
+        """Stops at the first refusal, and returns it. A put without an answer counts as NO_ANSWER."""
         keys = list(keys)
         for at in range(0, len(keys), at_once):
             sent = [(key, os.urandom(16), wire.new_inbox()) for key in keys[at:at + at_once]]
             for key, mark, inbox in sent:
                 self.send(wire, key, mark + self.filler, inbox)
-            errors = [self.take_ack(wire, *one, timeout) for one in sent]
+            errors: list[dict[str, Any] | None] = []
+            for one in sent:
+                # A leader that loses its majority answers none of them: wait for that once.
+                errors.append(self.take_ack(wire, *one, 0.001 if NO_ANSWER in errors else timeout))
             if any(errors):
                 return next(filter(None, errors))
         return None
@@ -69,7 +73,7 @@ class Bucket:
         answer = wire.take(lambda op: getattr(op, "subject", None) == inbox, timeout)
         if not answer or not answer.data:
             self.values.pop(key, None)
-            return {"err_code": 0}
+            return NO_ANSWER
         error: dict[str, Any] | None = json.loads(answer.data).get("error")
         if not error:
             self.values[key] = mark
