@@ -141,8 +141,7 @@ class Attempt:
             while not processes.faulty() and time.monotonic() < self.began + options.limit:
                 time.sleep(0.25)
             time.sleep(CLEANUP_S)
-            stack = traceback.format_stack(sys._current_frames()[threading.main_thread().ident])
-            end("failed", "The test was waiting at:\n" + "".join(stack[-8:]))
+            end("failed", where_it_waits())
 
         threading.Thread(target=watch, daemon=True).start()
         end(*self.outcome(options))
@@ -159,6 +158,14 @@ class Attempt:
             # What did not come within HANG_S is lost or stuck. Only a shorter limit says that the machine was busy.
             is_late = is_only_timeout(error) and time.monotonic() - self.began < HANG_S
             return "timeout" if is_late else "failed", traceback.format_exc()
+
+
+def where_it_waits():
+    """The test's stack, and then the same on one line for the summary."""
+    stack = traceback.extract_stack(sys._current_frames()[threading.main_thread().ident])
+    own = stack[max(at for at, frame in enumerate(stack) if frame.filename == __file__) + 1 :]
+    calls = " > ".join(f"{frame.name}:{frame.lineno}" for frame in own)
+    return "".join(traceback.format_list(own)) + f"stuck in {calls}\n"
 
 
 def is_only_timeout(error):

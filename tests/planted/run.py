@@ -94,9 +94,9 @@ def write_program(options, path, text):
     path.write_text(PRELUDE.format(lib=str(ROOT / "tests/lib"), binary=options.binary) + text)
 
 
-def verdict_of_test(options, folder, body):
+def verdict_of_test(options, folder, body, *flags):
     write_program(options, folder / "run.py", ONE_TEST.format(body=body))
-    return verdict(folder, lambda context: kinds.runner(context, "step", [sys.executable, str(folder / "run.py")]))
+    return verdict(folder, lambda context: kinds.runner(context, "step", [sys.executable, str(folder / "run.py"), *flags]))
 
 
 @test
@@ -167,6 +167,13 @@ def a_change_selects_whole_steps_and_its_own_tests_run_first(options, folder):
 @test
 def a_wait_in_vain_fails(options, folder):
     assert_fails(verdict_of_test(options, folder, "until(lambda: False, 'a message', seconds=0)"), "waited in vain")
+
+
+@test
+def the_summary_says_where_a_test_is_stuck(options, folder):
+    body = "threading.Event().wait()"
+    ending = verdict_of_test(options, folder, body, "--only=planted", "--limit=0")
+    assert_fails(ending, "Failed:\n  step: planted\n    stuck in planted:")
 
 
 @test
