@@ -340,7 +340,9 @@ def a_server_that_restarts_empty_neither_removes_nor_hides_its_backups(context):
         assert first["time"] == time and site.restored("--at", last["time"]) == site.values
         site.back_up(to=TO + "-new")
         site.lose_store()
-        assert f"--history {first['history']}" in site.run("restore", TO, site.store, code=2)
+        _, earlier, later = site.run("restore", TO, site.store, code=2).split("--history ")
+        assert earlier.startswith(first["history"]) and "new stores" not in earlier
+        assert later.startswith(last["history"]) and "it began with new stores" in later
         site.run("restore", TO, site.store, "--at", time)
         site.server.start()
         site.back_up()

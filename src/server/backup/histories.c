@@ -168,6 +168,8 @@ const KnownHistory *histories_choose(const Repositories *all, const Histories *h
         count++;
         buf_append_lit(&options, "\n  --history ");
         known_history_write(&options, chosen);
+        if (count > 1 && chosen->newest->history.cause == HISTORY_FIRST)
+            buf_append_lit(&options, ": it began with new stores, without the data above");
     }
     if (count > 1)
         buf_printf(out_error,
