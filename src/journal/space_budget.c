@@ -55,7 +55,7 @@ SpaceBudget space_budget(const SpaceFacts *facts) {
     budget.merge_free = budget.checkpoint_free + step / 2;
     budget.spare_free = budget.merge_free + step + facts->merge_bytes;
     /* Without free space, the capacity is little more than the log. */
-    budget.allocated = ALLOCATED_STEPS * least(step_for(facts->used), budget.segment);
+    budget.allocated = ALLOCATED_STEPS * least(step_for(facts->used), facts->segment_max);
 
     budget.last = least(least(step, budget.segment) / 4, LAST_MAX);
     budget.deletion = least(step, budget.segment) / 2;

@@ -79,6 +79,7 @@ static void the_spares_suffice_for_deletes_and_cleaning_without_free_space(void 
         const SpaceBudget full = space_budget(&facts);
         assert_true(allocated > full.window + full.deletion + full.segment);
         assert_true(allocated < used / 10);
+        assert_int_equal(full.allocated, allocated); /* or it would give them away now */
     }
 }
 

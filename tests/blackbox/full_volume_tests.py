@@ -12,7 +12,7 @@ from archive import restore, snapshot
 from run import test
 from scrub_tests import SYSTEM, scrub
 from server import Server, until
-from volume import MIB, OUT_OF_SPACE, Bucket, volume
+from volume import MIB, OUT_OF_SPACE, Bucket, another_program, volume
 from wire import Wire
 
 SIZE = 128 * MIB
@@ -330,3 +330,28 @@ def the_default_limit_rises_when_the_space_of_another_program_comes_back(context
             until(lambda: server.get("/jsz")["config"]["max_storage"] > limit * 0.96, lambda: server.get("/jsz")["config"])
             refill(server, wire, bucket, 200)
             bucket.check(wire)
+
+
+@test()
+def cleaning_does_not_give_the_room_for_deletes_to_another_program(context):
+    def store():
+        return server.get("/jsz")["hw_store"]
+
+    def has_cleaned():
+        """Several segments, or all that it wants to."""
+        moved.append(store()["moved_bytes"])
+        return moved[-1] > 20 * MIB or moved.count(moved[-1]) > 60
+
+    with on_a_volume(context, size=192 * MIB) as server, Wire(server.port) as wire:
+        # These leave a sixth of each segment unused, which cleaning tries to gain.
+        bucket, moved = create(wire, "b", 700_000), []
+        assert not bucket.put(wire, range(120), 1)
+        until(lambda: store()["spare_bytes"] > 8 * MIB, store)
+        with another_program(f"{server.dir}/store"):
+            until(lambda: b"error" in wire.request("$KV.b.probe").data, "a refusal")
+            until(has_cleaned, store)
+        for key in range(60):
+            until(lambda key=key: b"error" not in wire.request(f"$KV.b.{key}", headers={"KV-Operation": "DEL"}).data, store)
+            del bucket.values[key]
+        refill(server, wire, bucket, 20)
+        bucket.check(wire)

@@ -2,8 +2,6 @@
 
 import contextlib
 import itertools
-import threading
-from concurrent.futures import ThreadPoolExecutor
 
 from clocks import give_clock
 from handoff_tests import delay_syncs
@@ -11,7 +9,7 @@ from replicated import call, create, lead
 from rig import ACCOUNTS, Cluster
 from run import Skip, test
 from server import until
-from volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, occupy, volume
+from volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, another_program, volume
 
 SIZE, VALUE = 96 * MIB, 100_000
 NO_LIMIT = "max_file_store: 10GB"
@@ -112,25 +110,6 @@ def delete_keys(member, bucket):
             until(lambda key=key: delete(wire, bucket, key), lambda: f"a delete: {member.get('/jsz')['hw_store']}")
 
 
-@contextlib.contextmanager
-def another_program(cluster):
-    """It takes all space that becomes free meanwhile. Its files stay."""
-    stop = threading.Event()
-
-    def work():
-        while not stop.wait(0.001):
-            for member in cluster:
-                occupy(f"{member.dir}/store")
-
-    with ThreadPoolExecutor(1) as pool:
-        working = pool.submit(work)
-        try:
-            yield
-        finally:
-            stop.set()
-        working.result()
-
-
 @test(only_ours=True)
 def another_program_cannot_take_the_room_for_deletes(context):
     with on_volumes(context, sizes=[2 * SIZE] * 3) as cluster, cluster["n1"].wire() as wire:
@@ -140,7 +119,7 @@ def another_program_cannot_take_the_room_for_deletes(context):
             put_all(wire, kept, [key])
             put_all(wire, removed, [key])
         check_replicas(cluster, kept)
-        with another_program(cluster):
+        with another_program(*(f"{member.dir}/store" for member in cluster)):
             keys = itertools.count(1000)
             until(lambda: not put(wire, removed, [next(keys) for _ in range(4)]), "a refusal")
             for key in range(80):  # the operator has not stopped it yet

@@ -5,7 +5,9 @@ import json
 import os
 import random
 import subprocess
+import threading
 from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from runner import Skip
@@ -34,6 +36,25 @@ def occupy(folder: str) -> None:
             with contextlib.suppress(OSError):
                 while True:
                     os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
+
+
+@contextlib.contextmanager
+def another_program(*folders: str) -> Iterator[None]:
+    """It takes all space that becomes free meanwhile. Its files stay."""
+    stop = threading.Event()
+
+    def work() -> None:
+        while not stop.wait(0.001):
+            for folder in folders:
+                occupy(folder)
+
+    with ThreadPoolExecutor(1) as pool:
+        working = pool.submit(work)
+        try:
+            yield
+        finally:
+            stop.set()
+        working.result()
 
 
 class Bucket:

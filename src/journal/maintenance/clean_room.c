@@ -7,7 +7,20 @@
 #include "store/format/block.h"
 #include "store/log/log_space.h"
 
+/* Longer than the pause between two loans to checkpoints (log_lend.c). */
+enum { CONTENDED_MS = 10 * 1000 };
+
+/* Another program may be taking all that becomes free: the unused ends of segments, and the loans.
+ * A dense segment then costs more room than it brings, and the reserve must not pay for that. */
+static bool is_reserve_at_risk(const Cleaner *cleaner) {
+    const JournalStore *store = cleaner->store;
+    return clock_mono_ns() < cleaner->reclaim.contended_until_ns &&
+           log_room(store->log) < store_space_budget(store->space).reserve;
+}
+
 static unsigned live_percent_max(const Cleaner *cleaner, bool is_low) {
+    if (is_reserve_at_risk(cleaner))
+        return CLEAN_LIVE_PERCENT;
     const uint64_t percent =
         least_nonzero(is_low ? CLEAN_LIVE_PERCENT_MAX : CLEAN_LIVE_PERCENT_THOROUGH,
                       cleaner->reclaim.dense_percent);
@@ -120,6 +133,8 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
     const uint64_t now_ns = clock_mono_ns();
     Look seen;
 
+    if (log_capacity(cleaner->store->log) <= log_file_bytes(cleaner->store->log))
+        reclaim->contended_until_ns = now_ns + (uint64_t)CONTENDED_MS * NS_PER_MS;
     cleaner_look(cleaner, &seen);
     grant_checkpoints(cleaner, &seen, is_low);
     if (!cleaner->round)

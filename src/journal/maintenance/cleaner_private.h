@@ -28,6 +28,7 @@ typedef struct Reclaim {
     LogPosition head;       /* when it began */
     unsigned dense_percent; /* segments that are so live were no smaller once moved; 0 = none */
     bool was_low, was_full;
+    uint64_t contended_until_ns; /* a while after the volume last had no free space */
 } Reclaim;
 
 struct Cleaner {

@@ -127,11 +127,25 @@ static void a_roll_truncates_a_spare_only_after_its_rename_is_synced(void **stat
     check_cut_of_new_spare(roll_to_a_smaller_segment);
 }
 
+static void a_roll_keeps_a_needed_spare_whole_while_little_space_is_free(void **state) {
+    char dir[] = "/tmp/log_recycle_test.XXXXXX";
+    Log *log = make_filled_log(dir);
+    log_set_floor(log, log_position_of(2, 0));
+    log_commit_now(log);
+    log_set_limits(log, &(LogLimits){.segment_bytes = SEGMENT_BYTES - BLOCK_ALIGN,
+                                     .free_for_spares = UINT64_MAX / 2,
+                                     .spare_bytes_min = SEGMENT_BYTES});
+    fill_a_segment(log);
+    assert_int_equal(log_size_of(log, SEGMENTS + 1), SEGMENT_BYTES);
+    remove_log(log, dir);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_start_misses_no_segment_that_was_recycled),
         cmocka_unit_test(a_loan_truncates_a_spare_only_after_its_rename_is_synced),
         cmocka_unit_test(a_roll_truncates_a_spare_only_after_its_rename_is_synced),
+        cmocka_unit_test(a_roll_keeps_a_needed_spare_whole_while_little_space_is_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

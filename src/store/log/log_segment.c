@@ -211,6 +211,11 @@ static bool is_early_roll_due(const Log *log, uint64_t need) {
     return spare >= 0 && log->spares.at[spare].bytes <= log->shrink_bytes;
 }
 
+/* As last measured. */
+static uint64_t free_space(const Log *log) {
+    return minus_or_zero(log_capacity(log), log_file_bytes(log));
+}
+
 /* A spare may be older than the limits. And segments grow only when they are full, or each erasure
  * would make a larger one. */
 static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
@@ -220,7 +225,9 @@ static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
         bytes =
             least_nonzero(bytes, head > LOG_SEGMENT_BYTES_FIRST ? head : LOG_SEGMENT_BYTES_FIRST);
     }
-    if (bytes && log_is_full(log)) /* another program may take what is cut off */
+    /* Another program may take what is cut off. A little free space does not rule that out: it may
+     * be what the last segment has just given back. */
+    if (bytes && (log_is_full(log) || free_space(log) < atomic_count_get(&log->free_for_spares)))
         bytes += needed_of_spare(log, spare, BLOCK_ALIGN);
     if (need <= bytes && bytes < spare->bytes)
         log_cut_spare(log, spare, bytes);
@@ -515,7 +522,7 @@ void log_check_space(Log *log) {
     else
         log_hold_review(log);
     log_measure_space(log);
-    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
+    const uint64_t free_bytes = free_space(log);
     if (free_bytes < atomic_count_get(&log->free_for_spares) && log->spares.len > 1)
         log_remove_spares(log, log->spares.len / 2);
     if (((was_full && log->spares.len == 0) || wants_more_spares(log, free_bytes)) &&
