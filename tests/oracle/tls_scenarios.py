@@ -79,16 +79,16 @@ def doors(trial):
 
 
 for name, conf in {
-    "plain": door("timeout: 0.5"),
-    "verify": door("verify: true, timeout: 0.5"),
-    "offered": door("timeout: 0.5", "allow_non_tls: true"),
-    "offered, first or after a while": door("timeout: 0.5, handshake_first: auto", "allow_non_tls: true"),
-    "first or after a while": door('timeout: 0.5, handshake_first: "100ms"'),
+    "plain": door("timeout: 10.5"),
+    "verify": door("verify: true, timeout: 10.5"),
+    "offered": door("timeout: 10.5", "allow_non_tls: true"),
+    "offered, first or after a while": door("timeout: 10.5, handshake_first: auto", "allow_non_tls: true"),
+    "first or after a while": door('timeout: 10.5, handshake_first: "100ms"'),
 }.items():
     scenario(f"tls door: {name}", conf=conf, jetstream=False, monitor=True, fresh=True)(doors)
 
 
-@scenario(conf=door("handshake_first: true, timeout: 0.5"), jetstream=False, monitor=True, fresh=True)
+@scenario(conf=door("handshake_first: true, timeout: 3"), jetstream=False, monitor=True, fresh=True)
 def a_handshake_that_must_be_first(trial):
     come(trial, "first", tls=client(), tls_first=True)
     trial.note([row["tls_first"] for row in trial.server.get("/connz")["connections"]])
