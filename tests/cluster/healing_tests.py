@@ -1,5 +1,6 @@
 """What a cluster moves by itself: replicas of dead and evacuated servers, read replicas, leaders."""
 
+import re
 from collections import Counter
 
 from read_replica_tests import IN_WEST, until_current
@@ -152,7 +153,8 @@ def leaders_even_out_after_a_restart(context):
 
 @test(only_ours=True)
 def read_replicas_spread_when_a_server_arrives(context):
-    with SuperCluster(context, {"east": 1, "west": 2}, jetstream=True) as regions, regions["east"][0].wire() as wire:
+    """The link is so slow that the meta leader plans again before its moves are committed."""
+    with SuperCluster(context, {"east": 1, "west": 2}, jetstream=True, rtt_s=0.2) as regions, regions["east"][0].wire() as wire:
 
         def readers():
             return Counter(until_current(wire, name) for name in "ABCD")
@@ -162,8 +164,11 @@ def read_replicas_spread_when_a_server_arrives(context):
         for name in "ABCD":
             create_filled(wire, name, 1, **IN_WEST)
         assert readers() == {"west-1": 4}
+        lead_catalog_from(regions["east"][0])
         regions["west"][1].start()
         until(lambda: readers() == {"west-1": 2, "west-2": 2}, readers)
+        moved = {name for server in regions for name in re.findall(r"stream=(\w) .* reason=spread", server.log_text())}
+        assert len(moved) == 2
         former = until_current(wire, "A")
         ask(wire, "STREAM.PEER.EVACUATE.A", {"peer": former})
         until(lambda: until_current(wire, "A") != former and readers()[former] == 2, readers)

@@ -151,8 +151,10 @@ void catalog_count_incoming(const Catalog *catalog, Planner *planner) {
     }
     LIST_FOR_EACH(link, &catalog->proposals) {
         const Proposal *proposal = CONTAINER_OF(link, Proposal, link);
-        for (size_t i = 0; !proposal->is_new && i < proposal->server_count; i++)
+        for (size_t i = 0; !proposal->is_new && i < proposal->server_count; i++) {
             add_incoming(planner, proposal->servers[i], proposal->replica_bytes);
+            planner->proposed_replicas++;
+        }
     }
 }
 

@@ -37,10 +37,11 @@ typedef struct Planner {
     bool has_clusters;        /* it is a super-cluster */
     bool keeps_read_replicas; /* a replaced one stays until the new one has caught up */
     Slice own_cluster;
-    Slice unique_tag;       /* "az:": servers with the same tag of that prefix are one zone */
-    int64_t ha_assets_max;  /* a server with so many gets no further one; <= 0: no limit */
-    uint64_t heal_after_ns; /* 0: never */
-    int64_t now_ns;         /* for Assignment.since_ns */
+    Slice unique_tag;         /* "az:": servers with the same tag of that prefix are one zone */
+    int64_t ha_assets_max;    /* a server with so many gets no further one; <= 0: no limit */
+    uint64_t heal_after_ns;   /* 0: never */
+    int64_t now_ns;           /* for Assignment.since_ns */
+    size_t proposed_replicas; /* of uncommitted moves, whose old replicas are still in the loads */
 } Planner;
 
 typedef struct PlanStream {

@@ -379,9 +379,11 @@ static Move narrow_widest_gap(const Planner *planner, const PlanStream *stream, 
                            best_from, best_to);
 }
 
+/* Until earlier moves are committed, a server looks fuller than it will be. */
 static Move spread_read_replica(const Planner *planner, const PlanStream *stream) {
-    return planner_is_steady(planner, stream) ? narrow_widest_gap(planner, stream, AIM_UPKEEP)
-                                              : no_move;
+    if (planner->proposed_replicas || !planner_is_steady(planner, stream))
+        return no_move;
+    return narrow_widest_gap(planner, stream, AIM_UPKEEP);
 }
 
 /* ---- the next move ---- */
