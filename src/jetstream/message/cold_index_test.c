@@ -10,6 +10,7 @@
 
 #include "io/clock.h"
 #include "jetstream/message/blob_read.h"
+#include "jetstream/stream/stream_parts.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 #include "sim/disk_sim.h"
@@ -284,6 +285,22 @@ static void a_stream_with_a_lost_block_can_be_deleted(void **state) {
     checkpoint();
 }
 
+/* The job's result is never delivered. Only the leak checker notices if nobody frees it. */
+static void a_stop_frees_the_index_file_that_is_being_written(void **state) {
+    for (unsigned key = 1; key <= KEYS_PER_STEP; key++)
+        put(KEYS + key, "");
+    world_step(100);
+    cold->group.wants_index_file = true;
+    world.holds_jobs = true;
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(100);
+    assert_non_null(cold->parts->build);
+    world_close();
+    world.holds_jobs = false;
+    world_open();
+    assert_int_equal(world_find_stream("S")->state.last_seq, KEYS + KEYS_PER_STEP);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -297,6 +314,7 @@ int main(void) {
         TEST(a_put_that_needs_a_lost_block_stops_only_its_stream),
         TEST(a_checkpoint_that_needs_a_lost_block_stops_only_its_stream),
         TEST(a_stream_with_a_lost_block_can_be_deleted),
+        TEST(a_stop_frees_the_index_file_that_is_being_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,6 +32,7 @@
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/roster.h"
+#include "jetstream/stream/stream_build.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
 #include "journal/progress.h"
@@ -371,6 +372,8 @@ static void free_on_worker(Worker *worker) {
     js->api = NULL;
     waits_end(&js->catalog_waits, WAIT_ABANDONED);
     remote_reads_done(js);
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
+        stream_build_on_close(value);
     while (js->streams.len) /* each leaves the map, so a pass may miss some */
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
             stream_free(value);

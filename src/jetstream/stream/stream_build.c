@@ -546,6 +546,12 @@ void stream_build_on_drop_all(Stream *stream) {
         take_base(build, base);
 }
 
+void stream_build_on_close(Stream *stream) {
+    StreamBuild *build = stream->parts->build;
+    if (build && build->phase == PHASE_WRITING)
+        build->phase = PHASE_TAKING_BACK;
+}
+
 /* The snapshot stays valid as long as the stream needs it. */
 void stream_build_leave(Stream *stream) {
     StreamBuild *build = stream->parts->build;

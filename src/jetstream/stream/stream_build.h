@@ -26,6 +26,9 @@ StreamBuild *stream_build_ref(StreamBuild *build);
 void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload);
 /* The stream goes. */
 void stream_build_leave(Stream *stream);
+/* The offload threads have stopped and their results are not delivered. So the stream frees a build
+ * that was being written, if it has one. */
+void stream_build_on_close(Stream *stream);
 
 /* In recovery: moves the messages below cut, a multiple of MSG_PAGE_SLOTS, from the heap to an
  * index file. They stay if that cannot be written. Blocking. */
