@@ -26,8 +26,21 @@ def set_option(server, option):
     server.store = lambda: plain().replace("store_dir", f"{option}, store_dir")
 
 
-def losses(report, effect):
-    return {each["name"]: sorted(one["stream"] for one in each[effect]["streams"]) for each in report["losses"] if each[effect]["count"]}
+def losses(report, effect, only):
+    places = [each for each in report["losses"] if each[effect]["count"] and only in (None, each["name"])]
+    return {each["name"]: sorted(one["stream"] for one in each[effect]["streams"]) for each in places}
+
+
+def until_losses(context, url, state, only=None, **wanted):
+    """Returns the report. The state does not show a new stream's replica that is catching up; the losses do."""
+    seen = {}
+
+    def report():
+        found = until_reported(context, url, state)
+        seen.update({effect: losses(found, effect, only) for effect in wanted})
+        return seen == wanted and found
+
+    return until(report, lambda: seen)
 
 
 @test(only_ours=True)
@@ -44,9 +57,7 @@ def status_tells_what_a_server_or_zone_would_take_along(context):
             member.more += f'\nserver_tags: ["az:{zone}", "on:{member.name}"]\n'
             member.start()
         until_shown(context, url, "ok", "1 stream with two replicas in one zone: A > S", "zone az:a: 1 stream would stop (A > S)")
-        report = until_reported(context, url, "ok")
-        assert losses(report, "no_copy") == {"n3": ["ONE"], "az:b": ["ONE"]}
-        assert losses(report, "no_majority") == {"az:a": ["S"]}
+        report = until_losses(context, url, "ok", no_copy={"n3": ["ONE"], "az:b": ["ONE"]}, no_majority={"az:a": ["S"]})
         assert [each["name"] for each in report["losses"] if each["stops_meta_group"]] == ["az:a"]
 
         cluster["n2"].kill()
@@ -112,8 +123,7 @@ def status_warns_of_streams_without_their_read_replica(context):
             until_shown(context, server.url, "warning", f"{missing}: A > LARGE", "only the own cluster east: A > HOME")
         assert missing in str(east.health("?details=true"))
         east.until_logged(missing)
-        report = until_reported(context, east.url, "warning")
-        assert losses(report, "no_copy")["east"] == ["HOME", "LARGE"] and losses(report, "only_read_replica")["east"] == ["SAFE"]
+        until_losses(context, east.url, "warning", only="east", no_copy={"east": ["HOME", "LARGE"]}, only_read_replica={"east": ["SAFE"]})
         for name in "LARGE", "HOME":
             ask(wire, f"STREAM.DELETE.{name}")
         until_shown(context, east.url, "ok")
