@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Runs examples/ and the code of the guides, on one server and on three.
+"""Runs examples/ and the code of the guides, on one server and on three. The guides also run on the
+cluster that `holdwater init` writes.
 
 An example must print what examples/README.md shows. A guide's blocks of one language form one
 program, which must print the text of its "prints:" comments, in order."""
@@ -19,6 +20,7 @@ from urllib.parse import urlsplit
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
 import runner
+from init_cluster import InitCluster
 from rig import healthy_cluster
 from server import HANG_S, Server
 from stored_keys import until_level
@@ -27,6 +29,7 @@ from wire import Wire
 EXAMPLES = ROOT / "examples"
 MODULES = EXAMPLES / "javascript/node_modules"
 GUIDES = ("key-value", "objects", "streams")
+ONE, THREE, INIT = "one server", "three servers", "init's cluster"
 LANGUAGES = {
     "sh": ("guide.sh", ["bash", "-euo", "pipefail"]),
     "js": ("guide.mjs", ["node"]),
@@ -35,12 +38,16 @@ LANGUAGES = {
 
 
 @contextlib.contextmanager
-def started(binary, size):
-    if size == 1:
+def started(binary, where, folder):
+    if where == ONE:
         with Server(binary) as server:
             yield [server]
+    elif where == THREE:
+        with healthy_cluster(binary) as cluster:
+            yield list(cluster)
     else:
-        with healthy_cluster(binary, size) as cluster:
+        with InitCluster(binary, folder) as cluster:
+            cluster.until_healthy()
             yield list(cluster)
 
 
@@ -86,6 +93,18 @@ def example(topic, folder, servers, other_streams=0):
             assert "error" not in names and names["total"] == other_streams, f"{path} left {names}"
 
 
+def as_operator(language, code, words, operator):
+    """The program and its command, changed as the key-value guide says for init's cluster.
+    It uses one server, because a get through another one may not show the last put yet."""
+    cluster = json.loads((operator / "cluster.json").read_text())
+    variables = [f"NATS_URL={cluster['servers'][0]}", f"APP_PASSWORD={cluster['app']['password']}"]
+    if language != "sh":
+        label, imports = {"js": ("JavaScript", ""), "python": ("Python", "import ssl\n")}[language]
+        options = re.search(rf"(?m)^- {label}.*?: `(.*)`$", (ROOT / "docs/guide/key-value.md").read_text())[1]
+        code = imports + re.sub(r'connect\(.*split\(","\)', rf"\g<0>, {options}", code)
+    return code, ["bash", "-ec", '. "$0"; exec env "$@"', operator / "env.sh", *variables, *words]
+
+
 def guide(page, folder, servers):
     blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / f"docs/guide/{page}.md").read_text(), re.S | re.M)
     assert {language for language, _ in blocks} == set(LANGUAGES), "a language is missing, or would not be run"
@@ -93,6 +112,8 @@ def guide(page, folder, servers):
         code = "".join(text for kind, text in blocks if kind == language)
         if len(servers) == 1:  # as the guides tell the reader
             code = re.sub(r"(replicas[ :=]+)3", r"\g<1>1", code)
+        if (operator := folder / "cluster/operator").exists():
+            code, words = as_operator(language, code, words, operator)
         (folder / name).write_text(code)
         rest = output = output_of([*words, name], folder, servers[:1])
         for promised in re.findall(r"(?:#|//) prints: (.*)", code):
@@ -100,8 +121,8 @@ def guide(page, folder, servers):
             assert found, f"{name} did not print {promised!r}:\n{output}"
 
 
-def run_one(options, test, topic, size):
-    with tempfile.TemporaryDirectory() as name, started(options.binary, size) as servers:
+def run_one(options, test, topic, where):
+    with tempfile.TemporaryDirectory() as name, started(options.binary, where, name) as servers:
         folder = Path(name)
         (folder / "node_modules").symlink_to(MODULES)
         (folder / "nats").symlink_to(options.cli.resolve())
@@ -113,10 +134,10 @@ def main():
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     parser.add_argument("--cli", type=Path, default=ROOT / ".deps/nats", help="the nats tool")
     options = runner.parse(parser, jobs=4)
-    for test, names in ((example, topics()), (guide, GUIDES)):
+    for test, names, places in ((example, topics(), (ONE, THREE)), (guide, GUIDES, (ONE, THREE, INIT))):
         for topic in names:
-            for size, where in ((1, "one server"), (3, "three servers")):
-                runner.add(f"{test.__name__} {topic} on {where}", functools.partial(run_one, test=test, topic=topic, size=size), topic)
+            for where in places:
+                runner.add(f"{test.__name__} {topic} on {where}", functools.partial(run_one, test=test, topic=topic, where=where), topic)
     return runner.run(options)
 
 
