@@ -8,6 +8,9 @@ from server import until
 
 VALUE = 400_000  # bytes
 NO_SPACE = {10023, 10047, 10077}
+# Of a volume. Among five servers, two buckets may share only one, and each majority accepts up to the
+# limit without it. That server must be able to hold the kept bucket and a third of the other.
+KEPT_PERCENT_MAX = 40
 
 
 def new_bucket(life, name, prefix="KV_"):
@@ -93,6 +96,8 @@ def until_refused(life, buckets, before=lambda: None):
     before()
     while not write_side_by_side(life, buckets, 32):
         assert len(buckets[0].keys) < values_in(life, 100), "more is acknowledged than a volume holds"
+        if len(buckets[-1].keys) >= values_in(life, KEPT_PERCENT_MAX):
+            buckets = buckets[:1]
         before()
     life.tell(f"  full; {usage_of_fullest(life)}")
 
