@@ -207,9 +207,20 @@ static const Stream *newest_outside(const Book *book, unsigned region) {
     return newest;
 }
 
+/* Any of those outside that region that have applied most. A rescue continues from such a one. */
+static const Catalog *newest_catalog_outside(unsigned region) {
+    const Catalog *newest = catalog_on(any_server_outside(region));
+
+    for (unsigned n = 0; n < world.count; n++)
+        if (regions_of(n) != region &&
+            catalog_on(n)->group.index_applied > newest->group.index_applied)
+            newest = catalog_on(n);
+    return newest;
+}
+
 /* What the stream continues from; NULL: it does not fail over. */
 static const Stream *give_up_replicas(Book *book, unsigned region) {
-    const Catalog *catalog = catalog_on(any_server_outside(region));
+    const Catalog *catalog = newest_catalog_outside(region);
     const Stream *survivor = newest_outside(book, region);
     const Asset *asset = survivor ? map64_get(&catalog->by_group, book->group) : NULL;
     bool has_voter = false;
