@@ -129,6 +129,34 @@ static void second_voter_lacks_its_promotion(void) {
     cluster_finish();
 }
 
+static bool has_committed_a_removal(unsigned n) {
+    const Replica *replica = server_stream(n, book->name)->group.replica;
+    const size_t count = replica->tail.changes.len;
+    return count && replica->tail.changes.at[count - 1].entry.kind == ENTRY_REMOVE &&
+           replica->committed >= replica_last_change(replica);
+}
+
+/* B moves. The followers that stay have its removal on disk, but not the commit. Without A they
+ * need three votes of four. */
+static void followers_forget_a_committed_removal(void) {
+    char body[32];
+
+    begin(5);
+    fault_move_away(a, 80);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", b);
+    (void)client_ask(a, book, "$JS.API.STREAM.PEER.EVACUATE.S0", body);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !has_committed_a_removal(a); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the replica is not removed");
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].is_disk_stalled = n != a && n != b && server_stream(n, book->name);
+    world_run(FAILOVER_MS);
+    cut_all_power();
+    server_end(a, END_KILL);
+    publish_within(c, book, SETTLE_MS);
+    cluster_finish();
+}
+
 /* B does not hear the meta leader, so its catalog does not learn that its replica goes. */
 static void removed_replica_is_asked(void) {
     begin(3);
@@ -397,6 +425,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(replacement_follows_a_scaling),
     SCENARIO(restore_follows_a_scaling),
     SCENARIO(second_voter_lacks_its_promotion),
+    SCENARIO(followers_forget_a_committed_removal),
     SCENARIO(removed_replica_is_asked),
     SCENARIO(deposed_leader_refuses_a_publish),
     SCENARIO(deposed_leader_lacks_room),

@@ -26,6 +26,7 @@ typedef struct StreamAssignment {
     JournalRead read;
     uint64_t asked_term, confirmed_term;
     uint64_t caught_up, caught_up_ns; /* what it had applied then */
+    uint64_t barrier;                 /* its index, after the last change of members; 0: none */
     bool lacks_quorum;
     bool is_verifying; /* it reads or repairs its messages before other replicas go */
 } StreamAssignment;

@@ -105,6 +105,10 @@ bool journal_can_change_members(Journal *journal, JournalGroup *group) {
            journal_change_member(journal, group, ENTRY_ADD_VOTER, group->replica->id) == ERR_EXISTS;
 }
 
+uint64_t journal_append_barrier(JournalGroup *group) {
+    return replica_append_barrier(group->replica);
+}
+
 /* --- a new replica in the same store --- */
 
 Status journal_renew(Journal *journal, JournalGroup *group, uint64_t replica) {

@@ -43,6 +43,9 @@ size_t journal_last_members(const JournalGroup *group, ConsensusMember *list, si
 /* This replica leads, no transfer is under way, and a restart would find the last change of members
  * committed. */
 bool journal_can_change_members(Journal *journal, JournalGroup *group);
+/* After journal_can_change_members: appends an entry that does nothing, and returns its index. A
+ * follower that acknowledges it has on disk that the last change of members is committed. */
+uint64_t journal_append_barrier(JournalGroup *group);
 
 /* Group 0 gets a new replica without members in place of its stopped one. It keeps its state until
  * a snapshot replaces it. Fails like journal_replicate. */

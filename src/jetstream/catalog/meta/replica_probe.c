@@ -42,6 +42,7 @@ static bool is_confirmed(Stream *stream, uint64_t term) {
 
     if (assigned->asked_term != term) {
         assigned->asked_term = term;
+        assigned->barrier = 0;
         mark_caught_up(stream);
         assigned->read.ready = on_confirmed;
         list_remove(&assigned->read.link);
@@ -171,6 +172,21 @@ static bool has_majority_caught_up(const Stream *stream, const ConsensusProgress
     return caught_up * 2 > voters;
 }
 
+/* A follower counts a removed voter until it knows that the removal is committed. To elect another
+ * leader without that vote, a majority must know it. Two voters elect none without this one. */
+static bool is_removal_known(Stream *stream, const ConsensusProgress *members, size_t count) {
+    StreamAssignment *assigned = stream->assigned;
+    size_t voters = 0;
+
+    for (size_t i = 0; i < count; i++)
+        voters += !members[i].is_learner;
+    if (voters <= 2)
+        return true;
+    if (!assigned->barrier && !stream->group.offline)
+        assigned->barrier = journal_append_barrier(&stream->group);
+    return assigned->barrier && stream->group.index_applied >= assigned->barrier;
+}
+
 /* What fails here is tried again with the next probe. */
 static void lead_change(Stream *stream, Probe *probe) {
     StreamAssignment *assigned = stream->assigned;
@@ -192,6 +208,8 @@ static void lead_change(Stream *stream, Probe *probe) {
         if (assignment->marks[i] & MARK_LEAVING &&
             !membership_find(members, count, assignment->replicas[i]))
             probe->report.removed |= (uint16_t)(1u << i);
+    if (probe->report.removed && !is_removal_known(stream, members, count))
+        return;
     probe->report.leads = true;
     probe->report.is_done = step.action == MEMBERSHIP_DONE;
     probe->has_report = probe->report.removed || probe->report.is_done || assignment->rescue;
@@ -200,10 +218,12 @@ static void lead_change(Stream *stream, Probe *probe) {
     if (gives_up_a_copy(assigned, step, members, count) &&
         !is_verified(stream, (uint64_t)assignment->since_ns, loses_redundancy(stream)))
         return;
-    if (step.action == MEMBERSHIP_CHANGE)
-        (void)(journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK);
-    else if (step.action == MEMBERSHIP_HAND_OVER)
+    if (step.action == MEMBERSHIP_CHANGE) {
+        if (journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK)
+            assigned->barrier = 0;
+    } else if (step.action == MEMBERSHIP_HAND_OVER) {
         (void)(step_down(stream->js, group, replica_server(step.replica)) == OK);
+    }
 }
 
 static VoterSet voters_of(const Assignment *assignment, const ConsensusMember *members,
