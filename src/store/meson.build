@@ -29,6 +29,6 @@ test(
 )
 test(
   'log_recycle_test',
-  executable('log_recycle_test', 'log/log_recycle_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=super_write,--wrap=disk_rename,--wrap=disk_sync_dir,--wrap=disk_cut', dependencies: [store_dep, cmocka]),
+  executable('log_recycle_test', 'log/log_recycle_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=super_write,--wrap=disk_rename,--wrap=disk_sync_dir,--wrap=disk_cut,--wrap=disk_free_bytes', dependencies: [store_dep, cmocka]),
   suite: 'unit',
 )

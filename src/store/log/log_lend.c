@@ -1,6 +1,7 @@
-/* Gives a checkpoint space on a full volume, by truncating a spare segment or the head's unused
- * end. That is also the room for deletes, and another program may take each loan. So loans are
- * small and ever rarer while no space stays free, and grow quickly while it does. */
+/* Frees space on a full volume, by truncating a spare segment or the head's unused end. That is
+ * also the room for deletes, and another program may take what is freed. So loans to checkpoints
+ * are small and ever rarer while no space stays free, and grow quickly while it does. */
+#include "base/arith.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "store/log/log_private.h"
@@ -12,6 +13,8 @@ enum {
     PAUSE_MS_FIRST = 125,
     PAUSE_MS_MAX = 8000,
     PAUSE_RESET_MS = 30 * 1000,
+    /* Of the largest block that space is freed for. A huge message must not take the reserve. */
+    BLOCK_SEGMENTS_MAX = 2,
 };
 
 typedef struct LendMail {
@@ -72,4 +75,34 @@ void log_lend_space(Log *log) {
     lend->mail.arrive = on_lend;
     lend->log = log;
     mailbox_post(log->box, &lend->mail);
+}
+
+/* The rest of a head without blocks does not count: that segment must not become empty. */
+static uint64_t unused_bytes(Log *log) {
+    uint64_t bytes = log->offset ? log_head_segment(log)->bytes - log->offset : 0;
+    for (size_t i = 0; i < log->spares.len; i++)
+        bytes += log->spares.at[i].bytes;
+    return bytes;
+}
+
+void log_free_space_for_block(Log *log, uint64_t bytes) {
+    const uint64_t free_min = atomic_count_get(&log->free_min);
+    uint64_t free_bytes, total;
+
+    if (log_is_failed(log) || bytes > BLOCK_SEGMENTS_MAX * atomic_count_get(&log->segment_max))
+        return;
+    /* The log leaves free_min. With less, another program may be taking all that becomes free. */
+    if (disk_free_bytes(log->dir, &free_bytes, &total) != OK || free_bytes < free_min)
+        return;
+    uint64_t lack = minus_or_zero(bytes, (free_bytes - free_min) & ~(uint64_t)(BLOCK_ALIGN - 1));
+    if (lack > unused_bytes(log))
+        return;
+    for (size_t i = 0; i < log->spares.len && lack; i++) {
+        Segment *spare = &log->spares.at[i];
+        const uint64_t rest = minus_or_zero(spare->bytes, lack);
+        lack -= spare->bytes - rest;
+        log_cut_spare(log, spare, rest);
+    }
+    if (lack)
+        log_cut_head(log, log_head_segment(log)->bytes - lack);
 }

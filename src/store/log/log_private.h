@@ -199,6 +199,9 @@ MUST_CHECK Status log_open_head(Log *log, DiskFile **out_file);
 /* Nothing is written to the head segment any more: gives back what lies behind bytes. */
 void log_cut_head(Log *log, uint64_t bytes);
 void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
+/* log_lend.c: a block needs its room in one piece. Truncates the spares and the head until the free
+ * space has that, if they hold enough. */
+void log_free_space_for_block(Log *log, uint64_t bytes);
 /* log_space.c: how many spares stay while clients write. */
 size_t log_spares_max(const Log *log);
 /* max: how many stay, unless LogLimits.spare_bytes_min takes more. */

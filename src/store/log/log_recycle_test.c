@@ -34,7 +34,20 @@ WRAP(Status, disk_sync_dir, const char *path) {
     return __real_disk_sync_dir(path);
 }
 
+static uint64_t free_bytes; /* 0: those of the real volume */
+
+WRAP(Status, disk_free_bytes, const char *path, uint64_t *out_free, uint64_t *out_total) {
+    const Status status = __real_disk_free_bytes(path, out_free, out_total);
+    if (free_bytes)
+        *out_free = free_bytes;
+    return status;
+}
+
 WRAP(Status, disk_cut, DiskFile *file, uint64_t bytes) {
+    uint64_t before;
+    assert_int_equal(disk_size(file, &before), OK);
+    if (free_bytes)
+        free_bytes += before - bytes;
     assert_int_equal(unsynced_renames, 0);
     cuts++;
     return __real_disk_cut(file, bytes);
@@ -140,12 +153,49 @@ static void a_roll_keeps_a_needed_spare_whole_while_little_space_is_free(void **
     remove_log(log, dir);
 }
 
+/* The head has 7 unused pages, the spare has 2, and the log leaves 2 free. */
+static void check_block(uint64_t free_pages, uint64_t pages, Status expected) {
+    char dir[] = "/tmp/log_recycle_test.XXXXXX";
+    Log *log = make_filled_log(dir);
+    log_set_floor(log, log_position_of(2, 0));
+    log_commit_now(log);
+    assert_int_equal(log->spares.len, 1);
+    log_cut_spare(log, &log->spares.at[0], 2 * BLOCK_ALIGN);
+    log_set_limits(log,
+                   &(LogLimits){.segment_bytes = 6 * BLOCK_ALIGN, .free_min = 2 * BLOCK_ALIGN});
+    free_bytes = free_pages * BLOCK_ALIGN;
+    cuts = 0;
+    const Status status = log_make_room(log, pages * BLOCK_ALIGN);
+    free_bytes = 0;
+    assert_int_equal(status, expected);
+    assert_int_equal(cuts != 0, status == OK);
+    log_close(log);
+    remove_log(open_log(dir), dir);
+}
+
+static void a_block_gets_room_that_lies_in_several_pieces(void **state) {
+    check_block(3, 10, OK);
+    check_block(3, 11, ERR_FULL);
+}
+
+static void no_room_is_freed_while_another_program_takes_the_space(void **state) {
+    check_block(1, 8, ERR_FULL);
+}
+
+static void no_room_is_freed_for_a_huge_block(void **state) {
+    check_block(12, 12, OK);
+    check_block(12, 13, ERR_FULL);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_start_misses_no_segment_that_was_recycled),
         cmocka_unit_test(a_loan_truncates_a_spare_only_after_its_rename_is_synced),
         cmocka_unit_test(a_roll_truncates_a_spare_only_after_its_rename_is_synced),
         cmocka_unit_test(a_roll_keeps_a_needed_spare_whole_while_little_space_is_free),
+        cmocka_unit_test(a_block_gets_room_that_lies_in_several_pieces),
+        cmocka_unit_test(no_room_is_freed_while_another_program_takes_the_space),
+        cmocka_unit_test(no_room_is_freed_for_a_huge_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

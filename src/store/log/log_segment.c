@@ -191,8 +191,10 @@ static int wait_for_spare(Log *log, uint64_t need) {
         int found = find_spare(log, need);
         if (found >= 0)
             return found;
-        if (!log->is_spare_coming && may_try_to_make(log))
+        if (!log->is_spare_coming && may_try_to_make(log)) {
+            log_free_space_for_block(log, need);
             log_ask_for_spare(log, need);
+        }
         while (log->is_spare_coming) {
             log_hurry_helper(log, log->segments.len > 0);
             mailbox_wait(log->box, 0);
