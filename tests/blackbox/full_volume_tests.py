@@ -313,6 +313,48 @@ def encrypted_segments_that_do_not_fit_the_room_are_cleaned_in_parts(context):
     check_segments_that_do_not_fit(context, 20_000, f'key: "{KEY}"\n')
 
 
+def check_segment_that_barely_fits(context, size, free):
+    with on_a_volume(context, "clean: false\nsegment_bytes: 32MB\n", 100 * SIZE) as server:
+        with Wire(server.port) as wire:
+            bucket = fill_large_segments(wire, size)
+        stop_and_leave_free(server, free)
+        server.jetstream = NO_LIMIT
+        with Wire(server.start().port) as wire:
+            until(lambda: sum(segment_sizes(server).values()) < 78 * MIB, lambda: segment_sizes(server))
+            refill(server, wire, bucket, 1)
+            bucket.check(wire)
+
+
+@test(heavy=True)
+def a_segment_that_barely_fits_the_room_is_cleaned_to_its_end(context):
+    for free in range(19 * MIB - MIB // 8, 19 * MIB + MIB // 4, MIB // 8):
+        check_segment_that_barely_fits(context, 200_000, free)
+
+
+@test(heavy=True)
+def a_segment_whose_tiny_messages_would_outgrow_the_room_is_cleaned(context):
+    with on_a_volume(context, "clean: false\nsegment_bytes: 32MB\n", 100 * SIZE) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.a", {"name": "a"})
+            kept, removed = create(wire, "kept", 200_000), create(wire, "removed", 60_000)
+            assert not kept.put(wire, range(100))  # the first two segments
+            for _ in range(140):  # most of the third
+                wire.send(b"PUB a 8\r\n12345678\r\n" * 3000)
+                wire.request("a")
+                assert not removed.put(wire, [0])
+            tiny_bytes = server.get("/jsz")["hw_store"]["live_bytes"] - 100 * 200_000
+            while len(segment_sizes(server)) < 4:
+                assert not removed.put(wire, [0])
+            assert not kept.put(wire, range(100, 260))
+        stop_and_leave_free(server, tiny_bytes)
+        server.jetstream = NO_LIMIT
+        with Wire(server.start().port) as wire:
+            until(lambda: not any(path.endswith("/3.log") for path in segment_sizes(server)), lambda: segment_sizes(server))
+            refill(server, wire, kept, 1)
+            kept.check(wire)
+            assert wire.api("STREAM.INFO.a")["state"]["messages"] == 140 * 3001
+
+
 @test()
 def the_default_limit_rises_when_the_space_of_another_program_comes_back(context):
     with on_a_volume(context) as server:

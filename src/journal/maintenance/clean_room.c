@@ -72,6 +72,15 @@ static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
     reclaim->was_full = is_full;
 }
 
+/* Tiny records grow by a tenth or more when they move, and the reserve does not cover that for a
+ * large segment. One that may not fit is left to the shortener. */
+static void choose_one(Cleaner *cleaner, unsigned percent, uint64_t room, uint64_t usual_bytes) {
+    const CleanOrder *order = &cleaner->order;
+    cleaner_choose(cleaner, percent, 1, room);
+    if (order->count && log_size_of(cleaner->store->log, order->segments[0]) > usual_bytes)
+        cleaner_choose(cleaner, percent, 1, room / 5 * 4);
+}
+
 /* The reserve is for one segment at a time, and only when nothing else brings room: a round that
  * cannot end would leave less room than it found. */
 static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
@@ -87,7 +96,7 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
 
     if (room + coming >= budget.tight || clock_mono_ns() < reclaim->retry_ns)
         return;
-    cleaner_choose(cleaner, percent, 1, usable);
+    choose_one(cleaner, percent, usable, budget.segment);
     if (cleaner->order.bytes_max <= unreserved)
         cleaner_choose(cleaner, percent, (budget.tight - budget.wanted) / 2, unreserved);
     else if (!is_low || coming)
