@@ -158,8 +158,9 @@ static void run_some(Task *task) {
     CleanRound *round = CONTAINER_OF(task, CleanRound, task);
     Journal *journal = journal_of(round);
     uint64_t began_ns = clock_mono_ns();
+    const size_t first = round->next; /* each turn takes at least one group */
     while (round->next < round->groups.len && !round->move.is_cut_short) {
-        if (clock_mono_ns() - began_ns > ROUND_SLICE_NS) {
+        if (round->next > first && clock_mono_ns() - began_ns > ROUND_SLICE_NS) {
             worker_run_next_turn(journal->home, &round->task);
             return;
         }
