@@ -24,6 +24,7 @@
 #include "disk_sim.h"
 #include "jetstream/catalog/catalog.h"
 #include "journal/raft/replica_private.h"
+#include "journal/raft/replica_renew.h"
 
 #ifndef SLOWDOWN /* by sanitizers */
 #define SLOWDOWN 1
@@ -359,6 +360,10 @@ static bool is_meta_member(unsigned n) {
            journal_leader(catalog_group(world.servers[n].all[0]->jetstream->catalog));
 }
 
+static bool has_catalog(unsigned n) {
+    return journal_last_entry(catalog_group(world.servers[n].all[0]->jetstream->catalog)).index;
+}
+
 /* NULL: the survivor has no replica of it, or is in the middle of a fill. */
 static const Stream *surviving_replica(unsigned survivor, const Book *book) {
     const Stream *stream = server_stream(survivor, book->name);
@@ -407,7 +412,7 @@ void cluster_rescue(unsigned survivor, bool is_sudden) {
     enum { ASK_MS = 1000 };
     theme.has_rescue = true;
     fault_heal_all();
-    if (!is_sudden)
+    if (!is_sudden || !has_catalog(survivor)) /* an empty server refuses a rescue */
         watch_until_settled(REPAIR_MS);
     for (unsigned n = 0; n < world.count; n++)
         if (n != survivor) {
