@@ -27,6 +27,8 @@
 #include "store/log/log.h"
 
 enum { WORKERS_MAX = 4, TURNS_QUIET = 4, TURNS_MAX = 4000, ASKS = 4 };
+/* A write waits for the cleaner for 30 s at most. */
+enum { SPACE_POLLS_MAX = 31 * 1000 / SPACE_POLL_MS };
 
 typedef VEC(SimMsg) SimMsgs;
 
@@ -265,7 +267,7 @@ static bool has_index_reads(void) {
 static void run(bool is_to_the_end) {
     Log *log = journal_log(sim->all[0]->journal);
     index_sim_evict(sim->all, log_head(log));
-    for (unsigned turn = 0, quiet = 0; turn < TURNS_MAX && quiet < TURNS_QUIET; turn++) {
+    for (unsigned turn = 0, quiet = 0, polls = 0; turn < TURNS_MAX && quiet < TURNS_QUIET; turn++) {
         size_t before = sim->got.len + sim->watched.len;
         LogPosition head = log_head(log);
         for (unsigned i = 0; i < sim->workers; i++)
@@ -281,10 +283,10 @@ static void run(bool is_to_the_end) {
         quiet = sim->got.len + sim->watched.len == before && log_head(log) == head && !has_run
                     ? quiet + 1
                     : 0;
-        if (quiet == TURNS_QUIET && has_waiting_writes()) { /* for the cleaner */
+        if (quiet == TURNS_QUIET && has_waiting_writes() && polls++ < SPACE_POLLS_MAX) {
             clock_sim_move_mono((uint64_t)SPACE_POLL_MS * NS_PER_MS);
             is_to_the_end = true;
-            quiet = 0;
+            turn = quiet = 0;
         }
     }
 }
