@@ -70,6 +70,18 @@ static void compare(unsigned s, const Seen *seen, unsigned *lost, unsigned *othe
     *other += seen->last != stream->last;
 }
 
+/* The last writes before a crash may have no noted outcome. If the bit hits one of them, its stream
+ * waits for the operator. */
+static void accept_loss_if_offline(unsigned s) {
+    const char *info = ask("STREAM.INFO", s, "");
+    if (!info || !strstr(info, "ACCEPT_LOSS"))
+        return;
+    whole.offline++;
+    (void)ask("STREAM.ACCEPT_LOSS", s, ""); /* the answer follows a checkpoint */
+    clock_sim_move_mono(NS_PER_S);
+    sim_run();
+}
+
 void damage_flip(void) {
     unsigned lost = 0, other = 0;
     sim_close(); /* in order: what is durable is known */
@@ -87,6 +99,7 @@ void damage_flip(void) {
     for (unsigned s = 0; s < LEDGER_STREAMS; s++) {
         if (!whole.now.streams[s].exists || whole.now.streams[s].kind >= LEDGER_MIRROR)
             continue;
+        accept_loss_if_offline(s);
         const Seen *seen = look_at(s);
         if (!seen)
             seed_fail("after a flipped bit %s cannot be read", ledger_names[s]);

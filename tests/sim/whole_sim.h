@@ -28,6 +28,7 @@ typedef struct Whole {
     bool has_chunks;         /* some payloads are large and equal */
     bool has_frames;         /* some streams want compression */
     uint64_t framed;         /* bytes of frames */
+    unsigned offline;        /* streams, after the flipped bit */
     Ledger now;              /* after all that was done */
     Ledger chain[CHAIN_MAX]; /* what may be instead, when an operation is open: chain[0] before */
     unsigned chain_len;

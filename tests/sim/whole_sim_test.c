@@ -13,13 +13,14 @@
 #include "seeds_sim.h"
 #include "whole_sim.h"
 
-enum { SEEDS = 500, SEEDS_WITH_FRAMES = 100 };
+enum { SEEDS = 500, SEEDS_WITH_FRAMES = 100, SEEDS_PER_OFFLINE_STREAM = 2000 };
 
-static uint64_t framed;
+static uint64_t framed, offline;
 
 static bool run_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size) {
     bool is_good = whole_seed(seed, is_telling, out_problem, problem_size);
     framed += whole.framed;
+    offline += whole.offline;
     return is_good;
 }
 
@@ -28,6 +29,8 @@ static void streams_are_what_was_acknowledged(void **state) {
     seeds_check(run_seed);
     print_message("framed %llu\n", (unsigned long long)framed);
     assert_true(framed > 0 || seeds_count() < SEEDS_WITH_FRAMES);
+    print_message("offline %llu\n", (unsigned long long)offline);
+    assert_true(offline <= seeds_count() / SEEDS_PER_OFFLINE_STREAM || seeds_count() == 1);
 }
 
 /* In this seed, one disk fault fails both the next segment and a commit. */
