@@ -270,6 +270,7 @@ static void run(bool is_to_the_end) {
     for (unsigned turn = 0, quiet = 0, polls = 0; turn < TURNS_MAX && quiet < TURNS_QUIET; turn++) {
         size_t before = sim->got.len + sim->watched.len;
         LogPosition head = log_head(log);
+        const bool was_waiting = has_waiting_writes();
         for (unsigned i = 0; i < sim->workers; i++)
             worker_turn(sim->all[i], false);
         if (sim->turns_led && --sim->turns_led == 0) {
@@ -283,6 +284,8 @@ static void run(bool is_to_the_end) {
         quiet = sim->got.len + sim->watched.len == before && log_head(log) == head && !has_run
                     ? quiet + 1
                     : 0;
+        if (was_waiting && !has_waiting_writes()) /* a refusal may be on its way */
+            quiet = 0;
         if (quiet == TURNS_QUIET && has_waiting_writes() && polls++ < SPACE_POLLS_MAX) {
             clock_sim_move_mono((uint64_t)SPACE_POLL_MS * NS_PER_MS);
             is_to_the_end = true;
