@@ -1,11 +1,12 @@
 /* Failovers from the east, whose first server is n0, to the west, which has n3. */
+#include "cluster/link.h"
 #include "cluster_failover.h"
 #include "cluster_regions.h"
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
 #include "cluster_watchers.h"
 
-enum { IN_EAST = 0, IN_WEST = 3, IN_SOUTH = 4, SILENCE_MS = 7000 };
+enum { IN_EAST = 0, IN_WEST = 3, IN_SOUTH = 4, SILENCE_MS = 7000, CONTROL_LANE = LINK_LANES };
 
 static Book *create(BookKind kind, const char *read_replicas) {
     Book *made = client_new_book(kind, 1 + pick(2));
@@ -147,6 +148,26 @@ static void returning_region_does_not_answer_the_others(void) {
     fault_heal_all();
     for (unsigned i = 0; i < 150; i++, world_run(2))
         (void)client_publish(IN_WEST, book);
+    finish_with_the_east();
+}
+
+/* The east takes the first step, and has an outdated copy of the second stream. */
+static void returning_region_takes_no_part_of_a_transaction(void) {
+    lay_out("ewwww");
+    Book *const books[] = {client_new_book(BOOK_BUCKET, 1), client_new_book(BOOK_BUCKET, 1)};
+    books[1]->read_replicas = "west";
+    for (unsigned i = 0; i < 2; i++)
+        must(client_create(IN_EAST, books[i]), "a create");
+    watch_until_settled(SETTLE_MS);
+    failover_lose(EAST);
+    (void)force();
+    fault_heal_all();
+    for (unsigned n = 1; n < world.count; n++) /* the news of the failover is late */
+        link_sim_slow_lane(n, IN_EAST, CONTROL_LANE, true);
+    for (unsigned i = 0; i < 20; i++, world_run(50))
+        (void)transfer_send(1 + pick(4), books, 2);
+    for (unsigned n = 1; n < world.count; n++)
+        link_sim_slow_lane(n, IN_EAST, CONTROL_LANE, false);
     finish_with_the_east();
 }
 
@@ -432,6 +453,7 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(returning_region_archives_what_was_lost),
     SCENARIO(returning_region_acknowledges_nothing),
     SCENARIO(returning_region_does_not_answer_the_others),
+    SCENARIO(returning_region_takes_no_part_of_a_transaction),
     SCENARIO(newest_replica_wins_in_any_region),
     SCENARIO(offline_replica_that_is_ahead_is_archived),
     SCENARIO(watcher_that_is_ahead_misses_no_new_message),

@@ -449,6 +449,14 @@ static void pass_finished(const Stream *stream, ApiCall *call, TxnStep *step) {
         api_drop(call);
 }
 
+/* The client's server knows of a rescue or failover that this replica has missed. A step gets here
+ * from an earlier stream of a region that returns. */
+static bool is_outdated(const Stream *stream, const TxnStep *step) {
+    return step->phase == PHASE_WRITE && stream->is_replicated && stream->assigned &&
+           stream->assigned->assignment.rescue_epoch <
+               step->chain.streams[step->chain.at].rescue_epoch;
+}
+
 static void on_stream(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     TxnStep step;
@@ -458,7 +466,7 @@ static void on_stream(ApiCall *call) {
     /* A higher group shows that the name has a new stream; a lower one that this server is late. */
     if (stream ? stream->group.id > group && step.phase != PHASE_WRITE : call->is_absence_confirmed)
         give_up(call, &step, api_error(JSStreamNotFoundErr));
-    else if (!stream || stream->group.id != group)
+    else if (!stream || stream->group.id != group || is_outdated(stream, &step))
         give_up(call, &step, api_error(JSClusterNotAvailErr));
     else if (step.phase == PHASE_WRITE)
         propose_with_room(stream, call, &step);
