@@ -109,6 +109,8 @@ typedef struct GroupOps {
     Status (*take)(JournalGroup *group, Slice state);
     /* Optional: the group has data beside that state, which goes in chunks (fill.h). */
     const struct FillOps *fill;
+    /* Optional, for an only voter without a leader. False: it does not stand for election yet. */
+    bool (*may_lead_alone)(const JournalGroup *group);
     /* Optional: the leader has changed (journal_leader). */
     void (*leader)(JournalGroup *group);
     /* Optional. False: the journal drops the messages of that replica, as the group went on without

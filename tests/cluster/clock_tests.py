@@ -2,8 +2,11 @@
 
 from clocks import give_clock, set_clock
 from monitor_tests import gauges
+from read_replica_tests import KEY, until_current
+from regions import SuperCluster
+from replicas import configure
 from replicated import call, create, lead, publish
-from rig import Cluster
+from rig import Cluster, ask, store
 from run import Skip, test
 from server import until
 
@@ -35,3 +38,26 @@ def a_leader_with_a_wrong_clock_expires_nothing_and_says_so(context):
             until(lambda days=days: ("clock" in leader.get("/healthz").get("warning", "")) == bool(days))
         leader.until_logged("clock differs from the cluster's time")
         leader.until_logged("clock agrees with the cluster's time again")
+
+
+@test(only_ours=True)
+def an_only_voter_that_starts_alone_with_a_fast_clock_expires_nothing(context):
+    if not context.layer:
+        raise Skip("needs --layer")
+    with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True) as regions:
+        east, west = regions["east"][0], regions["west"][0]
+        config = {"subjects": ["s"], "max_age": DAY_S * 10**9, "metadata": {KEY: "west"}}
+        with east.wire() as wire:
+            configure(wire, "CREATE", "S", 1, **config)
+            store(wire, "s", "kept")
+            until_current(wire, "S")
+        west.kill()
+        east.kill()
+        give_clock(east, context.layer)
+        set_clock(east, 30 * DAY_S)
+        with east.start().wire() as wire:
+            ask(wire, "STREAM.INFO.S", wanted=lambda info: "have not failed over" in str(info))
+            assert not wire.request("s", "refused").data
+            west.start()
+            assert store(wire, "s", "more")["seq"] == 2
+            assert ask(wire, "STREAM.INFO.S")["state"]["messages"] == 2

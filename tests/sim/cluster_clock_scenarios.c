@@ -1,5 +1,6 @@
 /* Runs in which wall clocks are wrong. The stream keeps its messages for an hour, which no run
  * lasts, so the ledger misses any that expire. */
+#include "cluster_regions.h"
 #include "cluster_stage.h"
 
 enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S, YEAR_S = 365 * DAY_S, HEAR_MS = 1000 };
@@ -153,6 +154,55 @@ static void stream_is_created_while_two_clocks_differ(void) {
     cluster_finish();
 }
 
+/* A needs no vote to lead, with or without a read replica. */
+static void begin_with_one_voter(unsigned replicas_at_first, const char *read_replicas) {
+    regions_lay_out(replicas_at_first > 1 || pick(2) ? "eeeww" : "ewwss");
+    world_begin(SERVERS_MAX);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book(BOOK_LOG, replicas_at_first);
+    book->storage = "\"max_age\":3600000000000,\"allow_msg_ttl\":true";
+    book->read_replicas = read_replicas;
+    must(client_create(0, book), "a create");
+    watch_until_settled(SETTLE_MS);
+    must(client_scale(0, book, 1), "an update");
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    publish(a, book, 3);
+}
+
+static void only_voter_starts_with_a_wrong_clock(void) {
+    const unsigned replicas_at_first = pick(2) ? 1 : 3;
+    begin_with_one_voter(replicas_at_first, pick(2) ? "west" : NULL);
+    fault_set_clock(a, any_error());
+    world.clocks_unheard_until_ms = world.now_ms + 2500;
+    restart(a, (ServerEnd)pick(3));
+    expect_expiry_in_time(a);
+    cluster_finish();
+}
+
+/* The stream waits for the other clusters, and must not expire anything meanwhile. */
+static void only_voter_starts_alone_with_a_wrong_clock(void) {
+    begin_with_one_voter(1, "west");
+    fault_set_clock(a, any_error());
+    fault_isolate(a);
+    restart(a, (ServerEnd)pick(3));
+    world_run(SETTLE_MS);
+    world.clocks_unheard_until_ms = world.now_ms + pick(2500);
+    fault_heal(a);
+    expect_expiry_in_time(a);
+    cluster_finish();
+}
+
+/* No reading ever comes, and the stream serves all the same. */
+static void only_voter_stays_alone(void) {
+    begin_with_one_voter(3, pick(2) ? "west" : NULL);
+    fault_isolate(a);
+    restart(a, END_KILL);
+    world_run(book->read_replicas ? 60 * 1000 : ELECTIONS_MS);
+    publish_within(a, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
 /* B reads the answers that have waited for it: they are minutes old. */
 static void paused_server_keeps_the_time(void) {
     enum { PAUSE_MS = 200 * 1000 };
@@ -215,6 +265,9 @@ const ClusterScenario cluster_clock_scenarios[] = {
     SCENARIO(no_clock_is_ever_heard),
     SCENARIO(two_servers_start_and_their_clocks_differ),
     SCENARIO(stream_is_created_while_two_clocks_differ),
+    SCENARIO(only_voter_starts_with_a_wrong_clock),
+    SCENARIO(only_voter_starts_alone_with_a_wrong_clock),
+    SCENARIO(only_voter_stays_alone),
     SCENARIO(paused_server_keeps_the_time),
     SCENARIO(all_clocks_were_ahead),
     SCENARIO(all_clocks_were_behind),

@@ -53,6 +53,10 @@ bool cluster_clock_is_awaited(const ClusterClock *clock) {
     return !linked_ns || clock_mono_ns() < linked_ns + AWAIT_NS;
 }
 
+bool cluster_clock_has_had_link(const ClusterClock *clock) {
+    return clock && atomic_count_get(&clock->linked_ns);
+}
+
 int64_t cluster_clock_now_ns(const ClusterClock *clock, uint64_t turn_ns) {
     int64_t offset_ns = offset_of(clock), wall_ns = clock_wall_ns();
     if (!offset_ns || !clock_skew_is_large(wall_ns - (int64_t)turn_ns - offset_ns))

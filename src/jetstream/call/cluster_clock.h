@@ -35,6 +35,8 @@ void cluster_clock_hear(ClusterClock *clock, Slice server, ClockReading reading)
 
 /* No other server was heard yet, and one is about to be: this server must not begin to lead. */
 bool cluster_clock_is_awaited(const ClusterClock *clock);
+/* A control link has come up since the start. Until then, that wait has no end. */
+bool cluster_clock_has_had_link(const ClusterClock *clock);
 /* Unix time. turn_ns: the caller's Worker.now_ns, which mostly saves reading a second clock. */
 int64_t cluster_clock_now_ns(const ClusterClock *clock, uint64_t turn_ns);
 /* The latest time that half of the clocks have reached. It is ahead of the cluster's time while two

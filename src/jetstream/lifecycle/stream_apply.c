@@ -580,6 +580,16 @@ static void on_lead(JournalGroup *group, bool leads) {
         begin_lead(stream);
 }
 
+/* A leader that does not know the cluster's time would expire messages by its own clock. Without a
+ * link no reading may ever come, so only a stream that could not serve anyway waits for one. */
+static bool may_lead_alone(const JournalGroup *group) {
+    const Stream *stream = (const Stream *)group;
+    const ClusterClock *clock = stream->js->clock;
+
+    return !cluster_clock_is_awaited(clock) ||
+           (!cluster_clock_has_had_link(clock) && !stream_may_have_failed_over(stream));
+}
+
 static void on_leader(JournalGroup *group) {
     Stream *stream = (Stream *)group;
     stream_reread_damaged(stream);
@@ -615,6 +625,7 @@ const GroupOps stream_group_ops = {
     .refused = on_refused,
     .appended = stream_predict,
     .lead = on_lead,
+    .may_lead_alone = may_lead_alone,
     .leader = on_leader,
     .accepts = stream_accepts,
     .describe = describe,

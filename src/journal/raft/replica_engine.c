@@ -465,10 +465,16 @@ static bool is_only_voter(const Replica *replica) {
 }
 
 /* After a start a replica takes no votes until the peers have said whether its store has forgotten
- * something. An only voter needs none, so it must not stand meanwhile. */
-static bool awaits_witnesses(Replica *replica) {
-    return !replica->leader && !replica_check_recovery(replica) && can_go_on(replica) &&
-           is_only_voter(replica);
+ * something. An only voter needs none, so it must not stand meanwhile, nor while its group
+ * objects. */
+static bool must_not_stand(Replica *replica) {
+    const GroupOps *ops = replica->group->ops;
+
+    if (replica->leader)
+        return false;
+    const bool is_early = !replica_check_recovery(replica) ||
+                          (ops->may_lead_alone && !ops->may_lead_alone(replica->group));
+    return is_early && can_go_on(replica) && is_only_voter(replica);
 }
 
 static void run_engine(Replica *replica) {
@@ -476,7 +482,7 @@ static void run_engine(Replica *replica) {
         begin_anew(replica);
     if (!can_go_on(replica) || !is_open(replica) || !replica_propose(replica))
         return;
-    if (awaits_witnesses(replica)) {
+    if (must_not_stand(replica)) {
         replica->missed_ticks += replica->is_tick_due;
         replica->is_tick_due = false;
     } else if (can_go_on(replica) && replica->stand_ticks && replica_has_met_founders(replica)) {

@@ -125,6 +125,14 @@ static bool is_far(const Catalog *catalog, uint32_t server) {
     return !slice_equal(super_cluster_name_of(catalog, server), catalog->js->options->cluster_name);
 }
 
+bool membership_holds_only_voter(const Catalog *catalog, const Asset *asset) {
+    const Assignment *assignment = &asset->assignment;
+
+    return membership_holds_streams(catalog) && assignment->count > 1 &&
+           assignment_voters(assignment) == 1 && catalog_is_here(catalog, asset) &&
+           !is_far(catalog, assignment_cluster_server(assignment));
+}
+
 /* A new server does not ask, but confirms its peers only after it has heard the other clusters. */
 static bool is_confirmed(const Catalog *catalog, const MembershipWait *wait) {
     size_t far = 0, far_confirmers = 0;

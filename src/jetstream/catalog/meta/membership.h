@@ -12,6 +12,8 @@
 
 #include "jetstream/call/jetstream_root.h"
 
+typedef struct Asset Asset;
+
 #define MEMBERSHIP_WAIT_NS ((uint64_t)60 * NS_PER_S)
 
 /* Why a stream waits while its server is unconfirmed. */
@@ -30,6 +32,8 @@ void membership_set_removed(Catalog *catalog);
 bool membership_holds_streams(const Catalog *catalog);
 /* They outnumber the read replicas in its cluster, so clients are better off elsewhere. */
 bool membership_holds_most_streams(const Catalog *catalog);
+/* That stream waits, and its only voter is this server, which may not even lead it meanwhile. */
+bool membership_holds_only_voter(const Catalog *catalog, const Asset *asset);
 
 /* After each report: an unconfirmed server asks all others. */
 void membership_ask(const Catalog *catalog);

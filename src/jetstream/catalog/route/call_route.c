@@ -28,8 +28,20 @@ static bool is_for_catalog(ApiCall *call) {
     return true;
 }
 
+static ApiError membership_error(void) {
+    ApiError error = api_error(JSClusterNotAvailErr);
+
+    error.text = LIT("JetStream system temporarily unavailable: " MEMBERSHIP_WAIT_TEXT);
+    return error;
+}
+
 static void wait_for_leader(ApiCall *call) {
-    catalog_wait_for_leader(call->js->catalog, call);
+    const Asset *asset = asset_of_call(call);
+
+    if (asset && !call->js->is_starting && membership_holds_only_voter(call->js->catalog, asset))
+        api_reply_error(call, membership_error());
+    else
+        catalog_wait_for_leader(call->js->catalog, call);
 }
 
 /* A server that is behind learns late of a delete. If the name has another stream by now, the call
@@ -80,11 +92,9 @@ static void run_without_stream(ApiCall *call) {
 }
 
 static ApiError doubt_error(const Stream *stream) {
-    ApiError error = api_error(JSClusterNotAvailErr);
-
     if (stream->js->membership == MEMBERSHIP_UNCONFIRMED && stream_may_have_failed_over(stream))
-        error.text = LIT("JetStream system temporarily unavailable: " MEMBERSHIP_WAIT_TEXT);
-    return error;
+        return membership_error();
+    return api_error(JSClusterNotAvailErr);
 }
 
 static void await_catalog(ApiCall *call, const StreamRef *ref) {
