@@ -34,7 +34,7 @@ static bool get_memory(IoPool *pool) {
 }
 
 Shared *io_pool_take(IoPool *pool, char **out_at) {
-    if (pool->first == NULL && !get_memory(pool))
+    if (pool == NULL || (pool->first == NULL && !get_memory(pool)))
         return NULL;
     for (unsigned tries = 0; tries < IO_POOL_PIECES; tries++) {
         unsigned i = pool->next++ % IO_POOL_PIECES;

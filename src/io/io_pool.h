@@ -15,5 +15,5 @@ IoPool *io_pool_new(void);
 void io_pool_free(IoPool *pool);
 
 /* IO_POOL_PIECE_BYTES at *out_at, aligned to pages, valid as long as the result is referred to.
- * NULL: all are in use, or memory is out. */
+ * NULL: pool is NULL, all are in use, or memory is out. */
 Shared *io_pool_take(IoPool *pool, char **out_at);

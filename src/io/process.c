@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,8 +87,9 @@ uint64_t process_ram_bytes(void) {
     return bytes;
 }
 
-uint64_t process_heap_bytes_max(void) {
-    uint64_t bytes = process_ram_bytes();
+/* The lower of ulimit -v and ulimit -d. Both count memory that was never touched. */
+static uint64_t mapped_bytes_max(void) {
+    uint64_t bytes = UINT64_MAX;
     struct rlimit limit;
     if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur < bytes)
         bytes = limit.rlim_cur;
@@ -96,13 +98,32 @@ uint64_t process_heap_bytes_max(void) {
     return bytes;
 }
 
-/* glibc reserves 64 MiB of addresses for the heap of each thread, which would use up a small limit
- * on the address space before anything is allocated. */
-__attribute__((constructor)) static void fit_heaps_to_address_space(void) {
-    enum { GIB_BITS = 30, AMPLE_GIB = 64 };
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur >> GIB_BITS < AMPLE_GIB)
-        (void)mallopt(M_ARENA_MAX, 1 + (int)(limit.rlim_cur >> GIB_BITS));
+uint64_t process_heap_bytes_max(void) {
+    const uint64_t ram = process_ram_bytes(), mapped = mapped_bytes_max();
+    return ram < mapped ? ram : mapped;
+}
+
+static void limit_thread_stacks(size_t bytes_max) {
+    pthread_attr_t defaults;
+    size_t bytes;
+    if (pthread_getattr_default_np(&defaults) != 0)
+        return;
+    if (pthread_attr_getstacksize(&defaults, &bytes) == 0 && bytes > bytes_max &&
+        pthread_attr_setstacksize(&defaults, bytes_max) == 0)
+        (void)pthread_setattr_default_np(&defaults);
+    (void)pthread_attr_destroy(&defaults);
+}
+
+/* glibc gives each thread 8 MiB of stack, and a heap that reserves 64 MiB of addresses and stays
+ * mapped at its largest size. A few dozen threads would use up a small limit that way. STACK_BYTES
+ * is glibc's own default where ulimit -s names no size. */
+__attribute__((constructor)) static void fit_threads_to_limits(void) {
+    enum { GIB_BITS = 30, AMPLE_GIB = 64, STACK_BYTES = 2 * 1024 * 1024 };
+    const uint64_t gib = mapped_bytes_max() >> GIB_BITS;
+    if (gib >= AMPLE_GIB)
+        return;
+    (void)mallopt(M_ARENA_MAX, 1 + (int)gib);
+    limit_thread_stacks(STACK_BYTES);
 }
 
 uint64_t process_raise_file_limit(void) {

@@ -213,7 +213,7 @@ struct JournalGroup {
 typedef struct JournalOptions {
     LogOptions log; /* journal_store_open fills in what it knows itself: recovered, to_recover */
     uint64_t checkpoint_bytes; /* of log between two checkpoints; 0 = default 256 MiB */
-    uint64_t cache_bytes;      /* per worker, of recent records; 0 = default 32 MiB */
+    uint64_t cache_bytes;      /* per worker, of recent records; 0 = by the memory, up to 32 MiB */
     uint64_t scrub_interval_ns, scrub_rate; /* scrubber.h; interval 0 = only when asked for; rate in
                                                bytes a second, 0 = as fast as it goes */
     uint64_t clean_ns; /* between two looks at the log's segments; 0 = default 1 s */

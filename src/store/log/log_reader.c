@@ -6,13 +6,20 @@
 static Status read_from_disk(LogReader *reader, LogPosition place, size_t bytes,
                              bool is_cached_only, Record *out_record, Shared **out_owner);
 
+/* The recent batches of all workers together take an eighth of the memory at most. */
+static size_t default_cache_bytes(const Worker *home) {
+    const uint64_t share = process_heap_bytes_max() / 8 / (home ? home->count : 1);
+    return share < READER_CACHE_BYTES ? share : READER_CACHE_BYTES;
+}
+
 LogReader *log_reader_new(Log *log, Worker *home, size_t cache_bytes) {
+    const size_t default_bytes = default_cache_bytes(home);
     LogReader *reader = mem_zalloc(sizeof *reader);
     reader->log = log;
     reader->home = home;
-    reader->cache_bytes = cache_bytes ? cache_bytes : READER_CACHE_BYTES;
+    reader->cache_bytes = cache_bytes ? cache_bytes : default_bytes;
     reader->ahead_bytes_max = READER_AHEAD_BYTES_MAX;
-    reader->pool = io_pool_new();
+    reader->pool = default_bytes < READER_CACHE_BYTES ? NULL : io_pool_new();
     reader->prefetch = log_prefetch_new(log, home, process_ram_bytes());
     list_init(&reader->jobs);
     return reader;

@@ -85,7 +85,7 @@ struct LogReader {
 
     Range ranges[READER_RANGES_MAX]; /* most recently used first */
     size_t range_len, range_bytes;
-    IoPool *pool; /* for ranges of READER_AHEAD_BYTES_MAX */
+    IoPool *pool; /* for ranges of READER_AHEAD_BYTES_MAX; NULL: memory is short */
     /* Not kept: a read right behind one of them reads ahead. */
     Single singles[READER_SINGLES];
     unsigned single_at;
