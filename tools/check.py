@@ -31,10 +31,10 @@ from collections.abc import Iterator
 
 from checking import changes, steps
 from checking.build import builds
-from checking.command import ROOT, end_all
+from checking.command import ROOT, end_all, say
 from checking.kinds import Context
 from checking.steps import BASIC, STEPS
-from checking.tally import KEPT, Tally, say
+from checking.tally import KEPT, Tally
 
 # Each queue, and how many of its steps run at a time.
 QUEUES = ((steps.WITH_SERVERS, 2), (steps.TEST_PROGRAMS, 1), (steps.COMPUTING, 1))
@@ -42,7 +42,10 @@ SEED_MAX = 1_000_000
 
 
 def install(what: str) -> bool:
-    return subprocess.run([ROOT / "tools/install", what]).returncode == 0
+    began = time.monotonic()
+    code = subprocess.run([ROOT / "tools/install", what]).returncode
+    say(f"tools/install {what}: {time.monotonic() - began:.0f} s")
+    return code == 0
 
 
 def run_step(context: Context, name: str) -> None:

@@ -18,8 +18,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tools")]
 import runner
-from checking import changes, kinds, steps
-from checking.build import EarlierBuild, Release, builds
+from checking import changes, command, kinds, steps
+from checking.build import EarlierBuild, Release, builds, llvm
 from checking.tally import Tally
 
 # Before its second start, a stream loses its acknowledged messages.
@@ -65,6 +65,19 @@ NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, siz
         memcpy(to, op->subject.ptr, op->subject.len);
     return parse;
 }
+"""
+# No signal handler runs in this fuzzer. It ends by a CPU limit unless it is stopped another way.
+FUZZER_WITHOUT_SIGNALS = """
+#include <signal.h>
+#include <stddef.h>
+#include <sys/resource.h>
+int LLVMFuzzerInitialize(int *argc, char ***argv) {
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, NULL);
+    return setrlimit(RLIMIT_CPU, &(struct rlimit){10, 10});
+}
+int LLVMFuzzerTestOneInput(const char *bytes, size_t len) { return 0; }
 """
 
 
@@ -213,6 +226,24 @@ def a_parser_fault_fails_in_a_fuzzer_and_in_a_command_whose_output_is_ignored(op
     assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program], cpu_s=120)), "global-buffer-overflow")
     words = [str(program), str(next(folder.glob("*-crash-*")))]
     assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "global-buffer-overflow")
+
+
+@test
+def a_fuzzer_is_stopped_without_a_signal_handler(options, folder):
+    program = folder / "nats_parser_fuzz"
+    subprocess.run([llvm("clang"), "-fsanitize=fuzzer", "-xc", "-", "-o", program], input=FUZZER_WITHOUT_SIGNALS, text=True, check=True)
+    code, output = verdict(folder, lambda context: steps.run_fuzzers(context, [program], cpu_s=0.2))
+    assert code == 0, output
+
+
+@test
+def a_command_that_hangs_is_named_while_it_runs(options, folder):
+    command.REPORT_AFTER_S, command.LIMIT_S = 0, 60
+    said = folder / "said"
+    words = ["sh", "-c", 'until [ -s "$0" ]; do sleep 0.1; done', str(said)]
+    with said.open("w") as file, contextlib.redirect_stdout(file):
+        assert command.run(words).code == 0
+    assert f"still running after 0 s: {shlex.join(words)}" in said.read_text()
 
 
 def main():

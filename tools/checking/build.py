@@ -9,8 +9,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from checking.command import NICE_BUILD, ROOT, run
-from checking.tally import Tally, say
+from checking.command import NICE_BUILD, ROOT, run, say
+from checking.tally import Tally
 
 SANITIZE = {
     "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=1:detect_stack_use_after_return=1",

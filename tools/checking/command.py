@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shlex
 import signal
 import subprocess
 import tempfile
@@ -24,6 +25,9 @@ ENV = {
 }
 # Ends what hangs. No slow machine reaches it.
 LIMIT_S = 3 * 3600
+# CI gives up before that limit, so a command that runs this long is named, with its last output.
+REPORT_AFTER_S = 25 * 60
+REPORT_BYTES = 2000
 # Nice values. Tests with real servers have time limits and come first, then the builds that they
 # wait for. What only computes fills the rest.
 NICE_BUILD, NICE_COMPUTE = 5, 15
@@ -44,6 +48,25 @@ class Done:
         return "\n".join(self.output.splitlines()[-lines:])
 
 
+@dataclass(frozen=True)
+class CpuBudget:
+    """Once a command has used this much CPU, the file is written. The command looks for it."""
+
+    cpu_s: float
+    stop_file: Path
+
+
+def say(*lines: str) -> None:
+    """In one piece, whatever other threads print."""
+    print("".join(f"{line}\n" for line in lines), end="", flush=True)
+
+
+def _report(command: Sequence[str], output: int) -> None:
+    last = os.pread(output, REPORT_BYTES, max(0, os.fstat(output).st_size - REPORT_BYTES))
+    lines = (f"   {line}" for line in last.decode(errors="replace").splitlines())
+    say(f"still running after {REPORT_AFTER_S} s: {shlex.join(command)}", *lines)
+
+
 def _kill(group: int) -> None:
     try:
         os.killpg(group, signal.SIGKILL)
@@ -51,21 +74,23 @@ def _kill(group: int) -> None:
         pass
 
 
-def _stop_after(pid: int, cpu_s: float) -> None:
-    """Returns when the child has ended, or has computed so long and was sent SIGUSR1."""
+def _stop_after(pid: int, budget: CpuBudget) -> None:
+    """Returns when the child has ended, or was asked to stop."""
     while not os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
         user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-        if int(user) + int(system) >= cpu_s * os.sysconf("SC_CLK_TCK"):
-            os.kill(pid, signal.SIGUSR1)
+        if int(user) + int(system) >= budget.cpu_s * os.sysconf("SC_CLK_TCK"):
+            budget.stop_file.write_text("stop")  # libFuzzer ignores an empty file
             return
         time.sleep(0.1)
 
 
 def run(
-    command: Sequence[str], env: Mapping[str, str] | None = None, nice: int = 0, fuzz_s: float = 0
+    command: Sequence[str],
+    env: Mapping[str, str] | None = None,
+    nice: int = 0,
+    budget: CpuBudget | None = None,
 ) -> Done:
-    """From the project's folder, in a process group of its own, of which nothing survives.
-    fuzz_s: seconds of CPU after which libFuzzer is asked to finish its input and exit."""
+    """From the project's folder, in a process group of its own, of which nothing survives."""
     began = time.monotonic()
     with tempfile.TemporaryFile() as output:
         child = subprocess.Popen(
@@ -82,13 +107,19 @@ def run(
                 Path(f"/proc/{child.pid}/autogroup").write_text(str(nice))
         with _lock:
             _running.add(child.pid)
-        timer = threading.Timer(LIMIT_S, _kill, [child.pid])
-        timer.daemon = True
-        timer.start()
-        if fuzz_s:
-            _stop_after(child.pid, fuzz_s)
+        timers = (
+            threading.Timer(REPORT_AFTER_S, _report, [command, output.fileno()]),
+            threading.Timer(LIMIT_S, _kill, [child.pid]),
+        )
+        for timer in timers:
+            timer.daemon = True
+            timer.start()
+        if budget:
+            _stop_after(child.pid, budget)
         _, status, usage = os.wait4(child.pid, 0)
-        timer.cancel()
+        for timer in timers:
+            timer.cancel()
+            timer.join()
         child.returncode = os.waitstatus_to_exitcode(status)
         _kill(child.pid)
         with _lock:

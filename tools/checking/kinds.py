@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from checking.build import Build, Builds
-from checking.command import NICE_COMPUTE, Done, run
-from checking.tally import Tally, say
+from checking.command import NICE_COMPUTE, CpuBudget, Done, run, say
+from checking.tally import Tally
 
 JOBS = os.cpu_count() or 1
 TOTALS = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
@@ -37,10 +37,10 @@ def command(
     name: str,
     words: Sequence[str],
     env: Mapping[str, str] = {},
-    fuzz_s: float = 0,
+    budget: CpuBudget | None = None,
 ) -> bool:
     """One test, which is one command that only computes."""
-    done = run(words, env, NICE_COMPUTE, fuzz_s)
+    done = run(words, env, NICE_COMPUTE, budget)
     context.tally.spend(step, done.cpu_s)
     if done.code:
         context.tally.fail(step, name, done.output)

@@ -15,9 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from checking.build import LAYER, RELEASES, SANITIZE, Build, Release, llvm
-from checking.command import DEPS, PYTHON, ROOT
+from checking.command import DEPS, PYTHON, ROOT, CpuBudget, say
 from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
-from checking.tally import say
 
 GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
@@ -520,9 +519,11 @@ def run_fuzzers(context: Context, programs: Sequence[Path], cpu_s: float) -> Non
 
     def run_one(program: Path) -> None:
         with tempfile.TemporaryDirectory() as found:
-            corpora = [found, f"fuzz/corpus/{program.name}"]
-            words = [str(program), f"-artifact_prefix={program}-", *options, *corpora]
-            command(context, "fuzz", program.name, words, SANITIZE, cpu_s)
+            # Not SIGUSR1: libFuzzer prints in its handler, which can deadlock.
+            budget = CpuBudget(cpu_s, Path(found, "stop"))
+            files = [f"-artifact_prefix={program}-", f"-stop_file={budget.stop_file}"]
+            words = [str(program), *files, *options, found, f"fuzz/corpus/{program.name}"]
+            command(context, "fuzz", program.name, words, SANITIZE, budget)
 
     with ThreadPoolExecutor(JOBS) as pool:
         list(pool.map(run_one, programs))

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from checking.command import ROOT
+from checking.command import ROOT, say
 
 KEPT = ROOT / "build" / "failed"
 # So many timeouts are no matter of a busy machine: none is repeated.
@@ -125,8 +125,3 @@ def cause_of(output: str) -> str:
         if found := re.findall(pattern, output, re.M):
             return str(found[-1])[:CAUSE_CHARS]
     return "no output"
-
-
-def say(*lines: str) -> None:
-    """In one piece, whatever other threads print."""
-    print("".join(f"{line}\n" for line in lines), end="", flush=True)
