@@ -340,7 +340,7 @@ void journal_count_work(Journal *journal, uint64_t entries);
 
 /* Pauses a group that is not paused: entries appended from now on wait, in their order, until
  * journal_resume. Calls drained once, maybe at once, when nothing else is in flight and no earlier
- * slot is reserved. */
+ * slot is reserved. Retiring or removing the group ends the pause without that call. */
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie);
 void journal_resume(Journal *journal, JournalGroup *group);

@@ -1,5 +1,6 @@
 /* Entries that wait behind a pause or a reserved slot. */
 #include "journal/journal_rig.h"
+#include "journal/retire.h"
 
 static unsigned drained_count;
 
@@ -42,6 +43,27 @@ static void entries_of_a_held_group_wait_in_order(void **state) {
     assert_true(memory->sum == 0);
     journal_remove_group(journal, &memory->group);
     assert_true(memory->refused == 1 && memory->why == ERR_CLOSED && memory->group.in_flight == 0);
+    close_store();
+}
+
+/* The owner of the pause cannot find the group any more, and may be gone when it drains. */
+static void retiring_a_group_ends_its_pause(void **state) {
+    (void)state;
+    open_store(0);
+    Tally *one = tally_new(1, 0, false);
+    start();
+    Journal *journal = all[0]->journal;
+    drained_count = 0;
+    append(one, 1);
+    journal_pause(journal, &one->group, on_drained, NULL);
+    append(one, 10);
+    journal_retire_group(journal, &one->group);
+    while (!journal_apply_rest(&one->group))
+        turns(1);
+    assert_int_equal(drained_count, 0);
+    assert_false(journal_is_paused(&one->group));
+    assert_true(one->sum == 1 && one->refused == 1 && one->why == ERR_CLOSED);
+    journal_remove_group(journal, &one->group);
     close_store();
 }
 
@@ -138,6 +160,7 @@ static void a_pause_begins_behind_a_reserved_slot(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(entries_of_a_held_group_wait_in_order),
+        TEST(retiring_a_group_ends_its_pause),
         TEST(entries_wait_behind_a_reserved_slot),
         TEST(a_pause_begins_behind_a_reserved_slot),
     };

@@ -12,12 +12,14 @@ void journal_retire_group(Journal *journal, JournalGroup *group) {
     list_remove(&group->link);
     if (journal->round)
         clean_round_forget(journal->round, group);
-    if (!replica)
-        return;
-    replica_stop(replica);
-    replica_release_id(replica);
-    replica_wake(replica); /* so that nothing lists it again */
-    replica_quiet_done(replica);
+    if (replica) {
+        replica_stop(replica);
+        replica_release_id(replica);
+        replica_wake(replica); /* so that nothing lists it again */
+        replica_quiet_done(replica);
+    }
+    if (journal_is_paused(group)) /* its owner no longer finds the group, and may be freed */
+        journal_resume(journal, group);
 }
 
 bool journal_apply_rest(JournalGroup *group) {

@@ -69,7 +69,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     Stream *stream = cookie;
     StreamAssignment *assigned = stream->assigned;
 
-    if (group->is_retired || journal_is_saving(stream->js->journal)) {
+    if (journal_is_saving(stream->js->journal)) {
         journal_resume(stream->js->journal, group);
         return;
     }
