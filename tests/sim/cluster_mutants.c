@@ -274,9 +274,10 @@ void mutant_puback_send(Stream *stream, Slice reply, uint64_t seq, bool is_dupli
 }
 
 WRAP(journal_is_behind);
-bool mutant_journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
+bool mutant_journal_is_behind(const JournalGroup *group, uint32_t leader_server,
+                              uint64_t leader_term) {
     return cluster_mutation != GET_FROM_A_LATE_REPLICA &&
-           real_journal_is_behind(group, leader_server);
+           real_journal_is_behind(group, leader_server, leader_term);
 }
 
 WRAP(health_visit);

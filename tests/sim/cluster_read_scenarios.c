@@ -232,8 +232,27 @@ static void removed_replica_knows_that_it_is_behind(void) {
         if (world.now_ms > until_ms)
             seed_fail("the stream keeps its replicas");
     world_run(RETRY_MS / 5);
-    if (members[0].replica != of_c && members[1].replica != of_c && !journal_is_behind(late, 0))
+    if (members[0].replica != of_c && members[1].replica != of_c && !journal_is_behind(late, 0, 0))
         seed_fail("the removed replica takes itself for current");
+    cluster_finish();
+}
+
+/* C sleeps through its removal and the next election, and its catalog cannot apply the change. Its
+ * replica still follows A, or has given A up, when C passes on an ack from B. */
+static void removed_replica_follows_the_former_leader(void) {
+    begin(5);
+    world.servers[c].is_paused = true;
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 2), "an update");
+    world_run(ELECTIONS_MS);
+    must(client_step_down(a, book), "a step-down");
+    world_run(ELECTIONS_MS);
+    link_sim_cut(a, c, true);
+    world.servers[c].is_disk_stalled = true;
+    world.servers[c].is_paused = false;
+    world_run(pick(2) ? ELECTIONS_MS : 0);
+    publish_within(c, book, ELECTIONS_MS);
+    must(client_get(c, book, book->at[book->last_seq]->key), "a get");
     cluster_finish();
 }
 
@@ -388,6 +407,7 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(reads_come_back_to_their_server),
     SCENARIO(get_waits_on_a_replica_that_leaves),
     SCENARIO(removed_replica_knows_that_it_is_behind),
+    SCENARIO(removed_replica_follows_the_former_leader),
     SCENARIO(two_servers_take_each_other_for_the_leader),
     SCENARIO(get_follows_a_create_at_once),
     SCENARIO(many_gets_wait_for_a_server_that_is_down),

@@ -50,6 +50,7 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     Stream *stream; /* on the worker that has it, which for a follower need not be home */
     const RemoteServer
         *remote;          /* it is led there, and home is the account's; NULL: on this server */
+    uint64_t leader_term; /* as the leader has reported it; 0: none has */
     bool is_unled;        /* a stream with several replicas, and nobody is known to lead it */
     bool hosts_consumers; /* the replica on this server may (consumer/hosting.h) */
     uint64_t stale_listing_ns; /* mono; 0, or when it last created one without a leader */

@@ -47,7 +47,7 @@ typedef struct Broadcast {
     const RemoteServer *remote; /* added, led: its leader; NULL: this server, or none */
     LocalArchive *archive;      /* hidden; may be NULL */
     bool is_led;
-    uint64_t term;    /* config: the term that the catalog is confirmed for; 0: R1 */
+    uint64_t term;    /* of the leader; 0: R1. Config: the catalog is confirmed for it */
     uint64_t replica; /* added, for the home: its replica, when there are others */
     Assignment assignment;
     StreamReplication replication;
@@ -69,6 +69,8 @@ static Broadcast *new_broadcast(const Catalog *catalog, BroadcastKind kind, cons
     broadcast->group = asset->group;
     broadcast->created_ns = asset->created_ns;
     broadcast->replication = catalog_replication_of(catalog, asset);
+    if (assignment_is_replicated(&asset->assignment))
+        broadcast->term = leads_term(&catalog->leads, asset->group);
     broadcast->name_len = name.len;
     memcpy(broadcast->name, name.ptr, name.len);
     return broadcast;
@@ -233,7 +235,6 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
         return;
     }
     Broadcast *broadcast = new_broadcast(catalog, BROADCAST_CONFIG, asset);
-    broadcast->term = is_replicated ? leads_term(&catalog->leads, asset->group) : 0;
     broadcast->config = stream_config_copy(asset->config);
     tell_home(catalog, broadcast, call);
 }
@@ -347,6 +348,7 @@ static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
     jetstream_add_ref(js, account, name, broadcast->group, broadcast->remote);
     StreamRef *ref = jetstream_find(js, account, name);
     ref->is_unled = !broadcast->is_led;
+    ref->leader_term = broadcast->term;
     ref->replication = broadcast->replication;
     if (!broadcast->config)
         return;
@@ -445,6 +447,7 @@ static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) 
     if (!ref)
         return;
     ref->replication = broadcast->replication;
+    ref->leader_term = broadcast->term;
     jetstream_lead_ref(js, ref, broadcast->remote, broadcast->is_led);
 }
 

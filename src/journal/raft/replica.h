@@ -45,9 +45,10 @@ MUST_CHECK Status journal_replicate(Journal *journal, JournalGroup *group,
 uint64_t journal_leader(const JournalGroup *group);
 /* The term of the leader, or of the last election that is known here; 0 when unreplicated. */
 uint64_t journal_term(const JournalGroup *group);
-/* It may lack commits of the leader, which the caller knows to be on that server: the leader has
- * announced some that are not applied here, is new, or is there and this replica cannot hear it. */
-bool journal_is_behind(const JournalGroup *group, uint32_t leader_server);
+/* It may lack commits of the leader, which the caller knows to be on that server in that term (0:
+ * unknown): the leader has announced some that are not applied here, is new, or is there and this
+ * replica does not hear it. */
+bool journal_is_behind(const JournalGroup *group, uint32_t leader_server, uint64_t leader_term);
 /* Of a follower: if it is behind, then only by the commits that were announced to it. */
 bool journal_hears_commits(const JournalGroup *group);
 /* A third server has said that the entry is committed. It counts like a commit notice. */

@@ -79,13 +79,15 @@ static bool trails_leader(const Replica *replica) {
                                replica->applied_term < replica->term);
 }
 
-bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
+bool journal_is_behind(const JournalGroup *group, uint32_t leader_server, uint64_t leader_term) {
     const Replica *replica = group->replica;
     if (!replica)
         return false;
     if (replica_is_damaged(replica) || !is_member(replica) || trails_leader(replica))
         return true;
-    return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);
+    /* A replica that has missed its removal hears nothing from later leaders. */
+    return (misses_notices(replica) || replica->applied_term < leader_term) &&
+           !replica_is_away(replica, (uint64_t)leader_server << 32);
 }
 
 bool journal_hears_commits(const JournalGroup *group) {

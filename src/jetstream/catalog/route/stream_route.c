@@ -48,10 +48,10 @@ static inline bool is_current(const StreamRef *ref) {
         return false;
     if (!ref->remote) /* during a change of leader, the replica may know more than the directory */
         return stream->is_started || !journal_leader(&stream->group) ||
-               !journal_is_behind(&stream->group, 0);
+               !journal_is_behind(&stream->group, 0, 0);
     /* The leader answers for a replica that may lack what this client has just written, or whose
      * disk hangs. */
-    return !journal_is_behind(&stream->group, ref->remote->number) &&
+    return !journal_is_behind(&stream->group, ref->remote->number, ref->leader_term) &&
            !stream_has_slow_fetch(stream) &&
            !(is_leaving(stream) && journal_leader(&stream->group));
 }

@@ -36,7 +36,7 @@ static unsigned facts;
 bool journal_is_reapplying(const JournalGroup *group) {
     return facts & REAPPLYING;
 }
-bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
+bool journal_is_behind(const JournalGroup *group, uint32_t leader_server, uint64_t leader_term) {
     return facts & (BEHIND | DAMAGED);
 }
 uint64_t journal_leader(const JournalGroup *group) {
