@@ -1,5 +1,6 @@
-/* Uploads and elections over links that are long and slow. */
+/* Uploads, elections and changes of replicas over links that are long and slow. */
 #include "cluster_stage.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/group_share.h"
 
 enum { RTT_MS = 80, BYTES_PER_MS = 100, UPLOAD_PUBLISHES = 120 };
@@ -222,10 +223,41 @@ static void two_voters_stand_at_once(void) {
     cluster_finish();
 }
 
+/* A needs two round trips to confirm its catalog, and one to confirm its lead. They overlap. */
+static void change_of_replicas_begins_within_three_round_trips(void) {
+    enum { FAR_MS = 250 };
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, 2);
+    if (leads_catalog(a))
+        give_lead_to(a = b);
+    for (unsigned n = 0; n < world.count; n++)
+        fault_move_away(n, FAR_MS);
+    watch_until_settled(SETTLE_MS);
+    const Stream *led = server_stream(a, book->name);
+    const uint64_t change_before = replica_last_change(led->group.replica);
+    const uint64_t until_ms = world.now_ms + SETTLE_MS;
+
+    (void)client_scale(a, book, 3);
+    for (; !led->assigned || led->assigned->assignment.change == CHANGE_NONE; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the leader gets no new assignment");
+    world_run((uint64_t)3 * FAR_MS);
+    if (replica_last_change(led->group.replica) <= change_before)
+        seed_fail("the leader has not proposed the new replica");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_wide_scenarios[] = {
-    SCENARIO(upload_causes_no_election),      SCENARIO(small_appends_overtake_an_upload),
-    SCENARIO(upload_yields_the_leaders_disk), SCENARIO(upload_yields_a_followers_disk),
-    SCENARIO(upload_yields_a_near_link),      SCENARIO(bulk_lane_breaks),
-    SCENARIO(pacing_ends_with_the_term),      SCENARIO(snapshot_and_upload_share_a_link),
-    SCENARIO(two_voters_stand_at_once),       {0},
+    SCENARIO(upload_causes_no_election),
+    SCENARIO(small_appends_overtake_an_upload),
+    SCENARIO(upload_yields_the_leaders_disk),
+    SCENARIO(upload_yields_a_followers_disk),
+    SCENARIO(upload_yields_a_near_link),
+    SCENARIO(bulk_lane_breaks),
+    SCENARIO(pacing_ends_with_the_term),
+    SCENARIO(snapshot_and_upload_share_a_link),
+    SCENARIO(two_voters_stand_at_once),
+    SCENARIO(change_of_replicas_begins_within_three_round_trips),
+    {0},
 };

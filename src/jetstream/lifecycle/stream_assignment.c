@@ -239,7 +239,8 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
         assigned->own = own;
         stream_config_free(assigned->origin);
         assigned->origin = origin ? stream_config_copy(origin) : NULL;
-        assigned->asked_term = assigned->confirmed_term = assigned->forced_ns = 0;
+        assigned->asked_term = assigned->answered_term = assigned->confirmed_term = 0;
+        assigned->forced_ns = 0;
         list_remove(&assigned->read.link);
         consider_charging(stream);
     }

@@ -24,9 +24,10 @@ typedef struct StreamAssignment {
 
     /* The leader's, while it changes the members (catalog/meta/replica_probe.c). */
     JournalRead read;
-    uint64_t asked_term, confirmed_term;
-    uint64_t caught_up, caught_up_ns; /* what it had applied then */
-    uint64_t barrier;                 /* its index, after the last change of members; 0: none */
+    uint64_t asked_term, answered_term; /* of read */
+    uint64_t confirmed_term;            /* by read, and by the meta group */
+    uint64_t caught_up, caught_up_ns;   /* what it had applied then */
+    uint64_t barrier;                   /* its index, after the last change of members; 0: none */
     bool lacks_quorum;
     bool is_verifying; /* it reads or repairs its messages before other replicas go */
 } StreamAssignment;

@@ -111,9 +111,9 @@ static bool visit(Reconciler *reconciler, Planner *planner, Asset *asset) {
     reconciler->is_busy = true;
     if (!catalog_is_here(catalog, asset))
         return true;
-    if (!catalog_is_led(catalog, asset) || catalog_remote_of(catalog, asset))
-        replica_probe(catalog, asset, 0);
-    else if (!link_is_listed(&reconciler->read.link))
+    replica_probe(catalog, asset, 0);
+    if (catalog_is_led(catalog, asset) && !catalog_remote_of(catalog, asset) &&
+        !link_is_listed(&reconciler->read.link))
         vec_push(&reconciler->led,
                  ((LedStream){asset->group, leads_term(&catalog->leads, asset->group)}));
     return true;

@@ -32,7 +32,7 @@ static void mark_caught_up(Stream *stream) {
 
 static void on_confirmed(JournalRead *read) {
     StreamAssignment *assigned = CONTAINER_OF(read, StreamAssignment, read);
-    assigned->confirmed_term = assigned->asked_term;
+    assigned->answered_term = assigned->asked_term;
 }
 
 /* A quorum has confirmed the lead since this assignment came. Without that, a deposed leader could
@@ -48,7 +48,7 @@ static bool is_confirmed(Stream *stream, uint64_t term) {
         list_remove(&assigned->read.link);
         journal_confirm(stream->js->journal, &stream->group, &assigned->read);
     }
-    return assigned->confirmed_term == term;
+    return assigned->answered_term == term;
 }
 
 /* The read replica at that position is being replaced. It stays until the new one in its cluster
@@ -271,9 +271,14 @@ static void examine(Stream *stream, Probe *probe) {
         describe_log(stream, probe);
         return;
     }
-    if (assigned && !assigned->needs_checkpoint && journal_term(group) == probe->term &&
-        journal_can_change_members(stream->js->journal, group) && is_confirmed(stream, probe->term))
+    if (!assigned || assigned->needs_checkpoint ||
+        !journal_can_change_members(stream->js->journal, group))
+        return;
+    /* A probe without a term asks the quorum while the catalog is being confirmed. */
+    if (is_confirmed(stream, journal_term(group)) && journal_term(group) == probe->term) {
+        assigned->confirmed_term = probe->term;
         lead_change(stream, probe);
+    }
 }
 
 static void probe_returned(Worker *here, Mail *mail);
