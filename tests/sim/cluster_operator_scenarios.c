@@ -415,7 +415,38 @@ static void refused_barrier_reaches_no_client(void) {
     server_unsubscribe(0, sub);
 }
 
+static bool needs_repair(unsigned n) {
+    const Replica *replica = server_stream(n, book->name)->group.replica;
+    return replica_is_damaged(replica) || replica->fills.receiver ||
+           witness_is_catalog_damaged(replica->journal->store->witness);
+}
+
+/* A has saved C's loss, and writes no entry between C's repair and its own end. */
+static void peer_is_killed_soon_after_a_repair(void) {
+    begin(3);
+    fault_back_up(c);
+    publish(a, book, 3);
+    server_end(c, END_STOP);
+    fault_restore(c);
+    server_start(c);
+    world.servers[c].is_disk_stalled = true;
+    world_run(FAILOVER_MS);
+    world.servers[c].is_disk_stalled = false;
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS; needs_repair(c); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the store is not repaired");
+    world_run((uint64_t)2 * RETRY_MS);
+    restart(a, END_KILL);
+    restart(c, END_STOP);
+    for (const uint64_t until_ms = world.now_ms + FAILOVER_MS; world.now_ms < until_ms;
+         world_step(1))
+        if (needs_repair(c))
+            seed_fail("a repaired store counts as rolled back again");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_operator_scenarios[] = {
+    SCENARIO(peer_is_killed_soon_after_a_repair),
     {"operator_does_anything", cluster_run_operator},
     {"rescue_is_sudden", cluster_run_sudden_rescue},
     SCENARIO(only_witness_is_far),

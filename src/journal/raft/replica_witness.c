@@ -246,6 +246,8 @@ static bool remember(Journal *journal, const ConsensusMessage *message) {
         witness->is_unsaved = true;
         witness_log_soon(journal, &peer->last);
     }
+    if (message->is_forced && peer->last.run != before.last.run)
+        (void)atomic_count_add(&witness->recovered_peers, 1);
     lock_give(&witness->lock);
     return is_first;
 }
@@ -368,12 +370,20 @@ static void end_loss(Witness *witness, Journal *journal) {
     }
 }
 
+/* At once too: after a crash this server would report a loss that the peer has repaired. */
+static void save_recovered_peers(Witness *witness, Journal *journal) {
+    if (atomic_count_get(&witness->recovered_peers) && !witness->is_saving &&
+        atomic_count_swap(&witness->recovered_peers, 0))
+        witness_save(witness, journal);
+}
+
 void witness_end_turn(Journal *journal) {
     Witness *witness = journal->store->witness;
     if (journal != journal->store->journals)
         return;
     save_loss(witness, journal);
     end_loss(witness, journal);
+    save_recovered_peers(witness, journal);
     if (!timer_is_set(&witness->timer) && witness_catalog(witness))
         timer_set(journal->home, &witness->timer, clock_mono_ns());
 }

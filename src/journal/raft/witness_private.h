@@ -37,6 +37,7 @@ struct Witness {
     AtomicCount is_accused;     /* a peer remembers more than the store has */
     AtomicCount is_rolled_back; /* the same, also if it was known to be a copy or damaged */
     AtomicCount blind_voters;
+    AtomicCount recovered_peers; /* whose loss the file may still have */
     /* This start or an earlier one has, and the block is neither made up for nor given up. */
     AtomicCount has_dropped_block;
     AtomicCount restarting; /* replicas */
