@@ -405,6 +405,34 @@ static void replica_of_a_rejoining_server_is_promoted(void) {
     finish_with_the_east();
 }
 
+static bool has_whole_replica(unsigned n) {
+    const Stream *stream = server_stream(n, book->name);
+    return stream && stream->state.last_seq == book->last_seq && !stream->group.fill_index &&
+           !stream->group.replica->fills.receiver;
+}
+
+/* The east is lost while the stream moves to the south. A rejoining server lists no
+ * voters, so the failover has to wait for it. */
+static void voter_of_a_rejoining_server_is_awaited(void) {
+    lay_out("eewws");
+    book = create(BOOK_LOG, NULL);
+    must(client_scale(IN_EAST, book, 1), "a scaling");
+    watch_until_settled(SETTLE_MS);
+    regions_place(book, SOUTH);
+    (void)client_scale(IN_EAST, book, 1);
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS; !has_whole_replica(IN_SOUTH);
+         world_step(1))
+        expect(world.now_ms < until_ms, "the stream does not move");
+    failover_lose(EAST);
+    server_end(IN_SOUTH, END_KILL);
+    expect_text(force(), "its replica on n4 is offline");
+    server_start(IN_SOUTH);
+    for (unsigned i = 0; i < 50 && strstr(force(), "n4 is offline"); i++)
+        world_run(RETRY_MS);
+    publish_within(IN_WEST, book, SETTLE_MS);
+    finish_with_the_east();
+}
+
 static size_t jumps_of_book(void) {
     watch_until_settled(SETTLE_MS);
     return server_stream(watch_leader_of(book), book->name)->jumps.all.len;
@@ -466,6 +494,7 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(restored_stream_fails_over_to_all_servers),
     SCENARIO(region_is_lost_while_the_other_rejoins),
     SCENARIO(replica_of_a_rejoining_server_is_promoted),
+    SCENARIO(voter_of_a_rejoining_server_is_awaited),
     SCENARIO(failover_reuses_no_revision),
     SCENARIO(rescue_reuses_no_revision),
     {"failovers_meet_faults", cluster_run_failovers},

@@ -92,6 +92,31 @@ static const SurveyedReplica *newest_replica(const Failover *failover, const Ass
     return newest;
 }
 
+static bool is_listed(const Failover *failover, const Asset *asset, uint32_t server) {
+    const SurveyFindings *found = &failover->survey->found;
+
+    for (size_t i = 0; i < found->replicas.len; i++)
+        if (found->replicas.at[i].group == asset->group && found->replicas.at[i].server == server)
+            return true;
+    return false;
+}
+
+/* A server lists no voters while it joins again. Whether it has the stream is not known yet. */
+static bool awaits_voter(const Failover *failover, const Asset *asset) {
+    const Catalog *catalog = failover->catalog;
+
+    for (size_t i = 0; i < asset->assignment.count; i++) {
+        const uint32_t server = replica_server(asset->assignment.replicas[i]);
+        const Member *member = members_find(catalog->members, server);
+        if (member && !member_is_gone(member) && catalog_is_online(catalog, server) &&
+            !(asset->assignment.marks[i] & (MARK_READ | MARK_LOST)) &&
+            !catalog_server_lacks_account(catalog, server, asset_account(asset)) &&
+            !is_listed(failover, asset, server))
+            return true;
+    }
+    return false;
+}
+
 /* After a planned move the old cluster has no copy until its read replica has caught up. */
 static bool lacks_copy_in_old_cluster(const Failover *failover, const Asset *asset,
                                       const SurveyedReplica *leader) {
@@ -119,8 +144,11 @@ static StreamPhase phase_of(const Failover *failover, const Asset *asset, Voters
     if (asset_is_placeholder(failover->catalog, asset))
         return PHASE_OFFLINE;
     if (voters.in_old ? voters.lost_in_old == voters.in_old
-                      : is_old && failover->from_servers.online == 0)
-        return newest_replica(failover, asset) ? PHASE_STRANDED : PHASE_OFFLINE;
+                      : is_old && failover->from_servers.online == 0) {
+        if (newest_replica(failover, asset))
+            return PHASE_STRANDED;
+        return awaits_voter(failover, asset) ? PHASE_MOVING : PHASE_OFFLINE;
+    }
     if (is_old)
         return PHASE_MOVABLE;
     const SurveyedReplica *leader = replica_survey_leader(failover->survey, asset->group);
