@@ -73,6 +73,7 @@ typedef struct Saving {
     uint32_t frozen; /* the group that is saved meanwhile */
     bool is_freezing, has_failed;
     bool is_full; /* it failed for want of space */
+    bool awaits_catalog_mail;
 } Saving;
 
 typedef struct WriteJob {
@@ -357,6 +358,7 @@ static void add_state(Saving *saving, const JournalGroup *group, uint64_t index,
     save_replica(saving, group, &state);
     vec_push(&saving->states, state);
     saving->bytes += state.bytes.len;
+    saving->awaits_catalog_mail = group->id == 0;
 }
 
 static void save_now(Saving *saving, JournalGroup *group) {
@@ -411,6 +413,14 @@ static bool begin_freeze(Saving *saving, JournalGroup *group) {
     return saving->is_freezing;
 }
 
+/* The catalog replaces a replica by mail, also on its own worker. No group is saved before that
+ * mail has arrived, or a start would find the old replica under the new assignment. */
+static void on_catalog_mail_arrived(Worker *here, Mail *mail) {
+    Saving *saving = (Saving *)mail;
+    saving->awaits_catalog_mail = false;
+    worker_run_next_turn(here, &saving->task);
+}
+
 /* Groups that are added meanwhile join the end of the list and are saved too, as their entries are
  * in the log. */
 static void save_some(Task *task) {
@@ -424,6 +434,11 @@ static void save_some(Task *task) {
         return;
     }
     for (int saved = 0; (next = saving->marker.next) != &journal->groups; saved++) {
+        if (saving->awaits_catalog_mail) {
+            saving->mail.arrive = on_catalog_mail_arrived;
+            worker_post(journal->home, journal->home, &saving->mail);
+            return;
+        }
         if (saved == JOURNAL_SAVES_PER_TURN ||
             saving->bytes - start > JOURNAL_SAVE_BYTES_PER_TURN) {
             worker_run_next_turn(journal->home, &saving->task);

@@ -253,8 +253,46 @@ static void a_checkpoint_that_is_asked_for_is_made_though_little_is_new(void **s
     close_store();
 }
 
+static unsigned mails_arrived, groups_saved_before_mail, groups_saved_after_mail;
+
+static void on_catalog_mail(Worker *here, Mail *mail) {
+    mails_arrived++;
+    mem_free(mail);
+}
+
+static void save_with_mail(JournalGroup *group, Buf *out) {
+    if (group->id != 0) {
+        groups_saved_after_mail += mails_arrived > 0;
+        groups_saved_before_mail += mails_arrived == 0;
+    } else if (mails_arrived == 0) {
+        Mail *mail = mem_zalloc(sizeof *mail);
+        mail->arrive = on_catalog_mail;
+        worker_post(group->home, group->home, mail);
+    }
+    tally_save(group, out);
+}
+
+static void mail_from_the_catalog_arrives_before_a_stream_is_saved(void **state) {
+    static GroupOps ops;
+    ops = tally_ops;
+    ops.save = save_with_mail;
+    open_store(1 << 20);
+    Tally *catalog = tally_new(0, 0, false), *stream = tally_new(2, 0, false);
+    catalog->group.ops = stream->group.ops = &ops;
+    start();
+    for (unsigned i = 0; i < 2; i++) { /* the log reports a write before it moves its head */
+        append(stream, 1);
+        turns_until_applied(stream);
+    }
+    ask_for_checkpoint();
+    assert_true(groups_saved_after_mail > 0);
+    assert_int_equal(groups_saved_before_mail, 0);
+    close_store();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(mail_from_the_catalog_arrives_before_a_stream_is_saved),
         TEST(checkpoints_free_the_log_and_are_what_a_restart_begins_with),
         TEST(checkpoints_are_made_of_many_small_entries_too),
         TEST(a_worker_that_sleeps_makes_checkpoints_of_what_others_write),
