@@ -116,6 +116,10 @@ static void next_host_reuses_no_delivery_number(void) {
         outsider++;
     publish(a, book, 3);
     Watcher *watcher = watch(outsider);
+    for (const uint64_t until_ms = world.now_ms + RETRY_MS;
+         !known_to(b, name_of(watcher)) || !known_to(c, name_of(watcher)); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the followers do not hear of the watcher");
     server_end(a, END_KILL);
     watcher->lost_upto = watcher->consumer_seq;
     watcher->resume_ms = world.now_ms + 2 * ELECTIONS_MS;
