@@ -26,6 +26,8 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
         StreamRef *ref = jetstream_find(
             js, bus_account(js->home->bus, account_index(asset->account)), asset->config->name);
         ref->is_unled = !catalog_is_led(catalog, asset);
+        if (assignment_is_replicated(&asset->assignment))
+            ref->leader_term = leads_term(&catalog->leads, asset->group);
         ref->replication = catalog_replication_of(catalog, asset);
     }
     if (!catalog_is_here(catalog, asset))
