@@ -2,6 +2,7 @@
  * cluster_watchers.c checks that each watcher gets every message once and in order. */
 #include "cluster_stage.h"
 #include "cluster_watchers.h"
+#include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/hosting.h"
 
 enum { NOT_FOUND = 10014, TOO_MANY = 10026, NOT_AVAILABLE = 10008 };
@@ -127,6 +128,26 @@ static void next_host_reuses_no_delivery_number(void) {
     expect_current(watcher, NEXT_UPDATE_MS);
     if (watcher->consumers == 1)
         seed_fail("the watcher takes another host's numbers for those of its own");
+    cluster_finish();
+}
+
+/* No replica can take the consumer over. Its client misses the heartbeats and creates another. */
+static void host_dies_before_its_first_report(void) {
+    unsigned outsider = 0;
+    begin(5);
+    while (server_stream(outsider, book->name))
+        outsider++;
+    Watcher *watcher = watch(outsider);
+    server_end(a, END_KILL);
+    for (unsigned n = 0; n < world.count; n++) {
+        Consumer *stub = known_to(n, name_of(watcher));
+        if (stub) /* as if the report had been lost */
+            consumer_discard(stub);
+    }
+    publish_within(b, book, ELECTIONS_MS);
+    expect_current(watcher, ELECTIONS_MS);
+    if (watcher->consumers == 1)
+        seed_fail("the watcher has not created its consumer again");
     cluster_finish();
 }
 
@@ -473,6 +494,7 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(watchers_run_through_changes_of_leader),
     SCENARIO(watcher_outlives_its_host),
     SCENARIO(next_host_reuses_no_delivery_number),
+    SCENARIO(host_dies_before_its_first_report),
     SCENARIO(listing_follows_a_put),
     SCENARIO(cut_off_replica_serves_watchers),
     SCENARIO(cut_off_replica_ends_heartbeats_if_configured),
