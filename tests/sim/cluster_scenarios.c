@@ -504,6 +504,33 @@ static void replica_diverges(void) {
     cluster_finish();
 }
 
+/* Earlier releases could save a new assignment together with the replica that it replaces. */
+static void checkpoint_has_a_replaced_replica(void) {
+    begin(3);
+    const uint64_t replaced = replica_on(b)->id;
+    damage_note_loss(b);
+    machine_enter(b);
+    replica_diverged(server_stream(b, book->name)->group.replica, "the test says so");
+    world_run(SETTLE_MS);
+    publish(a, book, 3);
+    watch_until_settled(SETTLE_MS);
+    const uint64_t assigned = replica_on(b)->id;
+    if (assigned == replaced)
+        seed_fail("a diverged replica is not replaced");
+    server_stream(b, book->name)->group.replica->id = replaced;
+    /* No checkpoint is made of a log that has not grown since the last one. */
+    must(client_create(b, client_new_book(BOOK_LOG, 3)), "a create");
+    checkpoint(b);
+    restart(b, END_KILL);
+    if (replica_on(b)->id != replaced)
+        seed_fail("the checkpoint does not have the replaced replica");
+    publish_within(a, book, FAILOVER_MS);
+    world_run(SETTLE_MS);
+    if (replica_on(b)->id <= assigned)
+        seed_fail("the server keeps a replica that the cluster has replaced");
+    cluster_finish();
+}
+
 /* Sequences, sizes and times agree. */
 static void payload_diverges(void) {
     begin(3);
@@ -746,6 +773,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(snapshot_outlives_its_commit),
     SCENARIO(snapshot_meets_a_pause),
     SCENARIO(replica_diverges),
+    SCENARIO(checkpoint_has_a_replaced_replica),
     SCENARIO(payload_diverges),
     SCENARIO(other_release_has_other_digests),
     SCENARIO(rolling_restart),

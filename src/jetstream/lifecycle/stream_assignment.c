@@ -168,6 +168,11 @@ static void await_checkpoint(Stream *stream) {
     }
 }
 
+bool stream_has_replaced_replica(const Stream *stream) {
+    return stream->assigned && stream->group.replica &&
+           replica_life(journal_replica(&stream->group)) < replica_life(stream->assigned->own);
+}
+
 void stream_assignment_tick(Stream *stream) {
     const StreamAssignment *assigned = stream->assigned;
 
@@ -177,6 +182,8 @@ void stream_assignment_tick(Stream *stream) {
     if (!stream->group.replica) {
         if (stream->is_started)
             found(stream);
+    } else if (stream_has_replaced_replica(stream)) {
+        journal_mark_diverged(&stream->group, "the cluster has already replaced it");
     } else if (marks & MARK_LOST) {
         journal_stop_replica(&stream->group, "the cluster replaces it");
     } else if (assigned->assignment.rescue == RESCUE_FROZEN && !(marks & MARK_READ)) {

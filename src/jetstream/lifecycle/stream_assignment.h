@@ -47,6 +47,9 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
                    const StreamConfig *origin, bool is_start);
 /* Tries again what had to wait. */
 void stream_assignment_tick(Stream *stream);
+/* The store has the predecessor of the assigned replica. Checkpoints of 0.3.0 and earlier can be in
+ * that state. The assigned replica is then lost, and has to be replaced too. */
+bool stream_has_replaced_replica(const Stream *stream);
 /* The first replica leads, or never will. False: the stream was not waiting for that. */
 bool stream_end_founding(Stream *stream, bool leads);
 /* GroupOps.accepts */

@@ -26,6 +26,11 @@ void replica_diverged(Replica *replica, const char *why) {
     replica_stop_because(replica, why);
 }
 
+void journal_mark_diverged(JournalGroup *group, const char *why) {
+    if (group->replica->state != STATE_DIVERGED)
+        replica_diverged(group->replica, why);
+}
+
 bool replica_doubts_leader(const Replica *replica) {
     return replica->fills.blind_voters != witness_blind_voters(replica->journal->store->witness);
 }

@@ -10,6 +10,8 @@
  * but it does not heal. why: static, for the log. */
 void journal_stop_replica(JournalGroup *group, const char *why);
 bool journal_is_stopped(const JournalGroup *group);
+/* Stops the replica for good: it reports REPLICA_DIVERGED. why: static, for the log. */
+void journal_mark_diverged(JournalGroup *group, const char *why);
 
 /* On the wire; a higher one is worse. */
 typedef enum ReplicaDamage {

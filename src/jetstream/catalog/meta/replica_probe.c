@@ -265,6 +265,12 @@ static void examine(Stream *stream, Probe *probe) {
     stream_assignment_tick(stream);
     if (!group->replica)
         return;
+    if (stream_has_replaced_replica(stream)) { /* without a log, so that no rescue chooses it */
+        probe->report.replica = assigned->own;
+        probe->report.damage = REPLICA_DIVERGED;
+        probe->has_report = true;
+        return;
+    }
     probe->report.replica = journal_replica(group);
     if (!journal_leader(group) || journal_is_damaged(group) ||
         probe->assignment.rescue == RESCUE_FROZEN) {
