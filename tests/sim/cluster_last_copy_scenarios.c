@@ -218,13 +218,17 @@ static void begin_with_t(unsigned replicas) {
     world_run(FAILOVER_MS);
 }
 
+static bool is_in_archive(const char *path, const char *name) {
+    return strstr(path, "/bad/stream-_G-T-") &&
+           slice_ends_with(slice_of_text(path), slice_of_text(name));
+}
+
 /* NULL: there is none. */
 static const char *find_file(unsigned n, const char *name) {
     const char *path;
     machine_enter(n);
     for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++)
-        if (strstr(path, "/bad/stream-_G-T-") &&
-            slice_ends_with(slice_of_text(path), slice_of_text(name)))
+        if (is_in_archive(path, name))
             break;
     return path;
 }
@@ -264,7 +268,12 @@ static void meet_the_others(void) {
 static void must_have_archive(void) {
     if (!find_file(a, "backup.json") || is_archiving(a))
         seed_fail("n%u has no archive", a);
-    unsigned count = count_archived(find_file(a, "stream.arc.s2"));
+    const char *path;
+    unsigned count = 0;
+    /* After a crash A may archive the next replica too, which has none of those messages. */
+    for (size_t i = 0; count == 0 && (path = disk_sim_name(i)) != NULL; i++)
+        if (is_in_archive(path, "stream.arc.s2"))
+            count = count_archived(path);
     if (count != stored)
         seed_fail("the archive has %u of %u messages", count, stored);
 }
