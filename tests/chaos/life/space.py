@@ -3,6 +3,7 @@
 import itertools
 
 from life.applications import DELETE, PURGE, Bucket, batches
+from life.releases import CURRENT
 from life.volume import MIB
 from server import until
 
@@ -33,14 +34,25 @@ def remove_stream(life, bucket):
     life.nats("stream", "rm", bucket.stream, "--force", or_else="not")
 
 
-def is_refused(wire, bucket, keys):
+def is_stalled_by_an_earlier_release(life):
+    """Its leader does not answer puts while both followers are full. The server under test has to."""
+    if any(node.release == CURRENT for node in life.nodes):
+        return False
+    return sum(node.volume.free_bytes() < life.settings.volume_mib * MIB // 10 for node in life.nodes) >= 2
+
+
+def is_refused(life, wire, bucket, keys):
     """Puts them, until all are stored or one is refused for lack of space."""
     failed = dict.fromkeys(keys)
 
     def is_decided():
         nonlocal failed
         failed = bucket.publish(wire, {key: bucket.new_value() for key in failed})
-        return not failed or NO_SPACE & set(failed.values())
+        errors = set(failed.values())
+        if errors == {None} and is_stalled_by_an_earlier_release(life):
+            life.tell("  puts get no answer")
+            return True
+        return not failed or NO_SPACE & errors
 
     until(is_decided, lambda: f"{bucket.stream} stores or refuses a put: {bucket.last_error}")
     return bool(failed)
@@ -75,7 +87,7 @@ def overwrite_until_refused(life):
     bucket = large_bucket(life, 60)
     with life.nodes[0].wire() as wire:
         for keys in batches(twice_over(life, bucket), bucket.batch):
-            if is_refused(wire, bucket, keys):
+            if is_refused(life, wire, bucket, keys):
                 break
     life.tell(f"  {usage_of_fullest(life)}")
     return lambda: store_all(life, bucket, life.chance.sample(bucket.keys, len(bucket.keys) // 2))
@@ -87,7 +99,7 @@ def write_side_by_side(life, buckets, count):
         for bucket in itertools.islice(itertools.cycle(buckets), count // 4):
             keys = [bucket.key(len(bucket.keys) + at) for at in range(4)]
             bucket.keys += keys
-            if is_refused(wire, bucket, keys):
+            if is_refused(life, wire, bucket, keys):
                 return True
     return False
 
