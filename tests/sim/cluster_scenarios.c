@@ -504,8 +504,9 @@ static void replica_diverges(void) {
     cluster_finish();
 }
 
-/* Earlier releases could save a new assignment together with the replica that it replaces. */
-static void checkpoint_has_a_replaced_replica(void) {
+/* Earlier releases could save a new assignment together with the replica that it replaces. B
+ * starts from such a checkpoint. Returns the replica that it should have. */
+static uint64_t start_with_a_replaced_replica(unsigned replicas) {
     begin(3);
     const uint64_t replaced = replica_on(b)->id;
     damage_note_loss(b);
@@ -514,6 +515,11 @@ static void checkpoint_has_a_replaced_replica(void) {
     world_run(SETTLE_MS);
     publish(a, book, 3);
     watch_until_settled(SETTLE_MS);
+    if (replicas < 3) {
+        give_lead_to(b);
+        must(client_scale(b, book, replicas), "a scaling");
+        world_run(SETTLE_MS);
+    }
     const uint64_t assigned = replica_on(b)->id;
     if (assigned == replaced)
         seed_fail("a diverged replica is not replaced");
@@ -524,6 +530,29 @@ static void checkpoint_has_a_replaced_replica(void) {
     restart(b, END_KILL);
     if (replica_on(b)->id != replaced)
         seed_fail("the checkpoint does not have the replaced replica");
+    return assigned;
+}
+
+static void only_replica_is_a_replaced_one(void) {
+    (void)start_with_a_replaced_replica(1);
+    world_run(30 * SETTLE_MS);
+    const Stream *stream = server_stream(b, book->name);
+    if (!stream || stream->state.last_seq != book->last_seq)
+        seed_fail("the only copy of a stream is given up");
+    if (client_wait(client_publish(a, book)))
+        seed_fail("a stream goes on without its only copy");
+    must(client_delete(a, book), "a delete");
+    cluster_finish();
+}
+
+static void replaced_replica_is_one_of_two(void) {
+    (void)start_with_a_replaced_replica(2);
+    publish_within(a, book, SETTLE_MS);
+    cluster_finish();
+}
+
+static void checkpoint_has_a_replaced_replica(void) {
+    const uint64_t assigned = start_with_a_replaced_replica(3);
     publish_within(a, book, FAILOVER_MS);
     world_run(SETTLE_MS);
     if (replica_on(b)->id <= assigned)
@@ -774,6 +803,8 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(snapshot_meets_a_pause),
     SCENARIO(replica_diverges),
     SCENARIO(checkpoint_has_a_replaced_replica),
+    SCENARIO(only_replica_is_a_replaced_one),
+    SCENARIO(replaced_replica_is_one_of_two),
     SCENARIO(payload_diverges),
     SCENARIO(other_release_has_other_digests),
     SCENARIO(rolling_restart),

@@ -265,10 +265,11 @@ static void examine(Stream *stream, Probe *probe) {
     stream_assignment_tick(stream);
     if (!group->replica)
         return;
-    if (stream_has_replaced_replica(stream)) { /* without a log, so that no rescue chooses it */
+    /* Once marked as lost it counts as absent: no rescue chooses it, or begins empty beside it. */
+    if (stream_has_replaced_replica(stream)) {
         probe->report.replica = assigned->own;
         probe->report.damage = REPLICA_DIVERGED;
-        probe->has_report = true;
+        probe->has_report = !(assignment_marks(&probe->assignment, assigned->own) & MARK_LOST);
         return;
     }
     probe->report.replica = journal_replica(group);
