@@ -590,7 +590,8 @@ static void write_done(Worker *here, OffloadJob *job) {
         atomic_count_publish(&checkpointer->store->checkpoint_durable,
                              atomic_count_get(&checkpointer->store->checkpoint_begun));
         if (write->older_floor != 0)
-            raise_floor(checkpointer, write->older_floor);
+            raise_floor(checkpointer,
+                        write->older_floor < write->floor ? write->older_floor : write->floor);
     } else if (write->saved == ERR_BUSY) {
         checkpointer->is_due = true;
     } else if (write->saved != OK) {
@@ -627,7 +628,9 @@ static void begin_writing(Checkpointer *checkpointer, States states, Status save
     write->saved = saved;
     write->index_dir = store->index_dir;
     write->from = checkpointer->begun_last;
-    write->floor = checkpointer->floor;
+    /* A start takes a checkpoint below the log's floor for an outdated one. */
+    const LogPosition lowest = log_floor(store->log);
+    write->floor = checkpointer->floor > lowest ? checkpointer->floor : lowest;
     for (size_t i = 0; i < checkpointer->index_files_last.len; i++)
         vec_push(&write->needed, checkpointer->index_files_last.at[i]);
     for (size_t i = 0; i < checkpointer->index_files.len; i++)

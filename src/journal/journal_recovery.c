@@ -421,6 +421,30 @@ static LogPosition find_start_of_replicas(const Replay *replay) {
     return segment > log_position_segment(saved) + 1 ? log_position_of(segment - 1, 0) : saved;
 }
 
+static bool has_recycled_from(const Log *log, LogPosition position) {
+    for (uint64_t n = log_position_segment(position); n < log_position_segment(log_floor(log)); n++)
+        if (log_size_of(log, n) == 0)
+            return true;
+    return false;
+}
+
+/* The log has recycled entries that the loaded checkpoint lacks, as when it comes from a backup.
+ * Up to 0.3.0 the log followed the older checkpoint even if the newer one had a lower floor. */
+static bool is_outdated(const JournalStore *store, LogPosition floor) {
+    LogPosition older;
+
+    if (!has_recycled_from(store->log, floor))
+        return false;
+    if (checkpoint_read(store->dir, store->loaded_generation - 1, NULL, NULL, NULL, &older) == OK &&
+        !has_recycled_from(store->log, older))
+        return false;
+    LOG_ERR("checkpoint is older than the log",
+            "dir=%s generation=%llu "
+            "next=\"put back the newest checkpoint, or restore a whole backup\"",
+            store->dir, (unsigned long long)store->loaded_generation);
+    return true;
+}
+
 static Status load_checkpoint(Replay *replay) {
     JournalStore *store = replay->store;
     LogPosition floor = 0;
@@ -454,14 +478,15 @@ static Status load_checkpoint(Replay *replay) {
     }
     if (damaged)
         buf_printf(&store->report->text, "damaged checkpoints set aside: %u\n", damaged);
-    bool is_lost = is_absent ? damaged || log_may_have_had_floor(store->log) : !is_whole;
+    bool is_lost = is_absent ? damaged || log_may_have_had_floor(store->log)
+                             : !is_whole || is_outdated(store, floor);
     if (is_lost && !is_complete) {
         /* Recovery cannot tell which old records are live, so the log keeps them all. */
         LOG_ERR("no whole checkpoint: log segments are kept until the store is repaired", "dir=%s",
                 store->dir);
         store->lacks_checkpoint = true;
         journal_note_catalog_loss(&store->journals[0], CATALOG_LACKS_CHECKPOINT);
-        if (!is_absent) /* the next start needs what is left of it too */
+        if (!is_absent && !is_whole) /* the next start needs what is left of it too */
             checkpoint_put_back(store->dir, generation);
     }
     if (!is_absent && is_whole) {

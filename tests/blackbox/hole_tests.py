@@ -395,3 +395,85 @@ def without_checkpoints_all_streams_are_offline_until_the_loss_is_accepted(conte
 @test()
 def what_is_left_of_the_last_checkpoint_survives_a_restart(context):
     check_lost_checkpoints(context, damage_end)
+
+
+def read_checkpoints(server):
+    return {path: path.read_bytes() for path in Path(server.dir).glob("store/jetstream/checkpoint.[0-9]*")}
+
+
+def replace_checkpoints(server, files):
+    for path in read_checkpoints(server):
+        path.unlink()
+    for path, data in files.items():
+        path.write_bytes(data)
+
+
+@contextlib.contextmanager
+def outdated_checkpoints(context, options="", config=BUCKET):
+    """The log has recycled a purge that they lack. Yields the server and its current checkpoints."""
+    with Server(context.binary, jetstream=f" segment_bytes: 1MB, checkpoint_bytes: 512KB, clean: false\n{options}", monitor=True) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+            wire.api("STREAM.CREATE.S", config)
+            put(wire, "kept", b"value")
+            put(wire, "purged")
+        server.stop()
+        outdated = read_checkpoints(server)
+        pad(server.start())
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.PURGE.S", {"filter": "S.purged"})["purged"] == 1
+        segments = set(log_file(server).parent.glob("*.log")) - {log_file(server)}
+        until(lambda: pad(server) or not any(map(Path.exists, segments)), "recycling")
+        server.stop()
+        current = read_checkpoints(server)
+        replace_checkpoints(server, outdated)
+        yield server, current
+
+
+@test()
+def outdated_checkpoints_keep_streams_offline_until_the_current_ones_are_put_back(context):
+    with outdated_checkpoints(context) as (server, current):
+        for stop in server.stop, server.kill:
+            check_creations_refused(server.start())
+            assert "checkpoint is older than the log" in server.log_text()
+            with Wire(server.port) as wire:
+                assert wire.api("STREAM.INFO.S")["error"]["err_code"] == OFFLINE
+            stop()
+        checked = subprocess.run([server.binary, "check-store", f"{server.dir}/store/jetstream"], capture_output=True, timeout=HANG_S, check=False)
+        assert checked.returncode == 1, checked
+        replace_checkpoints(server, current)
+        with Wire(server.start().port) as wire:
+            assert wire.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"] == {"S.kept": 1}
+        assert server.get("/healthz") == {"status": "ok"}
+
+
+@test()
+def a_log_that_has_lost_its_floor_makes_no_outdated_checkpoints(context):
+    with outdated_checkpoints(context) as (server, current):
+        replace_checkpoints(server, current)
+        for path in set(log_file(server).parent.glob("*.log")) - {log_file(server)}:
+            path.unlink()
+        server.start().stop()
+        newest = max(read_checkpoints(server).keys() - current.keys(), key=lambda path: int(path.suffix[1:]))
+        replace_checkpoints(server, {newest: newest.read_bytes()})
+        with Wire(server.start().port) as wire:
+            put(wire, "next", b"new")
+        server.kill()
+        with Wire(server.start().port) as wire:
+            assert wire.request("$JS.API.DIRECT.GET.S.S.next").data == b"new"
+        assert "checkpoint is older than the log" not in server.log_text()
+
+
+@test()
+def the_loss_behind_outdated_checkpoints_can_be_accepted(context):
+    with outdated_checkpoints(context, " key: secret\n", JUMPING) as (server, _):
+        check_creations_refused(server.start())
+        with Wire(server.port) as wire:
+            assert wire.api("SERVER.ACCEPT_LOSS")["success"]
+            seq = put(wire, "next")
+            assert seq > 1 << 32
+        server.kill()
+        with Wire(server.start().port) as wire:
+            assert wire.request("$JS.API.DIRECT.GET.S.S.kept").data == b"value"
+            assert put(wire, "next", headers=expect(seq)) == seq + 1
+        assert server.get("/healthz") == {"status": "ok"}

@@ -1,4 +1,4 @@
-"""A member of a cluster loses an index file and its positions file, or the creation of a stream."""
+"""A member of a cluster loses an index file and its positions file, its checkpoints, or the creation of a stream."""
 
 from replicated import call, contents, create, outrun_logs, publish_many, store_of, three
 from rig import healthy_cluster
@@ -123,3 +123,34 @@ def a_stream_with_one_replica_survives_a_hole_over_its_creation(context):
         owner.stop()
         restart(cluster, owner)
         assert [int(data.rstrip(b"\0")) for _, data in contents(owner, "S")[1]] == list(range(100))
+
+
+@test(only_ours=True)
+def a_member_with_outdated_checkpoints_sets_its_store_aside_and_fetches_its_replicas(context):
+    with three(context) as cluster:
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        member = cluster["n2"]
+        publish_numbers(member, "S", 0, 10)
+        member.stop()
+        outdated = {path: path.read_bytes() for path in store_of(member).glob("checkpoint.[0-9]*")}
+        member.start()
+        cluster.until_healthy()
+        last = max(int(path.stem) for path in store_of(member).glob("log/*.log"))
+
+        def has_recycled():
+            outrun_logs(cluster)
+            later = [int(path.stem) for path in store_of(member).glob("log/*.log") if int(path.stem) > last]
+            return len(later) < max(later, default=last) - last
+
+        until(has_recycled, "recycling")
+        publish_numbers(member, "S", 10, 20)
+        member.stop()
+        for path in store_of(member).glob("checkpoint.[0-9]*"):
+            path.unlink()
+        for path, data in outdated.items():
+            path.write_bytes(data)
+        member.start().until_logged("store set aside")
+        assert "checkpoint is older than the log" in member.log_text()
+        cluster.until_healthy()
+        assert [int(data.rstrip(b"\0")) for _, data in contents(member, "S")[1]] == list(range(20))

@@ -9,6 +9,7 @@
 #include "disk_sim.h"
 #include "file_damage.h"
 #include "jetstream/consumer/consumer.h"
+#include "journal/offline.h"
 #include "seed_sim.h"
 #include "state_sim.h"
 #include "store/format/super.h"
@@ -157,9 +158,20 @@ static uint64_t sum_of_messages(void) {
     return sum;
 }
 
+static void note_checkpoint_loss(Stream *stream, void *cookie) {
+    *(bool *)cookie = journal_catalog_loss(stream->group.home->journal) == CATALOG_LACKS_CHECKPOINT;
+}
+
+static bool lacks_checkpoint(bool without_streams) {
+    bool result = without_streams;
+    sim_each_stream(note_checkpoint_loss, &result);
+    return result;
+}
+
 /* False: SUPER is lost and the store is refused, as it has lost its key. damage may be NULL. */
 static bool restart(SimOptions *options, void (*damage)(void)) {
     uint64_t sum = sum_of_messages();
+    const bool had_checkpoint = !lacks_checkpoint(true);
     bool is_killed = pick(2);
     if (is_killed)
         disk_sim_stop_now();
@@ -173,6 +185,8 @@ static bool restart(SimOptions *options, void (*damage)(void)) {
     if (is_open && damage == damage_any && !is_killed && !is_super_harmed &&
         sum_of_messages() < sum && seed_lines() == lines)
         seed_fail("messages are gone, and the store says nothing");
+    if (is_open && !damage && had_checkpoint && lacks_checkpoint(false))
+        seed_fail("a start without new damage lacks its checkpoint");
     Status super = is_open ? OK : super_read("/sim", &(Super){0}, &(bool){0});
     if (!is_open && (super == OK || super == ERR_VERSION))
         seed_fail("the store does not open");
@@ -248,7 +262,8 @@ void heavy_damage_check(SimOptions *options) {
             files_back_up();
         if (pick(4))
             accept_loss();
-        live();
+        if (pick(4)) /* else the newest checkpoints are those of the start */
+            live();
     }
     files_forget_backup();
 }

@@ -254,7 +254,8 @@ void log_save_end(Log *log) {
 }
 
 void log_has_reached(Log *log, LogPosition position) {
-    log->reached = position;
+    if (position > log->reached)
+        log->reached = position;
 }
 
 void log_keep_all(Log *log) {
@@ -452,5 +453,6 @@ static Status open_files(Log *log) {
         return status;
     log->is_new = log->is_super_lost && log->segments.len == 0;
     atomic_count_set(&log->floor, log->super.floor);
+    log_has_reached(log, log->super.floor);
     return OK;
 }

@@ -562,6 +562,5 @@ static void check_end(Recovery *r) {
                          : BLOCK_ALIGN;
     report_lost_blocks(r, from, bytes, r->end.durable - last);
     r->end.is_rotten = true;
-    if (end > log->reached)
-        log->reached = end;
+    log_has_reached(log, end);
 }

@@ -78,9 +78,7 @@ static int find_spare(const Log *log, uint64_t bytes) {
 static uint64_t next_number(const Log *log) {
     uint64_t number =
         log->segments.len ? log->segments.at[log->segments.len - 1].number + 1 : log->base;
-    if (number < log_position_segment(log->super.floor))
-        number = log_position_segment(log->super.floor); /* all segments were lost */
-    if (log_position_of(number, 0) < log->reached)       /* the last ones were */
+    if (log_position_of(number, 0) < log->reached) /* the last segments were lost */
         number = log_position_segment(log->reached - 1) + 1;
     if (number <= super_sealed_last(&log->super))
         number = super_sealed_last(&log->super) + 1;
