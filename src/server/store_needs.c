@@ -151,6 +151,37 @@ static Status find_gone_streams(Needs *needs, LogPosition floor) {
     return status;
 }
 
+/* The first recycled segment that a replay from floor would skip; 0: there is none. */
+static uint64_t find_recycled(const StoreScan *scan, LogPosition floor) {
+    uint64_t next = floor ? log_position_segment(floor) : 1;
+    for (size_t i = 0; i < scan->segments.len; i++) {
+        while (super_sealed_at(&scan->super, next) == 0) /* copies lack empty segments */
+            next++;
+        if (scan->segments.at[i] > next)
+            return next < log_position_segment(scan->super.floor) ? next : 0;
+        next += scan->segments.at[i] == next;
+    }
+    return 0;
+}
+
+/* No restore works if all checkpoints are lost or outdated. This needs no key. floor: of the
+ * checkpoint that was read, or 0. ERR_AGAIN: a running server has dropped one meanwhile. */
+static Status check_coverage(const StoreScan *scan, LogPosition floor, StoreCheck *check) {
+    StoreDamage damage = {.segment = find_recycled(scan, floor),
+                          .what = "recycled, and no checkpoint covers it"};
+    for (size_t i = scan->checkpoints.len; damage.segment && i-- > 0;) {
+        const Status status =
+            checkpoint_read(scan->dir, scan->checkpoints.at[i], NULL, NULL, NULL, &floor);
+        if (status == ERR_NOT_FOUND)
+            return ERR_AGAIN;
+        if (status == OK && find_recycled(scan, floor) == 0)
+            return OK;
+    }
+    if (damage.segment)
+        vec_push(&check->damages, damage);
+    return OK;
+}
+
 /* --- the result --- */
 
 static int compare_lacks(const void *a, const void *b) {
@@ -186,13 +217,17 @@ static Status look(Needs *needs, StoreCheck *check) {
     LogPosition floor = 0;
     Status status = read_checkpoint(needs, &generation, &floor);
     check->is_locked |= status == ERR_DENIED;
-    if (status != OK || generation == 0)
-        return status == ERR_DENIED ? OK : status;
+    if (status == ERR_DENIED || (status == OK && generation == 0))
+        return check_coverage(&needs->scan, 0, check);
+    if (status != OK)
+        return status;
     if (needs->lacks.len)
         status = find_gone_streams(needs, floor);
     bool is_suspect = needs->lacks.len || needs->lost_index_files.len || floor == 0;
     if (status == OK && is_suspect && !has_checkpoint(&needs->scan, generation))
         return ERR_AGAIN;
+    if (status == OK)
+        status = check_coverage(&needs->scan, floor, check);
     if (status == OK)
         report(needs, check);
     return status;

@@ -448,6 +448,26 @@ def outdated_checkpoints_keep_streams_offline_until_the_current_ones_are_put_bac
 
 
 @test()
+def a_backup_with_outdated_checkpoints_or_none_is_damaged(context):
+    with outdated_checkpoints(context) as (server, current):
+        conf = Path(server.dir, "backup.conf")
+        conf.write_text(f'jetstream {{ store_dir: "{server.dir}/store" }}\nbackup {{ to: "{server.dir}/backups" }}\n')
+
+        def run(*words):
+            return subprocess.run([server.binary, *words], capture_output=True, text=True, timeout=HANG_S, check=False)
+
+        outdated = read_checkpoints(server)
+        replace_checkpoints(server, current)
+        assert run("backup", "-c", conf).returncode == 0
+        for files in outdated, {}:
+            replace_checkpoints(server, files)
+            done = run("backup", "-c", conf)
+            assert done.returncode == 1 and "the earlier ones are kept" in done.stdout + done.stderr, done
+            assert run("backup", f"{server.dir}/store", f"{server.dir}/plain{len(files)}").returncode == 1
+            assert "no checkpoint covers it" in run("check-store", "-c", conf).stdout
+
+
+@test()
 def a_log_that_has_lost_its_floor_makes_no_outdated_checkpoints(context):
     with outdated_checkpoints(context) as (server, current):
         replace_checkpoints(server, current)
