@@ -247,6 +247,20 @@ static void check_that_the_log_is_kept(SimOptions *options) {
     live();
 }
 
+static Super read_super(void) {
+    Super super = {0};
+    if (super_read("/sim", &super, &(bool){0}) != OK)
+        seed_fail("an open store has no SUPER");
+    return super;
+}
+
+/* After a total loss a new store has begun. It rightly refuses files of the old key. */
+static bool has_new_key(const Super *before) {
+    const Super now = read_super();
+    return now.key.kind != CIPHER_NONE &&
+           memcmp(now.store_id, before->store_id, STORE_ID_BYTES) != 0;
+}
+
 void heavy_damage_check(SimOptions *options) {
     state_sim_forget();
     if (pick(8) == 0) {
@@ -256,9 +270,10 @@ void heavy_damage_check(SimOptions *options) {
     files_back_up();
     live();
     for (unsigned life = 0; life < LIVES; life++) {
+        const Super before = read_super();
         if (!restart(options, life == 0 || pick(2) ? damage_any : NULL))
             break;
-        if (pick(4) == 0)
+        if (pick(4) == 0 || has_new_key(&before))
             files_back_up();
         if (pick(4))
             accept_loss();
