@@ -1,5 +1,7 @@
 /* Runs in which a second fault meets the first one, or its repair. */
+#include "../rig/wrap.h"
 #include "cluster_stage.h"
+#include "journal/store_space.h"
 #include "store/log/log_space.h"
 
 enum { REPAIR_MS = 60 * 1000, SMALL_DISK_BYTES = 2 << 20, LARGE_BYTES = 12 * 1024 };
@@ -111,6 +113,31 @@ static void full_follower_is_needed_later(void) {
     publish(a, book, 2);
     server_end(b, END_KILL);
     publish_within(a, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+static const Replica *full_when_quiet;
+
+WRAP(bool, store_space_is_full, const StoreSpace *space) {
+    return __real_store_space_is_full(space) ||
+           (full_when_quiet && full_when_quiet->quiet.is_quiet &&
+            full_when_quiet->journal->store->space == space);
+}
+
+/* B is full only between two of its ticks, when it sends its last reply. */
+static void follower_is_full_as_it_falls_quiet(void) {
+    begin(3);
+    server_end(c, END_KILL);
+    world_run(SETTLE_MS);
+    publish(a, book, 1);
+    full_when_quiet = server_stream(b, book->name)->group.replica;
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !full_when_quiet->quiet.is_quiet;
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the follower stays awake");
+    full_when_quiet = NULL;
+    world_run(SETTLE_MS);
+    must(client_publish(a, book), "a publish after the space is back");
     cluster_finish();
 }
 
@@ -313,6 +340,7 @@ const ClusterScenario cluster_pair_scenarios[] = {
     SCENARIO(follower_uses_the_last_room),
     SCENARIO(both_followers_are_full),
     SCENARIO(full_follower_is_needed_later),
+    SCENARIO(follower_is_full_as_it_falls_quiet),
     SCENARIO(removed_store_comes_back),
     SCENARIO(replaced_store_comes_back),
     SCENARIO(disk_fails_in_a_fill),

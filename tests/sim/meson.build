@@ -118,7 +118,7 @@ if has_clusters
     'marks_sim.c',
     sim_sources,
     include_directories: sim_inc,
-    link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls),
+    link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls + ['store_space_is_full']),
     c_args: get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10'],
     dependencies: [cluster_dep],
   )

@@ -92,7 +92,9 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
     if (!is_reply(message))
         return;
     const SpaceBudget budget = store_space_budget(space_of(replica));
-    if (store_space_is_full(space_of(replica)))
+    /* A quiet follower takes it back only when a tick sees the change, so a tick must know it. */
+    const bool can_take_back = !replica->quiet.is_quiet || replica->journal->was_full;
+    if (can_take_back && store_space_is_full(space_of(replica)))
         message->commit_term = WINDOW_FULL;
     else if (log_room(replica->journal->store->log) < budget.window_below)
         message->commit_term = budget.window;
