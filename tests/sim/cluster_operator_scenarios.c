@@ -112,6 +112,32 @@ static void restore_follows_a_scaling(void) {
     cluster_finish();
 }
 
+/* The backup has the stream from before it was replicated, and a transaction holds it there until
+ * A's catalog is repaired. B gets its vote, and C keeps the scaling from ending. */
+static void unreplicated_copy_returns_during_a_scaling(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_BUCKET, 1);
+    Book *deciding = cluster_make_book(BOOK_BUCKET, 3);
+    b = (a + 1) % world.count;
+    c = (a + 2) % world.count;
+    transfer_faults.loses_outcomes = true;
+    (void)transfer_send(b, (Book *[]){book, deciding}, 2);
+    world_run(FAILOVER_MS);
+    fault_back_up(a);
+    transfer_faults.loses_outcomes = false;
+    publish_within(a, book, SETTLE_MS);
+    must(client_scale(a, book, book->replicas = 3), "a scaling");
+    world.servers[c].is_paused = true;
+    world_run(SETTLE_MS);
+    if (copies_count(book) != 2)
+        seed_fail("the scaling does not stop at two voters");
+    publish(a, book, 3);
+    server_end(a, END_KILL);
+    fault_restore(a);
+    cluster_finish();
+}
+
 /* A commits the promotion alone. */
 static void second_voter_lacks_its_promotion(void) {
     world_begin(3);
@@ -455,6 +481,7 @@ const ClusterScenario cluster_operator_scenarios[] = {
     SCENARIO(creation_follows_a_removal_in_the_log),
     SCENARIO(replacement_follows_a_scaling),
     SCENARIO(restore_follows_a_scaling),
+    SCENARIO(unreplicated_copy_returns_during_a_scaling),
     SCENARIO(second_voter_lacks_its_promotion),
     SCENARIO(followers_forget_a_committed_removal),
     SCENARIO(removed_replica_is_asked),

@@ -187,6 +187,16 @@ static bool is_removal_known(Stream *stream, const ConsensusProgress *members, s
     return assigned->barrier && stream->group.index_applied >= assigned->barrier;
 }
 
+/* Until a report clears MARK_SEED, a restart or an older store can make the seed the only member
+ * again. So it adds no member before that. A restored stream keeps the mark while it refuses
+ * writes, as a start recognises it by that (restored_stream.h). */
+static bool must_clear_seed(const Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+    const unsigned marks = assignment_marks(&assigned->assignment, assigned->own);
+
+    return assigned->assignment.rescue || (marks & MARK_SEED && !stream->lacks_replicas);
+}
+
 /* What fails here is tried again with the next probe. */
 static void lead_change(Stream *stream, Probe *probe) {
     StreamAssignment *assigned = stream->assigned;
@@ -212,8 +222,9 @@ static void lead_change(Stream *stream, Probe *probe) {
         return;
     probe->report.leads = true;
     probe->report.is_done = step.action == MEMBERSHIP_DONE;
-    probe->has_report = probe->report.removed || probe->report.is_done || assignment->rescue;
-    if (assignment->rescue) /* a restart would make the seed the only member again */
+    const bool waits = must_clear_seed(stream);
+    probe->has_report = probe->report.removed || probe->report.is_done || waits;
+    if (waits)
         return;
     if (gives_up_a_copy(assigned, step, members, count) &&
         !is_verified(stream, (uint64_t)assignment->since_ns, loses_redundancy(stream)))
