@@ -29,7 +29,8 @@ enum {
     BUCKET_SETTINGS_LEVEL = 10,
     FAILOVER_LEVEL = 10, /* SERVER_LOSE, and the promotion of read replicas */
     INTEGRITY_LEVEL = 11,
-    OWN_LEVEL = INTEGRITY_LEVEL,
+    LIMITS_LEVEL = 12,
+    OWN_LEVEL = LIMITS_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
 };

@@ -88,6 +88,7 @@ typedef enum RecordType {
     RECORD_LEVEL_10 = 55,
     RECORD_S3_KEY = 56, /* group 0. subject: an access key; payload: JSON, or empty to revoke it */
     RECORD_LEVEL_11 = 57,
+    RECORD_LEVEL_12 = 58,
 } RecordType;
 
 /* A type that this version knows. */
