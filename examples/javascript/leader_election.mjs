@@ -1,56 +1,98 @@
 // A lock that is released when its holder disconnects, and leader election with that lock.
 // It uses leases, a Holdwater extension.
+import { setTimeout as sleep } from "node:timers/promises";
 import { jetstream, JetStreamApiCodes } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
-import { connect, createInbox, headers } from "@nats-io/transport-node";
+import { connect, createInbox, headers, RequestError, TimeoutError } from "@nats-io/transport-node";
 
 const servers = (process.env.NATS_URL ?? "nats://127.0.0.1:4222").split(",");
 const replicas = Number(process.env.REPLICAS ?? 1);
 const BUCKET = "example_locks";
+const LEASE_MS = 10_000; // the time to reconnect if our server fails
+
+function isUnavailable(error) {
+  const isUnanswered = (cause) => cause instanceof TimeoutError || cause instanceof RequestError;
+  return error.status === 503 || isUnanswered(error) || isUnanswered(error.cause);
+}
 
 class Lock {
   // Grows with each holder. A paused or disconnected holder may not know that it has lost the
   // lock, so whatever the lock guards should refuse a token below the highest it has seen.
   token = 0;
+  inbox = null; // we hold the lock for as long as we subscribe to this
 
   constructor(nc, bucket, key) {
-    this.js = jetstream(nc);
+    this.nc = nc;
     this.bucket = bucket;
     this.key = key;
-    this.inbox = createInbox();
-    nc.subscribe(this.inbox);
+    this.subject = `$KV.${BUCKET}.${key}`;
   }
 
   async tryAcquire(holder) {
+    // Each attempt has its own inbox. One that times out may still be stored, and then ends
+    // because nobody subscribes any more.
+    const inbox = this.nc.subscribe(createInbox());
     const lease = headers();
-    lease.set("HW-Lease-Bind", this.inbox); // held for as long as we subscribe to this
-    lease.set("HW-Lease", "10s"); // time to reconnect if our server fails
+    lease.set("HW-Lease", `${LEASE_MS}ms`);
+    lease.set("HW-Lease-Bind", inbox.getSubject());
     try {
-      const ack = await this.js.publish(`$KV.${BUCKET}.${this.key}`, holder, { headers: lease });
+      const ack = await jetstream(this.nc).publish(this.subject, holder, { headers: lease });
       this.token = ack.seq;
+      this.inbox = inbox;
       return true;
     } catch (error) {
+      inbox.unsubscribe();
       if (error.code !== JetStreamApiCodes.StreamWrongLastSequence) throw error;
       return false;
     }
   }
 
   async acquire(holder) {
-    while (!(await this.tryAcquire(holder)))
-      await this.#until((entry) => entry.operation !== "PUT");
+    for (;;) {
+      try {
+        if (await this.tryAcquire(holder)) return;
+        await this.#untilDeleted();
+      } catch (error) {
+        if (!isUnavailable(error)) throw error;
+        await sleep(200);
+      }
+    }
   }
 
+  // The server deletes the key when it sees that the inbox is gone.
   release() {
-    return this.bucket.delete(this.key, { previousSeq: this.token });
+    this.inbox?.unsubscribe();
+    this.inbox = null;
   }
 
-  untilLost() {
-    return this.#until((entry) => entry.revision > this.token);
+  // Also gives the lock up if the cluster has not confirmed it for half of the lease.
+  async untilLost() {
+    let confirmed = performance.now();
+    while (this.inbox && performance.now() - confirmed < LEASE_MS / 2) {
+      const asked = performance.now();
+      const error = await this.#touch().catch(() => ({ code: 503 }));
+      if (!error) confirmed = asked;
+      else if (error.code !== 503) break;
+      await sleep(500);
+    }
+    this.release();
   }
 
-  async #until(condition) {
-    for await (const entry of await this.bucket.watch({ key: this.key })) {
-      if (condition(entry)) return;
+  // Returns an error unless the key still has our token.
+  async #touch() {
+    const body = JSON.stringify({ subject: this.subject, seq: this.token });
+    const reply = await this.nc.request(`$JS.API.HW.TOUCH.KV_${BUCKET}`, body, { timeout: 1000 });
+    return reply.json().error;
+  }
+
+  // Gives up after 5 s, as a purge of the stream leaves no marker to wait for.
+  async #untilDeleted() {
+    const watch = await this.bucket.watch({ key: this.key });
+    const timer = setTimeout(() => watch.stop(), 5000);
+    try {
+      for await (const entry of watch) if (entry.operation !== "PUT") return;
+    } finally {
+      clearTimeout(timer);
     }
   }
 }
@@ -73,7 +115,7 @@ await elected;
 console.log(`b leads with token ${b.lock.token}`);
 
 const lost = b.lock.untilLost(); // a leader works until this resolves
-await b.lock.release();
+b.lock.release();
 await lost;
 console.log("b has stepped down");
 

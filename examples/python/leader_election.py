@@ -3,19 +3,25 @@
 It uses leases, a Holdwater extension."""
 
 import asyncio
+import json
 import os
-from collections.abc import Callable
+import time
+from contextlib import suppress
 from dataclasses import dataclass
 
 import nats
 from nats.aio.client import Client
-from nats.js.errors import APIError
+from nats.aio.subscription import Subscription
+from nats.errors import NoRespondersError
+from nats.js.errors import APIError, NoStreamResponseError, ServiceUnavailableError
 from nats.js.kv import KeyValue
 
 SERVERS = os.environ.get("NATS_URL", "nats://127.0.0.1:4222").split(",")
 REPLICAS = int(os.environ.get("REPLICAS", "1"))
 BUCKET = "example_locks"
+LEASE_SECONDS = 10  # the time to reconnect if our server fails
 WRONG_LAST_SEQUENCE = 10071
+UNAVAILABLE = (TimeoutError, NoRespondersError, NoStreamResponseError, ServiceUnavailableError)
 
 
 @dataclass
@@ -23,49 +29,81 @@ class Lock:
     nc: Client
     bucket: KeyValue
     key: str
-    inbox: str
     # Grows with each holder. A paused or disconnected holder may not know that it has lost the
     # lock, so whatever the lock guards should refuse a token below the highest it has seen.
     token: int = 0
+    inbox: Subscription | None = None  # we hold the lock for as long as we subscribe to this
+
+    @property
+    def subject(self) -> str:
+        return f"$KV.{BUCKET}.{self.key}"
 
     async def try_acquire(self, holder: str) -> bool:
-        lease = {
-            "HW-Lease-Bind": self.inbox,  # held for as long as we subscribe to this
-            "HW-Lease": "10s",  # time to reconnect if our server fails
-        }
-        subject = f"$KV.{BUCKET}.{self.key}"
+        # Each attempt has its own inbox. One that times out may still be stored, and then ends
+        # because nobody subscribes any more.
+        inbox = await self.nc.subscribe(self.nc.new_inbox())
+        lease = {"HW-Lease": f"{LEASE_SECONDS}s", "HW-Lease-Bind": inbox.subject}
         try:
-            ack = await self.nc.jetstream().publish(subject, holder.encode(), headers=lease)
-        except APIError as error:
-            if error.err_code != WRONG_LAST_SEQUENCE:
-                raise
-            return False
-        self.token = ack.seq
+            ack = await self.nc.jetstream().publish(self.subject, holder.encode(), headers=lease)
+        except BaseException as error:  # also when the task is cancelled
+            await inbox.unsubscribe()
+            if isinstance(error, APIError) and error.err_code == WRONG_LAST_SEQUENCE:
+                return False
+            raise
+        self.token, self.inbox = ack.seq, inbox
         return True
 
     async def acquire(self, holder: str) -> None:
-        while not await self.try_acquire(holder):
-            await self._until(lambda entry: entry.operation is not None)
+        while True:
+            try:
+                if await self.try_acquire(holder):
+                    return
+                await self._until_deleted()
+            except UNAVAILABLE:
+                await asyncio.sleep(0.2)
 
     async def release(self) -> None:
-        await self.bucket.delete(self.key, last=self.token)
+        """The server deletes the key when it sees that the inbox is gone."""
+        inbox, self.inbox = self.inbox, None
+        if inbox and not self.nc.is_closed:
+            await inbox.unsubscribe()
 
     async def until_lost(self) -> None:
-        await self._until(lambda entry: (entry.revision or 0) > self.token)
+        """Also gives the lock up if the cluster has not confirmed it for half of the lease."""
+        confirmed = time.monotonic()
+        while self.inbox and time.monotonic() - confirmed < LEASE_SECONDS / 2:
+            asked = time.monotonic()
+            with suppress(nats.errors.Error):
+                error = await self._touch()
+                if not error:
+                    confirmed = asked
+                elif error["code"] != 503:
+                    break
+            await asyncio.sleep(0.5)
+        await self.release()
 
-    async def _until(self, condition: Callable[[KeyValue.Entry], bool]) -> None:
+    async def _touch(self) -> dict[str, int] | None:
+        """Returns an error unless the key still has our token."""
+        body = json.dumps({"subject": self.subject, "seq": self.token}).encode()
+        reply = await self.nc.request(f"$JS.API.HW.TOUCH.KV_{BUCKET}", body, timeout=1)
+        error: dict[str, int] | None = json.loads(reply.data).get("error")
+        return error
+
+    async def _until_deleted(self) -> None:
+        """Times out after 5 s, as a purge of the stream leaves no marker to wait for."""
         watch = await self.bucket.watch(self.key)
-        async for entry in watch:
-            if entry and condition(entry):
-                break
-        await watch.stop()  # type: ignore[no-untyped-call]
+        try:
+            entry = None
+            while not (entry and entry.operation):
+                entry = await watch.updates(timeout=5)  # type: ignore[no-untyped-call]
+        finally:
+            await watch.stop()  # type: ignore[no-untyped-call]
 
 
 async def candidate() -> Lock:
     nc = await nats.connect(SERVERS)
     bucket = await nc.jetstream().create_key_value(bucket=BUCKET, replicas=REPLICAS)
-    subscription = await nc.subscribe(nc.new_inbox())
-    return Lock(nc, bucket, "scheduler", subscription.subject)
+    return Lock(nc, bucket, "scheduler")
 
 
 async def main() -> None:
