@@ -54,8 +54,10 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->tag_count = fresh.tag_count;
     js->max_consumers_default = fresh.max_consumers_default;
     js->is_deduplicated = fresh.is_deduplicated;
+    js->has_strict_reservations = fresh.has_strict_reservations;
     js->s3_port = fresh.s3_port;
     js->heal_after_ns = fresh.heal_after_ns;
+    js->even_leaders_after_ns = fresh.even_leaders_after_ns;
     js->keys_without_quorum = fresh.keys_without_quorum;
     js->min_replicas = fresh.min_replicas;
     js->max_cluster_level = fresh.max_cluster_level;

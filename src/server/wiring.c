@@ -217,8 +217,9 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->journal.scrub_interval_ns = (uint64_t)js->scrub_interval_ns;
     out->journal.scrub_rate = js->scrub_rate > 0 ? (uint64_t)js->scrub_rate : 0;
     out->is_deduplicated = js->dedup;
+    out->has_strict_reservations = js->strict_reservations;
     out->heal_after_ns = (uint64_t)js->heal_after_ns;
-    out->even_leaders_after_ns = EVEN_LEADERS_AFTER_NS;
+    out->even_leaders_after_ns = js->heal_after_ns ? EVEN_LEADERS_AFTER_NS : 0;
     out->min_replicas = (uint8_t)js->min_replicas;
     out->max_cluster_level = (uint8_t)js->max_cluster_level;
     out->max_in_flight = limit_of(js->max_buffered_msgs);

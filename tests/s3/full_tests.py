@@ -216,7 +216,23 @@ def a_pinned_cluster_refuses_the_deletes_that_its_level_refuses(context):
 
 
 @test()
-def other_streams_leave_a_reservation_its_room(context):
+def a_reservation_stops_other_streams_only_in_the_last_tenth(context):
+    with context.start(jetstream="max_file: 4MB, max_mem: 4MB") as servers, servers.wire() as wire:
+        for storage in "file", "memory":
+            create(wire, "LOGS", len(servers), storage=storage)
+            create(wire, "KEPT", len(servers), storage=storage, max_bytes=3 * MIB)
+            codes = [publish(wire, "LOGS", os.urandom(100_000)) for _ in range(40)]
+            assert codes == [0] * 38 + [10023] * 2, "nine tenths are 3,774,874 bytes"
+            assert [publish(wire, "KEPT", os.urandom(100_000)) for _ in range(5)] == [0] * 5
+            ask(wire, "STREAM.PURGE.KEPT")
+            ask(wire, "STREAM.PURGE.LOGS", {"keep": 30})
+            until(lambda: publish(wire, "LOGS") == 0, "a write below nine tenths")
+            for name in "LOGS", "KEPT":
+                ask(wire, f"STREAM.DELETE.{name}")
+
+
+@test()
+def other_streams_leave_a_strict_reservation_its_room(context):
     def fill(subject, size, code):
         codes = [publish(wire, subject, os.urandom(size)) for _ in range(12)]
         assert codes[-1] == code, codes
@@ -228,7 +244,7 @@ def other_streams_leave_a_reservation_its_room(context):
             ask(wire, f"STREAM.DELETE.{name}")
         return error and "insufficient" in error["description"]
 
-    with context.start(jetstream="max_file: 4MB, max_mem: 4MB") as servers, servers.wire() as wire:
+    with context.start(jetstream="max_file: 4MB, max_mem: 4MB, strict_reservations: true") as servers, servers.wire() as wire:
         for storage in "file", "memory":
             create(wire, "LOGS", len(servers), storage=storage)
             create(wire, "KEPT", len(servers), storage=storage, max_bytes=MIB, discard="new")

@@ -53,10 +53,11 @@ typedef struct JetStreamOptions {
     uint64_t max_in_flight, max_in_flight_bytes; /* publishes of a stream that wait for their sync;
                                                     0 = STREAM_IN_FLIGHT_MAX, _BYTES_MAX */
     bool is_stepped; /* simulation: no log thread; what was appended waits for log_commit_now */
-    bool are_streams_replicated; /* simulation: as if other servers had copies of them */
-    bool is_deduplicated;        /* equal large payloads are stored once */
-    uint64_t blob_bytes_min;     /* for tests; 0 = BLOB_PAYLOAD_MIN */
-    int64_t upload_timeout_ns;   /* piece_sweep.h; 0 = 12 hours */
+    bool are_streams_replicated;  /* simulation: as if other servers had copies of them */
+    bool is_deduplicated;         /* equal large payloads are stored once */
+    bool has_strict_reservations; /* stream/usage.h */
+    uint64_t blob_bytes_min;      /* for tests; 0 = BLOB_PAYLOAD_MIN */
+    int64_t upload_timeout_ns;    /* piece_sweep.h; 0 = 12 hours */
     /* Heartbeats end after so long without a leader; 0 = never. */
     int64_t stale_watcher_timeout_ns;
     uint8_t min_replicas;           /* catalog/meta/min_replicas.h; 0 = not set */

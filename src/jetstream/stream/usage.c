@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
+#include "jetstream/config/server_room.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -15,8 +16,8 @@ enum {
     OF_ACCOUNTS,
     ROWS_OF_ACCOUNT = 1 + JETSTREAM_TIERS,
 };
-/* Streams without a reservation overshoot their room by what other leaders have in flight. Streams
- * with one make up for that: they may exceed the server's limit by this share, or so many bytes. */
+/* Streams without a reservation may have filled a part of the reserved room. Streams with one make
+ * up for that: they may exceed the server's limit by this share, or so many bytes. */
 enum { OVERSHOOT_SHARE = 10, OVERSHOOT_BYTES_MIN = 16 * 1024 * 1024 };
 
 typedef struct UsageSum {
@@ -195,17 +196,20 @@ static uint64_t server_limit(const JetStream *js, Storage storage) {
     return (uint64_t)(max < 0 ? INT64_MAX : max);
 }
 
-static bool exceeds(uint64_t bytes, uint64_t room, bool did_exceed) {
-    return bytes > (did_exceed ? room - room / 10 : room);
+static bool exceeds(uint64_t bytes, uint64_t room, RoomShare share, bool did_exceed) {
+    return room_lacking(did_exceed ? room - room / 10 : room, bytes, share) > 0;
 }
 
 /* If the limit has been lowered below the sum of the reservations, none of them counts. */
 bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack) {
     const uint64_t max = server_limit(js, storage), reservations = held(js, RESERVATIONS, storage);
     const uint64_t unreserved = held(js, UNRESERVED, storage);
+    const uint64_t stored = unreserved + held(js, RESERVED, storage);
 
-    return exceeds(unreserved + held(js, RESERVED, storage), max, did_lack) ||
-           (reservations <= max && exceeds(unreserved, max - reservations, did_lack));
+    if (reservations > max || !exceeds(unreserved, max - reservations, SHARE_ALL, did_lack))
+        return exceeds(stored, max, SHARE_ALL, did_lack);
+    return js->options->has_strict_reservations ||
+           exceeds(stored, max, SHARE_NINE_TENTHS, did_lack);
 }
 
 static bool server_has_room(const Stream *stream) {

@@ -39,9 +39,10 @@ uint64_t usage_unreserved(const JetStream *js, Storage storage);
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
                          uint64_t bytes);
 
-/* The server holds more than its limit for that storage, or the streams without a reservation hold
- * more than the others leave them. Once it did (did_lack), it lacks room until a tenth of that is
- * free, so that a server at its limit does not change its mind each second. */
+/* The server holds more than its limit for that storage. Or it holds nine tenths of that, and the
+ * streams without a reservation hold more than the others leave them; with strict_reservations the
+ * latter is enough. Once it did (did_lack), it lacks room until a tenth of that is free, so that a
+ * server at its limit does not change its mind each second. */
 bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack);
 
 /* Whether an account may have so many bytes more of that storage, in streams of one replica. */

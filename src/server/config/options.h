@@ -192,6 +192,7 @@ typedef struct JetStreamServerOptions {
     bool dedup;                               /* large payloads that are equal are stored once */
     Slice read_replicas;                      /* for accounts without their own */
     bool keys_without_quorum;                 /* stored keys work without a meta leader */
+    bool strict_reservations;                 /* they hold before the server is nearly full */
     int64_t min_replicas;                     /* 0 = not set */
     int64_t max_cluster_level;                /* 0 = any */
     int64_t segment_bytes;                    /* of the log; 0 = the store's default */

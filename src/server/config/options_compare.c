@@ -189,6 +189,7 @@ bool options_keep_jetstream(const Options *old, const Options *now) {
                    a->is_strict == b->is_strict && a->dedup == b->dedup &&
                    a->min_replicas == b->min_replicas && a->heal_after_ns == b->heal_after_ns &&
                    a->keys_without_quorum == b->keys_without_quorum &&
+                   a->strict_reservations == b->strict_reservations &&
                    slice_equal(a->read_replicas, b->read_replicas) &&
                    a->max_cluster_level == b->max_cluster_level && a->max_memory == b->max_memory &&
                    a->max_file == b->max_file && is_limits_same(&a->limits, &b->limits) &&

@@ -145,6 +145,7 @@ static const Directive jetstream_rows[] = {
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
     ROW("read_replicas", TEXT, read_replicas, 0, 0, NULL, NULL),
     ROW("keys_without_quorum", BOOL, keys_without_quorum, 0, 0, NULL, NULL),
+    ROW("strict_reservations", BOOL, strict_reservations, 0, 0, NULL, NULL),
     ROW("min_replicas", INT, min_replicas, 1, 5, NULL, NULL),
     READ_FIXED("heal_after", read_heal_after, heal_after_ns, NULL, DURATION),
     ROW("max_cluster_level", INT, max_cluster_level, 6, UINT8_MAX, NULL, NULL),
