@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk_dry_run.h"
+#include "io/disk_in_place.h"
 #include "io/disk_share.h"
 #include "io/file_limit.h"
 #include "io/file_owner.h"
@@ -36,6 +37,12 @@ enum {
     /* Each step of a commit waits for one such write. */
     ZEROS_AT_ONCE = 512 * 1024,
     EXTENTS_AT_ONCE = 64,
+    /* The largest page of the page cache. One bad sector fails all reads of its page. */
+    LARGE_PAGE_BYTES = 2 * 1024 * 1024,
+    UNCACHED_AT_ONCE = 256 * 1024,
+    /* A file's read errors are logged once in that time. Files share so many timers. */
+    READ_ERROR_QUIET_S = 60,
+    READ_ERROR_TIMERS = 16,
     FILE_MODE = 0600, /* what is stored is nobody else's business */
     DIR_MODE = 0700,
 };
@@ -46,6 +53,8 @@ struct DiskFile {
     int fd;
     bool is_direct; /* asked for: the caller keeps to the alignment */
     DurableBy durable_by;
+    /* 1 + the number of the large page in which a cached read failed last; 0: none has. */
+    _Atomic uint64_t failed_page;
 };
 
 /* The system does not know RWF_DSYNC, or a filter of system calls forbids it. */
@@ -155,8 +164,101 @@ static bool leave_direct(DiskFile *file) {
     return fcntl(file->fd, F_SETFL, os_flags & ~O_DIRECT) == 0;
 }
 
+/* It leads to the open file, also after a rename or a removal. */
+typedef struct ProcLink {
+    char path[32];
+} ProcLink;
+
+static ProcLink link_of(int fd) {
+    ProcLink link;
+    (void)snprintf(link.path, sizeof link.path, "/proc/self/fd/%d", fd);
+    return link;
+}
+
+/* Callers pass on only a Status, so this is the one place that can name the file. */
+static Status report_read_error(int fd, uint64_t offset) {
+    static _Atomic uint64_t quiet_until_ns[READ_ERROR_TIMERS];
+    const int why = errno;
+    char path[PATH_MAX], reason[128];
+    struct stat info;
+
+    if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode)) {
+        _Atomic uint64_t *until_ns = &quiet_until_ns[info.st_ino % READ_ERROR_TIMERS];
+        const uint64_t now_ns = clock_mono_ns();
+        const ssize_t len = readlink(link_of(fd).path, path, sizeof path);
+        if (len > 0 && now_ns >= atomic_load(until_ns)) {
+            atomic_store(until_ns, now_ns + (uint64_t)READ_ERROR_QUIET_S * NS_PER_S);
+            LOG_WARNING("a file gives a read error",
+                        "path=%.*s near=%llu why=\"%s\" next=\"check the disk and the kernel log\"",
+                        (int)len, path, (unsigned long long)offset,
+                        strerror_r(why, reason, sizeof reason));
+        }
+    }
+    errno = why;
+    return ERR_IO;
+}
+
+static Status read_pages(int fd, char *pages, char *to, size_t len, uint64_t offset) {
+    while (len > 0) {
+        const size_t skipped = offset % DISK_ALIGN;
+        const size_t wanted = skipped + len < UNCACHED_AT_ONCE ? skipped + len : UNCACHED_AT_ONCE;
+        const ssize_t n = pread(fd, pages, (wanted + DISK_ALIGN - 1) / DISK_ALIGN * DISK_ALIGN,
+                                (off_t)(offset - skipped));
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return errno == EINVAL ? ERR_UNSUPPORTED : report_read_error(fd, offset);
+        if ((size_t)n <= skipped)
+            return ERR_RANGE;
+        const size_t got = ((size_t)n < wanted ? (size_t)n : wanted) - skipped;
+        memcpy(to, pages + skipped, got);
+        to += got;
+        len -= got;
+        offset += got;
+    }
+    return OK;
+}
+
+/* Other threads may share the descriptor, so this takes another. ERR_UNSUPPORTED: it cannot. */
+static Status read_past_cache(const DiskFile *file, char *to, size_t len, uint64_t offset) {
+    const int fd = open_retrying(link_of(file->fd).path, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    if (fd < 0)
+        return ERR_UNSUPPORTED;
+    char *pages = io_memory_new(UNCACHED_AT_ONCE);
+    const Status status = read_pages(fd, pages, to, len, offset);
+    const int why = errno;
+    io_memory_free(pages, UNCACHED_AT_ONCE);
+    (void)close(fd);
+    errno = why;
+    return status;
+}
+
+static uint64_t large_page_of(uint64_t offset) {
+    return offset / LARGE_PAGE_BYTES + 1;
+}
+
+static Status read_after_error(DiskFile *file, char *to, size_t len, uint64_t offset) {
+    const int why = errno;
+    Status status = ERR_UNSUPPORTED;
+
+    if (why == EIO && !file->is_direct)
+        status = read_past_cache(file, to, len, offset);
+    if (status == ERR_UNSUPPORTED) {
+        errno = why;
+        return report_read_error(file->fd, offset);
+    }
+    atomic_store_explicit(&file->failed_page, large_page_of(offset), memory_order_relaxed);
+    return status;
+}
+
 Status disk_read(DiskFile *file, void *to, size_t len, uint64_t offset) {
     ASSERT(!file->is_direct || is_aligned(to, len, offset));
+    /* Each cached read there would try the bad sector again, which can take a disk seconds. */
+    if (atomic_load_explicit(&file->failed_page, memory_order_relaxed) == large_page_of(offset)) {
+        const Status status = read_past_cache(file, to, len, offset);
+        if (status != ERR_UNSUPPORTED)
+            return status;
+    }
     for (char *at = to; len > 0;) {
         const uint64_t began_ns = bulk_job_is_paced(BULK_READS) ? clock_mono_ns() : 0;
         ssize_t n = pread(file->fd, at, began_ns && len > BULK_PIECE_BYTES ? BULK_PIECE_BYTES : len,
@@ -164,7 +266,7 @@ Status disk_read(DiskFile *file, void *to, size_t len, uint64_t offset) {
         if (n < 0 && (errno == EINTR || leave_direct(file)))
             continue;
         if (n < 0)
-            return ERR_IO;
+            return read_after_error(file, at, len, offset);
         if (n == 0)
             return ERR_RANGE;
         if (began_ns)
@@ -448,6 +550,48 @@ uint64_t disk_unwritten_from(DiskFile *file, uint64_t offset) {
     return found;
 }
 
+/* Copy-on-write. */
+
+/* -1: the path is not on btrfs, or cannot be opened. */
+static int open_on_btrfs(const char *path) {
+    struct statfs info;
+    if (is_dry_run || statfs(path, &info) != 0 || (uint32_t)info.f_type != BTRFS_SUPER_MAGIC)
+        return -1;
+    return open_retrying(path, O_RDONLY | O_CLOEXEC);
+}
+
+Status disk_overwrite_in_place(const char *dir) {
+    const int fd = open_on_btrfs(dir);
+    int flags;
+    if (fd < 0)
+        return ERR_UNSUPPORTED;
+    bool is_set = ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0;
+    if (is_set && !(flags & FS_NOCOW_FL)) {
+        flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL; /* they exclude each other */
+        is_set = ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0;
+    }
+    close_quietly(fd);
+    return is_set ? OK : ERR_IO;
+}
+
+bool disk_copies_on_write(const char *path) {
+    const int fd = open_on_btrfs(path);
+    int flags;
+    if (fd < 0)
+        return false;
+    const bool copies = ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL);
+    close_quietly(fd);
+    return copies;
+}
+
+void disk_await_freed_space(const char *dir) {
+    const int fd = open_on_btrfs(dir);
+    if (fd < 0)
+        return;
+    (void)syncfs(fd); /* after a failure the space comes later */
+    close_quietly(fd);
+}
+
 /* Names. */
 
 Status disk_rename(const char *from, const char *to) {
@@ -594,7 +738,7 @@ static Status read_to_end(int fd, size_t bytes_max, char **out_text, size_t *out
             len += (size_t)n;
         if (n < 0 || len > bytes_max) {
             mem_free(text);
-            return n < 0 ? ERR_IO : ERR_FULL;
+            return n < 0 ? report_read_error(fd, len) : ERR_FULL;
         }
     }
 }

@@ -1,5 +1,6 @@
 """Three replicas on disks that are full, fail, or flip a bit."""
 
+import base64
 import contextlib
 import itertools
 import json
@@ -8,8 +9,8 @@ import struct
 
 from clocks import give_clock
 from heal_tests import numbered, places_of
-from layer import ERROR, FOREVER, HEAD, RULE, SYNC, WRITE
-from replicated import contents, create, publish, publish_many, three
+from layer import ERROR, FOREVER, HEAD, READ, RULE, SECTOR, SYNC, WRITE
+from replicated import contents, create, lead, publish, publish_many, three
 from rig import ACCOUNTS, Cluster
 from run import Skip, test
 from server import until
@@ -85,6 +86,26 @@ def replicas_resume_writes_after_full_disks(context):
 @test(only_ours=True)
 def replicas_resume_writes_after_failing_disks(context):
     check_writes_resume(context, set_failing)
+
+
+@test(only_ours=True)
+def the_other_replicas_give_what_a_bad_sector_holds_at_the_first_read(context):
+    with on_faulty_disks(context) as cluster:
+        create(cluster, "S")
+        n1, messages = cluster["n1"], numbered(0, 1500)
+        with n1.wire() as wire:
+            publish_many(wire, messages)
+        n1.stop()  # it forgets what it has in memory
+        n1.start()
+        cluster.until_healthy()
+        lead(n1, "S")
+        path, at = places_of(n1, 700)[0]
+        control(n1, RULE.pack(READ, SECTOR, at, 0, 0, FOREVER, 0, f"/{path.name}".encode()), HEAD.size)
+        with n1.wire() as wire:
+            for seq in range(600, 800):
+                answer = wire.api("STREAM.MSG.GET.S", {"seq": seq})
+                assert "error" not in answer and base64.b64decode(answer["message"]["data"]) == messages[seq - 1][1], answer
+        assert 0 < n1.log_text().count("message damaged on disk") < 20
 
 
 @test(only_ours=True)

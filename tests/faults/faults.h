@@ -35,6 +35,9 @@ typedef enum RuleKind {
     RULE_FLIP,  /* one bit of what is read or written is another */
     RULE_LOST,  /* a write that says it was done and was not */
     RULE_SHIFT, /* a write that goes 4 KiB further than it should */
+    /* error: the offset of a bad sector. Direct reads of its 4 KiB fail, and cached reads of the
+     * MiB around it, as with a page cache that has large pages. */
+    RULE_SECTOR,
 } RuleKind;
 
 typedef struct Rule {

@@ -20,6 +20,7 @@
 enum { FDS = 65536, WRITE_BYTES_MAX = 80 * 1024 * 1024 };
 
 RealCalls real;
+static ssize_t (*real_read)(int fd, void *to, size_t len);
 static ssize_t (*real_pwritev)(int fd, const struct iovec *parts, int count, off_t offset);
 static ssize_t (*real_preadv2)(int fd, const struct iovec *parts, int count, off_t offset,
                                int flags);
@@ -42,6 +43,7 @@ static void find_calls(void) {
     *(void **)&real.rename = dlsym(RTLD_NEXT, "rename");
     *(void **)&real.unlink = dlsym(RTLD_NEXT, "unlink");
     *(void **)&real.remove = dlsym(RTLD_NEXT, "remove");
+    *(void **)&real_read = dlsym(RTLD_NEXT, "read");
     *(void **)&real_pwritev = dlsym(RTLD_NEXT, "pwritev64");
     *(void **)&real_preadv2 = dlsym(RTLD_NEXT, "preadv64v2");
     *(void **)&real_pwritev2 = dlsym(RTLD_NEXT, "pwritev64v2");
@@ -114,6 +116,12 @@ static bool is_fd_ours(int fd) {
     return control && fd >= 0 && fd < FDS && is_ours[fd];
 }
 
+static bool is_link_to_ours(const char *path) {
+    static const char links[] = "/proc/self/fd/";
+    return strncmp(path, links, strlen(links)) == 0 &&
+           is_fd_ours((int)strtol(path + strlen(links), NULL, 10));
+}
+
 static const char *path_of(int fd, char *to, size_t size) {
     char link[64];
     (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
@@ -159,7 +167,7 @@ int open64(const char *path, int flags, ...) {
     va_end(more);
     if (real.open == NULL)
         find_calls();
-    if (!is_path_ours(path))
+    if (!is_path_ours(path) && !is_link_to_ours(path))
         return real.open(path, flags, mode);
     pthread_mutex_lock(&lock);
     int fd = open_ours(path, flags, mode);
@@ -180,6 +188,14 @@ static void flip(char *bytes, size_t len) {
         bytes[(control->seed * UINT64_C(2654435761)) % len] ^= (char)(1u << control->seed % 8);
 }
 
+static bool meets_sector(const Rule *rule, int fd, size_t len, off_t offset) {
+    if (rule == NULL || rule->kind != RULE_SECTOR)
+        return false;
+    const off_t unit = fcntl(fd, F_GETFL) & O_DIRECT ? 4096 : 1024 * 1024;
+    return offset / unit <= rule->error / unit &&
+           rule->error / unit <= (offset + (off_t)len - 1) / unit;
+}
+
 ssize_t pread64(int fd, void *to, size_t len, off_t offset) {
     char path[PATH_MAX];
     if (!is_fd_ours(fd))
@@ -189,6 +205,8 @@ ssize_t pread64(int fd, void *to, size_t len, off_t offset) {
     ssize_t got;
     if (rule && rule->kind == RULE_ERROR)
         got = fail(rule);
+    else if (meets_sector(rule, fd, len, offset))
+        got = fail(&(Rule){.error = EIO});
     else
         got = real.pread(
             fd, to,
@@ -200,6 +218,21 @@ ssize_t pread64(int fd, void *to, size_t len, off_t offset) {
     return got;
 }
 
+/* The server reads small files so. Only a bad sector fails that. */
+ssize_t read(int fd, void *to, size_t len) {
+    char path[PATH_MAX];
+    if (real_read == NULL)
+        find_calls();
+    for (int i = 0; is_fd_ours(fd) && i < RULES; i++) {
+        const Rule *rule = &control->rules[i];
+        if (rule->ops & OP_READ && rule->kind == RULE_SECTOR &&
+            strstr(path_of(fd, path, sizeof path), rule->pattern) &&
+            meets_sector(rule, fd, len, lseek(fd, 0, SEEK_CUR)))
+            return fail(&(Rule){.error = EIO});
+    }
+    return real_read(fd, to, len);
+}
+
 ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
     char path[PATH_MAX];
     if (!is_fd_ours(fd))
@@ -207,6 +240,8 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off_t offset, i
     pthread_mutex_lock(&lock);
     const Rule *rule = meet(OP_READ, path_of(fd, path, sizeof path));
     pthread_mutex_unlock(&lock);
+    if (meets_sector(rule, fd, parts[0].iov_len, offset))
+        return fail(&(Rule){.error = EAGAIN});
     return rule && rule->kind == RULE_ERROR ? fail(rule)
                                             : real_preadv2(fd, parts, count, offset, flags);
 }

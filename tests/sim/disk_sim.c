@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/rand.h"
 #include "base/vec.h"
+#include "io/disk_in_place.h"
 #include "machine_sim.h"
 
 typedef struct Inode {
@@ -665,6 +666,20 @@ Status disk_remove(const char *path) {
     if (turn == TURN_GO || rand_below(&disk->rand, 2))
         change_name(path, NULL, entry->inode);
     return turn == TURN_GO ? OK : ERR_IO;
+}
+
+Status disk_overwrite_in_place(const char *dir) {
+    (void)dir;
+    return ERR_UNSUPPORTED;
+}
+
+bool disk_copies_on_write(const char *path) {
+    (void)path;
+    return false;
+}
+
+void disk_await_freed_space(const char *dir) {
+    (void)dir;
 }
 
 Status disk_make_dirs(const char *path) {

@@ -39,7 +39,8 @@ typedef struct Messages {
     struct BlockFetches *blocks;           /* stream_index.c; NULL: no block was missed yet */
     Unreadable unreadable[UNREADABLE_MAX]; /* stream_read.c */
     unsigned unreadable_count;
-    struct Reread *reread; /* stream_reread.c; NULL: no message was damaged yet */
+    LogPosition lost_sector; /* in which a message was given up last; 0: none */
+    struct Reread *reread;   /* stream_reread.c; NULL: no message was damaged yet */
     List waits[WAIT_EVENTS];
     Task turn_task, input_task;
     size_t state_wait_count, lead_wait_count;

@@ -11,6 +11,8 @@
 #include "jetstream/message/stream_index.h"
 #include "jetstream/message/stream_wait.h"
 #include "journal/raft/replica.h"
+#include "journal/retire.h"
+#include "store/log/bad_sector.h"
 
 enum {
     UNREADABLE_NS = 1000 * 1000 * 1000,
@@ -141,8 +143,17 @@ static Unreadable *add_unreadable(Messages *messages, uint64_t seq) {
     return &messages->unreadable[at];
 }
 
+/* A bad sector is not worth more tries if other replicas have its messages, or if it has had them.
+ */
+static bool is_hopeless(const Stream *stream, LogPosition sector) {
+    return sector &&
+           (sector == stream->messages->lost_sector || !journal_is_only_replica(&stream->group));
+}
+
+/* In the callback of a fetch. */
 static void note_unreadable(Stream *stream, uint64_t seq, Status status) {
     Messages *messages = stream->messages;
+    const LogPosition sector = log_reader_bad_sector(journal_reader(stream->js->journal));
     Unreadable *trouble = find_unreadable(messages, seq);
     if (trouble == NULL) {
         trouble = add_unreadable(messages, seq);
@@ -155,8 +166,10 @@ static void note_unreadable(Stream *stream, uint64_t seq, Status status) {
                                  : "the next read tries again");
     }
     trouble->until_ns = clock_mono_ns() + UNREADABLE_NS;
-    if (status != ERR_IO || ++trouble->tries < UNREADABLE_TRIES_MAX)
+    if (status != ERR_IO ||
+        (++trouble->tries < UNREADABLE_TRIES_MAX && !is_hopeless(stream, sector)))
         return;
+    messages->lost_sector = sector;
     *trouble = messages->unreadable[--messages->unreadable_count];
     if (stream_mark_damaged(stream, seq))
         stream_reread_later(stream, seq);

@@ -255,13 +255,25 @@ static Status send_log(Upload *upload, const StoreSnapshot *snapshot) {
 
 /* ---- other files ---- */
 
-/* Reads up to len bytes into upload->buffer. */
-static Status read_part(Upload *upload, const SnapshotFile *from, uint64_t at, uint64_t len) {
+/* Reads up to len bytes into upload->buffer. As in a segment, a page that the disk does not give
+ * is damage of the file, and reads as zeros. */
+static Status read_part(Upload *upload, const SnapshotFile *from, uint64_t at, uint64_t len,
+                        ManifestFile *file) {
     len = from->bytes - at < len ? from->bytes - at : len;
     buf_clear(&upload->buffer);
-    Status status = disk_read(from->file, buf_reserve(&upload->buffer, len), len, at);
+    char *to = buf_reserve(&upload->buffer, len);
+    const Status status = disk_read(from->file, to, len, at);
     upload->buffer.len = len;
-    return status == OK ? OK : not_read(upload, status, file_named(&from->name).path);
+    if (status != ERR_IO)
+        return status == OK ? OK : not_read(upload, status, file->path);
+    for (uint64_t page = 0; page < len; page += BLOCK_ALIGN) {
+        const uint64_t bytes = len - page < BLOCK_ALIGN ? len - page : BLOCK_ALIGN;
+        if (disk_read(from->file, to + page, bytes, at + page) == OK)
+            continue;
+        memset(to + page, 0, bytes);
+        file->damages = 1;
+    }
+    return OK;
 }
 
 /* A checkpoint or an index file. Its first page has checksums of the rest. */
@@ -270,7 +282,7 @@ static Status send_open_file(Upload *upload, const SnapshotFile *from) {
     const ManifestFile *known = manifest_find(&upload->known, file.path);
     const Buf *part = &upload->buffer;
     uint64_t checksum = 0;
-    Status status = read_part(upload, from, 0, BLOCK_ALIGN);
+    Status status = read_part(upload, from, 0, BLOCK_ALIGN, &file);
     if (status != OK)
         return status;
     file.fingerprint = hash_checksum(part->ptr, part->len);
@@ -280,14 +292,14 @@ static Status send_open_file(Upload *upload, const SnapshotFile *from) {
     if (upload->has_missed) /* the next pass may have other files */
         return OK;
     const bool is_checkpoint = from->name.kind == KEPT_CHECKPOINT;
-    file.damages = is_checkpoint
-                       ? checkpoint_check_head(buf_slice(part), from->bytes, &checksum) != OK
-                       : from->name.kind == KEPT_INDEX_FILE &&
-                             store_check_index_file(upload->scan->dir, &from->name) == ERR_CORRUPT;
+    file.damages |= is_checkpoint
+                        ? checkpoint_check_head(buf_slice(part), from->bytes, &checksum) != OK
+                        : from->name.kind == KEPT_INDEX_FILE &&
+                              store_check_index_file(upload->scan->dir, &from->name) == ERR_CORRUPT;
     HashSum *sum = hash_sum_new();
     hash_sum_begin(sum);
     while (status == OK && file.bytes < from->bytes &&
-           (status = read_part(upload, from, file.bytes, CHUNK_BYTES_MAX)) == OK) {
+           (status = read_part(upload, from, file.bytes, CHUNK_BYTES_MAX, &file)) == OK) {
         const Slice body = slice_from_at(buf_slice(part), file.bytes ? 0 : CHECKPOINT_HEAD_BYTES);
         hash_sum_add(sum, body.ptr, body.len);
         status = append_chunk(upload, &file, buf_slice(part));

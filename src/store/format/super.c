@@ -1,5 +1,6 @@
 #include "store/format/super.h"
 
+#include <errno.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -36,6 +37,7 @@ typedef enum SourceState {
     COPY_GOOD,
     COPY_BLANK,
     COPY_DAMAGED,
+    COPY_UNREADABLE,
     COPY_WITHOUT_MAGIC, /* damaged, or somebody else's */
     COPY_NEWER
 } SourceState;
@@ -105,9 +107,10 @@ static Status read_copy(const char *dir, const char *name, Super *out_super, Sou
         status = disk_read(file, &page, len, 0);
     disk_close(file);
     memcpy(out_magic, page.magic, sizeof MAGIC);
-    if (status == OK)
-        *out_state = judge(&page, size, out_super);
-    return status;
+    if (status != OK && status != ERR_IO)
+        return status;
+    *out_state = status == OK ? judge(&page, size, out_super) : COPY_UNREADABLE;
+    return OK;
 }
 
 static void note_log(void *has_log, const char *name, bool is_dir) {
@@ -136,6 +139,10 @@ Status super_read(const char *dir, Super *out_super, bool *out_is_one_damaged) {
         *out_super = copies[newest];
         *out_is_one_damaged = !is_good[!newest];
         return OK;
+    }
+    if (states[0] == COPY_UNREADABLE || states[1] == COPY_UNREADABLE) {
+        errno = EIO;
+        return ERR_IO; /* not lost: the disk may give it again */
     }
     if (states[0] == COPY_NEWER || states[1] == COPY_NEWER)
         return ERR_VERSION;

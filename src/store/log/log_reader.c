@@ -227,6 +227,11 @@ static Status read_from_disk(LogReader *reader, LogPosition place, size_t bytes,
         len = range.end - range.start;
         status = disk_read(file->file, at, len, offset);
     }
+    if (status == ERR_IO && !is_cached_only &&
+        reader_range_read_until_error(file->file, at, range.start, place + bytes, &range.end)) {
+        len = range.end - range.start;
+        status = OK;
+    }
     if (status != OK) {
         shared_unref(range.bytes);
         return is_cached_only ? ERR_AGAIN : status == ERR_RANGE ? ERR_CORRUPT : status;

@@ -1,8 +1,13 @@
 /* LogReader: reads a range on offload, and repairs the record if it can. */
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "store/format/path.h"
+#include "store/log/bad_sector.h"
 #include "store/log/log_reader_private.h"
 #include "store/log/log_repair.h"
+
+/* Bad sectors come in groups. A page at this distance is likely to be intact. */
+enum { OTHER_PAGE_DISTANCE = 256 * 1024 };
 
 void reader_job_free(FetchJob *job) {
     list_remove(&job->link);
@@ -48,6 +53,42 @@ static Status read_remaining_range(FetchJob *fetch, DiskFile *file) {
     return read_range(fetch, file);
 }
 
+static Status decrypt_range(const FetchJob *fetch) {
+    if (!fetch->is_encrypted)
+        return OK;
+    return log_cipher_decrypt(fetch->reader->log, &fetch->head, log_position_offset(fetch->start),
+                              fetch->range_at, fetch->end - fetch->start);
+}
+
+/* ERR_IO: the record itself is unreadable. */
+static Status read_until_error(FetchJob *fetch, DiskFile *file) {
+    const LogPosition needed = fetch->place + (fetch->bytes ? fetch->bytes : RECORD_HEADER_BYTES);
+    if (!reader_range_read_until_error(file, fetch->range_at, fetch->start, needed, &fetch->end))
+        return ERR_IO;
+    const Status status = decrypt_range(fetch);
+    if (status != OK || fetch->bytes)
+        return status;
+    const uint32_t len = bytes_get_u32(fetch->range_at + (fetch->place - fetch->start));
+    return len <= LOG_UNSIZED_MAX && fetch->place + len > fetch->end ? ERR_IO : OK;
+}
+
+/* Tells a bad sector from a disk that fails as a whole, which may recover. */
+static bool reads_elsewhere(const FetchJob *fetch) {
+    CLEANUP(path_free)
+    char *path = reader_segment_path(fetch->reader, log_position_segment(fetch->start));
+    const uint64_t own = log_position_offset(fetch->start);
+    const uint64_t last = (fetch->file_bytes & ~(uint64_t)(BLOCK_ALIGN - 1)) - BLOCK_ALIGN;
+    const uint64_t behind = own + OTHER_PAGE_DISTANCE < last ? own + OTHER_PAGE_DISTANCE : last;
+    DiskFile *file;
+    if (disk_open(path, DISK_READ | DISK_DIRECT, &file) != OK)
+        return false;
+    char *page = io_memory_new(BLOCK_ALIGN);
+    const bool reads = disk_read(file, page, BLOCK_ALIGN, own > behind - own ? 0 : behind) == OK;
+    io_memory_free(page, BLOCK_ALIGN);
+    disk_close(file);
+    return reads;
+}
+
 static void fetch_run(OffloadJob *job) {
     FetchJob *fetch = (FetchJob *)job;
     DiskFile *file = fetch->path ? NULL : *reader_file_slot(fetch->file, fetch->is_direct);
@@ -77,10 +118,11 @@ static void fetch_run(OffloadJob *job) {
     fetch->status = fetch->range ? read_remaining_range(fetch, file) : ERR_MEMORY;
     if (fetch->prefetch_bytes && fetch->status == OK)
         disk_prefetch(file, fetch->prefetch_bytes, log_position_offset(fetch->start));
-    if (fetch->status == OK && fetch->is_encrypted)
-        fetch->status =
-            log_cipher_decrypt(fetch->reader->log, &fetch->head, log_position_offset(fetch->start),
-                               fetch->range_at, fetch->end - fetch->start);
+    if (fetch->status == OK)
+        fetch->status = decrypt_range(fetch);
+    else if (fetch->status == ERR_IO)
+        fetch->status = read_until_error(fetch, file);
+    fetch->is_in_bad_sector = fetch->status == ERR_IO && reads_elsewhere(fetch);
     if (fetch->status == OK)
         check_or_repair(fetch, file);
 }
@@ -117,6 +159,7 @@ static void fetch_done(Worker *here, OffloadJob *job) {
     }
     if (status == ERR_CORRUPT)
         reader->rotten[reader->rotten_at++ % READER_ROTTEN] = fetch->place;
+    reader->in_bad_sector = fetch->is_in_bad_sector ? fetch->place : 0;
     void (*done)(void *, Status) = fetch->done;
     void *cookie = fetch->cookie;
     reader_job_free(fetch);
@@ -164,4 +207,8 @@ void log_reader_fetch(LogReader *reader, LogPosition place, size_t bytes,
         fetch_run(&fetch->job);
         fetch_done(reader->home, &fetch->job);
     }
+}
+
+LogPosition log_reader_bad_sector(const LogReader *reader) {
+    return reader->in_bad_sector & ~(LogPosition)(BLOCK_ALIGN - 1);
 }

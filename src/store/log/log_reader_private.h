@@ -70,6 +70,7 @@ typedef struct FetchJob {
     char *range_at;
     bool is_checked;         /* the record's checksum is good */
     LogPosition hopeless_to; /* as log_repair has it */
+    bool is_in_bad_sector;   /* the disk refuses the record, and reads elsewhere in its file */
     Status status;
     void (*done)(void *cookie, Status status);
     void *cookie;
@@ -105,6 +106,7 @@ struct LogReader {
     LogPosition hopeless_from, hopeless_to;
     LogPosition rotten[READER_ROTTEN];
     unsigned rotten_at;
+    LogPosition in_bad_sector; /* the record of the fetch that ended last, if so; else 0 */
 };
 
 #define ASSERT_READER_HOME(reader)                                                                 \
@@ -125,6 +127,8 @@ void reader_range_bounds(const LogReader *reader, LogPosition place, size_t byte
                          LogPosition *out_end);
 bool reader_range_shorten(const LogReader *reader, LogPosition place, size_t bytes,
                           LogPosition *end);
+bool reader_range_read_until_error(DiskFile *file, char *to, LogPosition start, LogPosition needed,
+                                   LogPosition *end);
 Shared *reader_range_memory(LogReader *reader, size_t len, char **out_at);
 Range *reader_range_find_unsized(LogReader *reader, LogPosition place);
 void reader_note_single(LogReader *reader, Single single);

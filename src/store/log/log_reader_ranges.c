@@ -161,6 +161,22 @@ bool reader_range_shorten(const LogReader *reader, LogPosition place, size_t byt
     return true;
 }
 
+/* After a read error: the bad sector may lie in what was only read ahead. True: all before `needed`
+ * is read, and *end is set to the first page that is not. */
+bool reader_range_read_until_error(DiskFile *file, char *to, LogPosition start, LogPosition needed,
+                                   LogPosition *end) {
+    LogPosition at = start;
+    if (needed + BLOCK_ALIGN > *end)
+        return false;
+    while (at + BLOCK_ALIGN <= *end &&
+           disk_read(file, to + (at - start), BLOCK_ALIGN, log_position_offset(at)) == OK)
+        at += BLOCK_ALIGN;
+    if (at < needed)
+        return false;
+    *end = at;
+    return true;
+}
+
 /* Memory for a range; *out_at is aligned. NULL when there is none. */
 Shared *reader_range_memory(LogReader *reader, size_t len, char **out_at) {
     Shared *piece = len == IO_POOL_PIECE_BYTES ? io_pool_take(reader->pool, out_at) : NULL;

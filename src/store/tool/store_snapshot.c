@@ -1,5 +1,8 @@
 #include "store/tool/store_snapshot.h"
 
+#include <errno.h>
+#include <string.h>
+
 #include "io/clock.h"
 #include "store/format/path.h"
 #include "store/tool/needed_positions.h"
@@ -87,13 +90,20 @@ static Status try_once(StoreScan *scan, const KeptFiles *positions, StoreSnapsho
     return status;
 }
 
+/* The other copy of SUPER has the key too, and a start writes SERVER anew. */
+static bool is_dispensable(const char *name) {
+    return slice_starts_with(slice_of_text(name), LIT("SUPER.")) || strcmp(name, "KEY") == 0 ||
+           strcmp(name, "SERVER") == 0;
+}
+
 static Status read_text(const char *dir, const char *name, StoreSnapshot *snapshot) {
     CLEANUP(path_free) char *path = path_join(dir, name);
     SnapshotText text = {name};
     Status status = disk_read_file(path, TEXT_BYTES_MAX, &text.text, &text.len);
     if (status == OK)
         vec_push(&snapshot->texts, text);
-    return status == ERR_NOT_FOUND ? OK : status;
+    const bool is_unreadable = status == ERR_IO && errno == EIO;
+    return status == ERR_NOT_FOUND || (is_unreadable && is_dispensable(name)) ? OK : status;
 }
 
 Status store_snapshot_open(StoreScan *scan, const char *const *small_files,
