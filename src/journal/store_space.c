@@ -81,6 +81,10 @@ IndexRoom journal_index_room(const Journal *journal) {
                        .claimed = &space->claimed};
 }
 
+Status journal_shown_health(const Journal *journal) {
+    return log_has_failed_for_space(journal->store->log) ? ERR_FULL : journal_health(journal);
+}
+
 bool store_space_is_unwatched(const StoreSpace *space) {
     return log_is_tight(space->store->log) && !atomic_count_get(&space->is_watched);
 }
@@ -191,8 +195,7 @@ static void set_full(StoreSpace *space, bool is_full) {
         return;
     if (is_full)
         LOG_WARNING("no space for more log: publishes are refused",
-                    "dir=%s next=\"no data is lost; delete data, or enlarge the volume\"",
-                    space->store->dir);
+                    "dir=%s next=\"no data is lost; " STORE_SPACE_REMEDY "\"", space->store->dir);
     else
         LOG_INFO("space is back: publishes are accepted", "dir=%s", space->store->dir);
 }

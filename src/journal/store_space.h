@@ -14,6 +14,13 @@ enum { SPACE_POLL_MS = 5 };
 /* What a merge of index files may take of the checkpoint that is being made. Any worker. */
 IndexRoom journal_index_room(const Journal *journal);
 
+/* journal_health for clients and operators: a log that has failed for lack of space is full. */
+Status journal_shown_health(const Journal *journal);
+/* What frees a full store. The marker of a deleted key can be as large as the value was. */
+#define STORE_SPACE_REMEDY                                                                         \
+    "enlarge the volume, or remove old messages with `nats stream purge STREAM --keep N`. Purge "  \
+    "a bucket as its stream KV_<name>, since deleting small keys frees nothing"
+
 /* --- for journal/ --- */
 
 typedef struct StoreSpace StoreSpace;

@@ -14,6 +14,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
+#include "journal/store_space.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
@@ -49,6 +50,7 @@ typedef struct Healthz {
     bool is_over_limit[2]; /* by Storage; only in a cluster */
     int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
+    bool refuses_deletes;
 } Healthz;
 
 /* All replicas of a stream keep a consumer. One with fewer num_replicas counts as present only on
@@ -73,11 +75,12 @@ static void visit(Gather *gather, Worker *here) {
     JetStream *js = here->jetstream;
     if (js == NULL)
         return;
-    Status status = journal_health(js->journal);
+    Status status = journal_shown_health(js->journal);
     if (status != OK && all->journal != ERR_IO) {
         all->journal = status;
         all->dir = log_dir(journal_log(js->journal));
         all->failure = log_failure_text(journal_log(js->journal));
+        all->refuses_deletes = log_is_failed(journal_log(js->journal));
     }
     if (status == ERR_FULL || all->probe == PROBE_READINESS)
         health_write_offline(js, &all->offline);
@@ -306,6 +309,11 @@ static void write_out_of_space(Healthz *all, Buf *text) {
     buf_append_lit(text, "JetStream store is out of space");
     if (all->offline.len)
         buf_printf(text, ", and frees none because %s", buf_text(&all->offline));
+    else if (all->refuses_deletes)
+        buf_append_lit(text, ", even for deletes: remove snapshots or other files from the volume, "
+                             "or enlarge it");
+    else
+        buf_append_lit(text, ": " STORE_SPACE_REMEDY);
 }
 
 static void finish(Gather *gather) {

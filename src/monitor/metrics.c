@@ -9,6 +9,7 @@
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
+#include "journal/store_space.h"
 #include "monitor/gather.h"
 #include "monitor/metrics_assets.h"
 #include "monitor/metrics_cluster.h"
@@ -54,7 +55,7 @@ static void begin_worker(Metrics *all, Worker *here) {
     monitor_add_usage(here, &all->usage);
     replication_stats_add(&all->replication, js);
     health_visit(&all->health, js);
-    Status status = journal_health(js->journal);
+    Status status = journal_shown_health(js->journal);
     if (all->journal != ERR_IO && status != OK)
         all->journal = status;
     if (here->index == 0)

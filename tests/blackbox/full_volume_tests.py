@@ -102,6 +102,7 @@ def a_volume_that_tiny_messages_have_filled_is_freed_by_deletes(context):
         while not (error := put_tiny(wire, range(count, count + 2000))):
             count += 2000
         assert error["err_code"] == OUT_OF_SPACE
+        assert "`nats stream purge STREAM --keep N`" in server.log_text()
         assert not put_tiny(wire, range(100), {"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
         assert wire.api("STREAM.PURGE.KV_b", {"keep": count // 2})["success"]
         for at in range(0, count // 4, 2000):

@@ -3,7 +3,7 @@
 jump. Real clients work meanwhile; afterwards nothing acknowledged is lost, nothing removed comes back, no batch is half there.
 
   faults.py --binary PATH --layer PATH [--rounds N] [--seed N] [--jobs N] [WORD ...]     --rounds: power cuts; WORD: only tests whose names have it"""
-import argparse, asyncio, glob, json, os, random, shutil, subprocess, sys, time
+import argparse, asyncio, errno, glob, json, os, random, shutil, subprocess, sys, time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
@@ -11,6 +11,8 @@ import nats
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "crash")]
+import bad_sectors  # noqa: E402
+import copy_on_write  # noqa: E402
 import files  # noqa: E402
 import restored  # noqa: E402
 import runner  # noqa: E402
@@ -89,7 +91,7 @@ def fail_and_heal(context, rule, seed, jetstream=""):
             await hit(server)
             await load.refuses_new()
             state = health(server)
-            must("log" in state and "failed" in state, "health while the disk fails:", state)
+            must(("out of space" if rule["error"] == errno.ENOSPC else "failed (") in state, "health while the disk fails:", state)
             server.heal()
             await load.acknowledged()
             must(health(server) == "ok", "health after the failure:", health(server))
@@ -379,6 +381,10 @@ def after_a_full_disk_service_resumes(context):
 @test
 def what_is_removed_from_a_full_disk_is_room_again(context):
     small_disk.space_comes_back(context.binary)
+
+
+for one in (*copy_on_write.TESTS, *bad_sectors.TESTS):
+    test(one)
 
 
 # ---- descriptors, reads, clocks, locks ----

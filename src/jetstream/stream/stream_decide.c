@@ -8,6 +8,7 @@
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_space.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
 #include "store/format/delete_flag.h"
@@ -403,7 +404,7 @@ bool stream_is_subject_full(Stream *stream, Slice subject) {
 
 /* What depends on more than this stream's entries can only be refused at the door. */
 static ApiError check_server(Stream *stream, const Record *entry) {
-    Status health = stream_is_file(stream) ? journal_health(stream->js->journal) : OK;
+    Status health = stream_is_file(stream) ? journal_shown_health(stream->js->journal) : OK;
     const bool is_delete = entry && record_is_delete(entry);
     if (health == ERR_FULL && !is_delete)
         return api_error(JSStorageResourcesExceededErr);

@@ -10,6 +10,7 @@
 #include "store/format/restore_mark.h"
 #include "store/log/log_hold.h"
 #include "store/log/log_private.h"
+#include "store/log/log_space.h"
 
 typedef struct WakeMail {
     Mail mail;
@@ -200,10 +201,20 @@ bool log_is_failed(const Log *log) {
     return atomic_count_get(&log->is_failed) != 0;
 }
 
+bool log_has_failed_for_space(const Log *log) {
+    return atomic_count_get(&log->is_failed) == LOG_FAILURE_SPACE;
+}
+
 const char *log_failure_text(const Log *log) {
-    static const char *const texts[] = {"nothing",      "write",
-                                        "sync",         "commit",
-                                        "next segment", "what was acknowledged is not on the disk"};
+    static const char *const texts[] = {
+        [LOG_FAILURE_NONE] = "nothing",
+        [LOG_FAILURE_SPACE] = "no space",
+        [LOG_FAILURE_WRITE] = "write",
+        [LOG_FAILURE_SYNC] = "sync",
+        [LOG_FAILURE_COMMIT] = "commit",
+        [LOG_FAILURE_SEGMENT] = "next segment",
+        [LOG_FAILURE_TAIL] = "what was acknowledged is not on the disk",
+    };
     return texts[atomic_count_get(&log->is_failed)];
 }
 
@@ -451,6 +462,7 @@ static Status open_files(Log *log) {
         status = list_files(log);
     if (status != OK)
         return status;
+    log_prepare_overwrites(log);
     log->is_new = log->is_super_lost && log->segments.len == 0;
     atomic_count_set(&log->floor, log->super.floor);
     log_has_reached(log, log->super.floor);

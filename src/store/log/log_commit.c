@@ -105,10 +105,16 @@ void log_fail(Log *log, LogFailure why) {
         return;
     log->resume_wait_ns = (uint64_t)LOG_RESUME_MS_FIRST * NS_PER_MS;
     log->resume_at_ns = clock_mono_ns() + log->resume_wait_ns;
-    LOG_ERR("log failed: all writes are refused until the disk works again",
-            "dir=%s at=%s "
-            "next=\"check the disk and the kernel log; no restart is needed\"",
-            log->dir, log_failure_text(log));
+    if (why == LOG_FAILURE_SPACE)
+        LOG_ERR("the volume has no space for overwrites: all writes are refused, deletes too",
+                "dir=%s next=\"no data is lost; remove snapshots or other files from the volume, "
+                "or enlarge it; no restart is needed\"",
+                log->dir);
+    else
+        LOG_ERR("log failed: all writes are refused until the disk works again",
+                "dir=%s at=%s "
+                "next=\"check the disk and the kernel log; no restart is needed\"",
+                log->dir, log_failure_text(log));
 }
 
 /* --- handing back --- */
@@ -238,13 +244,9 @@ static void fill_block(Log *log, Commit *commit, BlockHead *out_head) {
     block_seal(out_head, log->block);
 }
 
-static bool write_block(Log *log, const BlockHead *head) {
+static Status write_block(Log *log, const BlockHead *head) {
     struct iovec part = {log->block, block_bytes(head->body_len)};
-    if (disk_write(log->file, &part, 1, log->offset) != OK) {
-        log_fail(log, LOG_FAILURE_WRITE);
-        return false;
-    }
-    return true;
+    return disk_write(log->file, &part, 1, log->offset);
 }
 
 static void note_sync_due(Log *log) {
@@ -253,23 +255,26 @@ static void note_sync_due(Log *log) {
 }
 
 /* All that lies before it in the segment was made durable likewise, or by the start. */
-static bool write_durably(Log *log, const Commit *commit) {
+static Status write_durably(Log *log, const Commit *commit) {
     struct iovec part = {log->block, block_bytes(commit->body_len) + commit->zeros};
-    if (log_write_durably(log, &part) != OK) {
-        log_fail(log, LOG_FAILURE_COMMIT);
-        return false;
-    }
-    log->durable = log->number_next;
-    return true;
+    return log_write_durably(log, &part);
 }
 
+/* A try after a failure writes all pages again, so it trusts nothing that the failure touched. */
 static bool keep_block(Log *log, const Commit *commit, const BlockHead *head) {
-    if (!log->options.sync_interval_ns)
-        return write_durably(log, commit);
-    bool is_written = write_block(log, head);
-    if (is_written)
+    const bool is_synced_later = log->options.sync_interval_ns != 0;
+    Status status;
+    do
+        status = is_synced_later ? write_block(log, head) : write_durably(log, commit);
+    while (status == ERR_FULL && log_give_up_spare(log));
+    if (status != OK)
+        log_fail(log,
+                 log_failure_of(status, is_synced_later ? LOG_FAILURE_WRITE : LOG_FAILURE_COMMIT));
+    else if (is_synced_later)
         note_sync_due(log);
-    return is_written;
+    else
+        log->durable = log->number_next;
+    return status == OK;
 }
 
 static void advance(Log *log, const BlockHead *head) {
@@ -366,8 +371,11 @@ static bool write_one(Log *log, WriteBatch *batch) {
     batch->mail.next = NULL;
     fill_block(log, &commit, &head);
     uint64_t before_ns = clock_mono_ns();
-    if (!write_block(log, &head))
+    const Status status = write_block(log, &head);
+    if (status != OK) {
+        log_fail(log, log_failure_of(status, LOG_FAILURE_WRITE));
         return false;
+    }
     uint64_t now_ns = clock_mono_ns();
     if (now_ns - before_ns > (uint64_t)LOG_SLOW_WRITE_MS * NS_PER_MS)
         log->write_here_from_ns = now_ns + (uint64_t)LOG_SLOW_WRITE_PAUSE_MS * NS_PER_MS;

@@ -83,7 +83,7 @@ static void job_done(Worker *here, Mail *mail) {
         if (!job->is_last_use)
             log->is_sync_running = false;
         if (job->status != OK)
-            log_fail(log, LOG_FAILURE_SYNC);
+            log_fail(log, log_failure_of(job->status, LOG_FAILURE_SYNC));
         else if (job->number > log->durable && !log_is_failed(log))
             log->durable = job->number;
     }

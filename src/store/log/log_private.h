@@ -79,6 +79,7 @@ typedef struct LogWipe {
 /* Why nothing is written: the value of Log.is_failed. */
 typedef enum LogFailure {
     LOG_FAILURE_NONE,
+    LOG_FAILURE_SPACE, /* an overwrite needed space, and there was none */
     LOG_FAILURE_WRITE,
     LOG_FAILURE_SYNC,
     LOG_FAILURE_COMMIT, /* a write with its sync */
@@ -97,11 +98,12 @@ struct Log {
     DiskFile *lock;
     Super super;
     bool is_new, is_super_lost, is_super_half;
-    LogPosition floor_saved; /* in both copies of SUPER */
-    LogPosition reached;     /* by an earlier life: no position before it is used again */
-    bool is_recovered;       /* before, nobody has said yet what is live: nothing may be recycled */
-    AtomicCount keepers;     /* log_keep_all */
-    bool is_threaded;        /* between log_start and log_stop */
+    bool may_have_copying_files; /* log_in_place.c: new files do not copy on write, old ones may */
+    LogPosition floor_saved;     /* in both copies of SUPER */
+    LogPosition reached;         /* by an earlier life: no position before it is used again */
+    bool is_recovered;   /* before, nobody has said yet what is live: nothing may be recycled */
+    AtomicCount keepers; /* log_keep_all */
+    bool is_threaded;    /* between log_start and log_stop */
 
     VEC(Segment) segments; /* ascending; the last one is the head */
     VEC(Segment) spares;   /* named spare.<number> */
@@ -211,6 +213,13 @@ void log_remove_spares(Log *log, size_t max);
 bool log_rename_to_spare(Log *log, uint64_t segment);
 void log_add_spare(Log *log, DeadSegment dead);
 
+/* log_in_place.c: at a start, once the files are listed. */
+void log_prepare_overwrites(Log *log);
+/* False: its file copies on write and a new one would not, as after a restore or an upgrade. */
+bool log_may_reuse_spare(const Log *log, Segment spare);
+/* Frees the space of one at once, for a write that found none. False: there is no spare. */
+bool log_give_up_spare(Log *log);
+
 /* log_hold.c */
 bool log_hold_wants(const Log *log, uint64_t segment);
 void log_hold_add(Log *log, DeadSegment dead);
@@ -269,6 +278,11 @@ void log_consider_resume(Log *log);
 MUST_CHECK Status log_try_resume(Log *log);
 /* Back on the log thread. */
 void log_tried_resume(Log *log, Status status);
+
+/* Of a write or sync that has returned that status. */
+static inline LogFailure log_failure_of(Status status, LogFailure otherwise) {
+    return status == ERR_FULL ? LOG_FAILURE_SPACE : otherwise;
+}
 
 static inline Segment *log_head_segment(Log *log) {
     return &log->segments.at[log->segments.len - 1];

@@ -356,7 +356,9 @@ bool log_rename_to_spare(Log *log, uint64_t segment) {
 void log_add_spare(Log *log, DeadSegment dead) {
     const Segment spare = {log->spare_number_last, dead.bytes, dead.remains != REMAINS_NONE};
     (void)atomic_count_raise(&log->hold.last_recycled, dead.number);
-    if (dead.remains == REMAINS_DUE)
+    if (!log_may_reuse_spare(log, spare))
+        log_submit_remove(log, spare);
+    else if (dead.remains == REMAINS_DUE)
         vec_push(&log->wipe.queue, spare);
     else
         vec_push(&log->spares, spare);

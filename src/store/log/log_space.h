@@ -18,6 +18,9 @@ void log_set_limits(Log *log, const LogLimits *limits);
 uint64_t log_file_bytes(const Log *log);
 uint64_t log_capacity(const Log *log);
 
+/* log_is_failed, because a file system that copies on write had no space for an overwrite. */
+bool log_has_failed_for_space(const Log *log);
+
 /* The size that the log's files should stay near: the server's max_file_store. Nothing is refused
  * for it; segments get smaller, and checkpoints and cleaning come sooner. */
 void log_set_size_goal(Log *log, uint64_t bytes);

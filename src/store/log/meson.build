@@ -9,6 +9,7 @@ store_sources += files(
   'log_heal.c',
   'log_helper.c',
   'log_hold.c',
+  'log_in_place.c',
   'log_lend.c',
   'log_lookup.c',
   'log_prefetch.c',
