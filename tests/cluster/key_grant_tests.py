@@ -10,15 +10,15 @@ from regions import SuperCluster
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
-from stored_keys import key, log_in, until_level
+from stored_keys import credentials, key, log_in, until_level
 from wire import Msg
 
 # Each key has the rights of those before it.
 KEYS = {
     "stranger": "--kv flags2:rwo --bucket flags:rwo --stream ORDER:rwo --pub misc.> --sub misc.>",
-    "reader": "--kv flags:r --kv new:r --bucket photos:ra --stream ORDERS:r --stream JOBS:r --pub orders.a",
-    "writer": "--kv flags:rw --kv new:rw --bucket photos:rw --stream ORDERS:rw --stream JOBS:rw --pub orders.a --pub orders.b",
-    "owner": "--kv flags:rwo --kv new:rwo --bucket photos:rwo --stream ORDERS:rwo --stream JOBS:rwo --stream NEW:rwo --pub orders.*",
+    "reader": "--kv flags:r --kv new:r --bucket photos:ra --stream ORDERS:r --stream JOBS:r --pub orders.a --pub orders.a2 --pub drop",
+    "writer": "--kv flags:rw --kv new:rw --bucket photos:rw --stream ORDERS:rw --stream JOBS:rw --pub orders.a --pub orders.a2 --pub orders.b --pub drop",
+    "owner": "--kv flags:rwo --kv new:rwo --bucket photos:rwo --stream ORDERS:rwo --stream JOBS:rwo --stream NEW:rwo --pub orders.* --pub drop",
 }
 READER, WRITER, OWNER, NOBODY = 1, 2, 3, 4
 API, MARK = "$JS.API.", "marked"
@@ -32,7 +32,8 @@ def config(name, subject, **more):
 BUCKET = {"allow_rollup_hdrs": True, "allow_msg_ttl": True, "max_msgs_per_subject": 9}
 FLAGS, NEW = config("KV_flags", "$KV.flags.>", **BUCKET), config("KV_new", "$KV.new.>")
 STREAMS = [FLAGS, config("KV_vault", "$KV.vault.>", **BUCKET), config("OBJ_photos", "$O.photos.>", **BUCKET),
-           config("ORDERS", "orders.>", allow_msg_schedules=True, **BUCKET), config("JOBS", "jobs", retention="workqueue")]
+           config("ORDERS", "orders.>", allow_msg_schedules=True, allow_atomic=True, **BUCKET), config("JOBS", "jobs", retention="workqueue"),
+           config("DROP", "drop", allow_msg_schedules=True, **BUCKET)]
 
 
 @dataclass
@@ -48,6 +49,7 @@ class Row:
     def send(self, wire):
         reply = self.reply or wire.new_inbox()
         wire.pub(self.subject, self.body if isinstance(self.body, str) else json.dumps(self.body), reply, self.headers)
+        return reply
 
 
 def consumer(stream, name, **more):
@@ -61,6 +63,7 @@ def txn(*ops):
 def table(ack):
     get, put = f"{API}DIRECT.GET.KV_flags.$KV.flags.{MARK}", {"bucket": "flags", "key": "t", "text": "x"}
     orders, later = {"Nats-Expected-Stream": "ORDERS"}, {"Nats-Schedule": "@at 2100-01-01T00:00:00Z"}
+    claims = [{}, {"Nats-Expected-Stream": "HW-Only owner 2 ORDERS DROP"}]
     copies = ({"sources": [{"name": "KV_vault"}]}, {"mirror": {"name": "KV_vault"}, "subjects": []},
               {"republish": {"src": ">", "dest": "$KV.vault.>"}}, {"subject_transform": {"src": ">", "dest": "$KV.vault.>"}})
     return [
@@ -88,10 +91,12 @@ def table(ack):
         Row(READER, "--stream ORDERS:r", ack.replace("theirs", "own")),
         Row(READER, "--stream ORDERS:r", API + "CONSUMER.DELETE.ORDERS.own"),
         Row(NOBODY, NO_GRANT, *consumer("JOBS", "copy", sourcing=True)),
-        Row(NOBODY, NO_GRANT, ack, headers={"HW-Only-Owner": ""}),
+        *(Row(NOBODY, "--kv vault:r", API + "CONSUMER.MSG.NEXT.KV_vault.theirs", headers={"HW-Only-Owner": name}) for name in ("", "owner")),
+        *(Row(WRITER, "holdwater.key=reader", *consumer("ORDERS", "theirs", description=name or "none"), headers={"HW-Only-Owner": name, "hw-only-owner": name})
+          for name in ("", "writer")),
         Row(WRITER, "--stream JOBS:rw", *consumer("JOBS", "worker")),
         Row(WRITER, "--stream ORDERS:rw", ack),
-        Row(WRITER, "--stream ORDERS:rw", API + "CONSUMER.MSG.NEXT.ORDERS.theirs"),
+        Row(WRITER, "--stream ORDERS:rw, or only this consumer: give it the metadata holdwater.key=reader", API + "CONSUMER.MSG.NEXT.ORDERS.theirs"),
         Row(WRITER, "--stream ORDERS:rw", *consumer("ORDERS", "theirs", description="changed")),
         Row(WRITER, "--stream ORDERS:rw", API + "CONSUMER.RESET.ORDERS.theirs", {"seq": 1, "hw_force": True}),
         Row(WRITER, "--stream ORDERS:rw", API + "CONSUMER.PAUSE.ORDERS.theirs", {"pause_until": "2100-01-01T00:00:00Z"}),
@@ -112,22 +117,35 @@ def table(ack):
         Row(NOBODY, "--kv vault:r", *txn(put, {"stream": "KV_vault", "subject": "orders.a", "op": "check", "expected_seq": 0})),
         Row(WRITER, "--stream ORDERS:rw", "orders.a", headers=orders | later | {"Nats-Schedule-Target": "orders.b"}),
         Row(NOBODY, "--pub orders.c.d", "orders.a", headers=orders | later | {"Nats-Schedule-Target": "orders.c.d"}),
-        Row(NOBODY, NO_GRANT, "orders.a", headers={"Nats-Stream-Source": "KV_vault 99"}),
+        # The stream that takes a message checks what its headers need, whatever the key claims.
+        *(Row(WRITER, "--stream ORDERS:rw", "orders.a", headers=claim | later | {"Nats-Schedule-Target": "orders.a2"}) for claim in claims),
+        Row(WRITER, "--stream ORDERS:rw", "orders.a", headers={"Nats-Scheduler": "orders.none", "Nats-Schedule-Next": "purge"}),
+        Row(WRITER, "--stream ORDERS:rw", "orders.a", headers={"Nats-Marker-Reason": "MaxAge"}),
+        Row(WRITER, "--stream ORDERS:rw", "orders.a", headers={"Nats-Batch-Id": "b", "Nats-Batch-Sequence": 1, "Nats-Batch-Commit": 1, "Nats-Rollup": "sub"}),
+        Row(NOBODY, "--stream DROP:r", "drop", headers={"Nats-Expected-Last-Subject-Sequence": 0, "HW-Want-Current": "value"}),
+        *(Row(NOBODY, "--stream DROP:rw", "drop", headers=claim | {"Nats-Rollup": "sub"}) for claim in claims),
+        Row(NOBODY, "--stream DROP:rw", "drop", headers="NATS/1.0\r\nNats-Expected-Stream:\r\nNats-Expected-Stream: ORDERS\r\nNats-Rollup: sub\r\n\r\n"),
+        Row(NOBODY, "--stream DROP:rw", "drop", headers=later | {"Nats-Schedule-Target": "orders.a", "Nats-Schedule-Source": "drop"}),
+        Row(READER, "--pub orders.a", "orders.a", headers={"Nats-Stream-Source": "KV_vault 99", "hw-revision": 2}),
+        Row(NOBODY, NO_GRANT, *txn(put | {"headers": {"HW-Lease-Ended": "expired"}})),
+        # Inboxes of others, and its own as a way to them.
+        *(Row(NOBODY, NO_KEY, subject) for subject in ("_INBOX.other", "_INBOX.~other~x", "_INBOX.>", "_R_.x")),
         Row(NOBODY, "--sub jobs", "$KV.flags.lease", headers={"HW-Lease": "1h", "HW-Lease-Bind": "jobs"}),
         # Removals.
         *(Row(NOBODY, NO_GRANT, subject, headers=headers) for subject in ("$KV.flags.>", "$JS.hub.API.$KV.flags.*", "$O.photos.M.*")
           for headers in ({"Nats-Rollup": "sub"}, None)),
         Row(NOBODY, NO_GRANT, "orders.*", headers=orders | later | {"Nats-Schedule-Target": "orders.b"}),
         Row(NOBODY, NO_GRANT, "orders.a", reply="orders.*"),
-        Row(NOBODY, NO_GRANT, "orders.a", headers={"Nats-Rollup": "all"}),
         Row(NOBODY, NO_GRANT, "$KV.flags.k", headers="NATS/1.0\r\nNats-Rollup: all"),
         Row(WRITER, "--stream ORDERS:rw", "orders.a", headers=orders | {"Nats-Rollup": "sub"}),
+        Row(WRITER, "--stream ORDERS:rw", "orders.a", headers={"Nats-Rollup": "sub"}),
         Row(WRITER, "--stream ORDERS:rw", API + "STREAM.MSG.DELETE.ORDERS", {"seq": 2, "no_erase": True}),
         Row(WRITER, "--kv flags:rw", API + "STREAM.PURGE.KV_flags", {"filter": "$KV.flags.t"}),
         Row(WRITER, "--bucket photos:rw", API + "STREAM.PURGE.OBJ_photos", {"filter": "$O.photos.C.x"}),
         Row(OWNER, "--kv flags:rwo", "$KV.flags.k", headers={"Nats-Rollup": "all"}),
         Row(OWNER, "--kv flags:rwo", *txn(put | {"headers": {"Nats-Rollup": "all"}})),
         Row(OWNER, "--kv flags:rwo", API + "STREAM.PURGE.KV_flags", {"filter": "$KV.flags.*"}),
+        Row(OWNER, "--stream ORDERS:rwo", "orders.a", headers={"Nats-Rollup": "all"}),
         Row(OWNER, "--stream ORDERS:rwo", API + "STREAM.PURGE.ORDERS"),
         # Configs.
         *(Row(NOBODY, NO_GRANT, API + "STREAM.CREATE.KV_new", NEW | more) for more in copies),
@@ -158,7 +176,7 @@ def filled_cluster(context):
         until_level(cluster["n1"], 11)
         for stream in STREAMS:
             ask(admin, "STREAM.CREATE." + stream["name"], stream)
-        for subject in (f"$KV.flags.{MARK}", f"$KV.vault.{MARK}", "$O.photos.C.n", "orders.c.d", "jobs"):
+        for subject in (f"$KV.flags.{MARK}", f"$KV.vault.{MARK}", "$O.photos.C.n", "orders.c.d", "jobs", "drop"):
             store(admin, subject, MARK)
         store(admin, "orders.c.d", "second")
         store(admin, "$O.photos.M.Y2F0", json.dumps({"name": "cat", "bucket": "photos", "nuid": "n", "size": len(MARK), "chunks": 1}))
@@ -184,6 +202,10 @@ def has_mark(op):
     return is_message(op) and b"19120" not in op.data and (MARK.encode() in op.data or base64.b64encode(MARK.encode()) in op.data)
 
 
+def is_error(answer):
+    return b'"err_code":19120' in answer.data if answer.data else answer.headers.startswith(("NATS/1.0 403 ", "NATS/1.0 503\r"))
+
+
 def refusals(cluster, name):
     return [[line for line in member.log_text().splitlines() if "Violation" in line and f"key {name}" in line] for member in cluster]
 
@@ -194,9 +216,12 @@ def assert_refused(cluster, name, wires, row, lack):
     def logged():
         return [line for old, new in zip(before, refusals(cluster, name), strict=True) for line in new[len(old):]]
 
-    for wire in wires:
-        row.send(wire)
-    seen = [op for wire in wires for op in wire.flush()]
+    replies = [row.send(wire) for wire in wires]
+    seen = []
+    if not row.reply:
+        seen = [wire.take(lambda op, reply=reply: is_message(op) and op.subject == reply) for wire, reply in zip(wires, replies, strict=True)]
+        assert all(is_error(answer) and lack.encode() in answer.data.replace(b"\\u003e", b">") + (answer.headers or "").encode() for answer in seen), (name, row, seen)
+    seen += [op for wire in wires for op in wire.flush()]
     until(lambda: len(logged()) == len(wires), lambda: (name, row, logged(), seen))
     assert all(lack in line for line in logged()), (name, row, logged())
     assert not any(map(has_mark, seen + [op for wire in wires for op in wire.flush()])), (name, row)
@@ -336,6 +361,122 @@ def the_log_says_how_a_key_takes_over_a_push_consumer(context):
         create_consumer(admin, consumer("ORDERS", "push", deliver_subject="_INBOX.old"))
         with log_in(n2, key(n2, "create shop --stream ORDERS:rw")) as wire:
             wire.sub(ask(wire, "CONSUMER.INFO.ORDERS.push")["config"]["deliver_subject"])
-            n2.until_logged('"_INBOX.old", an inbox of another login')
+            n2.until_logged('consumer "push" of stream "ORDERS" delivers to "_INBOX.old", an inbox of another login')
             wire.sub(create_consumer(wire, consumer("ORDERS", "push", deliver_subject="_INBOX.push"))["config"]["deliver_subject"])
             assert wire.take(has_mark) and n2.log_text().count("an inbox of another login") == 1
+
+
+def until_heard(sender, subject, receiver, **more):
+    """The first message that arrives: interest takes a moment to reach other servers."""
+
+    def attempt():
+        sender.pub(subject, "hello", **more)
+        return receiver.take(lambda op: is_message(op) and op.data == b"hello", 1)
+
+    return until(attempt, f"a message on {subject}")
+
+
+@test(only_ours=True)
+def a_key_delays_a_job_and_passes_on_what_it_has_read(context):
+    with filled_cluster(context) as (cluster, admin):
+        n1, n2, n3 = cluster
+        ask(admin, "STREAM.CREATE.MAIL", config("MAIL", "mail.>", retention="workqueue", allow_msg_schedules=True, metadata={"holdwater.audit": "true"}))
+        ask(admin, "STREAM.CREATE.ALL", {"name": "ALL", "sources": [{"name": "DROP"}]})
+        created = key(n1, "create worker --stream MAIL:rw --stream ALL:r --pub mail.> --pub news --sub news")
+
+        def stored_headers(stream, subject):
+            found = ask(admin, f"STREAM.MSG.GET.{stream}", {"last_by_subj": subject})["message"]
+            return base64.b64decode(found["hdrs"]).decode()
+
+        for member in cluster:
+            with log_in(member, created) as wire:
+                for when, name in (("2100", "never"), ("2000", member.name)):
+                    store(wire, f"mail.later.{name}", when + member.name, {"Nats-Schedule": f"@at {when}-01-01T00:00:00Z", "Nats-Schedule-Target": f"mail.run.{name}"})
+                assert "HW-Author: worker" in stored_headers("MAIL", f"mail.run.{member.name}")
+                assert "Nats-Expected" not in stored_headers("MAIL", "mail.later.never")
+        with log_in(n2, created) as wire, log_in(n3, created) as listener:
+            kept = {"hw-revision": "2", "HW-Revision": "3", "nats-rollup": "all", "Nats-Custom": "x", "Nats-Num-Pending": "1", "Nats-Trace-Dest": "trace disabled"}
+            removed = dict(line.split(": ", 1) for line in stored_headers("ALL", "drop").splitlines() if line.startswith("Nats-Stream-Source"))
+            removed |= {"Nats-Request-Info": "{}", "nats-request-info": "{}", "HW-Lease-Ended": "expired", "Nats-Counter-Sources": "{}"}
+            assert len(removed) == 5
+            store(wire, "mail.failed", "job", kept | removed)
+            listener.sub("news")
+            for got in (stored_headers("MAIL", "mail.failed"), until_heard(wire, "news", listener, headers=kept | removed).headers):
+                assert all(f"{name}: {value}" in got for name, value in kept.items()) and not any(name in got for name in removed), got
+            # No stream takes this subject, so the header acts on nothing. A subscriber may pass it on in turn.
+            listener.pending.clear()
+            wire.pub("news", "fired", headers={"Nats-Scheduler": "mail.later.never", "Nats-Schedule-Next": "purge"})
+            heard = listener.take(lambda op: is_message(op) and op.data == b"fired")
+            assert "seq" in json.loads(listener.request("mail.failed", "", heard.headers).data)
+
+
+@test(only_ours=True)
+def a_refusal_has_the_form_that_its_caller_takes_for_an_error(context):
+    with filled_cluster(context) as (cluster, admin):
+        ask(admin, "STREAM.CREATE.MADE", config("MADE", "shop.*.made"))
+        ask(admin, "STREAM.CREATE.SILENT", config("SILENT", "silent", no_ack=True))
+        created = key(cluster["n1"], "create shop --stream ORDERS:rw --pub help --sub mine")
+        for member in cluster:
+            with log_in(member, created) as wire:
+                for subject in ("orders.new", "shop.a.made"):
+                    assert json.loads(wire.request(subject).data)["error"]["description"] == f"key shop lacks --pub {subject}"
+                for subject in ("shop.ask", "silent", "other"):
+                    answer = wire.request(subject)
+                    assert (answer.headers, answer.data) == (f"NATS/1.0 503\r\nHW-Error: key shop lacks --pub {subject}\r\n\r\n", b"")
+                assert wire.request(API + "CONSUMER.MSG.NEXT.JOBS.worker").headers.startswith("NATS/1.0 403 Forbidden: key shop lacks --stream JOBS:r\r")
+                wire.sub("mine")
+                wire.pub("help", "", "mine")
+                assert is_error(wire.take(lambda op: is_message(op) and op.subject == "mine"))
+        with cluster["n1"].wire(**credentials(created), headers=False, no_responders=False) as old:
+            old.pub("other", "", old.new_inbox())
+            assert b"19120" in old.request("orders.new").data and not any(map(is_message, old.pending))
+
+
+@test(only_ours=True)
+def a_service_answers_in_parts_and_a_key_reaches_its_own_inbox(context):
+    with filled_cluster(context) as (cluster, admin):
+        n1, n2, n3 = cluster
+        of_service, of_shop = key(n1, "create service --sub help --pub help --sub drop --pub drop"), key(n1, "create shop --pub help")
+        with log_in(n2, of_service) as service, log_in(n3, of_shop) as shop, log_in(n1, of_shop) as second:
+            service.sub("help")
+            for caller in (shop, admin):
+                inbox = caller.new_inbox()
+                reply = until_heard(caller, "help", service, reply=inbox).reply
+                for part in range(100):
+                    service.pub(reply, str(part))
+                assert [int(caller.take(lambda op, inbox=inbox: is_message(op) and op.subject == inbox).data) for _ in range(100)] == list(range(100))
+                service.flush()
+                service.pending.clear()
+
+            for wire in (shop, service, admin):
+                wire.sub("_INBOX.check")
+                assert wire.flush() == []
+            shop.pub("_INBOX.check", "own")
+            assert shop.take(is_message).subject == "_INBOX.check"
+            assert until_heard(second, "_INBOX.check", shop).subject == "_INBOX.check"
+            assert not any(map(is_message, service.flush() + admin.flush()))
+
+            # A request to itself does not keep a subject for a key.
+            until_heard(service, "help", service, reply="drop")
+            key(n1, "update service --sub help")
+            assert b"key service lacks --pub drop" in service.request("drop").data
+
+
+@test(only_ours=True)
+def a_new_sub_closes_the_connections_that_lack_a_subscription(context):
+    with filled_cluster(context) as (cluster, admin):
+        n1, n2, n3 = cluster
+        created = key(n1, "create shop --sub events.> --sub news")
+        with log_in(n1, created) as lost, log_in(n2, created) as refused, log_in(n3, created) as whole:
+            lost.sub("events.>")
+            whole.sub("news")
+            assert lost.flush() == whole.flush() == []
+            key(n1, "update shop --sub news")
+            assert "Permissions Violation" in lost.take()
+            refused.sub("events.a")
+            assert "Permissions Violation" in refused.take()
+            key(n1, "update shop --sub news --pub news")
+            assert lost.flush() == refused.flush() == []
+            key(n1, "update shop --sub news --sub events.>")
+            assert not any("-ERR" in op for wire in (lost, refused) for op in wire.until_closed())
+            until_heard(admin, "news", whole)

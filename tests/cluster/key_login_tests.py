@@ -180,6 +180,11 @@ def a_key_logs_in_by_websocket_and_mqtt(context):
             sensor.publish("heat/a", b"20", qos=1, retain=True)
             assert sensor.receive().payload == b"20" and ask(browser, "STREAM.INFO.KV_flags")["state"]["messages"] == 0
             n1.until_logged("key sensor lacks --pub cold")
+            key(n1, "update sensor --kv flags:rwo --sub heat.>")
+            sensor.until_closed()
+            sensor = device(n1, "again", **login)
+            assert sensor.subscribe(("heat/#", 0)) == [128]
+            n1.until_logged('Subject "heat.>": key sensor lacks --sub heat\n')
             key(n1, "revoke sensor")
             sensor.until_closed()
             assert browser.until_closed()[-1] == REVOKED

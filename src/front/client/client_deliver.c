@@ -123,13 +123,18 @@ static void trace(const Client *client, Slice line, Slice headers, Slice payload
     client_trace_payload(client, "->>", headers, payload);
 }
 
-/* Only its grants let a stored key ack, or write to a bucket. */
-static bool may_answer(const Sub *sub, Slice reply) {
-    return reply.len && (sub->cookie == SUB_OF_USER || reply.ptr[0] != '$');
+/* Only its grants let a stored key ack, or write to a bucket. Nor does it get a permit for what
+ * they allow: by a request to itself it could keep a subject that an update takes away. */
+static bool may_answer(const Client *client, const Sub *sub, Slice reply) {
+    if (reply.len == 0 || sub->cookie == SUB_OF_USER)
+        return reply.len > 0;
+    return reply.ptr[0] != '$' &&
+           (slice_starts_with(reply, KEY_INBOX_PREFIX) ||
+            !permissions_may_publish(client->user->key->rights->subjects, reply));
 }
 
 static void after_delivery(Client *client, Sub *sub, const Message *message) {
-    if (client->responses && may_answer(sub, message->reply))
+    if (client->responses && may_answer(client, sub, message->reply))
         responses_permit(client->responses, message->reply, client->clients->home->now_ns);
     if (sub->max && sub->delivered >= sub->max)
         client_remove_sub(client, sub);

@@ -95,6 +95,7 @@ struct Client {
     bool is_announced : 1; /* on_connect was called */
     bool is_congested_counted : 1;
     bool had_queue : 1; /* it may have members of queue groups */
+    bool lacks_sub : 1; /* see key_login_note_refused_sub */
     bool awaits_proxy_header : 1;
     bool is_opening : 1;   /* with TLS: the handshake is not done */
     bool is_info_due : 1;  /* INFO is sent after the handshake */

@@ -5,7 +5,7 @@
 #include "bus/trace.h"
 #include "front/client/client_private.h"
 #include "front/client/key/key_login.h"
-#include "front/client/key/key_publish.h"
+#include "front/client/key/key_refusal.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
 
@@ -19,7 +19,7 @@ void client_count_in(Client *client, size_t size) {
 static Slice map_subject(const Client *client, Slice subject);
 static bool is_permitted(Client *client, const NatsOp *op, Slice to,
                          const TraceRequest *trace_request);
-static const NatsOp *check_for_key(Client *client, const NatsOp *op, Slice to, NatsOp *room);
+static const NatsOp *check_for_key(Client *client, const NatsOp *op, Slice *to, NatsOp *room);
 
 static bool is_user_info(Slice subject) {
     const Slice name = LIT("$SYS.REQ.USER.INFO");
@@ -44,7 +44,7 @@ void client_publish(Client *client, const NatsOp *op) {
     const char *input = op->payload.ptr;
     NatsOp of_key;
     if (__builtin_expect(client->user->key != NULL, 0))
-        op = check_for_key(client, op, to, &of_key);
+        op = check_for_key(client, op, &to, &of_key);
     else if (!is_permitted(client, op, to, &trace_request))
         op = NULL;
     if (!op)
@@ -228,17 +228,46 @@ static bool is_permitted(Client *client, const NatsOp *op, Slice to,
     return false;
 }
 
-/* The publish as it may go on, in *room. NULL: it is refused. */
+/* Each answer of a key renews its time, so that a service can go on sending parts. */
+static bool key_may_answer(Client *client, Slice subject) {
+    const uint64_t now_ns = client->clients->home->now_ns;
+
+    if (!client->responses || is_reserved_subject(client, subject) ||
+        !responses_use(client->responses, subject, now_ns))
+        return false;
+    responses_permit(client->responses, subject, now_ns);
+    return true;
+}
+
+/* It may move *subject. A late answer to the inbox of another login looks like a message to one of
+ * the key's own, and is to be refused, not lost. So the key must be listening there. */
+static bool key_may_reach_inbox(const Client *client, Slice *subject) {
+    const KeyRights *rights = client->user->key->rights;
+    const Slice moved = key_rights_move_inbox(rights, *subject, client->port.home->turn);
+
+    if (!key_rights_own_inbox(rights, moved) ||
+        (moved.ptr != subject->ptr && !(subject_is_valid(moved) && subject_is_literal(moved) &&
+                                        bus_has_named_interest(client->account, moved))))
+        return false;
+    *subject = moved;
+    return true;
+}
+
+/* The publish as it may go on, in *room. NULL: it is refused. An inbox in *to is moved. */
 static __attribute__((noinline)) const NatsOp *check_for_key(Client *client, const NatsOp *op,
-                                                             Slice to, NatsOp *room) {
+                                                             Slice *to, NatsOp *room) {
     KeyPublish publish = {.home = client->port.home,
                           .rights = client->user->key->rights,
-                          .subject = without_domain(client, to),
+                          .subject = without_domain(client, *to),
                           .reply = op->reply,
                           .headers = op->header,
-                          .payload = op->payload};
+                          .payload = op->payload,
+                          .size_max = client->payload_max};
+    const Slice asked = *to;
     const bool is_listed = key_rights_permit_put(publish.rights, publish.subject) ||
-                           may_publish(client, publish.subject);
+                           may_always_publish(client, publish.subject) ||
+                           key_may_answer(client, publish.subject) ||
+                           key_may_reach_inbox(client, to);
 
     if (key_publish_check(&publish, is_listed)) {
         *room = *op;
@@ -247,9 +276,13 @@ static __attribute__((noinline)) const NatsOp *check_for_key(Client *client, con
         room->payload = publish.payload;
         return room;
     }
-    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject %s: %s", client_quote(client, to),
+    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject %s: %s", client_quote(client, asked),
                client_quote(client, publish.error.text));
-    client_send_error(client, "Permissions Violation for Publish to %s", client_quote(client, to));
-    key_publish_answer(&publish, client->account);
+    client_send_error(client, "Permissions Violation for Publish to %s",
+                      client_quote(client, asked));
+    if (publish.reply.len)
+        key_refusal_answer(&publish, client->account, client->wants_no_responders);
+    else if (subject_is_valid(op->reply) && client->wants_no_responders)
+        client_send_no_responders(client, op->subject, op->reply); /* past the bus */
     return NULL;
 }

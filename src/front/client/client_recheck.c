@@ -4,6 +4,7 @@
 #include "bus/denials.h"
 #include "bus/mail_credit.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_login.h"
 #include "io/chore.h"
 
 enum {
@@ -54,6 +55,7 @@ static void drop_denied(Client *client, Sub *sub) {
     CLIENT_LOG(client, LOG_INFO_LEVEL, "Removed sub \"%.*s\" (sid \"%.*s\"): no longer permitted",
                SLICE_ARG(subject), SLICE_ARG(sid));
     client_remove_sub(client, sub);
+    key_login_note_refused_sub(client);
     worker_spend(client->port.home, UNITS_PER_DROP);
 }
 

@@ -36,6 +36,7 @@ void client_take_denials(Client *client) {
 
 static void refuse(Client *client, const NatsOp *op) {
     const char *lack = key_login_lack(client, KEY_GRANT_SUB, op->subject);
+    key_login_note_refused_sub(client);
     if (op->queue.len) {
         CLIENT_LOG(client, LOG_ERROR,
                    "Subscription Violation - Subject \"%.*s\", Queue: \"%.*s\", SID %.*s%s",
@@ -79,12 +80,16 @@ Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid) {
 
 /* Libraries bind to a push consumer by reading its info and subscribing to its deliver subject. */
 static void warn_of_foreign_inbox(Client *client, Slice subject) {
-    if (slice_equal(subject, buf_slice(&client->user->key->foreign_inbox)))
-        CLIENT_LOG(client, LOG_WARN,
-                   "A push consumer delivers to %s, an inbox of another login, so this key gets "
-                   "nothing from it. Stop its clients, and run with this key: "
-                   "nats consumer edit STREAM NAME --target _INBOX.NAME",
-                   client_quote(client, subject));
+    const ForeignInbox *foreign = &client->user->key->foreign;
+    if (!slice_equal(subject, buf_slice(&foreign->inbox)))
+        return;
+    const char *stream = client_quote(client, buf_slice(&foreign->stream)),
+               *consumer = client_quote(client, buf_slice(&foreign->consumer));
+    CLIENT_LOG(client, LOG_WARN,
+               "The push consumer %s of stream %s delivers to %s, an inbox of another login, so "
+               "this key gets nothing from it. Stop its clients, and run with this key: "
+               "nats consumer edit %s %s --target _INBOX.%s",
+               consumer, stream, client_quote(client, subject), stream, consumer, consumer);
 }
 
 void client_subscribe(Client *client, const NatsOp *op) {

@@ -37,6 +37,7 @@ client_sources = files(
   'key/key_headers.c',
   'key/key_login.c',
   'key/key_publish.c',
+  'key/key_refusal.c',
   'key/key_request.c',
   'key/key_rights.c',
   'kick.c',

@@ -1,6 +1,7 @@
 #include "front/mqtt/subscriptions.h"
 
 #include "bus/denials.h"
+#include "front/client/key/key_login.h"
 #include "front/mqtt/durables.h"
 #include "front/mqtt/mqtt_client.h"
 #include "proto/subject.h"
@@ -72,12 +73,28 @@ static const char *objection(const Session *session, Slice subject, uint8_t qos)
     return NULL;
 }
 
+/* "a/#" needs both "a.>" and "a". Empty: the client may subscribe to all that the filter needs. */
+static Slice find_forbidden(const Session *session, Slice subject) {
+    FilterPart parts[FILTER_PARTS_MAX];
+    const size_t count =
+        is_valid(subject) ? filter_parts(session_worker(session), subject, parts) : 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (!client_may_subscribe(session->client->base, parts[i].subject))
+            return parts[i].subject;
+    return (Slice){0};
+}
+
 static bool is_allowed(const Session *session, Slice subject, uint8_t qos) {
+    const Client *client = session->client->base;
     const char *why = objection(session, subject, qos);
-    if (why)
-        CLIENT_LOG(session->client->base, LOG_ERROR, "%s - Subject \"%.*s\"", why,
-                   SLICE_ARG(subject));
-    return !why;
+
+    if (!why)
+        return true;
+    const Slice forbidden = find_forbidden(session, subject);
+    CLIENT_LOG(client, LOG_ERROR, "%s - Subject \"%.*s\"%s", why, SLICE_ARG(subject),
+               forbidden.len ? key_login_lack(client, KEY_GRANT_SUB, forbidden) : "");
+    return false;
 }
 
 void subscriptions_drop_durable(Session *session, Durable *durable) {
@@ -131,8 +148,11 @@ static void take_off_bus(Session *session, Slice subject) {
 }
 
 bool subscriptions_add(Session *session, Slice subject, uint8_t qos) {
-    if (!is_allowed(session, subject, qos))
+    if (!is_allowed(session, subject, qos)) {
+        if (find_forbidden(session, subject).len)
+            key_login_note_refused_sub(session->client->base);
         return false;
+    }
     (void)session_record_set_filter(&session->record, subject, qos);
     plan_durables(session, subject, qos);
     listen_to_releases(session);

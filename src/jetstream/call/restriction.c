@@ -29,6 +29,32 @@ unsigned restriction_consumer_access(Slice stream) {
     return is_bucket(stream) ? BUCKET_ACCESS_OWN : BUCKET_ACCESS_WRITE;
 }
 
+void restriction_begin_expected(Buf *out, Slice key, unsigned access) {
+    buf_append(out, RESTRICT_EXPECTED);
+    buf_printf(out, "%.*s %u", SLICE_ARG(key), access);
+}
+
+Slice restriction_check_expected(Worker *home, Slice value, Slice stream) {
+    Slice rest = slice_from_at(value, RESTRICT_EXPECTED.len), key = {0}, word;
+    uint64_t access;
+
+    if (!slice_cut(&rest, ' ', &key) || !slice_cut(&rest, ' ', &word) ||
+        slice_parse_u64(word, &access) != OK)
+        return restriction_lack(home, key, stream, BUCKET_ACCESS_OWN);
+    while (slice_cut(&rest, ' ', &word))
+        if (slice_equal(word, stream))
+            return (Slice){0};
+    return restriction_lack(home, key, stream, (unsigned)access);
+}
+
+/* Libraries show the text of a status, but some recognize a 503 only without one. */
+void restriction_write_status(Buf *out, bool is_for_read, Slice why) {
+    buf_append(out,
+               is_for_read ? LIT("NATS/1.0 403 Forbidden: ") : LIT("NATS/1.0 503\r\nHW-Error: "));
+    json_go_escape(out, why);
+    buf_append_lit(out, "\r\n\r\n");
+}
+
 ApiError restriction_error(Slice why) {
     ApiError error = api_error(HWNotPermittedF);
     error.text = why;

@@ -12,6 +12,12 @@
 /* Value: "=" and sorted names, each behind a space. A list has only these streams. */
 #define RESTRICT_TO_STREAMS LIT("HW-Only-Streams")
 
+/* A publish whose headers need access to a stream, which its subject does not name, gets this value
+ * of Nats-Expected-Stream: "HW-Only KEY ACCESS STREAM...". The stream that takes it checks that it
+ * is listed, and removes the header. The value is no name, so a server that does not know it, such
+ * as a leafnode of another release, refuses the message. */
+#define RESTRICT_EXPECTED LIT("HW-Only ")
+
 /* In a consumer's metadata: the name of the key that owns it. */
 #define CONSUMER_OWNER_KEY LIT("holdwater.key")
 
@@ -20,6 +26,17 @@ Slice restriction_lack(Worker *home, Slice key, Slice stream, unsigned access);
 /* The access that gives a key all consumers of that stream. */
 unsigned restriction_consumer_access(Slice stream);
 
+/* Appends the start of that value. Append each stream behind a space. */
+void restriction_begin_expected(Buf *out, Slice key, unsigned access);
+static inline bool restriction_is_expected(Slice value) {
+    return slice_starts_with(value, RESTRICT_EXPECTED);
+}
+/* What the key lacks to publish to that stream, for the turn. Empty: nothing. */
+Slice restriction_check_expected(Worker *home, Slice value, Slice stream);
+
+/* Appends the headers of an answer that has no payload. is_for_read: to a pull or a direct get,
+ * which get 403. For any other request, clients know only "no responders" as an error. */
+void restriction_write_status(Buf *out, bool is_for_read, Slice why);
 /* Error 19120. It borrows why. */
 ApiError restriction_error(Slice why);
 void restriction_log(const Account *account, Slice subject, Slice why);

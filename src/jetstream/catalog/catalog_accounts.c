@@ -63,6 +63,19 @@ bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject
                                         is_starting ? has_any : has_coming_leader, (void *)catalog);
 }
 
+static bool has_acks(void *cookie, FilterNode *node) {
+    (void)cookie;
+    for (size_t i = 0; i < node->slots.len; i++)
+        if (!((const Asset *)node->slots.at[i].owner)->config->no_ack)
+            return true;
+    return false;
+}
+
+bool catalog_acks_subject(const Catalog *catalog, Slice account, Slice subject) {
+    AccountAssets *assets = map_get(&catalog->accounts, account);
+    return assets && filter_index_visit(&assets->subjects, subject, has_acks, NULL);
+}
+
 static bool collect(void *cookie, FilterNode *node) {
     for (size_t i = 0; i < node->slots.len; i++)
         map64_put(cookie, (uintptr_t)node->slots.at[i].owner, node->slots.at[i].owner);

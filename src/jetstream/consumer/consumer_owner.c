@@ -35,8 +35,17 @@ static Slice find_lack(const Stream *stream, const Consumer *consumer, const Con
     if (!header_get(headers, RESTRICT_TO_OWNER, &key) ||
         is_permitted(key, stream, consumer, wanted))
         return (Slice){0};
-    return restriction_lack(stream->js->home, key, stream_name(stream),
-                            restriction_consumer_access(stream_name(stream)));
+    Worker *home = stream->js->home;
+    const Slice lack = restriction_lack(home, key, stream_name(stream),
+                                        restriction_consumer_access(stream_name(stream)));
+    if (!consumer || slice_equal(consumer_owner_of(consumer_config(consumer)), key))
+        return lack;
+    Buf text = {0};
+    buf_printf(&text, "%.*s, or only this consumer: give it the metadata %s=%.*s", SLICE_ARG(lack),
+               CONSUMER_OWNER_KEY.ptr, SLICE_ARG(key));
+    const Slice advice = arena_copy(home->turn, buf_slice(&text));
+    buf_done(&text);
+    return advice;
 }
 
 bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer,
@@ -48,7 +57,6 @@ bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer,
     return lack.len > 0;
 }
 
-/* Clients take any answer to an ack for its confirmation, so only a pull gets one. */
 bool consumer_owner_refuses_message(const Consumer *consumer, const Message *message) {
     const Stream *stream = consumer_stream(consumer);
     const Slice lack = find_lack(stream, consumer, NULL, message->headers);
@@ -56,8 +64,13 @@ bool consumer_owner_refuses_message(const Consumer *consumer, const Message *mes
     if (lack.len == 0)
         return false;
     restriction_log(stream->account, message->subject, lack);
-    if (slice_starts_with(message->subject, LIT("$JS.API.")))
-        consumer_send_status(consumer, message->reply, (Slice){0}, LIT("403 Forbidden"),
-                             (Slice){0});
+    if (message->reply.len) {
+        Buf status = {0};
+        restriction_write_status(&status, slice_starts_with(message->subject, LIT("$JS.API.")),
+                                 lack);
+        const Message answer = {.subject = message->reply, .headers = buf_slice(&status)};
+        (void)bus_publish(stream->account, answer.subject, &answer, NULL);
+        buf_done(&status);
+    }
     return true;
 }

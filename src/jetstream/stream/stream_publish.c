@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 #include "bus/trace.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/handoff.h"
@@ -17,6 +18,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/group_share.h"
 #include "journal/store_space.h"
+#include "proto/headers.h"
 
 enum { NS_PER_SECOND = 1000000000 };
 
@@ -272,12 +274,45 @@ static bool precedes_lead(const Stream *stream, const Message *message) {
            message->sent_after_ns < intake->standby_ns;
 }
 
+static bool is_expected_stream(Slice name, void *cookie) {
+    (void)cookie;
+    return slice_equal(name, LIT("Nats-Expected-Stream"));
+}
+
+/* Of a stored key (RESTRICT_EXPECTED). The message without that header, for the turn; NULL: it is
+ * refused. */
+static const Message *lift_restriction(Stream *stream, const Message *message, Slice expected) {
+    const Slice lack =
+        restriction_check_expected(stream->group.home, expected, stream_name(stream));
+    Buf text = {0};
+
+    if (lack.len) {
+        restriction_log(stream->account, message->subject, lack);
+        refuse_one(stream, message, (Slice){0}, NULL,
+                   &(PubVerdict){.error = restriction_error(lack)});
+        return NULL;
+    }
+    Message *lifted = arena_alloc(turn_of(stream), sizeof *lifted);
+    *lifted = *message;
+    header_copy_with_status(&text, message->headers, is_expected_stream, NULL);
+    header_end(&text);
+    lifted->headers = arena_copy(turn_of(stream), buf_slice(&text));
+    buf_done(&text);
+    return lifted;
+}
+
 static void take_publish(Stream *stream, const Message *message) {
     PubHeaders headers, *ask = NULL;
 
     if (pub_headers_need_parsing(message->headers)) {
         pub_headers_parse(message->headers, &headers);
         ask = &headers;
+    }
+    if (ask && __builtin_expect(restriction_is_expected(ask->expected_stream), 0)) {
+        message = lift_restriction(stream, message, ask->expected_stream);
+        if (!message)
+            return;
+        pub_headers_parse(message->headers, ask);
     }
     if (is_fast_batch(message->reply)) {
         stream_fast_on_publish(stream, message, ask);

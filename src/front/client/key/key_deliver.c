@@ -9,6 +9,22 @@ static bool describes_consumers(const Message *message) {
                              LIT("{\"type\":\"io.nats.jetstream.api.v1.consumer_"));
 }
 
+/* before: the JSON up to the deliver subject. Each consumer's info has its names before its config.
+ */
+static void note_foreign_inbox(ForeignInbox *foreign, Slice before, Slice inbox) {
+    const Slice stream_member = LIT("\"stream_name\":\""), name_member = LIT("\"name\":\"");
+
+    for (size_t at; (at = slice_find_slice(before, stream_member)) < before.len;)
+        before = slice_from_at(before, at + stream_member.len);
+    const Slice name =
+        slice_from_at(before, slice_find_slice(before, name_member) + name_member.len);
+    buf_clear(&foreign->stream);
+    buf_clear(&foreign->consumer);
+    buf_append(&foreign->inbox, inbox);
+    buf_append(&foreign->stream, slice_first(before, slice_find(before, '"')));
+    buf_append(&foreign->consumer, slice_first(name, slice_find(name, '"')));
+}
+
 /* nats.js knows flow control only under the deliver subject that it has asked for, but subscribes
  * to the one in the answer. */
 static Slice restore_deliver_subjects(KeyLogin *login, Slice json, Arena *arena) {
@@ -16,7 +32,7 @@ static Slice restore_deliver_subjects(KeyLogin *login, Slice json, Arena *arena)
     const Slice member = LIT("\"deliver_subject\":\"");
     Buf text = {0};
 
-    buf_clear(&login->foreign_inbox);
+    buf_clear(&login->foreign.inbox);
     while (json.len) {
         const size_t value_at = slice_find_slice(json, member) + member.len;
         buf_append(&text, slice_first(json, value_at));
@@ -24,8 +40,9 @@ static Slice restore_deliver_subjects(KeyLogin *login, Slice json, Arena *arena)
         if (key_rights_own_inbox(rights, json)) {
             buf_append(&text, KEY_INBOX_PREFIX);
             json = slice_from_at(json, rights->inbox.len);
-        } else if (slice_starts_with(json, KEY_INBOX_PREFIX) && login->foreign_inbox.len == 0) {
-            buf_append(&login->foreign_inbox, slice_first(json, slice_find(json, '"')));
+        } else if (slice_starts_with(json, KEY_INBOX_PREFIX) && login->foreign.inbox.len == 0) {
+            note_foreign_inbox(&login->foreign, buf_slice(&text),
+                               slice_first(json, slice_find(json, '"')));
         }
     }
     const Slice restored = arena_copy(arena, buf_slice(&text));

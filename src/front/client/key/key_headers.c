@@ -1,92 +1,99 @@
-/* The headers that a stored key may send. The server acts on names that begin with "Nats-" or
- * "HW-", so those are refused unless they are listed here. */
+/* The headers of a stored key's messages. Each header on which the server acts beyond the message
+ * itself and its answer must have a row here. Any other passes, as it does for a user. */
 #include "front/client/key/key_publish.h"
+#include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
 #include "proto/headers.h"
 
 typedef enum Effect {
-    ON_OWN_MESSAGE, /* or on the answer to it, or none */
     READS_STREAM,
     READS_VALUE,
     WRITES_STREAM,
     ROLLS_UP,
     PUBLISHES_TO_VALUE,
     WATCHES_VALUE,
+    TRACES,
+    SPEAKS_FOR_SERVER, /* it is removed: an application may pass on what it has read */
 } Effect;
 
-static const struct {
+typedef struct HeaderRule {
     Slice name;
     Effect effect;
-} HEADERS[] = {
-    {LIT("Nats-Expected-Last-Subject-Sequence"), ON_OWN_MESSAGE},
-    {LIT("Nats-Msg-Id"), ON_OWN_MESSAGE},
-    {LIT("Nats-TTL"), ON_OWN_MESSAGE},
+} HeaderRule;
+
+static const HeaderRule RULES[] = {
     {LIT("Nats-Rollup"), ROLLS_UP},
-    {LIT("Nats-Expected-Stream"), ON_OWN_MESSAGE},
-    {LIT("Nats-Expected-Last-Sequence"), ON_OWN_MESSAGE},
-    {LIT("Nats-Expected-Last-Msg-Id"), ON_OWN_MESSAGE},
-    {LIT("Nats-Expected-Last-Subject-Sequence-Subject"), ON_OWN_MESSAGE},
-    {LIT("Nats-Incr"), ON_OWN_MESSAGE},
-    {LIT("Nats-Batch-Id"), ON_OWN_MESSAGE},
-    {LIT("Nats-Batch-Sequence"), ON_OWN_MESSAGE},
-    {LIT("Nats-Batch-Commit"), ON_OWN_MESSAGE},
-    {LIT("Nats-Required-Api-Level"), ON_OWN_MESSAGE},
     {LIT("Nats-Schedule"), WRITES_STREAM},
     {LIT("Nats-Schedule-Target"), PUBLISHES_TO_VALUE},
     {LIT("Nats-Schedule-Source"), READS_STREAM},
     {LIT("Nats-Schedule-Rollup"), ROLLS_UP},
-    {LIT("Nats-Schedule-TTL"), ON_OWN_MESSAGE},
-    {LIT("Nats-Schedule-Time-Zone"), ON_OWN_MESSAGE},
     {LIT("Nats-Schedule-Next"), WRITES_STREAM},
     {LIT("Nats-Scheduler"), WRITES_STREAM},
-    {LIT("HW-Min-Seq"), ON_OWN_MESSAGE},
-    {LIT("HW-Linearizable"), ON_OWN_MESSAGE},
-    {LIT("HW-Max-Wait"), ON_OWN_MESSAGE},
-    {LIT("HW-If-Not-Seq"), ON_OWN_MESSAGE},
-    {LIT("HW-As-Of-Seq"), ON_OWN_MESSAGE},
-    {LIT("HW-As-Of-Time"), ON_OWN_MESSAGE},
+    {LIT("Nats-Marker-Reason"), WRITES_STREAM},
     {LIT("HW-Want-Current"), READS_VALUE},
-    {LIT("HW-Lease"), ON_OWN_MESSAGE},
     {LIT("HW-Lease-Bind"), WATCHES_VALUE},
-    /* Of services, and of messages that an application has read and passes on. */
-    {LIT("Nats-Service-Error"), ON_OWN_MESSAGE},
-    {LIT("Nats-Service-Error-Code"), ON_OWN_MESSAGE},
-    {LIT("Nats-Reply-Counter"), ON_OWN_MESSAGE},
-    {LIT("Nats-Stream"), ON_OWN_MESSAGE},
-    {LIT("Nats-Subject"), ON_OWN_MESSAGE},
-    {LIT("Nats-Sequence"), ON_OWN_MESSAGE},
-    {LIT("Nats-Last-Sequence"), ON_OWN_MESSAGE},
-    {LIT("Nats-Time-Stamp"), ON_OWN_MESSAGE},
-    {LIT("Nats-Pin-Id"), ON_OWN_MESSAGE},
-    {LIT("HW-Author"), ON_OWN_MESSAGE}, /* an audited stream replaces it */
+    {LIT("Nats-Trace-Dest"), TRACES},
+    {LIT("Nats-Trace-Hop"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Trace-Origin-Account"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Stream-Source"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Stream-Identity"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Counter-Sources"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Request-Info"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Response-Type"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Last-Consumer"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Last-Stream"), SPEAKS_FOR_SERVER},
+    {LIT("Nats-Consumer-Stalled"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Lease-Ended"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Last-Copied"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Touch"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Touches"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Presence"), SPEAKS_FOR_SERVER},
+    {LIT("HW-If-Standard"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Bucket-Term"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Bucket-Deadline"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Bucket-Key"), SPEAKS_FOR_SERVER},
+    {LIT("HW-Bucket-Mark"), SPEAKS_FOR_SERVER},
+    {RESTRICT_TO_OWNER, SPEAKS_FOR_SERVER},
+    {RESTRICT_TO_UNCHANGED, SPEAKS_FOR_SERVER},
+    {RESTRICT_TO_STREAMS, SPEAKS_FOR_SERVER},
 };
 
-static const Slice LEASE_BIND = LIT("HW-Lease-Bind");
+static const Slice LEASE_BIND = LIT("HW-Lease-Bind"), EXPECTED_STREAM = LIT("Nats-Expected-Stream");
 
-/* The client's server need not know which stream takes a subject, but that stream checks
- * Nats-Expected-Stream. */
-static bool need_stream(KeyPublish *publish, Slice stream, Slice header, unsigned access) {
-    return stream.len ? key_need_access(publish, stream, access)
-                      : key_forbid(publish, "without Nats-Expected-Stream the header", header);
+/* NULL: it has none. The server knows a name only in its exact case, but a service trusts
+ * Nats-Request-Info, and its library may not. */
+static const HeaderRule *rule_of(Slice name) {
+    const Slice request_info = LIT("Nats-Request-Info");
+
+    if (slice_equal_ignoring_case(slice_trim(name), request_info))
+        name = request_info;
+    for (size_t i = 0; i < sizeof RULES / sizeof RULES[0]; i++)
+        if (slice_equal(name, RULES[i].name))
+            return &RULES[i];
+    return NULL;
 }
 
-static bool check_effect(KeyPublish *publish, Effect effect, Slice stream, Slice name,
-                         Slice value) {
+/* If the stream is not known here, the one that takes the message will check the access. */
+static bool need_stream(KeyPublish *publish, Slice stream, unsigned access) {
+    if (stream.len)
+        return key_need_access(publish, stream, access);
+    publish->stream_access |= access;
+    return true;
+}
+
+static bool check_rule(KeyPublish *publish, const HeaderRule *rule, Slice stream, Slice value) {
     const KeyRights *rights = publish->rights;
     Arena *turn = publish->home->turn;
 
-    switch (effect) {
-    case ON_OWN_MESSAGE:
-        return true;
+    switch (rule->effect) {
     case READS_STREAM:
-        return need_stream(publish, stream, name, BUCKET_ACCESS_READ);
+        return need_stream(publish, stream, BUCKET_ACCESS_READ);
     case READS_VALUE:
-        return slice_equal(value, LIT("1")) ||
-               need_stream(publish, stream, name, BUCKET_ACCESS_READ);
+        return slice_equal(value, LIT("1")) || need_stream(publish, stream, BUCKET_ACCESS_READ);
     case WRITES_STREAM:
-        return need_stream(publish, stream, name, BUCKET_ACCESS_WRITE);
+        return need_stream(publish, stream, BUCKET_ACCESS_WRITE);
     case ROLLS_UP:
-        return need_stream(publish, stream, name,
+        return need_stream(publish, stream,
                            slice_equal(value, LIT("sub")) ? BUCKET_ACCESS_WRITE
                                                           : BUCKET_ACCESS_OWN);
     case PUBLISHES_TO_VALUE: /* the stream refuses a target that is not among its subjects */
@@ -94,44 +101,94 @@ static bool check_effect(KeyPublish *publish, Effect effect, Slice stream, Slice
     case WATCHES_VALUE:
         return key_rights_own_inbox(rights, key_rights_move_inbox(rights, value, turn)) ||
                key_need_subscribe(publish, value);
+    case TRACES: /* a stream stores a traced message with this value */
+        return slice_equal(value, LIT("trace disabled")) ||
+               key_forbid(publish, "the header", rule->name);
+    case SPEAKS_FOR_SERVER:
+        break;
     }
-    return false;
-}
-
-static bool begins_with(Slice name, Slice start) {
-    return slice_equal_ignoring_case(slice_first(name, start.len), start);
+    return key_forbid(publish, "the header", rule->name);
 }
 
 bool key_check_header(KeyPublish *publish, Slice stream, Slice name, Slice value) {
-    if (!begins_with(name, LIT("Nats-")) && !begins_with(name, LIT("HW-")))
-        return true;
-    for (size_t i = 0; i < sizeof HEADERS / sizeof HEADERS[0]; i++)
-        if (slice_equal_ignoring_case(name, HEADERS[i].name))
-            return check_effect(publish, HEADERS[i].effect, stream, name, value);
-    return key_forbid(publish, "the header", name);
+    const HeaderRule *rule = rule_of(name);
+    return !rule || check_rule(publish, rule, stream, value);
+}
+
+static bool speaks_for_server(Slice name, void *cookie) {
+    const HeaderRule *rule = rule_of(name);
+    (void)cookie;
+    return rule && rule->effect == SPEAKS_FOR_SERVER;
+}
+
+/* Buckets are left out, as their subjects name them. */
+static bool restrict_to_streams(KeyPublish *publish) {
+    const KeyRights *rights = publish->rights;
+    Buf list = {0};
+    Slice stream;
+    void *grant;
+
+    restriction_begin_expected(&list, rights->name, publish->stream_access);
+    for (size_t at = 0; map_next(&rights->streams, &at, &stream, &grant);)
+        if (!bucket_is_kv_stream(stream) && !bucket_is_object_stream(stream) &&
+            key_rights_have(rights, stream, publish->stream_access))
+            buf_printf(&list, " %.*s", SLICE_ARG(stream));
+    key_set_header(publish, EXPECTED_STREAM, buf_slice(&list));
+    buf_done(&list);
+    /* A leafnode would close its link over a larger one. */
+    return publish->headers.len + publish->payload.len <= publish->size_max ||
+           key_forbid(publish, "so large a message without", EXPECTED_STREAM);
+}
+
+static bool is_named(Slice name, void *wanted) {
+    return slice_equal(name, *(const Slice *)wanted);
+}
+
+static void remove_headers(KeyPublish *publish, bool (*is_removed)(Slice name, void *cookie),
+                           void *cookie) {
+    Buf text = {0};
+
+    header_copy_with_status(&text, publish->headers, is_removed, cookie);
+    header_end(&text);
+    publish->headers = arena_copy(publish->home->turn, buf_slice(&text));
+    buf_done(&text);
+}
+
+/* The stream that alone can store the message; empty: not known. */
+static Slice take_expected_stream(KeyPublish *publish) {
+    Slice name = EXPECTED_STREAM, stream = {0};
+
+    if (header_get(publish->headers, name, &stream) && restriction_is_expected(stream)) {
+        remove_headers(publish, is_named, &name); /* a subscriber passes on a key's message */
+        return (Slice){0};
+    }
+    return stream;
 }
 
 bool key_check_headers(KeyPublish *publish) {
     const Slice headers = publish->headers;
-    Slice stream = publish->target.stream, name, value;
+    bool has_removed = false;
+    Slice name, value;
 
     if (headers.len == 0)
         return true;
     if (!slice_ends_with(headers, LIT("\r\n\r\n"))) /* a stream reads an unfinished line too */
         return key_forbid(publish, "unfinished", LIT("headers"));
-    if (stream.len == 0)
-        (void)header_get(headers, LIT("Nats-Expected-Stream"), &stream);
-    for (size_t at = 0; header_next(headers, &at, &name, &value);)
-        if (!key_check_header(publish, stream, name, value))
+    const Slice expected = take_expected_stream(publish);
+    const Slice stream = publish->target.stream.len ? publish->target.stream : expected;
+    for (size_t at = 0; header_next(headers, &at, &name, &value);) {
+        const HeaderRule *rule = rule_of(name);
+        if (rule && rule->effect == SPEAKS_FOR_SERVER)
+            has_removed = true;
+        else if (rule && !check_rule(publish, rule, stream, value))
             return false;
+    }
+    if (has_removed)
+        remove_headers(publish, speaks_for_server, NULL);
     if (header_get(headers, LEASE_BIND, &value))
         key_set_header(publish, LEASE_BIND,
                        key_rights_move_inbox(publish->rights, value, publish->home->turn));
-    return true;
-}
-
-static bool is_named(Slice name, void *wanted) {
-    return slice_equal(name, *(const Slice *)wanted);
+    return publish->stream_access == 0 || restrict_to_streams(publish);
 }
 
 void key_set_header(KeyPublish *publish, Slice name, Slice value) {

@@ -32,7 +32,9 @@ static void login_free(KeyLogin *login) {
     key_rights_free(login->rights);
     stored_key_unref(login->key);
     buf_done(&login->secret);
-    buf_done(&login->foreign_inbox);
+    buf_done(&login->foreign.inbox);
+    buf_done(&login->foreign.stream);
+    buf_done(&login->foreign.consumer);
     mem_free(login);
 }
 
@@ -52,6 +54,16 @@ static bool has_valid_account(const Clients *clients, const StoredKey *key, size
     return verdict == AUTH_GRANTED && account && account_index(account) == index;
 }
 
+static bool gains_sub(const KeyRights *before, const StoredKey *key) {
+    KeyGrant grant;
+
+    for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
+        if (grant.kind == KEY_GRANT_SUB &&
+            !permissions_may_subscribe(before->subjects, grant.name, (Slice){0}))
+            return true;
+    return false;
+}
+
 static KeyLoginState follow_key(const Clients *clients, KeyLogin *login) {
     const JetStream *js = clients->home->jetstream;
     const StoredKey *key = key_cache_find(js->keys, login->key->id);
@@ -65,8 +77,9 @@ static KeyLoginState follow_key(const Clients *clients, KeyLogin *login) {
         return LOGIN_UNCONFIRMED;
     if (key == login->key)
         return LOGIN_CURRENT;
+    const KeyLoginState state = gains_sub(login->rights, key) ? LOGIN_GAINED_SUB : LOGIN_CHANGED;
     set_key(login, key, js);
-    return LOGIN_CHANGED;
+    return state;
 }
 
 /* Without an error, as libraries stop reconnecting after errors of authorization. */
@@ -76,13 +89,30 @@ static void close_unconfirmed(Client *client) {
     client_close(client, CLOSE_AUTH_TIMEOUT, NULL);
 }
 
+/* A library sends its subscriptions again only on a new connection. */
+static void close_to_resubscribe(Client *client) {
+    CLIENT_LOG(client, LOG_INFO_LEVEL,
+               "Closing a connection that lacks a subscription: its key has gained a --sub");
+    client_close(client, CLOSE_KICKED, NULL);
+}
+
+static void follow_rights(Client *client) {
+    client_rebind(client, client->user);
+    client_recheck_subs(client, false);
+}
+
 static void tell_client(Client *client) {
     switch (client->user->key->state) {
     case LOGIN_CURRENT:
         break;
     case LOGIN_CHANGED:
-        client_rebind(client, client->user);
-        client_recheck_subs(client, false);
+        follow_rights(client);
+        break;
+    case LOGIN_GAINED_SUB:
+        if (client->lacks_sub)
+            close_to_resubscribe(client);
+        else
+            follow_rights(client);
         break;
     case LOGIN_REVOKED:
         client_close(client, CLOSE_REVOKED, "User Authentication Revoked");
@@ -268,6 +298,10 @@ const char *key_login_lack(const Client *client, KeyGrantKind kind, Slice subjec
         return "";
     const Slice lack = key_rights_lack(client->user->key->rights, home, kind, subject);
     return turn_printf(home, ": %.*s", SLICE_ARG(lack)).ptr;
+}
+
+void key_login_note_refused_sub(Client *client) {
+    client->lacks_sub = true;
 }
 
 /* ---- for the catalog ---- */

@@ -11,10 +11,16 @@
 typedef enum KeyLoginState {
     LOGIN_CURRENT,
     LOGIN_CHANGED,
+    LOGIN_GAINED_SUB, /* changed, and it may subscribe to more */
     LOGIN_REVOKED,
     LOGIN_EXPIRED,
     LOGIN_UNCONFIRMED, /* this server cannot tell whether the key still exists */
 } KeyLoginState;
+
+/* Of a push consumer that delivers to the inbox of another login. */
+typedef struct ForeignInbox {
+    Buf inbox, stream, consumer;
+} ForeignInbox;
 
 typedef struct KeyLogin {
     AuthUser user;
@@ -22,7 +28,7 @@ typedef struct KeyLogin {
     const StoredKey *key; /* referenced */
     KeyRights *rights;
     Buf secret;
-    Buf foreign_inbox; /* another login's, if the consumer that it saw last delivers to one */
+    ForeignInbox foreign; /* the inbox is empty unless the consumer that it saw last is such */
     size_t clients;
     KeyLoginState state; /* LOGIN_CURRENT, except while its clients are being told */
 } KeyLogin;
@@ -35,5 +41,8 @@ bool key_login_is_claimed(const Clients *clients, Slice user);
 void key_login_connect(Client *client, Slice json, const AuthClaim *claim);
 /* To append to a refusal in the log, for the turn: the missing grant. "" without a stored key. */
 const char *key_login_lack(const Client *client, KeyGrantKind kind, Slice subject);
+/* The client's rights have refused or ended a subscription. If it has a stored key, it is closed
+ * when that gains a --sub, so that it subscribes again. */
+void key_login_note_refused_sub(Client *client);
 /* After their clients. */
 void key_logins_free(Clients *clients);

@@ -2,7 +2,6 @@
 
 #include "jetstream/client/requests.h"
 #include "proto/grants/key_grants.h"
-#include "proto/headers.h"
 #include "proto/subject.h"
 
 static bool refuse(KeyPublish *publish, Slice why) {
@@ -71,26 +70,4 @@ bool key_publish_check(KeyPublish *publish, bool is_permitted) {
     if (target->stream.len && !key_need_access(publish, target->stream, target->access))
         return false;
     return refuse_subject(publish, KEY_GRANT_PUB, publish->subject);
-}
-
-void key_publish_answer(const KeyPublish *publish, Account *account) {
-    Message answer = {.subject = publish->reply};
-    Buf text = {0};
-
-    if (publish->reply.len == 0 || publish->target.error_form == ERROR_UNANSWERED)
-        return;
-    if (publish->target.error_form == ERROR_AS_STATUS) {
-        header_begin(&text, LIT("403 Forbidden"));
-        header_end(&text);
-        answer.headers = buf_slice(&text);
-    } else {
-        buf_printf(&text,
-                   "{\"error\":{\"code\":%u,\"err_code\":%u,\"description\":", publish->error.http,
-                   publish->error.code);
-        json_write_string(&text, publish->error.text);
-        buf_append_lit(&text, "}}");
-        answer.payload = buf_slice(&text);
-    }
-    (void)bus_publish(account, answer.subject, &answer, NULL);
-    buf_done(&text);
 }

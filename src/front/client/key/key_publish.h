@@ -12,15 +12,15 @@ typedef struct KeyPublish {
     const KeyRights *rights;
     Slice subject; /* without a domain */
     Slice reply, headers, payload;
+    uint64_t size_max; /* of headers and payload */
     KeyTarget target;
-    ApiError error; /* of a refusal; it names the missing grant */
+    unsigned stream_access; /* what its headers need of a stream that is not known here */
+    ApiError error;         /* of a refusal; it names the missing grant */
 } KeyPublish;
 
 /* is_permitted: the verdict of the permissions on the subject. False: it is refused, and reply is
  * empty unless the key may be answered there. */
 bool key_publish_check(KeyPublish *publish, bool is_permitted);
-/* Answers a refused request, so that its client does not wait for a timeout. */
-void key_publish_answer(const KeyPublish *publish, Account *account);
 
 /* ---- for key_headers.c and key_request.c. False: refused, and error is set ---- */
 
@@ -33,7 +33,7 @@ bool key_need_destination(KeyPublish *publish, Slice *subject);
 bool key_forbid(KeyPublish *publish, const char *what, Slice name);
 
 bool key_check_headers(KeyPublish *publish);
-/* stream: where the message will be stored; empty: not known. */
+/* Of an operation of a transaction. stream: where it will be stored. */
 bool key_check_header(KeyPublish *publish, Slice stream, Slice name, Slice value);
 void key_set_header(KeyPublish *publish, Slice name, Slice value);
 bool key_check_request(KeyPublish *publish);

@@ -92,10 +92,11 @@ KeyTarget key_target_of(Slice subject, Arena *arena) {
     if (slice_starts_with(subject, API))
         return target_of_request(slice_from_at(subject, API.len), arena);
     if (slice_starts_with(subject, ACK))
-        return (KeyTarget){key_stream_of_ack(subject), READ, ACTION_USE_CONSUMER, ERROR_UNANSWERED};
+        return (KeyTarget){key_stream_of_ack(subject), READ, ACTION_USE_CONSUMER,
+                           ERROR_AS_NO_RESPONDERS};
     if (slice_starts_with(subject, FLOW))
         return (KeyTarget){consumer_route_flow_stream(slice_from_at(subject, FLOW.len)), READ,
-                           ACTION_USE_CONSUMER, ERROR_UNANSWERED};
+                           ACTION_USE_CONSUMER, ERROR_AS_NO_RESPONDERS};
     return (KeyTarget){0};
 }
 
@@ -214,7 +215,8 @@ static Permissions *make_permissions(const Builder *builder) {
                                         .subscribe = {.allow = builder->subscribe.at,
                                                       .allow_count = builder->subscribe.len,
                                                       .has_allow = true},
-                                        .has_responses = builder->subscribe.len > 0};
+                                        .has_responses = builder->subscribe.len > 0,
+                                        .responses_max = -1};
     Permissions *permissions;
     const Status status = permissions_new(&options, NULL, &permissions);
 

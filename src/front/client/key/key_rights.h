@@ -70,7 +70,12 @@ typedef enum KeyAction {
 } KeyAction;
 
 /* The form in which clients understand an error. */
-typedef enum KeyErrorForm { ERROR_UNANSWERED, ERROR_AS_JSON, ERROR_AS_STATUS } KeyErrorForm;
+typedef enum KeyErrorForm {
+    ERROR_BY_RECEIVER, /* as JSON if a stream takes the subject, else as no responders */
+    ERROR_AS_JSON,
+    ERROR_AS_STATUS,
+    ERROR_AS_NO_RESPONDERS,
+} KeyErrorForm;
 
 typedef struct KeyTarget {
     Slice stream;    /* empty: the subject names none */
