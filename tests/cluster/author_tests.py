@@ -274,6 +274,32 @@ def changes_are_logged_with_login_and_address_through_any_server(context):
 
 
 @test(only_ours=True)
+def removals_that_leave_no_author_are_logged_in_audited_streams(context):
+    with Cluster(context.binary, jetstream=True, conf=ACCOUNTS) as cluster:
+        cluster.until_healthy()
+        wanted = []
+        for member, more in zip(cluster, ({"num_replicas": 3}, {"storage": "memory"}, {"metadata": {}}), strict=True):
+            name = member.name
+            with login(member, "bob") as bob:
+                add_stream(bob, name, **more)
+                add_stream(bob, f"OBJ_{name}", subjects=[f"$O.{name}.>"], **more)
+                put(bob, f"{name}.a")
+                assert "error" in bob.api(f"STREAM.MSG.DELETE.{name}", {"seq": 9})
+                ask(bob, f"STREAM.MSG.DELETE.{name}", {"seq": 1})
+                for consumer, config in (("watcher", {"inactive_threshold": 3600 * 10**9}), ("worker", {"durable_name": "worker"})):
+                    ask(bob, f"CONSUMER.CREATE.{name}.{consumer}", {"stream_name": name, "config": config})
+                    ask(bob, f"CONSUMER.DELETE.{name}.{consumer}")
+                for subject in (f"$O.{name}.C.n", f"$O.{name}.M.aw=="):
+                    store(bob, subject, subject)
+                    ask(bob, f"STREAM.PURGE.OBJ_{name}", {"filter": subject})
+            if "metadata" not in more:
+                wanted += [("message deleted", name, "seq=1"), ("consumer deleted", name, 'consumer="worker"'),
+                           ("stream purged", f"OBJ_{name}", f'filter="$O.{name}.M.aw==" messages=1')]
+        line = r'(\w+ (?:deleted|purged)) account=A stream=(\w+) restore_at=20\S+ user="bob" host="127.0.0.1" client="test" (.*)'
+        assert sorted(found for member in cluster for found in re.findall(line, member.log_text())) == sorted(wanted)
+
+
+@test(only_ours=True)
 def each_change_of_a_key_is_logged_with_login_and_address(context):
     changes = {
         "created": "create {} --kv b:r",

@@ -48,6 +48,10 @@ async def each_version_keeps_its_author(context):
         assert authors(servers) == [USER, "shop", USER, "shop", USER]
         app.delete_object(**KEY, VersionId=marker)
         assert authors(servers) == [USER, "shop", USER, "shop"]
+        oldest = shop.list_object_versions(Bucket="one")["Versions"][-1]["VersionId"]
+        shop.delete_object(**KEY, VersionId=oldest)
+        line = r'object version deleted account=A stream=OBJ_one restore_at=20\S+ user="(\w+)".* object="k" version=(\w+)'
+        assert sorted(found for member in servers for found in re.findall(line, member.log_text())) == sorted([(USER, marker), ("shop", oldest)])
         assert not any("stream purged" in member.log_text() for member in servers)
 
 

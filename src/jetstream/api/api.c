@@ -251,10 +251,10 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message, Sli
 
 /* Their own advisories or log lines name the client. */
 static bool names_its_client(Slice subject) {
-    static const Slice verbs[] = {LIT("STREAM.SNAPSHOT."), LIT("STREAM.DELETE."),
-                                  LIT("STREAM.PURGE."),    LIT("STREAM.RESTORE."),
-                                  LIT("STREAM.UPDATE."),   LIT("ACCOUNT."),
-                                  LIT("HW.S3KEY.")};
+    static const Slice verbs[] = {
+        LIT("STREAM.SNAPSHOT."), LIT("STREAM.DELETE."),     LIT("STREAM.PURGE."),
+        LIT("STREAM.RESTORE."),  LIT("STREAM.UPDATE."),     LIT("ACCOUNT."),
+        LIT("HW.S3KEY."),        LIT("STREAM.MSG.DELETE."), LIT("CONSUMER.DELETE.")};
     const Slice tail = slice_from_at(subject, API_PREFIX.len);
 
     for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++)

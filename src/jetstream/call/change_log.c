@@ -66,6 +66,32 @@ void change_log_purge(const LoggedChange *change, Slice filter, uint64_t message
     buf_done(&facts);
 }
 
+void change_log_message_deletion(const LoggedChange *change, uint64_t seq) {
+    Buf facts = {0};
+
+    write_facts(&facts, change);
+    LOG_INFO("message deleted", "%s seq=%llu", buf_text(&facts), (unsigned long long)seq);
+    buf_done(&facts);
+}
+
+void change_log_version_deletion(const LoggedChange *change, Slice object, Slice version) {
+    Buf facts = {0};
+
+    write_facts(&facts, change);
+    add_quoted(&facts, "object", object);
+    LOG_INFO("object version deleted", "%s version=%.*s", buf_text(&facts), SLICE_ARG(version));
+    buf_done(&facts);
+}
+
+void change_log_consumer_deletion(const LoggedChange *change, Slice consumer) {
+    Buf facts = {0};
+
+    write_facts(&facts, change);
+    add_quoted(&facts, "consumer", consumer);
+    LOG_INFO("consumer deleted", "%s", buf_text(&facts));
+    buf_done(&facts);
+}
+
 /* ---- updates ---- */
 
 static void add_name(Buf *names, Slice name) {

@@ -13,6 +13,10 @@ typedef struct LoggedChange {
 
 void change_log_deletion(const LoggedChange *change);
 void change_log_purge(const LoggedChange *change, Slice filter, uint64_t messages);
+/* These three are for audited streams. */
+void change_log_message_deletion(const LoggedChange *change, uint64_t seq);
+void change_log_version_deletion(const LoggedChange *change, Slice object, Slice version);
+void change_log_consumer_deletion(const LoggedChange *change, Slice consumer);
 /* Names the settings that differ, and logs nothing if none does. */
 void change_log_update(const LoggedChange *change, const StreamConfig *old,
                        const StreamConfig *config);

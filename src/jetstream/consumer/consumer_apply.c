@@ -1,6 +1,8 @@
 /* Logs a consumer's deliveries and acks: collects them in deltas, proposes these to the journal,
  * and applies the entries. */
 #include "base/log.h"
+#include "jetstream/call/change_log.h"
+#include "jetstream/config/audit.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
@@ -166,9 +168,20 @@ void consumer_log_flush(Consumer *consumer) {
     buf_clear(&delta->replies);
 }
 
+/* Watchers come and go, so only durable consumers are logged. */
+static void log_deletion(const Consumer *consumer, const ApiCall *call, int64_t time_ns) {
+    const Stream *stream = consumer_stream(consumer);
+
+    if (call && consumer->is_durable && audit_is_on(stream->config))
+        change_log_consumer_deletion(
+            &(LoggedChange){account_name(stream->account), stream_name(stream), time_ns, call},
+            consumer_name(consumer));
+}
+
 /* What only it needed goes too. Takes call, which may be NULL. */
-static void remove_for_good(Consumer *consumer, ApiCall *call) {
+static void remove_for_good(Consumer *consumer, ApiCall *call, int64_t time_ns) {
     uint64_t from = consumer_first_needed(consumer);
+    log_deletion(consumer, call, time_ns);
     consumer_remove(consumer);
     Filters filters = consumer_filters(consumer); /* freed later */
     if (consumer_set_decides(consumer->set))
@@ -182,7 +195,7 @@ static void remove_for_good(Consumer *consumer, ApiCall *call) {
 void consumer_propose_delete(Consumer *consumer, ApiCall *call) {
     consumer_log_flush(consumer);
     if (!consumer_changes_by_entry(consumer)) {
-        remove_for_good(consumer, call);
+        remove_for_good(consumer, call, jetstream_now_ns(consumer_stream(consumer)->js));
         return;
     }
     consumer->is_deleting = true;
@@ -400,7 +413,7 @@ static void apply_state(ConsumerSet *set, const Record *record, ApiCall *call, b
 static void apply_delete(ConsumerSet *set, const Record *record, ApiCall *call) {
     Consumer *consumer = consumer_set_find(set, record->subject);
     if (consumer)
-        remove_for_good(consumer, call);
+        remove_for_good(consumer, call, record->time_ns);
     else if (call)
         api_reply_error(call, api_error(JSConsumerNotFoundErr));
     consumer_set_run_drafts(set);

@@ -111,16 +111,22 @@ static ApiError delete_one(Stream *stream, uint64_t seq, bool erase) {
 }
 
 void stream_apply_delete(Stream *stream, const Record *record, ApiCall *call) {
-    ApiError error =
-        record->payload.len == DELETE_BYTES
-            ? delete_one(stream, bytes_get_u64(record->payload.ptr), record->payload.ptr[8])
-            : api_error(JSBadRequestErr);
+    ApiError error = record->payload.len == DELETE_BYTES ? API_OK : api_error(JSBadRequestErr);
+    const uint64_t seq = api_failed(error) ? 0 : bytes_get_u64(record->payload.ptr);
+
+    if (!api_failed(error))
+        error = delete_one(stream, seq, record->payload.ptr[8]);
     if (!call)
         return;
-    if (api_failed(error))
+    if (api_failed(error)) {
         api_reply_error(call, error);
-    else
-        api_reply_success(call);
+        return;
+    }
+    if (stream_is_audited(stream))
+        change_log_message_deletion(&(LoggedChange){account_name(stream->account),
+                                                    stream_name(stream), record->time_ns, call},
+                                    seq);
+    api_reply_success(call);
 }
 
 /* Is checked by the stream as it is when the purge comes: it has only begun then. */
@@ -152,15 +158,17 @@ static void answer_purge(Stream *stream, const Record *record, ApiCall *call, Ap
     api_finish(call, &out);
 }
 
-/* Object clients purge one subject at each put, delete and rename. A bucket's compaction purges
- * once for each key: unless the stream is audited, a login's first in an interval is logged. */
+/* Object clients purge an object's chunks at each put and delete, and its description at a rename.
+ * A bucket's compaction purges once for each key: unless the stream is audited, a login's first in
+ * an interval is logged. */
 static void log_purge(Stream *stream, const Record *record, const ApiCall *call, uint64_t purged) {
     enum { INTERVAL_S = 60 };
     StreamParts *parts = stream->parts;
     const Slice name = stream_name(stream), filter = record->subject;
     const bool is_of_one = filter.len && subject_is_literal(filter);
 
-    if (is_of_one && bucket_is_object_stream(name))
+    if (is_of_one && bucket_is_object_stream(name) &&
+        (!stream_is_audited(stream) || object_subject_is_chunk(filter)))
         return;
     if (is_of_one && !stream_is_audited(stream)) {
         const uint64_t now_ns = clock_mono_ns(),

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/call/change_log.h"
 #include "jetstream/config/audit.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
@@ -274,6 +275,19 @@ static bool has_changed(const Commit *commit) {
     return false;
 }
 
+/* No message is left that could have the author. */
+static void log_deleted_version(const Commit *commit, int64_t time_ns) {
+    const ObjectCommit *wanted = &commit->wanted;
+    const Stream *stream = commit->stream;
+
+    if (wanted->kind == COMMIT_DELETE && wanted->version && commit->versioning &&
+        wanted->origin != FROM_RULE && audit_is_on(stream->config))
+        change_log_version_deletion(&(LoggedChange){account_name(stream->account),
+                                                    stream_name(stream), time_ns, commit->call},
+                                    wanted->info->name,
+                                    version_id_text(commit->arena, wanted->version));
+}
+
 static void on_written(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
     Commit *commit = resume(step, call, result);
     if (!commit)
@@ -281,6 +295,7 @@ static void on_written(ObjectStep *step, ApiCall *call, Stream *stream, ObjectRe
     if (result.status == OBJECT_OK) {
         commit->owner->seq = step->seq;
         commit->owner->time_ns = step->time_ns;
+        log_deleted_version(commit, step->time_ns);
         release_replaced(commit);
         finish(commit, result);
     } else if (result.status == OBJECT_CONFLICT && has_changed(commit)) {
