@@ -300,6 +300,14 @@ static long long count_of(const json_t *connected, const json_t *key, const char
     return json_integer_value(json_object_get(counts, member));
 }
 
+static void print_older_secrets(FILE *to, const char *indent, const json_t *key) {
+    const json_t *times = json_object_get(key, "older_secrets_expire");
+
+    for (size_t i = 0; i < json_array_size(times); i++)
+        (void)fprintf(to, "%sAn older secret works until %.19sZ.\n", indent,
+                      json_string_value(json_array_get(times, i)));
+}
+
 static void print_list(json_t *result) {
 #define ROW "%-*s  %-20s  %-*s  %-16.16s  %9s "
     const json_t *keys = json_object_get(result, "keys"),
@@ -318,11 +326,13 @@ static void print_list(json_t *result) {
         printf(ROW, name, text_of(key, "name"), text_of(key, "access_key"), account,
                text_of(key, "account"), expires[0] ? expires : "never", connected ? count : "?");
         print_grants(key);
-        if (connected && json_object_get(key, "old_secret_expires"))
-            printf(
-                "  Its old secret works until %.19sZ. Connections with it, other than S3: %lld\n",
-                text_of(key, "old_secret_expires"),
-                count_of(connected, key, "old_secret_connections"));
+        const bool has_old = json_object_get(key, "old_secret_expires");
+        if (has_old)
+            printf("  Its old secret works until %.19sZ.\n", text_of(key, "old_secret_expires"));
+        print_older_secrets(stdout, "  ", key);
+        if (connected && (has_old || json_object_get(key, "older_secrets_expire")))
+            printf("  Connections with old secrets, other than S3: %lld\n",
+                   count_of(connected, key, "old_secret_connections"));
     }
     write_servers(&unreached, json_object_get(connected, "unreached"));
     if (unreached.len)
@@ -417,7 +427,10 @@ static void print_rotated(json_t *key) {
                       text_of(key, "old_secret_expires"));
     else
         (void)fputs("The old one has ended.\n", stderr);
+    print_older_secrets(stderr, "", key);
     print_unconfirmed(stderr, key);
+    if (!is_enforced(key))
+        (void)fputs("The rotation is done all the same: do not repeat it.\n", stderr);
     print_secret(key);
 }
 

@@ -39,11 +39,17 @@ def rotation_expiry_and_revocation_close_connections(context):
         assert counts["shop"] == {"connections": 6, "old_secret_connections": 3} and counts["other"]["connections"] == 3
         assert_keys(cluster, [first, second], [])
         assert_logins([n1], [], [first | {"secret_key": secret} for secret in ("", other["secret_key"])])
-        third = key(n3, "rotate shop --keep 1s")
-        assert_closed(of_first, EXPIRED)
+        until_level(n1, 12)
+        between = key(n3, "rotate shop --keep 1s")
+        assert between["older_secrets_expire"] == [second["old_secret_expires"]]
         assert_closed(of_second, EXPIRED)
-        assert_logins(cluster, [third], [first, second])
+        assert all(wire.flush() == [] for wire in of_first)
+        assert_keys(cluster, [first, between], [])
         assert verdict(n2, second) == "SignatureDoesNotMatch"
+        assert "An older secret works until" in run_key(n1, "list").stdout
+        third = key(n3, "rotate shop --keep 0")
+        assert_closed(of_first, EXPIRED)
+        assert_logins(cluster, [third], [first, second, between])
         of_third = connect(third)
         key(n1, "revoke shop")
         assert_closed(of_third, REVOKED)
@@ -132,8 +138,49 @@ def keys_and_their_connections_outlast_a_forced_failover(context):
             fail_over(west, "east", "west", answer="yes\n")
             ask(wire, "STREAM.CREATE.KV_flags", {"name": "KV_flags", "subjects": ["$KV.flags.>"]})
             assert_logins([west], [shop], [])
-            run_key(west, "revoke shop")
+            done = run_key(west, "revoke shop")
+            assert done.returncode == 1 and "east-1 has not confirmed it. If it is running, it may still accept" in done.stdout, done
             assert wire.until_closed()[-1] == REVOKED
+        key(west, "create later --sub a")
+        assert key(west, "revoke later")["unconfirmed"] == []
+
+
+@test(only_ours=True)
+def each_old_secret_keeps_its_time_or_the_rotation_is_refused(context):
+    with with_s3(context, "max_file: 1GB, max_cluster_level: 11") as cluster:
+        n1 = cluster["n1"]
+        cluster.until_healthy()
+        until_level(n1, 11)
+        secrets = [key(n1, "create shop --kv flags:r"), key(n1, "rotate shop --keep 1h")]
+        done = run_key(n1, "rotate shop --keep 1h")
+        assert done.returncode == 2 and "level 12" in done.stderr and "--keep 0" in done.stderr, done
+        cluster.room = "max_file: 1GB"
+        for member in cluster:
+            member.reload()
+        for member in cluster:
+            until_level(member, 12)
+        secrets += [key(n1, "rotate shop --keep 1h") for _ in range(7)]
+        done = run_key(n1, "rotate shop --keep 1h")
+        assert done.returncode == 2 and "8 old secrets" in done.stderr, done
+        key(n1, "update shop --sub a")
+        assert_keys(cluster, secrets, [])
+
+
+@test(only_ours=True)
+def new_grants_are_compared_with_what_exists(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as admin:
+        n2 = cluster["n2"]
+        until_level(n2, 11)
+        for name, subject in (("ORDERS", "orders.>"), ("KV_flags", "$KV.flags.>"), ("OBJ_my_logs", "$O.my_logs.>")):
+            ask(admin, f"STREAM.CREATE.{name}", {"name": name, "subjects": [subject]})
+        assert key(n2, "create shop --kv flags:rw --bucket my.logs:r --stream ORDERS:rw --pub orders.new")["warnings"] == []
+        assert key(n2, "update shop --stream ORDERS:r")["warnings"] == []
+        (warning,) = key(n2, "update shop --stream ORDERS:rw --pub order.new")["warnings"]
+        assert warning.endswith("Besides --stream ORDERS:rw, that needs --pub 'orders.>'.")
+        done = run_key(n2, "create typo --kv flag:r --bucket logs:r --stream ORDER:w")
+        assert done.returncode == 0 and "spelling: --bucket logs --kv flag --stream ORDER\n" in done.stderr, done
+        assert "cannot publish to stream ORDER." in done.stderr and "Warning" not in done.stdout, done
+        assert key(n2, "list")["warnings"] == []
 
 
 @test(only_ours=True)

@@ -80,7 +80,8 @@ def stored_and_configured_keys_reach_only_their_buckets(context):
         assert b"error" not in wire.request("$O.photos.M.bG5r", json.dumps(link)).data
         upload = owner.create_multipart_upload(Bucket="photos2", Key="k")["UploadId"]
         created = key(servers[0], "create web" + "".join(f" --bucket {name}:{access}" for name, access in GRANTS.items()))
-        assert (created["buckets"], created["account"], created["warnings"]) == (GRANTS, "A", [])
+        assert (created["buckets"], created["account"], len(created["warnings"])) == (GRANTS, "A", 1)
+        assert sorted(re.findall(r"--bucket (\w+)", created["warnings"][0])) == ["absent", "own"]
         check_grants(client_of(servers, created, 1), upload)
         check_grants(servers.client(2, f"K{USER}", "word"), upload)
         reader = servers.client(0, "Kro", "word")
@@ -277,7 +278,7 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
             """ + "\n".join(rest)
             output = programs.run("bash", "-euc", script, NATS_URL=f"nats://admin:sys@{server.client_url}", CA=certs["ca.pem"])
             assert re.search(r"purr.*AccessDenied.*photos:rw.*Revoked key web", output, re.S), output
-            assert "Warning" not in output, output
+            assert output.count("Warning") == output.count("Warning: These do not exist yet") == 1, output
 
 
 @test(servers=(1,))

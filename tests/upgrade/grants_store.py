@@ -19,18 +19,19 @@ def prepare(binary, name):
     return cluster, server
 
 
-def add_key(server, name):
+def add_key(server, name, rotations):
     first = key(server, f"create {name} --bucket photos:r")
     key(server, f"update {name} --kv flags:r --stream ORDERS:rw --pub orders.> --sub events.*")
-    return [first, key(server, f"rotate {name} --keep 36500d")]
+    return [first] + [key(server, f"rotate {name} --keep 36500d") for _ in range(rotations)]
 
 
 def make(binary, name, store):
     cluster, server = prepare(binary, name)
+    rotations = 3 if "-rotated-" in name else 1
     with cluster:
-        valid = add_key(server, "saved")
+        valid = add_key(server, "saved", rotations)
         server.stop()
-        valid += add_key(server.start(), "logged")
+        valid += add_key(server.start(), "logged", rotations)
         answers = {"valid": valid, "list": key(server, "list")["keys"]}
         server.kill()
         shutil.move(f"{server.dir}/store", store)

@@ -34,6 +34,7 @@ level10-cluster-failover (a forced failover before the checkpoints and one behin
 level10-cluster-keys (stored S3 keys, in the checkpoints and behind them),
 level10-cluster-policy (a bucket policy; an object and an upload that asked for encryption),
 grants-killed, key-grants-killed (stored keys with grants and old secrets, in the checkpoint and behind it),
+rotated-grants-killed, key-rotated-grants-killed (the same with several old secrets),
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint and behind it),

@@ -58,6 +58,7 @@ jetstream_sources += files(
   'keys/key_api.c',
   'keys/key_cache.c',
   'keys/key_users.c',
+  'keys/key_warnings.c',
   'keys/revocation.c',
   'keys/s3_ports.c',
   'keys/stored_key.c',

@@ -39,8 +39,12 @@ static void login_free(KeyLogin *login) {
 }
 
 static bool accepts_secret(const StoredKey *key, Slice secret, const JetStream *js) {
-    const Slice old = stored_key_old_secret(key, jetstream_now_ns(js));
-    return secret_equal(key->secret, secret) || (old.len && secret_equal(old, secret));
+    const OldSecrets old = stored_key_old_secrets(key, jetstream_now_ns(js));
+    bool is_accepted = secret_equal(key->secret, secret);
+
+    for (size_t i = 0; i < old.len; i++)
+        is_accepted |= secret_equal(old.at[i].text, secret);
+    return is_accepted;
 }
 
 /* ---- open connections ---- */

@@ -11,12 +11,20 @@ static void cut_off(KeyGuard *guard) {
     s3_connection_close(connection);
 }
 
+static bool has_secret(const StoredKey *key, Slice secret, int64_t now_ns) {
+    const OldSecrets old = stored_key_old_secrets(key, now_ns);
+
+    for (size_t i = 0; i < old.len; i++)
+        if (slice_equal(secret, old.at[i].text))
+            return true;
+    return slice_equal(secret, key->secret);
+}
+
 static bool is_still_permitted(const KeyGuard *guard) {
     const JetStream *js = guard->home->jetstream;
     const StoredKey *now = key_cache_find(js->keys, guard->key->id);
 
-    if (!now || (!slice_equal(guard->secret, now->secret) &&
-                 !slice_equal(guard->secret, stored_key_old_secret(now, jetstream_now_ns(js)))))
+    if (!now || !has_secret(now, guard->secret, jetstream_now_ns(js)))
         return false;
     for (Slice rest = guard->key->buckets, bucket, access;
          now != guard->key && bucket_grants_cut(&rest, &bucket, &access);)

@@ -416,7 +416,7 @@ static S3Fault try_secret(S3Login *login, Slice secret, SignedTexts *texts) {
                : signature_check_v2(request, signature, secret, texts);
 }
 
-/* After a rotation it may set the holder's secret to the old one. */
+/* After a rotation it may set the holder's secret to an old one. */
 static Step check_signature(S3Login *login, KeyHolder *holder) {
     S3Request *request = login->attempt.request;
     const Signature *signature = &login->attempt.signature;
@@ -424,13 +424,13 @@ static Step check_signature(S3Login *login, KeyHolder *holder) {
     if (signature->version == SIGNATURE_NONE)
         return STEP_DONE; /* the no_auth_user */
     S3Fault fault = try_secret(login, holder->secret, &texts);
-    const Slice old =
-        fault.error && login->stored_key
-            ? stored_key_old_secret(login->stored_key, jetstream_now_ns(request->home->jetstream))
-            : (Slice){0};
-    if (old.len) {
-        holder->secret = old;
-        fault = try_secret(login, old, &texts);
+    if (fault.error && login->stored_key) {
+        const OldSecrets old =
+            stored_key_old_secrets(login->stored_key, jetstream_now_ns(request->home->jetstream));
+        for (size_t i = 0; fault.error && i < old.len; i++) {
+            holder->secret = old.at[i].text;
+            fault = try_secret(login, holder->secret, &texts);
+        }
     }
     if (fault.error && texts.string_to_sign.len)
         s3_add_error_detail(request, "StringToSign", buf_slice(&texts.string_to_sign));

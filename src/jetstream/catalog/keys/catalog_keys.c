@@ -5,6 +5,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/catalog/keys/key_cache.h"
+#include "jetstream/catalog/keys/revocation.h"
 #include "jetstream/catalog/keys/s3_ports.h"
 #include "proto/grants/bucket_grants.h"
 
@@ -83,6 +84,9 @@ void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
     if (!before && catalog_key_count(catalog) == 1 && catalog->is_started && catalog->members &&
         catalog->js->remote_ops)
         s3_ports_tick(catalog); /* a revocation needs to know whether this server has a lease */
+    if (key && !before)
+        revocation_note_creation(catalog, key->created_ns);
+    const int64_t created_ns = before ? before->created_ns : 0;
     stored_key_unref(before);
     key_cache_broadcast(catalog->js->keys, id, key);
     if (!call)
@@ -90,8 +94,10 @@ void catalog_apply_key(Catalog *catalog, const Record *record, ApiCall *call) {
     catalog_write_again(catalog, record);
     if (call->endpoint->run == catalog_on_account_purge)
         catalog_on_account_purge(call);
-    else
+    else if (key)
         key_api_answer(call, key);
+    else
+        key_api_answer_revocation(call, created_ns);
 }
 
 void catalog_transfer_keys(Catalog *catalog, Slice from, Slice to) {

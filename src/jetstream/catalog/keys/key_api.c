@@ -9,14 +9,15 @@
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/keys/key_users.h"
+#include "jetstream/catalog/keys/key_warnings.h"
 #include "jetstream/catalog/keys/revocation.h"
-#include "jetstream/catalog/keys/s3_ports.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "proto/base64.h"
 #include "proto/grants/bucket_grants.h"
 #include "proto/grants/key_grants.h"
 #include "proto/json_members.h"
 #include "proto/sealed_box.h"
+#include "proto/timefmt.h"
 
 enum { NAME_BYTES_MAX = 64, PAGE_BYTES = 256 * 1024 };
 
@@ -147,6 +148,23 @@ static void describe_grants(Slice grants, KeyGrantKind kind, Buf *out) {
     vec_done(&texts);
 }
 
+static void describe_old_secrets(const StoredKey *key, int64_t now_ns, Buf *out) {
+    const OldSecrets old = stored_key_old_secrets(key, now_ns);
+    const size_t first_older = now_ns < key->old_expires_ns;
+
+    if (first_older)
+        json_add_time(out, "old_secret_expires", key->old_expires_ns);
+    if (old.len <= first_older)
+        return;
+    json_add_name(out, "older_secrets_expire");
+    for (size_t i = first_older; i < old.len; i++) {
+        buf_append(out, i == first_older ? LIT("[\"") : LIT(",\""));
+        time_write(out, old.at[i].expires_ns);
+        buf_append_char(out, '"');
+    }
+    buf_append_char(out, ']');
+}
+
 /* Members of a JSON object, without the secret. */
 static void describe_key(const JetStream *js, const StoredKey *key, Buf *out) {
     json_add_text(out, "name", key->name);
@@ -160,8 +178,7 @@ static void describe_key(const JetStream *js, const StoredKey *key, Buf *out) {
     for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
         describe_grants(key->grants, kind, out);
     json_add_true_if(out, "login", key->is_login);
-    if (stored_key_old_secret(key, jetstream_now_ns(js)).len)
-        json_add_time(out, "old_secret_expires", key->old_expires_ns);
+    describe_old_secrets(key, jetstream_now_ns(js), out);
     json_add_time(out, "created", key->created_ns);
     if (key->expires_ns)
         json_add_time(out, "expires", key->expires_ns);
@@ -194,21 +211,25 @@ static bool write_sealed_secret(const StoredKey *key, Buf *out) {
 }
 
 void key_api_answer(ApiCall *call, const StoredKey *key) {
+    const bool is_rotation = call->endpoint->run == key_api_on_rotate;
     Buf out;
 
-    if (key) {
-        api_begin(call, &out);
-        describe_key(call->js, key, &out);
-        if (call->endpoint->run != key_api_on_update)
-            (void)write_sealed_secret(key, &out); /* check_recipient has tried it */
-        s3_ports_write_warnings(call->js->catalog, &out);
-    } else {
-        api_begin_success(call, &out);
-    }
+    api_begin(call, &out);
+    describe_key(call->js, key, &out);
+    if (call->endpoint->run != key_api_on_update)
+        (void)write_sealed_secret(key, &out); /* check_recipient has tried it */
+    key_warnings_write(call->js->catalog, is_rotation ? NULL : key, &out);
     if (call->endpoint->run == key_api_on_create)
         api_finish(call, &out);
     else
-        revocation_finish(call, out);
+        revocation_finish(call, out, key->created_ns);
+}
+
+void key_api_answer_revocation(ApiCall *call, int64_t created_ns) {
+    Buf out;
+
+    api_begin_success(call, &out);
+    revocation_finish(call, out, created_ns);
 }
 
 static bool check_recipient(const StoredKey *draft, Buf *why) {
@@ -390,6 +411,30 @@ void key_api_on_update(ApiCall *call) {
         refuse(call, HWKeyInvalidErr, &why);
 }
 
+/* Nobody knows which secrets are deployed: the output of the last rotation may have been lost. So
+ * each keeps its time. False: call is taken. */
+static bool keep_older_secrets(ApiCall *call, const StoredKey *key, Slice *out_older) {
+    const OldSecrets old = stored_key_old_secrets(key, jetstream_now_ns(call->js));
+    Buf text = {0};
+
+    if (old.len &&
+        !check_level(call, LIMITS_LEVEL,
+                     "a rotation while an old secret still works, unless --keep 0 ends it, needs"))
+        return false;
+    if (old.len == STORED_KEY_OLD_SECRETS_MAX) {
+        buf_printf(
+            &text,
+            "%d old secrets of the key still work: wait for one to end, or end all with --keep 0",
+            STORED_KEY_OLD_SECRETS_MAX);
+        refuse(call, HWKeyInvalidErr, &text);
+        return false;
+    }
+    old_secrets_write(&text, &old);
+    *out_older = arena_copy(api_arena(call), buf_slice(&text));
+    buf_done(&text);
+    return true;
+}
+
 void key_api_on_rotate(ApiCall *call) {
     KeyRequest request = {0};
     const StoredKey *key = begin_change(call, &rotate_schema, &request);
@@ -408,6 +453,9 @@ void key_api_on_rotate(ApiCall *call) {
     draft.recipient = request.xkey;
     draft.old_secret = request.keep_ns ? key->secret : (Slice){0};
     draft.old_expires_ns = 0;
+    draft.older_secrets = (Slice){0};
+    if (request.keep_ns && !keep_older_secrets(call, key, &draft.older_secrets))
+        return;
     if (set_expiry(jetstream_now_ns(call->js), request.keep_ns, &draft.old_expires_ns, &why) &&
         check_recipient(&draft, &why))
         catalog_propose_key(call->js->catalog, &draft, call);
@@ -445,7 +493,7 @@ void key_api_on_list(ApiCall *call) {
     }
     buf_append_char(&out, ']');
     json_add_bool(&out, "more", shown < keys.len);
-    s3_ports_write_warnings(call->js->catalog, &out);
+    key_warnings_write(call->js->catalog, NULL, &out);
     vec_done(&keys);
     api_finish(call, &out);
 }

@@ -15,5 +15,7 @@ void key_api_on_update(ApiCall *call);
 void key_api_on_rotate(ApiCall *call);
 void key_api_on_revoke(ApiCall *call);
 
-/* Takes call, whose entry is applied. key: NULL after a revocation. */
+/* Takes call, whose entry is applied. */
 void key_api_answer(ApiCall *call, const StoredKey *key);
+/* The same for a revocation. created_ns: of the key; 0: not known. */
+void key_api_answer_revocation(ApiCall *call, int64_t created_ns);

@@ -18,6 +18,7 @@ struct KeyCache {
     uint64_t reading_ns;   /* when the read in flight began; 0: there is none */
     bool knows_server_without_lease;
     Map64 heard_servers; /* a set of numbers */
+    Map64 first_missed;  /* of a lost member's replica: when the first key was created without it */
     List short_waits;    /* Wait; for the read in flight, or SHORT_WAIT_NS */
     Timer short_timer;
     List confirmations; /* Wait; the mark is when it began */
@@ -92,6 +93,7 @@ void key_cache_free(KeyCache *cache) {
     timer_cancel(cache->js->home, &cache->timer);
     key_table_done(&cache->table);
     map64_done(&cache->heard_servers);
+    map64_done(&cache->first_missed);
     mem_free(cache);
 }
 
@@ -150,6 +152,16 @@ void key_cache_note_server(KeyCache *first, uint32_t server, bool keys_without_q
 bool key_cache_lease_holds(const KeyCache *first, uint32_t server) {
     return !first->js->options->keys_without_quorum && !first->knows_server_without_lease &&
            map64_get(&first->heard_servers, server);
+}
+
+void key_cache_note_missed(KeyCache *first, uint64_t replica, int64_t created_ns) {
+    if (!map64_get(&first->first_missed, replica))
+        map64_put(&first->first_missed, replica, (void *)(intptr_t)created_ns);
+}
+
+bool key_cache_has_missed(const KeyCache *first, uint64_t replica, int64_t created_ns) {
+    const int64_t first_ns = (intptr_t)map64_get(&first->first_missed, replica);
+    return first_ns && created_ns >= first_ns;
 }
 
 void key_cache_watch(KeyCache *cache, Wait *wait) {

@@ -52,3 +52,7 @@ void key_cache_note_server(KeyCache *first, uint32_t server, bool keys_without_q
 /* It has said that it refuses all keys after its lease, and no server has said otherwise of itself:
  * a change of the setting may have reached that member since. */
 bool key_cache_lease_holds(const KeyCache *first, uint32_t server);
+/* A key is created while the member with that replica of the meta group is lost. */
+void key_cache_note_missed(KeyCache *first, uint64_t replica, int64_t created_ns);
+/* True only if that member cannot know a key of that time. A restart may forget it. */
+bool key_cache_has_missed(const KeyCache *first, uint64_t replica, int64_t created_ns);

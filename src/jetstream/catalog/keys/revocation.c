@@ -15,6 +15,7 @@ typedef struct Revocation {
     RemoteAsk ask;
     ApiCall *call;
     Buf answer;
+    int64_t created_ns; /* of the key */
 } Revocation;
 
 typedef struct Question {
@@ -47,10 +48,17 @@ static void on_end(RemoteAsk *ask) {
     mem_free(revocation);
 }
 
-/* A server that was removed a moment ago may still have one. */
-static bool may_have_lease(const Member *member, uint64_t now_ns) {
+/* A server that was removed a moment ago may still have a lease. One that a forced failover has
+ * given up may only be cut off, and with keys_without_quorum it needs no lease. */
+static bool may_accept_key(const JetStream *js, const Member *member, int64_t created_ns) {
     const uint64_t reported_ns = atomic_count_get(&member->server->reported_ns);
-    return !member_is_gone(member) || (reported_ns && now_ns < reported_ns + 2 * KEY_LEASE_NS);
+
+    if (!member_is_gone(member) ||
+        (reported_ns && js->home->now_ns < reported_ns + 2 * KEY_LEASE_NS))
+        return true;
+    return member->state == MEMBER_LOST &&
+           !key_cache_lease_holds(js->keys, member->server->number) &&
+           !key_cache_has_missed(js->keys, member_replica(member), created_ns);
 }
 
 static void ask_members(Round *round) {
@@ -61,7 +69,7 @@ static void ask_members(Round *round) {
 
     for (size_t i = 0; members && (member = members_at(members, i)) != NULL; i++)
         if (member->server->number != members_own_number(members) &&
-            may_have_lease(member, js->home->now_ns))
+            may_accept_key(js, member, revocation->created_ns))
             remote_ask_add(&revocation->ask, member->server);
     const size_t count = revocation->ask.servers.len;
     const uint64_t id = remote_ask_await(&revocation->ask, js->catalog, LEASE_WAIT_NS);
@@ -70,11 +78,21 @@ static void ask_members(Round *round) {
                              slice_from(&id, sizeof id));
 }
 
-void revocation_finish(ApiCall *call, Buf answer) {
+void revocation_note_creation(const Catalog *catalog, int64_t created_ns) {
+    const Member *member;
+
+    for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)); i++)
+        if (member->state == MEMBER_LOST)
+            key_cache_note_missed(catalog->js->keys, member_replica(member), created_ns);
+}
+
+void revocation_finish(ApiCall *call, Buf answer, int64_t created_ns) {
     Revocation *revocation = mem_alloc(sizeof *revocation);
 
-    *revocation =
-        (Revocation){.ask = {.answer = on_answer, .end = on_end}, .call = call, .answer = answer};
+    *revocation = (Revocation){.ask = {.answer = on_answer, .end = on_end},
+                               .call = call,
+                               .answer = answer,
+                               .created_ns = created_ns};
     round_begin(&revocation->round, call->home, ask_members);
 }
 

@@ -6,7 +6,9 @@
 #include "jetstream/catalog/catalog.h"
 
 /* Takes call, whose entry was just applied, and its answer so far. It adds the servers that did not
- * confirm, and whether the change holds without them. */
-void revocation_finish(ApiCall *call, Buf answer);
+ * confirm, and whether the change holds without them. created_ns: of the key; 0: not known. */
+void revocation_finish(ApiCall *call, Buf answer, int64_t created_ns);
+/* The catalog has applied the creation of a key. */
+void revocation_note_creation(const Catalog *catalog, int64_t created_ns);
 /* CATALOG_ASK_KEYS. Its body is a number, which the answer repeats before the member's (u32). */
 void revocation_on_question(Catalog *catalog, Slice server, Slice body);

@@ -6,7 +6,6 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/keys/key_cache.h"
-#include "proto/json_members.h"
 
 enum { MESSAGE_BYTES = sizeof(uint64_t) + 1 };
 enum { FLAG_OPEN = 1, FLAG_NO_PORT = 2, FLAG_ENCRYPTED = 4, FLAG_KEYS_WITHOUT_QUORUM = 8 };
@@ -120,21 +119,12 @@ void s3_ports_on_message(Catalog *catalog, Slice server, Slice body) {
                     SLICE_ARG(server));
 }
 
-static void move_to_list(Buf *text, Buf *out) {
-    if (!slice_ends_with(buf_slice(out), LIT("[")))
-        buf_append_char(out, ',');
-    json_write_string(out, buf_slice(text));
-    buf_done(text);
-}
-
 void s3_ports_write_warnings(const Catalog *catalog, Buf *out) {
     const JetStream *js = catalog->js;
     const Slice own = js->options->server_name;
     const Member *member;
-    Buf open = {0}, text = {0};
+    Buf open = {0};
 
-    json_add_name(out, "warnings");
-    buf_append_char(out, '[');
     if (js->options->s3_port.is_open)
         buf_append(&open, catalog->members ? own : LIT("this server"));
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)); i++) {
@@ -143,18 +133,13 @@ void s3_ports_write_warnings(const Catalog *catalog, Buf *out) {
             continue;
         if (port->facts.is_open)
             buf_printf(&open, "%s%.*s", open.len ? ", " : "", SLICE_ARG(member_name(member)));
-        if (port->different_messages) {
-            buf_printf(&text, KEYS_DIFFER, SLICE_ARG(own), SLICE_ARG(member_name(member)));
-            move_to_list(&text, out);
-        }
+        if (port->different_messages)
+            buf_printf(out, KEYS_DIFFER "\n", SLICE_ARG(own), SLICE_ARG(member_name(member)));
     }
-    if (open.len) {
-        buf_printf(&text,
+    if (open.len)
+        buf_printf(out,
                    "The S3 port is open on %s: anybody who reaches it can read and write without a "
-                   "key. To close it, give clients a login, and remove a top-level no_auth_user.",
+                   "key. To close it, give clients a login, and remove a top-level no_auth_user.\n",
                    buf_text(&open));
-        move_to_list(&text, out);
-    }
-    buf_append_char(out, ']');
     buf_done(&open);
 }

@@ -11,7 +11,7 @@ void s3_ports_tick(Catalog *catalog);
 /* CATALOG_S3_PORT: u64 digest of the configured keys | u8 flags | for each member
  * whose store the sender knows to be encrypted: u32 number. */
 void s3_ports_on_message(Catalog *catalog, Slice server, Slice body);
-/* Adds "warnings", a list of sentences, to a JSON object. */
+/* Appends a line for each warning. */
 void s3_ports_write_warnings(const Catalog *catalog, Buf *out);
 
 typedef enum Encryption { ENCRYPTION_UNKNOWN = 0, ENCRYPTION_OFF, ENCRYPTION_ON } Encryption;

@@ -26,6 +26,7 @@ static const JsonField key_rows[] = {
     JSON_ROW(StoredKey, grants, "grants", JSON_STRING, .flags = JSON_OMIT_EMPTY),
     JSON_ROW(StoredKey, old_secret, "old_secret", JSON_STRING, .flags = JSON_OMIT_EMPTY),
     JSON_ROW(StoredKey, old_expires_ns, "old_expires", JSON_INT, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(StoredKey, older_secrets, "older_secrets", JSON_STRING, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema key_schema = JSON_SCHEMA("StoredKey", key_rows);
 
@@ -49,13 +50,34 @@ void stored_key_generate(char out_id[STORED_KEY_ID_LEN], char out_secret[STORED_
     write_random(out_secret, STORED_KEY_SECRET_LEN, SECRET_DIGITS);
 }
 
+OldSecrets stored_key_old_secrets(const StoredKey *key, int64_t now_ns) {
+    OldSecrets old = {0};
+    Slice rest = key->older_secrets, entry, text;
+    uint64_t expires_ns;
+
+    if (key->old_secret.len && now_ns < key->old_expires_ns)
+        old.at[old.len++] = (OldSecret){key->old_secret, key->old_expires_ns};
+    while (rest.len && old.len < STORED_KEY_OLD_SECRETS_MAX && slice_cut(&rest, ' ', &entry))
+        if (slice_cut(&entry, ':', &text) && text.len &&
+            slice_parse_u64(entry, &expires_ns) == OK && now_ns < (int64_t)expires_ns)
+            old.at[old.len++] = (OldSecret){text, (int64_t)expires_ns};
+    return old;
+}
+
+void old_secrets_write(Buf *out, const OldSecrets *secrets) {
+    for (size_t i = 0; i < secrets->len; i++)
+        buf_printf(out, "%s%.*s:%lld", i ? " " : "", SLICE_ARG(secrets->at[i].text),
+                   (long long)secrets->at[i].expires_ns);
+}
+
 void stored_key_write(Buf *out, const StoredKey *key) {
     json_write(out, &key_schema, key);
 }
 
 static const StoredKey *share(StoredKey draft) {
-    Slice *const texts[] = {&draft.id,      &draft.secret,    &draft.name,   &draft.account,
-                            &draft.buckets, &draft.recipient, &draft.grants, &draft.old_secret};
+    Slice *const texts[] = {&draft.id,      &draft.secret,     &draft.name,
+                            &draft.account, &draft.buckets,    &draft.recipient,
+                            &draft.grants,  &draft.old_secret, &draft.older_secrets};
     enum { TEXTS = sizeof texts / sizeof texts[0] };
     size_t len = sizeof draft;
 

@@ -7,6 +7,8 @@
 #include "store/format/record.h"
 
 enum { STORED_KEYS_MAX = 10000, STORED_KEY_ID_LEN = 20, STORED_KEY_SECRET_LEN = 40 };
+/* Old secrets that work at one time. A rotation that would keep another is refused. */
+enum { STORED_KEY_OLD_SECRETS_MAX = 8 };
 
 /* Set in the version of the catalog's state if that has keys. */
 enum { STATE_HAS_KEYS = 0x100 };
@@ -22,6 +24,9 @@ typedef struct StoredKey {
     Slice recipient;  /* the public xkey of the request that made the secret */
     Slice old_secret; /* the one before the last rotation; may be empty */
     int64_t old_expires_ns;
+    /* Those before it that still had time then, the newest first: "SECRET:EXPIRES_NS ...". Release
+     * 0.4 ignores them. */
+    Slice older_secrets;
     int64_t created_ns;
     int64_t expires_ns; /* 0: never */
     Shared *owner;      /* has this struct and its texts; NULL in a draft */
@@ -35,10 +40,20 @@ static inline bool stored_key_is_expired(const StoredKey *key, int64_t now_ns) {
     return key->expires_ns && key->expires_ns <= now_ns;
 }
 
-/* Empty: it has none that still works. */
-static inline Slice stored_key_old_secret(const StoredKey *key, int64_t now_ns) {
-    return now_ns < key->old_expires_ns ? key->old_secret : (Slice){0};
-}
+typedef struct OldSecret {
+    Slice text; /* lies in the key */
+    int64_t expires_ns;
+} OldSecret;
+
+typedef struct OldSecrets {
+    OldSecret at[STORED_KEY_OLD_SECRETS_MAX];
+    size_t len;
+} OldSecrets;
+
+/* Those that still work, the newest first. */
+OldSecrets stored_key_old_secrets(const StoredKey *key, int64_t now_ns);
+/* Appends them in the form of older_secrets. */
+void old_secrets_write(Buf *out, const OldSecrets *secrets);
 
 /* Release 0.3 reads any other key, as one for S3. */
 static inline bool stored_key_needs_level_11(const StoredKey *key) {
