@@ -9,6 +9,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/consumer_route.h"
 #include "jetstream/api/direct_get.h"
+#include "jetstream/api/direct_rights.h"
 #include "jetstream/api/domain.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
@@ -428,7 +429,7 @@ static void send_to_worker(ApiCall *call) {
 }
 
 static void run_call(ApiPort *port, const Message *message) {
-    ApiCall *call = api_call_new(port, message);
+    ApiCall *call = api_call_new(port, direct_rights_mark(message));
 
     if (!call)
         return;
@@ -442,7 +443,7 @@ static void run_call(ApiPort *port, const Message *message) {
         api_drop(call);
         return;
     }
-    if (!(call->endpoint->flags & API_READS))
+    if (!(call->endpoint->flags & API_READS) || call->consumer.len) /* consumer_owner_is_asking */
         author_text_write(&call->author, message_author(message));
     ApiError error = refuse_early(port, call);
     if (api_failed(error)) {

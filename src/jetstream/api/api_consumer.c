@@ -229,7 +229,10 @@ void api_on_consumer_info(ApiCall *call) {
     if (is_long && listing_waits(call))
         return;
     api_begin(call, &out);
-    consumer_info_write(&out, consumer, SHOW_CONFIG_WITH_DYNAMIC_METADATA);
+    consumer_info_write(&out, consumer,
+                        consumer_owner_is_asking(consumer, call)
+                            ? SHOW_CONFIG_TO_OWNER
+                            : SHOW_CONFIG_WITH_DYNAMIC_METADATA);
     if (is_long)
         listing_count(call, out.len / LISTING_BYTES_PER_COST + pulls * LISTING_COST_OF_PULL);
     api_finish(call, &out);

@@ -6,6 +6,7 @@
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_answer.h"
 #include "jetstream/object/version/client_writes.h"
 #include "jetstream/stream/object/version_guard.h"
 #include "jetstream/stream/purge/split_purge.h"
@@ -59,7 +60,7 @@ static void answer_info(ApiCall *call, Stream *stream, const SubjectsPage *page)
         .state = {.deleted_details = request.deleted_details,
                   .subjects = page ? buf_slice(&page->list) : (Slice){0}},
     };
-    stream_info_write(&out, stream, &options);
+    stream_answer_write(&out, stream, &options, call);
     if (is_listing(&request, stream))
         listing_count(call, out.len / LISTING_BYTES_PER_COST);
     api_finish(call, &out);

@@ -12,6 +12,7 @@ jetstream_sources += files(
   'direct_get.c',
   'direct_message.c',
   'direct_query.c',
+  'direct_rights.c',
   'direct_share.c',
   'domain.c',
   'forward.c',

@@ -5,6 +5,7 @@
 #include "jetstream/config/read_replicas.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/sequence_jump.h"
+#include "jetstream/config/settings.h"
 #include "proto/timefmt.h"
 
 enum { QUOTED_BYTES_MAX = 128 }; /* the rest of a client's text is left out */
@@ -130,6 +131,7 @@ static void add_changed_fields(Buf *names, StreamConfig old, StreamConfig config
 static void add_changed_metadata(Buf *names, const StreamConfig *old, const StreamConfig *config) {
     static const Slice settings[] = {LIT(AUDIT_KEY),
                                      READ_REPLICAS_KEY,
+                                     LIT(EVICT_KEY),
                                      LIT(SEQUENCE_JUMP_KEY),
                                      S3_POLICY_KEY,
                                      S3_LIFECYCLE_KEY,

@@ -20,6 +20,9 @@
 
 /* In a consumer's metadata: the name of the key that owns it. */
 #define CONSUMER_OWNER_KEY LIT("holdwater.key")
+/* The same for a key that may use all consumers, and has created this one. Clients leave keys that
+ * begin with "_nats." out when they compare configs. */
+#define CONSUMER_CREATOR_KEY LIT("_nats.hw.creator")
 
 /* "key shop lacks --kv flags:rw", for the turn. access: bits of BucketAccess. */
 Slice restriction_lack(Worker *home, Slice key, Slice stream, unsigned access);

@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/settings.h"
 #include "journal/raft/replica.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
@@ -40,7 +41,13 @@ bool bucket_change_refuse_outdated(ApiCall *call, const StreamConfig *current) {
 }
 
 Slice bucket_change_key(const ApiCall *call) {
-    return header_of(call, BUCKET_KEY_HEADER);
+    Slice key;
+
+    return call->headers.len && header_get(call->headers, BUCKET_KEY_HEADER, &key) &&
+                   (bucket_is_object_stream(call->stream) ||
+                    (is_setting_key(key) && key.ptr[0] != '_'))
+               ? key
+               : (Slice){0};
 }
 
 bool bucket_change_is_of_mark(const ApiCall *call) {

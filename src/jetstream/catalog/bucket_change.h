@@ -9,7 +9,8 @@
  * monotonic clock. The sender has asked the leader for both, so no two clocks are compared. */
 #define BUCKET_TERM_HEADER     LIT("HW-Bucket-Term")
 #define BUCKET_DEADLINE_HEADER LIT("HW-Bucket-Deadline")
-/* An update takes only this metadata key from its config. */
+/* An update takes only this metadata key from its config. `holdwater bucket set` sends it too: in
+ * other streams than object stores it may name a setting that begins with "holdwater.". */
 #define BUCKET_KEY_HEADER LIT("HW-Bucket-Key")
 /* The request needs this value of S3_DELETING_KEY. */
 #define BUCKET_MARK_HEADER LIT("HW-Bucket-Mark")

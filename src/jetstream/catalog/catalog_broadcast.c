@@ -9,8 +9,10 @@
 #include "jetstream/catalog/catalog_takeover.h"
 #include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/route/call_route.h"
+#include "jetstream/catalog/same_config.h"
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/restored_stream.h"
+#include "jetstream/lifecycle/stream_answer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/stream/stream_group.h"
@@ -305,7 +307,7 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     if (!call)
         return;
     api_begin(call, &out);
-    stream_info_write(&out, stream, &options);
+    stream_answer_write(&out, stream, &options, call);
     if (is_create && call->endpoint->run != catalog_on_stream_update)
         buf_append_lit(&out, ",\"did_create\":true");
     barrier_finish(call, &out);
@@ -472,7 +474,8 @@ static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {
     if (broadcast->call)
         api_advise_stream(js, account, slice_from(broadcast->name, broadcast->name_len),
                           LIT("modify"));
-    stream_propose_config(stream, broadcast->config, broadcast->call);
+    if (!broadcast->call || !same_config_takes(stream, broadcast->config, broadcast->call))
+        stream_propose_config(stream, broadcast->config, broadcast->call);
 }
 
 static void on_asked(JetStream *js, Broadcast *broadcast) {

@@ -11,16 +11,17 @@
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/kept_config.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
-#include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
-#include "jetstream/config/audit.h"
+#include "jetstream/config/declared_config.h"
 #include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/config/versioning.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/stream/roster.h"
@@ -255,6 +256,11 @@ static bool has_separator(Slice name) {
     return slice_find(name, '/') < name.len || slice_find(name, '\\') < name.len;
 }
 
+static bool is_as_created(const Asset *existing, const StreamConfig *config) {
+    return stream_config_equal(existing->config, config) ||
+           declared_config_agrees(config, existing->config);
+}
+
 static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedantic,
                              const Asset *existing) {
     ConfigLimits limits = limits_for(call, config);
@@ -273,8 +279,7 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
     if (api_failed(error))
         return error;
     if (existing)
-        return stream_config_equal(existing->config, config) ? API_OK
-                                                             : api_error(JSStreamNameExistErr);
+        return is_as_created(existing, config) ? API_OK : api_error(JSStreamNameExistErr);
     if (api_failed(error = read_request_check(call, NULL, config)) ||
         api_failed(error = bucket_settings_check(call, config, NULL)) ||
         api_failed(error = catalog_check_limits(call, config, NULL)) ||
@@ -314,10 +319,9 @@ void catalog_on_stream_create(ApiCall *call) {
         return;
     }
     Asset *existing = find_asset(call);
-    s3_metadata_inherit(config, existing ? existing->config : NULL);
-    audit_inherit(config, existing ? existing->config : NULL, jetstream_now_ns(call->js));
-    min_replicas_apply(call, existing, config);
-    read_request_complete(call, existing, config);
+    kept_config_complete(call, existing, config);
+    if (!existing)
+        (void)read_request_add_defaults(call, config);
     error = check_create(call, config, is_pedantic, existing);
     if (api_failed(error)) {
         catalog_refuse(call, error);
@@ -381,27 +385,17 @@ static void update_one_key(ApiCall *call, const Asset *asset, const StreamConfig
         return;
     }
     StreamConfig *config = bucket_change_config(call, asset->config, wanted);
-    const ApiError error =
-        bucket_change_is_of_mark(call) ? API_OK : check_update(call, config, false, asset);
+    const bool is_of_mark = bucket_change_is_of_mark(call);
 
+    kept_config_complete_one(call, asset->config, config);
+    const ApiError error = is_of_mark ? API_OK : check_update(call, config, false, asset);
     if (api_failed(error))
         catalog_refuse(call, error);
+    else if (!is_of_mark && stream_config_is_identical(asset->config, config))
+        catalog_answer_unchanged(catalog_of(call), call);
     else
         propose_update(call, asset, config);
     stream_config_free(config);
-}
-
-/* Adds what clients leave out. asset may be NULL. */
-static void complete_update(const ApiCall *call, const Asset *asset, StreamConfig *config) {
-    if (asset && s3_metadata_ignore_values(config, asset->config) && call->stage == API_ASKED)
-        LOG_WARNING("update has other S3 settings than the bucket, and they are ignored",
-                    "account=%.*s stream=%.*s next=\"set them through S3, or with the header "
-                    "HW-Bucket-Key\"",
-                    SLICE_ARG(account_name(call->account)), SLICE_ARG(asset->config->name));
-    s3_metadata_inherit(config, asset ? asset->config : NULL);
-    audit_inherit(config, asset ? asset->config : NULL, jetstream_now_ns(call->js));
-    min_replicas_apply(call, asset, config);
-    read_request_complete(call, asset, config);
 }
 
 bool catalog_has_config(ApiCall *call, const Asset *asset) {
@@ -410,10 +404,11 @@ bool catalog_has_config(ApiCall *call, const Asset *asset) {
 
     if (api_failed(read_config(call, &config, &is_pedantic)))
         return false;
-    complete_update(call, asset, config);
-    const ApiError error =
-        (call_is_update(call) ? check_update : check_create)(call, config, is_pedantic, asset);
-    const bool is_equal = !api_failed(error) && stream_config_equal(asset->config, config);
+    kept_config_complete(call, asset, config);
+    const bool is_equal = call_is_update(call)
+                              ? !api_failed(check_update(call, config, is_pedantic, asset)) &&
+                                    stream_config_equal(asset->config, config)
+                              : !api_failed(check_create(call, config, is_pedantic, asset));
     stream_config_free(config);
     return is_equal;
 }
@@ -452,13 +447,19 @@ void catalog_on_stream_update(ApiCall *call) {
         return;
     }
     Assignment next = {0};
-    complete_update(call, asset, config);
+    kept_config_complete(call, asset, config);
     error = check_update(call, config, is_pedantic, asset);
+    const bool is_unchanged = !api_failed(error) && call->stage != API_IN_QUESTION &&
+                              stream_config_is_identical(asset->config, config);
+    if (!api_failed(error) && !is_unchanged && read_request_add_defaults(call, config))
+        error = check_update(call, config, is_pedantic, asset);
     if (!api_failed(error))
         error = replicas_for_update(call->js->catalog, asset, config, &next);
     bool has_limits = config->limit_max_ack_pending > 0 || config->limit_inactive_threshold_ns > 0;
     if (api_failed(error)) {
         catalog_refuse(call, error);
+    } else if (is_unchanged && next.epoch == asset->assignment.epoch) {
+        catalog_answer_unchanged(call->js->catalog, call);
     } else if (has_limits && call->stage != API_CHECKED) {
         catalog_ask_home(call->js->catalog, asset, config, call);
         return;

@@ -155,7 +155,7 @@ void catalog_on_stream_restore(ApiCall *call) {
     }
     AssetFacts placed = {0};
     min_replicas_apply(call, NULL, config);
-    read_request_complete(call, NULL, config);
+    (void)read_request_add_defaults(call, config);
     error = check(call, &request, &placed);
     if (api_failed(error)) {
         catalog_refuse(call, error);

@@ -9,13 +9,11 @@ bool audit_is_on(const StreamConfig *config) {
     return slice_equal(s3_metadata_get(config, LIT(AUDIT_KEY)), LIT("true"));
 }
 
-void audit_inherit(StreamConfig *config, const StreamConfig *old, int64_t now_ns) {
+void audit_note_start(StreamConfig *config, const StreamConfig *old, int64_t now_ns) {
     Buf since = {0};
 
     if (!old)
         return;
-    if (s3_metadata_get(config, LIT(AUDIT_KEY)).len == 0)
-        s3_metadata_set(config, LIT(AUDIT_KEY), s3_metadata_get(old, LIT(AUDIT_KEY)));
     if (audit_is_on(config) && audit_is_on(old))
         buf_append(&since, s3_metadata_get(old, SINCE_KEY));
     else if (audit_is_on(config))

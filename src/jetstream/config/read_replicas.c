@@ -12,7 +12,7 @@ bool read_clusters_have(const ReadClusters *clusters, Slice name) {
 ReadClusters read_clusters_parse(Slice text) {
     ReadClusters clusters = {0};
 
-    if (slice_equal_ignoring_case(slice_trim(text), LIT("none")))
+    if (slice_equal_ignoring_case(slice_trim(text), READ_REPLICAS_NONE))
         return clusters;
     for (Slice name; !clusters.has_more && slice_cut(&text, ',', &name);) {
         name = slice_trim(name);

@@ -4,7 +4,8 @@
 #include "jetstream/config/assignment.h"
 #include "jetstream/config/stream_config.h"
 
-#define READ_REPLICAS_KEY LIT("holdwater.read_replicas")
+#define READ_REPLICAS_KEY  LIT("holdwater.read_replicas")
+#define READ_REPLICAS_NONE LIT("none")
 
 /* The names point into the text. Each is there once. */
 typedef struct ReadClusters {

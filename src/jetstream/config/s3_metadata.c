@@ -1,38 +1,12 @@
 #include "jetstream/config/s3_metadata.h"
 
-#include "base/sort.h"
+#include "jetstream/config/settings.h"
 #include "proto/bucket.h"
 
 #define LIMITED_UNTIL_KEY LIT(S3_METADATA_PREFIX "limited_until")
 
 static bool is_of_s3(const MetaPair *pair) {
     return slice_starts_with(pair->key, LIT(S3_METADATA_PREFIX));
-}
-
-static int by_key(const void *a, const void *b) {
-    return slice_compare(((const MetaPair *)a)->key, ((const MetaPair *)b)->key);
-}
-
-void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old) {
-    const size_t own_count = config->metadata_count, old_count = old ? old->metadata_count : 0;
-    MetaPair *pairs = arena_alloc(config->arena, (own_count + old_count + 1) * sizeof *pairs);
-    size_t count = 0;
-
-    for (size_t i = 0; i < own_count; i++)
-        if (!is_of_s3(&config->metadata[i]) || config->metadata[i].value.len)
-            pairs[count++] = config->metadata[i];
-    for (size_t i = 0; i < old_count; i++) {
-        const MetaPair *pair = &old->metadata[i];
-        if (is_of_s3(pair) &&
-            !(own_count && bsearch(pair, config->metadata, own_count, sizeof *pair, by_key)))
-            pairs[count++] = (MetaPair){arena_copy(config->arena, pair->key),
-                                        arena_copy(config->arena, pair->value)};
-    }
-    sort_array(pairs, count, by_key);
-    config->metadata = pairs;
-    config->metadata_count = count;
-    s3_metadata_set(config, S3_DELETING_KEY,
-                    old ? s3_metadata_get(old, S3_DELETING_KEY) : (Slice){0});
 }
 
 bool s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old) {
@@ -58,27 +32,11 @@ bool s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old) {
 }
 
 Slice s3_metadata_get(const StreamConfig *config, Slice key) {
-    for (size_t i = 0; i < config->metadata_count; i++)
-        if (slice_equal(config->metadata[i].key, key))
-            return config->metadata[i].value;
-    return (Slice){0};
+    return metadata_get(config->metadata, config->metadata_count, key);
 }
 
 void s3_metadata_set(StreamConfig *config, Slice key, Slice value) {
-    if (slice_equal(s3_metadata_get(config, key), value))
-        return;
-    MetaPair *pairs = arena_alloc(config->arena, (config->metadata_count + 1) * sizeof *pairs);
-    size_t count = 0;
-
-    for (size_t i = 0; i < config->metadata_count; i++)
-        if (!slice_equal(config->metadata[i].key, key))
-            pairs[count++] = config->metadata[i];
-    if (value.len)
-        pairs[count++] =
-            (MetaPair){arena_copy(config->arena, key), arena_copy(config->arena, value)};
-    sort_array(pairs, count, by_key);
-    config->metadata = pairs;
-    config->metadata_count = count;
+    metadata_set(METADATA_OF(config), key, value);
 }
 
 static bool removes_old_messages(const StreamConfig *config) {

@@ -1,6 +1,4 @@
-/* The keys of a stream's metadata that hold the settings of an S3 bucket. NATS clients do not know
- * them: they replace the whole config in an update, and many create their bucket at each start. So
- * a config that lacks such a key leaves it as it is, and an empty value removes it. */
+/* The keys of a stream's metadata that hold the settings (settings.h) of an S3 bucket. */
 #pragma once
 
 #include "jetstream/config/stream_config.h"
@@ -14,11 +12,9 @@
 #define S3_LIFECYCLE_KEY  LIT(S3_METADATA_PREFIX "lifecycle")
 #define S3_VERSIONING_KEY LIT(S3_METADATA_PREFIX "versioning")
 
-/* Applies that rule to config. old: the stream's current config, or NULL. */
-void s3_metadata_inherit(StreamConfig *config, const StreamConfig *old);
-/* Before that, for an update with a whole config: drops the values of these keys. The config may
- * have been saved before a policy or a rule was deleted, and must not bring it back. It may begin
- * versioning, which is never deleted. True: a dropped value differs from that of old. */
+/* For an update with a whole config: drops the values of these keys. The config may have been saved
+ * before a policy or a rule was deleted, and must not bring it back. It may begin versioning, which
+ * is never deleted. True: a dropped value differs from that of old. */
 bool s3_metadata_ignore_values(StreamConfig *config, const StreamConfig *old);
 /* Empty: the key is not set. */
 Slice s3_metadata_get(const StreamConfig *config, Slice key);

@@ -24,8 +24,3 @@ bool sequences_are_reused(const StreamConfig *config, bool is_supported) {
     return !config->has_mirror && !config->sealed &&
            (!is_supported || !sequence_jump_is_wanted(config) || stream_config_is_volatile(config));
 }
-
-bool sequence_jump_is_valid(const StreamConfig *config) {
-    const Slice *choice = choice_of(config);
-    return !choice || slice_equal(*choice, LIT("true")) || slice_equal(*choice, LIT("false"));
-}

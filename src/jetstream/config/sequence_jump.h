@@ -10,5 +10,3 @@
 bool sequence_jump_is_wanted(const StreamConfig *config);
 /* New writes may get the sequences of lost ones. is_supported: the cluster's level allows jumps. */
 bool sequences_are_reused(const StreamConfig *config, bool is_supported);
-/* The metadata lacks the key, or says "true" or "false". */
-bool sequence_jump_is_valid(const StreamConfig *config);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/config/sequence_jump.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/config/stream_config_private.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -44,7 +45,9 @@ static ApiError check_names(Check *check) {
         metadata_bytes += config->metadata[i].key.len + config->metadata[i].value.len;
     if (metadata_bytes > LIMIT_METADATA_BYTES)
         return INVALID("stream metadata exceeds maximum size of %d bytes", LIMIT_METADATA_BYTES);
-    if (!sequence_jump_is_valid(config))
+    if (!setting_is_valid_flag(config, LIT(EVICT_KEY)))
+        return INVALID("stream metadata %s must be true or false", EVICT_KEY);
+    if (!setting_is_valid_flag(config, LIT(SEQUENCE_JUMP_KEY)))
         return INVALID("stream metadata %s must be true or false", SEQUENCE_JUMP_KEY);
     return API_OK;
 }

@@ -5,6 +5,7 @@
  * applied. */
 #include "base/nuid.h"
 #include "jetstream/config/pattern_clash.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/consumer_put.h"
@@ -254,6 +255,9 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     ConsumerConfig old = consumer_whole_config(consumer), *config = draft->config;
     config->has_pause_until = old.has_pause_until; /* changed by PAUSE only */
     config->pause_until_ns = old.pause_until_ns;
+    settings_keep(METADATA_OF(config), old.metadata, old.metadata_count,
+                  draft->action == CONSUMER_CREATE ? REQUEST_CREATE : REQUEST_UPDATE);
+    consumer_owner_keep(config, &old, draft->call);
     consumer_config_set_level(config, config->arena);
     if (config->name.len == 0) /* as it was created */
         config->name = old.name;
@@ -312,6 +316,8 @@ static void put_new(ConsumerSet *set, ConsumerDraft *draft, uint32_t host) {
         return;
     }
     set_default_threshold(draft->config, draft->config->durable_name.len > 0);
+    if (draft->config->metadata_count > 1) /* more than the level */
+        settings_keep(METADATA_OF(draft->config), NULL, 0, REQUEST_CREATE);
     if (host)
         hosting_delegate(set, draft->config, draft_name(draft), host, draft->call);
     else

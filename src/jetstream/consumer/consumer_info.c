@@ -1,4 +1,6 @@
 /* Writes consumer info for the API. */
+#include "jetstream/call/restriction.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/origin_check.h"
@@ -126,7 +128,10 @@ void consumer_info_write(Buf *out, Consumer *consumer, ShownConfig shown) {
     if (shown != SHOW_NO_CONFIG) {
         buf_append_lit(out, ",\"config\":");
         config.num_replicas = replicas_now(&config, consumer_stream(consumer)->config);
-        consumer_config_write(out, &config, shown == SHOW_CONFIG_WITH_DYNAMIC_METADATA);
+        config.arena = consumer->home->turn;
+        if (shown == SHOW_CONFIG_TO_OWNER)
+            metadata_set(METADATA_OF(&config), CONSUMER_OWNER_KEY, (Slice){0});
+        consumer_config_write(out, &config, shown != SHOW_CONFIG);
     }
     write_numbers(out, consumer);
     const Stream *stream = consumer_stream(consumer);

@@ -2,6 +2,7 @@
 
 #include "base/slice_list.h"
 #include "jetstream/call/restriction.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/consumer/consumer.h"
 #include "proto/headers.h"
 
@@ -12,6 +13,28 @@ Slice consumer_owner_of(const ConsumerConfig *config) {
     return (Slice){0};
 }
 
+static Slice creator_of(const ConsumerConfig *config) {
+    return metadata_get(config->metadata, config->metadata_count, CONSUMER_CREATOR_KEY);
+}
+
+void consumer_owner_keep(ConsumerConfig *config, const ConsumerConfig *old, const ApiCall *call) {
+    Slice key;
+
+    metadata_set(METADATA_OF(config), CONSUMER_CREATOR_KEY, creator_of(old));
+    if (call && header_get(call->headers, RESTRICT_TO_OWNER, &key))
+        metadata_set(METADATA_OF(config), CONSUMER_OWNER_KEY, consumer_owner_of(old));
+}
+
+bool consumer_owner_is_asking(const Consumer *consumer, const ApiCall *call) {
+    return slice_equal(consumer_owner_of(consumer_config(consumer)), author_text(&call->author));
+}
+
+/* A key that has lost the access w keeps what it has created, unless that consumes a work queue. */
+static bool is_of_key(Slice key, const ConsumerConfig *config, bool is_queue) {
+    const Slice owner = consumer_owner_of(config);
+    return slice_equal(owner.len || is_queue ? owner : creator_of(config), key);
+}
+
 /* Acks remove messages from a work queue, so a reader cannot choose which ones it gets. */
 static bool is_permitted(Slice key, const Stream *stream, const Consumer *consumer,
                          const ConsumerConfig *wanted) {
@@ -19,7 +42,7 @@ static bool is_permitted(Slice key, const Stream *stream, const Consumer *consum
 
     if (!consumer)
         return !is_queue;
-    if (!slice_equal(consumer_owner_of(consumer_config(consumer)), key))
+    if (!is_of_key(key, consumer_config(consumer), is_queue))
         return false;
     if (!is_queue || !wanted)
         return true;

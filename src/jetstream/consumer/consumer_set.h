@@ -176,6 +176,7 @@ typedef enum ShownConfig {
     SHOW_NO_CONFIG,
     SHOW_CONFIG,
     SHOW_CONFIG_WITH_DYNAMIC_METADATA,
+    SHOW_CONFIG_TO_OWNER, /* the same without CONSUMER_OWNER_KEY */
 } ShownConfig;
 /* Object of consumer info, fields only (the caller has begun the object and closes it): stream_name
  * ... ts, priority_groups. */

@@ -5,6 +5,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/lifecycle/restored_stream.h"
+#include "jetstream/lifecycle/stream_answer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/lifecycle/stream_offline.h"
@@ -73,12 +74,8 @@ static void finish_config(Stream *stream, ApiCall *call) {
     stream->js->watch_lifecycle(stream);
     if (stream->lacks_replicas) /* it may want fewer now */
         restored_stream_check(stream);
-    if (!call)
-        return;
-    Buf out = {0};
-    api_begin(call, &out);
-    stream_info_write(&out, stream, &(StreamInfoOptions){.has_domain = true});
-    api_finish(call, &out);
+    if (call)
+        stream_answer_update(stream, call);
 }
 
 /* Restored messages come by themselves, others from a mirror's or source's origin. */

@@ -1,21 +1,25 @@
 /* Stream info as the API shows it. */
 #include "io/clock.h"
 #include "jetstream/blob/stream_blob.h"
+#include "jetstream/config/read_replicas.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_answer.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/stream_jump.h"
+#include "proto/headers.h"
 #include "proto/json_members.h"
 
-void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options) {
+static void write_info(Buf *out, Stream *stream, const StreamConfig *shown,
+                       const StreamInfoOptions *options) {
     const JetStreamOptions *server = stream->js->options;
     if (out->len && out->ptr[out->len - 1] != '{')
         buf_append_char(out, ',');
     buf_append_lit(out, "\"config\":");
-    stream_config_write(out, stream->config, !options->is_list);
+    stream_config_write(out, shown, !options->is_list);
     json_add_time(out, "created", stream->created_ns);
     buf_append_lit(out, ",\"state\":");
     stream_state_write(out, stream, &options->state);
@@ -41,4 +45,26 @@ void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *option
                (unsigned long long)stream_blob_bytes(stream));
     json_add_u64(out, "hw_touched", stream_given_dues(stream)->len);
     json_add_u64(out, "hw_leases", stream->js->leases->count(stream));
+}
+
+void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options) {
+    write_info(out, stream, stream->config, options);
+}
+
+void stream_answer_write(Buf *out, Stream *stream, const StreamInfoOptions *options,
+                         const ApiCall *call) {
+    StreamConfig shown = *stream->config; /* borrows */
+    Slice value;
+
+    if (header_get(call->headers, LACKS_DIRECT_GETS, &value) && read_clusters_text(&shown))
+        shown.allow_direct = false;
+    write_info(out, stream, &shown, options);
+}
+
+void stream_answer_update(Stream *stream, ApiCall *call) {
+    Buf out = {0};
+
+    api_begin(call, &out);
+    stream_answer_write(&out, stream, &(StreamInfoOptions){.has_domain = true}, call);
+    api_finish(call, &out);
 }

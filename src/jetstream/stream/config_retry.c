@@ -1,6 +1,7 @@
 /* A config that the catalog has, and that the stream could not store: the disk was full, or
  * failed. It is proposed again until it is stored, so that the stream does not go on under the old
  * one and turn to the new one at the next start. */
+#include "base/hash.h"
 #include "io/clock.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -25,6 +26,7 @@ void stream_append_config(Stream *stream, Slice json, ApiCall *call) {
                     .payload = json};
     ProposalContext context = {.kind = PROPOSED_CALL, .pointer = call};
     stream->parts->config_retry.in_flight++;
+    stream->parts->config_retry.newest_hash = hash_slice(json);
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
 }
 
@@ -75,6 +77,16 @@ void stream_config_completed(Stream *stream) {
 
 bool stream_awaits_config(const Stream *stream) {
     return stream->parts->config_retry.in_flight || stream->parts->config_retry.json.len;
+}
+
+bool stream_has_proposed_config(const Stream *stream, const StreamConfig *config) {
+    const ConfigRetry *retry = &stream->parts->config_retry;
+    Buf json = {0};
+
+    stream_config_write(&json, config, false);
+    const bool is_newest = retry->in_flight && retry->newest_hash == hash_slice(buf_slice(&json));
+    buf_done(&json);
+    return is_newest;
 }
 
 void config_retry_done(Stream *stream) {

@@ -43,6 +43,8 @@ void stream_config_completed(Stream *stream);
 void stream_log_consumers_for(Stream *stream, const StreamConfig *config);
 /* One is in flight, or will be proposed again. */
 bool stream_awaits_config(const Stream *stream);
+/* The newest one in flight has the hash of config. */
+bool stream_has_proposed_config(const Stream *stream, const StreamConfig *config);
 /* stream_lost.c, GroupOps.lost. */
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place);
 /* A damaged message of which nothing is known takes the next sequence. */

@@ -101,7 +101,8 @@ typedef struct DropList {
 typedef struct ConfigRetry {
     Buf json; /* empty: none */
     Timer timer;
-    unsigned in_flight; /* of all configs */
+    unsigned in_flight;   /* of all configs */
+    uint64_t newest_hash; /* of the last one's JSON */
 } ConfigRetry;
 
 /* The subjects in order (stream_keys.c). */

@@ -2,6 +2,7 @@
  * that handles it may be less strict. */
 #include "front/client/key/key_publish.h"
 #include "jetstream/config/consumer_config.h"
+#include "jetstream/config/settings.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
 #include "proto/subject.h"
@@ -65,7 +66,7 @@ static bool check_subject(KeyPublish *publish, Slice subject) {
 static bool is_setting(Slice key) {
     return (slice_starts_with(key, LIT("holdwater.")) ||
             slice_starts_with(key, LIT("_holdwater."))) &&
-           !slice_equal(key, LIT("holdwater.audit"));
+           !slice_equal(key, LIT("holdwater.audit")) && !slice_equal(key, LIT(EVICT_KEY));
 }
 
 /* A copy or a republish would go on after the key has lost its grants, so none allows them. */
@@ -122,18 +123,6 @@ static bool restrict_to_owner(KeyPublish *publish) {
     return true;
 }
 
-static void set_owner(ConsumerConfig *config, Slice owner) {
-    MetaPair *pairs = arena_alloc(config->arena, (config->metadata_count + 1) * sizeof *pairs);
-    size_t count = 0;
-
-    for (size_t i = 0; i < config->metadata_count; i++)
-        if (!slice_equal(config->metadata[i].key, CONSUMER_OWNER_KEY))
-            pairs[count++] = config->metadata[i];
-    pairs[count++] = (MetaPair){CONSUMER_OWNER_KEY, owner};
-    config->metadata = pairs;
-    config->metadata_count = count;
-}
-
 static bool check_consumer(KeyPublish *publish) {
     const JetStream *js = publish->home->jetstream;
     ConsumerRequest request;
@@ -149,8 +138,8 @@ static bool check_consumer(KeyPublish *publish) {
             ? key_forbid(publish, "the consumer of a mirror or source of", publish->target.stream)
             : key_need_destination(publish, &config->deliver_subject);
     if (is_permitted) {
-        if (restrict_to_owner(publish))
-            set_owner(config, publish->rights->name);
+        const Slice key = restrict_to_owner(publish) ? CONSUMER_OWNER_KEY : CONSUMER_CREATOR_KEY;
+        metadata_set(METADATA_OF(config), key, publish->rights->name);
         consumer_request_write(&text, &request);
         set_payload(publish, &text);
     }

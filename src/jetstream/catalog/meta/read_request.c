@@ -1,6 +1,5 @@
 #include "jetstream/catalog/meta/read_request.h"
 
-#include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/client/requests.h"
 #include "proto/bucket.h"
 
@@ -8,36 +7,31 @@ static Slice default_of(const ApiCall *call) {
     return jetstream_limits(call->js->options, account_index(call->account))->read_replicas;
 }
 
-static void complete_clusters(const ApiCall *call, const Asset *existing, StreamConfig *config) {
-    const Slice *own = read_clusters_text(config);
-    const Slice *old = existing ? read_clusters_text(existing->config) : NULL;
-
-    if (own && own->len == 0) /* some clients drop empty values, and the default would return */
-        read_clusters_set(config, LIT("none"));
-    if (own)
-        return;
-    if (old)
-        read_clusters_set(config, *old);
-    else if ((!existing || call_is_update(call)) && stream_config_can_replicate(config))
-        read_clusters_set(config, default_of(call));
+static bool is_bucket(const StreamConfig *config) {
+    return bucket_is_kv_stream(config->name) || bucket_is_object_stream(config->name);
 }
 
-/* A repeated create must equal the bucket, which may have got the setting in this way. */
-static void allow_direct_gets(const ApiCall *call, const Asset *existing, StreamConfig *config) {
-    if (!read_clusters_text(config) ||
-        !(bucket_is_kv_stream(config->name) || bucket_is_object_stream(config->name)))
-        return;
-    if (existing && !call_is_update(call))
-        config->allow_direct |= existing->config->allow_direct;
-    else
-        config->allow_direct |= read_clusters_of(config).count > 0;
+/* Clients that have seen allow_direct rely on it, so it outlasts the read replicas. */
+void read_request_keep_direct_gets(const StreamConfig *old, StreamConfig *config,
+                                   RequestKind kind) {
+    const bool asks_for_none =
+        kind == REQUEST_UPDATE && read_clusters_text(config) && !read_clusters_of(config).count;
+
+    if (is_bucket(old) && read_clusters_text(old) && !asks_for_none)
+        config->allow_direct |= old->allow_direct;
 }
 
-void read_request_complete(const ApiCall *call, const Asset *existing, StreamConfig *config) {
+bool read_request_add_defaults(const ApiCall *call, StreamConfig *config) {
     if (!call->js->catalog->members || !jetstream_has_level(call->js, READ_REPLICAS_LEVEL))
-        return;
-    complete_clusters(call, existing, config);
-    allow_direct_gets(call, existing, config);
+        return false;
+    const bool takes_default =
+        default_of(call).len && !read_clusters_text(config) && stream_config_can_replicate(config);
+
+    if (takes_default)
+        read_clusters_set(config, default_of(call));
+    if (is_bucket(config) && read_clusters_of(config).count > 0)
+        config->allow_direct = true;
+    return takes_default;
 }
 
 /* If it is not, out_names has the known ones. */

@@ -11,6 +11,8 @@
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/tombstones.h"
+#include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/settings.h"
 
 /* ACCOUNT.STREAM.MOVE and its cancel have the account before the stream. */
 static bool names_account(const ApiCall *call) {
@@ -190,7 +192,9 @@ void catalog_on_stream_scale(ApiCall *call) {
     if (!asset)
         return;
     StreamConfig config = *asset->config; /* borrows */
+    config.arena = api_arena(call);
     config.num_replicas = request.num_replicas;
+    s3_metadata_set(&config, REPLICATED_KEY, config.num_replicas > 1 ? LIT("true") : LIT(""));
     ApiError error = check_scale(call, asset, &config);
     if (!api_failed(error))
         error = replicas_for_update(call->js->catalog, asset, &config, &next);

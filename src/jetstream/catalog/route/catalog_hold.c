@@ -21,8 +21,8 @@ typedef struct Held {
     Link by_name; /* in catalog->held_by_name */
     ApiCall *call;
     bool lacks_servers; /* to assign a stream to, instead */
-    JournalRead read;   /* catalog_confirm_absence */
-    uint64_t term;      /* in which its stream was missing */
+    JournalRead read;   /* confirm_lead */
+    uint64_t term;      /* in which its stream was missing, or had its config */
 } Held;
 
 static ApiCall *end_held(Held *held) {
@@ -149,6 +149,33 @@ bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error) {
     return true;
 }
 
+static void confirm_lead(Catalog *catalog, ApiCall *call, void (*ready)(JournalRead *read)) {
+    catalog_hold(catalog, call);
+    Held *held = CONTAINER_OF(catalog->held.prev, Held, link);
+    held->term = journal_term(&catalog->group);
+    held->read.ready = ready;
+    journal_confirm(catalog->js->journal, &catalog->group, &held->read);
+}
+
+static void on_unchanged_confirmed(JournalRead *read) {
+    Held *held = CONTAINER_OF(read, Held, read);
+    Catalog *catalog = held->call->js->catalog;
+    const bool has_led_since = held->term == journal_term(&catalog->group);
+    ApiCall *call = end_held(held);
+
+    if (has_led_since)
+        catalog_let_answer(catalog, call);
+    else
+        api_run(call);
+}
+
+void catalog_answer_unchanged(Catalog *catalog, ApiCall *call) {
+    if (catalog->group.replica)
+        confirm_lead(catalog, call, on_unchanged_confirmed);
+    else
+        catalog_tell_config(catalog, asset_of_call(call), call);
+}
+
 static void on_absence_confirmed(JournalRead *read) {
     Held *held = CONTAINER_OF(read, Held, read);
     bool has_led_since = held->term == journal_term(&held->call->js->catalog->group);
@@ -168,11 +195,7 @@ bool catalog_confirm_absence(Catalog *catalog, ApiCall *call) {
         run == catalog_on_stream_create || run == catalog_on_stream_restore ||
         run == catalog_on_account_purge || !catalog_is_leading(catalog) || asset_of_call(call))
         return false;
-    catalog_hold(catalog, call);
-    Held *held = CONTAINER_OF(catalog->held.prev, Held, link);
-    held->term = journal_term(&catalog->group);
-    held->read.ready = on_absence_confirmed;
-    journal_confirm(catalog->js->journal, &catalog->group, &held->read);
+    confirm_lead(catalog, call, on_absence_confirmed);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/route/stream_route.h"
+#include "jetstream/lifecycle/stream_answer.h"
 #include "journal/raft/replica_renew.h"
 
 /* The stream's leader compares the configs: it has seen every update that was acknowledged. A
@@ -46,7 +47,7 @@ static void answer_with_info(ApiCall *call) {
         return;
     }
     api_begin(call, &out);
-    stream_info_write(&out, ref->stream, &(StreamInfoOptions){0});
+    stream_answer_write(&out, ref->stream, &(StreamInfoOptions){0}, call);
     if (!call_is_update(call))
         buf_append_lit(&out, ",\"did_create\":true");
     api_finish(call, &out);

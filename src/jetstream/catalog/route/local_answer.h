@@ -12,6 +12,9 @@ bool local_answer_give(Catalog *catalog, ApiCall *call);
  * out of reach. The read replica in this cluster answers, with or without a meta leader. */
 bool local_answer_by_read_replica(Catalog *catalog, ApiCall *call);
 
+/* catalog_hold.c. Takes call, an update that changes nothing. It gets no entry, which would prove
+ * that this server still leads the catalog, so a quorum confirms that instead. */
+void catalog_answer_unchanged(Catalog *catalog, ApiCall *call);
 /* catalog_list.c. STREAM.NAMES asks for the streams of a subject, and there is one. */
 bool catalog_knows_subject(const ApiCall *call);
 /* catalog_change.c. A create or update asks for the config that the stream has. */
