@@ -198,6 +198,11 @@ def a_wrong_declaration_is_refused(context):
             'public: ""': "a prefix",
             'public: "a*"': "a prefix",
             "public: true": "public_account",
+            'public: "true"': "public_account",
+            "public: 1": "a prefix",
+            "max_bytes: -1": "must be a size",
+            "evict: true": 'needs "max_bytes"',
+            "evict: true, max_bytes: 1GB, versions: true": "cannot have both",
             "verions: true": "versions",
             "}, { name: x, account: A": "twice",
             "{": "",
@@ -205,3 +210,12 @@ def a_wrong_declaration_is_refused(context):
             env = os.environ | {"HOLDWATER_BUCKETS": f"{{ name: x, account: A, {settings} }}"}
             done = subprocess.run([context.binary, "-t", "-c", f"{server.dir}/server.conf"], env=env, capture_output=True, text=True)
             assert done.returncode == 1 and complaint in done.stderr and "HOLDWATER_BUCKETS" in done.stderr, (settings, done.stderr)
+
+
+@test(servers=(1,))
+def public_takes_the_truth_values_of_templates(context):
+    values = '"true"', '"false"', "null", "none", "None", "0"
+    declared = ", ".join(f"{{ name: box{at}, public: {value} }}" for at, value in enumerate(values))
+    with context.start(conf=f"{ACCOUNTS}buckets: [{declared}]\n") as servers:
+        policies = [servers.stream_info(f"box{at}")["config"]["metadata"].get("_holdwater.s3.policy") for at in range(len(values))]
+        assert '"arn:aws:s3:::box0/*"' in policies[0] and policies[1:] == [None] * 5

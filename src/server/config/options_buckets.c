@@ -25,6 +25,8 @@ static const Directive rows[] = {
     {"account", DIRECTIVE_USER, offsetof(DeclaredBucket, account)},
     {"history", DIRECTIVE_INT, offsetof(DeclaredBucket, history), 1, HISTORY_MAX},
     {"versions", DIRECTIVE_BOOL, offsetof(DeclaredBucket, has_versions)},
+    {"max_bytes", DIRECTIVE_SIZE, offsetof(DeclaredBucket, max_bytes)},
+    {"evict", DIRECTIVE_BOOL, offsetof(DeclaredBucket, evicts)},
     READ("ttl", read_ttl, ttl_ns),
     READ("public", read_public, public_keys),
 };
@@ -57,15 +59,31 @@ static void read_ttl(OptionsReader *reader, const ConfValue *value, void *target
                     "such as \"30m\" or \"14d\"");
 }
 
+/* Templates write truth values in quotes, and a missing value in the words of their language. */
+static bool is_truth_value(const ConfValue *value, bool *out_flag) {
+    static const Slice nothing[] = {LIT("0"), LIT("null"),      LIT("none"),  LIT("nil"),
+                                    LIT("~"), LIT("undefined"), LIT("<nil>"), LIT("<no value>")};
+
+    if (conf_flag(value, out_flag))
+        return true;
+    *out_flag = false;
+    for (size_t i = 0; i < sizeof nothing / sizeof nothing[0]; i++)
+        if (slice_equal_ignoring_case(as_written(value), nothing[i]))
+            return true;
+    return false;
+}
+
 /* An empty prefix is refused, so that an empty variable cannot publish a whole bucket. */
 static void read_public(OptionsReader *reader, const ConfValue *value, void *target) {
     const Slice prefix = arena_copy(reader->options->arena, as_written(value));
     Buf keys = {0};
+    bool is_public;
 
-    if (value->type == CONF_BOOL)
-        buf_append(&keys, value->flag ? LIT("*") : LIT(""));
-    else if (prefix.len && prefix.len <= PREFIX_BYTES_MAX && prefix.ptr[0] != '/' &&
-             strcspn(prefix.ptr, "*?$") == prefix.len && utf8_is_valid(prefix))
+    if (is_truth_value(value, &is_public))
+        buf_append(&keys, is_public ? LIT("*") : LIT(""));
+    else if (prefix.len && prefix.len <= PREFIX_BYTES_MAX && !slice_equal(prefix, LIT("1")) &&
+             prefix.ptr[0] != '/' && strcspn(prefix.ptr, "*?$") == prefix.len &&
+             utf8_is_valid(prefix))
         buf_printf(&keys, "%s*", prefix.ptr);
     else
         reader_fail(reader, value,
@@ -130,6 +148,12 @@ static const char *find_mistake(const Options *options, const DeclaredBucket *bu
         return "\"versions\" and \"public\" need kind: objects";
     if (!bucket->is_kv && bucket->history)
         return "\"history\" needs kind: kv";
+    if (bucket->max_bytes < 0)
+        return "\"max_bytes\" must be a size, such as 512MB";
+    if (bucket->evicts && !bucket->max_bytes)
+        return "\"evict\" needs \"max_bytes\"";
+    if (bucket->evicts && bucket->has_versions)
+        return "a bucket cannot have both \"evict\" and \"versions\"";
     if (!bucket->is_kv && bucket->ttl_ns % LIFECYCLE_DAY_NS)
         return "the \"ttl\" of objects must be whole days";
     if (bucket->public_keys.len && options->s3.port &&

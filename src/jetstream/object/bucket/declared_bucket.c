@@ -1,8 +1,11 @@
 #include "jetstream/object/bucket/declared_bucket.h"
 
+#include "base/assert.h"
 #include "jetstream/config/bucket_policy.h"
+#include "jetstream/config/declared_config.h"
 #include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/config/versioning.h"
 #include "jetstream/object/bucket/bucket_info.h"
 #include "proto/bucket.h"
@@ -24,7 +27,7 @@ Slice declared_bucket_stream(const DeclaredBucket *bucket, Arena *arena) {
 
 /* ---- the config ---- */
 
-/* As nats.go creates it. */
+/* As nats.go creates it, and with TTLs for single keys. */
 static void write_kv_config(Buf *out, const DeclaredBucket *bucket, int64_t replicas) {
     Arena *arena = arena_new_small();
     const Slice subject = bucket_kv_subject(arena, bucket->name, LIT(">"));
@@ -36,7 +39,7 @@ static void write_kv_config(Buf *out, const DeclaredBucket *bucket, int64_t repl
     json_add_u64(out, "max_msgs_per_subject", (uint64_t)bucket->history);
     json_add_u64(out, "max_age", (uint64_t)bucket->ttl_ns);
     buf_append_lit(out, ",\"storage\":\"file\",\"discard\":\"new\",\"allow_rollup_hdrs\":true,"
-                        "\"deny_delete\":true,\"allow_direct\":true}");
+                        "\"deny_delete\":true,\"allow_direct\":true,\"allow_msg_ttl\":true}");
     arena_free(arena);
 }
 
@@ -79,32 +82,22 @@ static void write_object_config(Buf *out, const DeclaredBucket *bucket, int64_t 
 }
 
 void declared_bucket_write_config(Buf *out, const DeclaredBucket *bucket, int64_t replicas) {
-    (bucket->is_kv ? write_kv_config : write_object_config)(out, bucket, replicas);
+    Buf usual = {0};
+    StreamConfig *config;
+
+    (bucket->is_kv ? write_kv_config : write_object_config)(&usual, bucket, replicas);
+    const Status status = stream_config_parse_stored(buf_slice(&usual), &config);
+    ASSERT(status == OK);
+    config->max_bytes = bucket->max_bytes;
+    s3_metadata_set(config, DECLARED_KEY, LIT("true"));
+    s3_metadata_set(config, LIT(EVICT_KEY), bucket->evicts ? LIT("true") : LIT(""));
+    settings_apply_eviction(config);
+    stream_config_write(out, config, false);
+    stream_config_free(config);
+    buf_done(&usual);
 }
 
 /* ---- differences ---- */
-
-static bool expires_all(const LifecycleRule *rule) {
-    return rule->days && rule->days <= INT64_MAX / LIFECYCLE_DAY_NS && !rule->is_disabled &&
-           !rule->prefix.len && !rule->tag_count && !rule->size_min && !rule->size_below;
-}
-
-/* After which every key or object expires; 0: never. */
-static int64_t ttl_of(const StreamConfig *config, Arena *arena) {
-    const Slice json = s3_metadata_get(config, S3_LIFECYCLE_KEY);
-    int64_t ttl_ns = config->max_age_ns;
-    LifecycleRules rules;
-
-    if (!json.len || lifecycle_rules_parse(json, arena, &rules).why)
-        return ttl_ns;
-    for (size_t i = 0; i < rules.len; i++) {
-        const int64_t rule_ns =
-            expires_all(&rules.at[i]) ? (int64_t)rules.at[i].days * LIFECYCLE_DAY_NS : 0;
-        if (rule_ns && (!ttl_ns || rule_ns < ttl_ns))
-            ttl_ns = rule_ns;
-    }
-    return ttl_ns;
-}
 
 static void write_object_differences(Buf *out, const DeclaredBucket *bucket,
                                      const StreamConfig *config, Arena *arena) {
@@ -122,7 +115,7 @@ static void write_object_differences(Buf *out, const DeclaredBucket *bucket,
 void declared_bucket_write_differences(Buf *out, const DeclaredBucket *bucket,
                                        const StreamConfig *config) {
     Arena *arena = arena_new_small();
-    const int64_t ttl_ns = ttl_of(config, arena);
+    const int64_t ttl_ns = declared_config_ttl_ns(config);
     Buf list = {0};
 
     if (!bucket->is_kv)
@@ -134,6 +127,12 @@ void declared_bucket_write_differences(Buf *out, const DeclaredBucket *bucket,
         if (ttl_ns)
             duration_write(&list, ttl_ns);
     }
+    if (bucket->max_bytes && config->max_bytes <= 0)
+        buf_append_lit(&list, ", it has no max_bytes");
+    else if (bucket->max_bytes && config->max_bytes != bucket->max_bytes)
+        buf_printf(&list, ", its max_bytes is %lld", (long long)config->max_bytes);
+    if (bucket->evicts && config->discard != DISCARD_OLD)
+        buf_append_lit(&list, ", it does not evict");
     buf_append(out, slice_from_at(buf_slice(&list), strlen(", ")));
     buf_done(&list);
     arena_free(arena);

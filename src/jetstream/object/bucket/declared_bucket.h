@@ -14,6 +14,8 @@ typedef struct DeclaredBucket {
     bool is_kv;     /* else it holds objects */
     int64_t ttl_ns; /* 0: none. Whole days for objects */
     int64_t history;
+    int64_t max_bytes; /* 0: no limit */
+    bool evicts;
     bool has_versions;
     Slice public_keys; /* the pattern of the objects that anybody may get; empty: none */
 } DeclaredBucket;
