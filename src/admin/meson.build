@@ -5,6 +5,7 @@ redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: p
 admin_sources = files(
   'admin_connect.c',
   'balance_command.c',
+  'bucket_command.c',
   'cluster_backup.c',
   'failover_command.c',
   'key_command.c',

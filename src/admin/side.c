@@ -1,6 +1,7 @@
 #include "admin/side.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum { RETRY_PAUSE_MS = 500 };
 
@@ -51,10 +52,14 @@ json_t *side_read(Side *side, const char *what, natsMsg *reply) {
 }
 
 static json_t *request(Side *side, const char *subject, const char *body) {
-    natsMsg *reply = NULL;
-    natsStatus status =
-        natsConnection_RequestString(&reply, side->connection, subject, body, SIDE_ANSWER_MS);
+    natsMsg *message = NULL, *reply = NULL;
+    natsStatus status = natsMsg_Create(&message, subject, NULL, body, (int)strlen(body));
 
+    if (status == NATS_OK && side->header.name)
+        status = natsMsgHeader_Set(message, side->header.name, side->header.value);
+    if (status == NATS_OK)
+        status = natsConnection_RequestMsg(&reply, side->connection, message, SIDE_ANSWER_MS);
+    natsMsg_Destroy(message);
     side->code = 0;
     if (status != NATS_OK) {
         side_fail(side, "%s: %s", subject, natsStatus_GetText(status));

@@ -27,6 +27,10 @@ enum {
     CODE_NO_STREAM = 10059,
 };
 
+typedef struct SideHeader {
+    const char *name, *value;
+} SideHeader;
+
 typedef struct Side {
     const char *name;                                       /* "old", "new"; NULL: the only one */
     const char *program;                                    /* the name of its connection */
@@ -36,9 +40,10 @@ typedef struct Side {
     uint8_t seed[NKEY_BYTES];                               /* from the nkey file */
     bool is_persistent; /* it leaves a silent server within seconds, and reconnects without limit */
     natsConnection *connection;
-    Buf *error;       /* gets the reason of each failure; both sides share it */
-    json_int_t code;  /* of the last call, when the server refused it; else 0 */
-    bool is_repeated; /* an earlier attempt of that call may have taken effect */
+    SideHeader header; /* of its requests, if it has a name */
+    Buf *error;        /* gets the reason of each failure; both sides share it */
+    json_int_t code;   /* of the last call, when the server refused it; else 0 */
+    bool is_repeated;  /* an earlier attempt of that call may have taken effect */
 } Side;
 
 /* Sets the files from --<prefix>creds, --<prefix>tlsca and so on. */

@@ -206,7 +206,7 @@ def a_second_region_gets_new_secrets_and_hosts_and_takes_over(context):
                 hosts.stop(host)
                 hosts.start(host)
             hosts.start(*west)
-            advice = re.search("`(nats kv edit .*?)`", said)[1].replace("NAME", "old")
+            advice = re.search("`(holdwater bucket set .*?)`", said)[1].replace("NAME", "old")
             hosts.until_said(f"{advice} && echo done", "done\n$")
             hosts.until_said(f"nats kv add new && {in_west} kv put new k later", "later")
             hosts.until_said("nats kv edit new --metadata holdwater.audit=true && echo done", "done\n$")

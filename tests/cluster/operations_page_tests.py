@@ -51,7 +51,7 @@ def the_pages_on_keys_authors_sequences_and_placement_run_as_printed(context):
         runbook.shell(f"{turn_on}; nats kv put flags checkout on")
         runbook.until_over()
         assert "HW-Author: app" in runbook.shell(show)
-        assert "sequence_jump" in runbook.shell(indented("sequences", "Choose for a stream").strip() + " --force")
+        assert "sequence_jump" in runbook.shell(indented("sequences", "Choose for a stream"))
 
         runbook.shell(indented("keys", "A key for each application"))
         as_shop = "set -a; . ./shop.env; nats kv get flags checkout --raw"

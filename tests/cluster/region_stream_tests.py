@@ -187,7 +187,7 @@ def runbook_for_a_lost_region(context):
         runbook.shell("nats object add files")
         in_west("echo one > old; echo two > new; nats object put files old --force")
         runbook.shell("nats stream add ORDERS --subjects orders --defaults --metadata holdwater.read_replicas=none")
-        runbook.shell(indented("read-replicas", "Read replicas").strip() + " --force")
+        runbook.shell(indented("read-replicas", "Read replicas"))
         for name in ("KV_flags", "OBJ_files", "ORDERS"):
             until_copied(wire, name, "west")
 

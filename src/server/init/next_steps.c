@@ -230,10 +230,10 @@ void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,
     write_start(out, settings, dir, before->host_count);
     buf_append_lit(
         out, "New streams get a read replica in each other region. For each existing one, run\n"
-             "`nats kv edit NAME --metadata holdwater.read_replicas=");
+             "`holdwater bucket set NAME --read-replicas ");
     template_write_regions(out, settings);
     buf_printf(out,
-               "`, or the same with `nats stream edit`.\nTools reach the region with "
+               "`.\nTools reach the region with "
                "operator/nats-app-%.*s.json and the AWS profile %.*s.\n"
                "Give Prometheus the new targets in operator/prometheus.yml.\n",
                SLICE_ARG(region), SLICE_ARG(region));
